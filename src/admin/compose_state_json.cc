@@ -81,7 +81,7 @@ void write_latency(JsonWriter& out, const base::HistogramSum& latency) {
   out.close('}');
 }
 
-void write_process(JsonWriter& out, const ProcessMetrics& process) {
+void write_process_state(JsonWriter& out, const ProcessMetrics& process) {
   out.key("process");
   out.open('{');
   out.field("version", process.version);
@@ -152,7 +152,7 @@ void write_backend(JsonWriter& out, const BackendMetrics& backend) {
   out.close('}');
 }
 
-void write_pubsubs(JsonWriter& out, const std::vector<PubsubMetrics>& pubsubs) {
+void write_pubsub_states(JsonWriter& out, const std::vector<PubsubMetrics>& pubsubs) {
   out.key("pubsub");
   out.open('[');
   for (const PubsubMetrics& pubsub : pubsubs) {
@@ -170,7 +170,7 @@ void write_pubsubs(JsonWriter& out, const std::vector<PubsubMetrics>& pubsubs) {
   out.close(']');
 }
 
-void write_tls(JsonWriter& out, const MetricsModel& model) {
+void write_tls_state(JsonWriter& out, const MetricsModel& model) {
   out.key("tls");
   out.open('[');
   for (const TlsMetrics& tls : model.tls) {
@@ -195,7 +195,7 @@ std::string_view backend_state_name(BackendState state) noexcept {
 std::string compose_state_json(const MetricsModel& model) {
   JsonWriter out;
   out.open('{');
-  write_process(out, model.process);
+  write_process_state(out, model.process);
   out.key("listeners");
   out.open('[');
   for (const FrontMetrics& front : model.fronts) {
@@ -208,8 +208,8 @@ std::string compose_state_json(const MetricsModel& model) {
     write_backend(out, backend);
   }
   out.close(']');
-  write_pubsubs(out, model.pubsubs);
-  write_tls(out, model);
+  write_pubsub_states(out, model.pubsubs);
+  write_tls_state(out, model);
   write_counts(out, "store", model.store);
   write_counts(out, "routes", model.routes);
   write_counts(out, "near_caches", model.near_caches);

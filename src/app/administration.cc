@@ -15,12 +15,12 @@ namespace {
 using memcache::Command;
 using memcache::token_at;
 
-constexpr std::string_view kOk = "OK\r\n";
+constexpr std::string_view kOkLine = "OK\r\n";
 constexpr std::string_view kError = "ERROR\r\n";
 constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n";
 
 constexpr std::uint32_t kMegabytesMin = 8;
-constexpr std::uint32_t kMegabytesMax = std::uint32_t{1} << 24;
+constexpr std::uint32_t kMemlimitMegabytesMax = std::uint32_t{1} << 24;
 constexpr std::uint32_t kSleepMicrosMax = 1000000;
 
 bool is_one_of(std::string_view word, std::initializer_list<std::string_view> words) {
@@ -65,9 +65,9 @@ bool Administration::lru_crawler(std::string_view text, std::string& out) {
   const std::string_view word = token_at(text, 1);
   const std::string_view value = token_at(text, 2);
   if (is_one_of(word, {"enable", "disable"})) {
-    out += kOk;
+    out += kOkLine;
   } else if (word == "crawl") {
-    out += value.empty() ? kError : kOk;
+    out += value.empty() ? kError : kOkLine;
   } else if (word == "sleep") {
     std::uint32_t micros = 0;
     if (!memcache::read_number(value, micros)) {
@@ -75,10 +75,10 @@ bool Administration::lru_crawler(std::string_view text, std::string& out) {
     } else if (micros > kSleepMicrosMax) {
       out += "CLIENT_ERROR sleep must be one second or less\r\n";
     } else {
-      out += kOk;
+      out += kOkLine;
     }
   } else if (word == "tocrawl") {
-    out += is_number(value) ? kOk : kBadLine;
+    out += is_number(value) ? kOkLine : kBadLine;
   } else {
     return false;
   }
@@ -92,7 +92,7 @@ void Administration::lru(std::string_view text, std::string& out) {
   const bool is_good = (word == "mode" && is_one_of(value, {"flat", "segmented"})) ||
                        (word == "tune" && !token_at(text, 5).empty()) ||
                        (word == "temp_ttl" && memcache::read_number(value, seconds));
-  out += is_good ? kOk : kError;
+  out += is_good ? kOkLine : kError;
 }
 
 void Administration::slabs(std::string_view text, std::string& out) {
@@ -102,10 +102,10 @@ void Administration::slabs(std::string_view text, std::string& out) {
     std::int32_t to = 0;
     const bool is_good = memcache::read_number(token_at(text, 2), from) &&
                          memcache::read_number(token_at(text, 3), to);
-    out += is_good ? kOk : kBadLine;
+    out += is_good ? kOkLine : kBadLine;
   } else if (word == "automove") {
     const std::string_view value = token_at(text, 2);
-    out += is_number(value) || is_one_of(value, {"ratio", "freeratio"}) ? kOk : kError;
+    out += is_number(value) || is_one_of(value, {"ratio", "freeratio"}) ? kOkLine : kError;
   } else {
     out += kError;
   }
@@ -117,11 +117,11 @@ void Administration::set_memory_limit(std::string_view text, std::string& out) c
     out += kError;
   } else if (megabytes < kMegabytesMin) {
     out += "MEMLIMIT_TOO_SMALL cannot set maxbytes to less than 8m\r\n";
-  } else if (megabytes > kMegabytesMax) {
+  } else if (megabytes > kMemlimitMegabytesMax) {
     out += "MEMLIMIT_ADJUST_FAILED out of bounds or unable to adjust\r\n";
   } else {
     setup_.store->set_memory_limit(std::size_t{megabytes} << 20);
-    out += kOk;
+    out += kOkLine;
   }
 }
 
@@ -139,7 +139,7 @@ void Administration::shut_down(std::string_view text, std::string& out) const {
 void Administration::refresh_certificates(std::string& out) const {
   const std::string problem =
       setup_.refresh_certificates ? setup_.refresh_certificates() : std::string("TLS not enabled");
-  out += problem.empty() ? std::string(kOk) : "Error " + problem + "\r\n";
+  out += problem.empty() ? std::string(kOkLine) : "Error " + problem + "\r\n";
 }
 
 bool Administration::move_clock(std::string_view text, std::string& out) const {
@@ -155,7 +155,7 @@ bool Administration::move_clock(std::string_view text, std::string& out) const {
     return false;
   }
   setup_.on_clock_moved();
-  out += kOk;
+  out += kOkLine;
   return true;
 }
 

@@ -3,14 +3,14 @@
 #include <fmt/format.h>
 #include <string_view>
 
+#include "app/exit_status.h"
 #include "config/problem.h"
 #include "config/server_loader.h"
 
 namespace kvferry::app {
 namespace {
 
-constexpr int kExitUsage = 2;
-constexpr std::string_view kUsage =
+constexpr std::string_view kCheckUsage =
     "usage: kvferry check [--json] FILE|DIRECTORY...\n"
     "Reads the files as one configuration and reports what is wrong with it.\n";
 
@@ -41,17 +41,17 @@ int run_check(const std::vector<std::string>& arguments) {
     } else if (!words_are_paths && word == "-c") {
       continue;  // The file follows; `check -c FILE` is what hands used to `-t -c FILE` type.
     } else if (!words_are_paths && (word == "-h" || word == "--help")) {
-      fmt::print(stdout, "{}", kUsage);
+      fmt::print(stdout, "{}", kCheckUsage);
       return 0;
     } else if (!words_are_paths && word.starts_with('-')) {
-      fmt::print(stderr, "kvferry check: unknown option '{}'\n{}", word, kUsage);
+      fmt::print(stderr, "kvferry check: unknown option '{}'\n{}", word, kCheckUsage);
       return kExitUsage;
     } else {
       options.paths.push_back(word);
     }
   }
   if (options.paths.empty()) {
-    fmt::print(stderr, "kvferry check: no file given\n{}", kUsage);
+    fmt::print(stderr, "kvferry check: no file given\n{}", kCheckUsage);
     return kExitUsage;
   }
   return run_check(options, stdout, stderr);

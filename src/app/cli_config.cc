@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <string_view>
 
+#include "app/exit_status.h"
 #include "config/document.h"
 #include "config/loader.h"
 #include "config/show.h"
@@ -10,14 +11,13 @@
 namespace kvferry::app {
 namespace {
 
-constexpr int kExitUsage = 2;
-constexpr std::string_view kUsage =
+constexpr std::string_view kConfigUsage =
     "usage: kvferry config show -c FILE      every setting, defaults included\n"
     "       kvferry config convert -c FILE   the file in kvferry's own form\n"
     "       kvferry config keys              the reference of all keys, in Markdown\n";
 
-int usage_error(std::string_view what) {
-  fmt::print(stderr, "kvferry config: {}\n{}", what, kUsage);
+int config_usage_error(std::string_view what) {
+  fmt::print(stderr, "kvferry config: {}\n{}", what, kConfigUsage);
   return kExitUsage;
 }
 
@@ -55,7 +55,7 @@ int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, st
 int run_config(const std::vector<std::string>& arguments) {
   const std::string_view what = arguments.empty() ? std::string_view() : arguments.front();
   if (what == "-h" || what == "--help") {
-    fmt::print(stdout, "{}", kUsage);
+    fmt::print(stdout, "{}", kConfigUsage);
     return 0;
   }
   if (what == "keys" && arguments.size() == 1) {
@@ -63,7 +63,7 @@ int run_config(const std::vector<std::string>& arguments) {
     return 0;
   }
   if (what != "show" && what != "convert") {
-    return usage_error("expected show, convert or keys");
+    return config_usage_error("expected show, convert or keys");
   }
   std::vector<std::string> paths;
   for (std::size_t index = 1; index < arguments.size(); ++index) {
@@ -71,12 +71,12 @@ int run_config(const std::vector<std::string>& arguments) {
       continue;
     }
     if (arguments[index].starts_with('-')) {
-      return usage_error(fmt::format("unknown option '{}'", arguments[index]));
+      return config_usage_error(fmt::format("unknown option '{}'", arguments[index]));
     }
     paths.push_back(arguments[index]);
   }
   if (paths.empty()) {
-    return usage_error("no configuration given; add -c FILE");
+    return config_usage_error("no configuration given; add -c FILE");
   }
   return what == "show" ? run_config_show(paths, stdout, stderr)
                         : run_config_convert(paths, stdout, stderr);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 
+#include "app/exit_status.h"
 #include "app/key_explainer.h"
 #include "app/ring_command.h"
 #include "base/result.h"
@@ -19,9 +20,8 @@
 namespace kvferry::app {
 namespace {
 
-constexpr int kExitUsage = 2;
 constexpr std::size_t kReadBytes = std::size_t{64} << 10;
-constexpr std::string_view kUsage =
+constexpr std::string_view kExplainUsage =
     "usage: kvferry explain -c FILE [--pool NAME] [--hex] [--tsv] KEY... | -\n"
     "       kvferry explain -c FILE [--pool NAME] [--hex] --keys FILE\n"
     "Shows for each key the bytes that are hashed, the hash, the point on the ring and the "
@@ -324,7 +324,7 @@ std::unique_ptr<KeyExplainer> make_explainer(const ExplainOptions& options, conf
 }
 
 /// Options that take the next word.
-std::string* value_of(std::string_view option, ExplainOptions& options) {
+std::string* place_of_option(std::string_view option, ExplainOptions& options) {
   if (option == "--pool") {
     return &options.pool;
   }
@@ -348,8 +348,8 @@ bool take_word(const std::string& word, ExplainOptions& options) {
   return true;
 }
 
-int usage_error(std::string_view what) {
-  fmt::print(stderr, "kvferry explain: {}\n{}", what, kUsage);
+int explain_usage_error(std::string_view what) {
+  fmt::print(stderr, "kvferry explain: {}\n{}", what, kExplainUsage);
   return kExitUsage;
 }
 
@@ -382,7 +382,7 @@ int run_explain(const std::vector<std::string>& arguments) {
   for (std::size_t index = 0; index < arguments.size(); ++index) {
     const std::string& word = arguments[index];
     if (word == "-h" || word == "--help") {
-      fmt::print(stdout, "{}", kUsage);
+      fmt::print(stdout, "{}", kExplainUsage);
       return 0;
     }
     if (word == "--") {
@@ -391,15 +391,15 @@ int run_explain(const std::vector<std::string>& arguments) {
                           arguments.end());
       break;
     }
-    std::string* value = value_of(word, options);
+    std::string* value = place_of_option(word, options);
     if (value == nullptr && word != "-c") {
       if (!take_word(word, options)) {
-        return usage_error(fmt::format("unknown option '{}'", word));
+        return explain_usage_error(fmt::format("unknown option '{}'", word));
       }
       continue;
     }
     if (++index == arguments.size()) {
-      return usage_error(fmt::format("'{}' needs a value", word));
+      return explain_usage_error(fmt::format("'{}' needs a value", word));
     }
     if (value == nullptr) {
       options.paths.push_back(arguments[index]);
@@ -408,10 +408,10 @@ int run_explain(const std::vector<std::string>& arguments) {
     }
   }
   if (options.paths.empty()) {
-    return usage_error("no configuration given; add -c FILE");
+    return explain_usage_error("no configuration given; add -c FILE");
   }
   if (options.keys.empty() && !options.keys_from_input && options.spread_file.empty()) {
-    return usage_error("no keys given");
+    return explain_usage_error("no keys given");
   }
   return run_explain(options, stdin, stdout, stderr);
 }

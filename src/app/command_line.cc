@@ -100,7 +100,7 @@ CommandLine exit_with(int status) {
   return line;
 }
 
-CommandLine refuse(const char* what, const char* value, const char* allowed) {
+CommandLine refuse_option(const char* what, const char* value, const char* allowed) {
   static_cast<void>(
       std::fprintf(stderr, "kvferry: %s must be %s, found '%s'\n", what, allowed, value));
   return exit_with(2);
@@ -127,7 +127,7 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
     case 'v': {
       const auto level = to_number<unsigned>(optarg);
       if (!level) {
-        return refuse("-v", optarg, "a number from 0 to 11");
+        return refuse_option("-v", optarg, "a number from 0 to 11");
       }
       line.server.log_level = to_level(*level);
       return std::nullopt;
@@ -136,23 +136,23 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       const auto error = config::parse_endpoint(
           optarg, config::AddressRules{.port_zero_allowed = true}, line.server.listen);
       return error.is_set()
-                 ? std::optional(refuse("--listen", optarg, "host:port, [v6]:port or /path"))
+                 ? std::optional(refuse_option("--listen", optarg, "host:port, [v6]:port or /path"))
                  : std::nullopt;
     }
     case kMemory:
       line.server.store_memory_bytes = to_bytes(optarg);
       return line.server.store_memory_bytes
                  ? std::nullopt
-                 : std::optional(refuse("--memory", optarg, "a size such as 64mb or 2gb"));
+                 : std::optional(refuse_option("--memory", optarg, "a size such as 64mb or 2gb"));
     case kWorkers:
       line.server.workers = to_number<std::uint32_t>(optarg);
       return line.server.workers && *line.server.workers <= 256
                  ? std::nullopt
-                 : std::optional(refuse("--workers", optarg, "a number from 0 to 256"));
+                 : std::optional(refuse_option("--workers", optarg, "a number from 0 to 256"));
     case kIo:
       line.server.io = config::parse_io_engine(optarg);
       return line.server.io ? std::nullopt
-                            : std::optional(refuse("--io", optarg, "auto, uring or epoll"));
+                            : std::optional(refuse_option("--io", optarg, "auto, uring or epoll"));
     case 'h':
       static_cast<void>(std::fputs(kUsage, stdout));
       return exit_with(0);

@@ -14,7 +14,7 @@
 namespace kvferry::app {
 namespace {
 
-base::Result<net::Address> address_of(const config::Endpoint& endpoint) {
+base::Result<net::Address> listen_address_of(const config::Endpoint& endpoint) {
   if (endpoint.is_unix()) {
     return net::Address::from_path(endpoint.path);
   }
@@ -331,7 +331,7 @@ base::Result<void> ListenSet::take_or_open(const config::ListenerOptions& listen
 base::Result<void> ListenSet::open_one(const config::ListenerOptions& options, ListenerPlan& plan,
                                        std::size_t workers, Entry& entry) {
   plan.clients = std::make_shared<front::ClientLimit>(options.max_clients);
-  auto address = address_of(options.endpoint);
+  auto address = listen_address_of(options.endpoint);
   if (!address) {
     return std::move(address).error();
   }

@@ -122,7 +122,7 @@ void let_scripts_decide(front::ServiceOptions& service) {
   service.cut_line = pool::kMcpFailureLine;
 }
 
-int fail(const std::string& text) {
+int fail_start(const std::string& text) {
   static_cast<void>(std::fprintf(stderr, "kvferry: %s\n", text.c_str()));
   return 1;
 }
@@ -213,14 +213,14 @@ int run_memcached(const std::vector<std::string>& arguments) {
   MemcachedOptions& options = line.options;
   auto listeners = resolve_listeners(options.listeners);
   if (!listeners) {
-    return fail(listeners.error().text());
+    return fail_start(listeners.error().text());
   }
   options.listeners = std::move(listeners).value();
   net::TlsContextPtr tls;
   if (options.has_tls) {
     auto opened = net::TlsContext::open(options.tls, "-Z", nullptr);
     if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
-      return fail("-Z: " + problem->text);
+      return fail_start("-Z: " + problem->text);
     }
     tls = std::get<net::TlsContextPtr>(std::move(opened));
     if (const std::string warning = tls->validity_warning(); !warning.empty()) {
@@ -228,10 +228,10 @@ int run_memcached(const std::vector<std::string>& arguments) {
     }
   }
   if (const std::string problem = become(options.user); !problem.empty()) {
-    return fail(problem);
+    return fail_start(problem);
   }
   if (options.is_daemon && daemon(1, 0) != 0) {
-    return fail("cannot run in the background");
+    return fail_start("cannot run in the background");
   }
   ServerOptions server;
   take_test_hooks(server);

@@ -8,7 +8,7 @@ namespace {
 
 using Value = MemcachedSuboption::Value;
 
-constexpr std::array<MemcachedOption, 40> kOptions = {{
+constexpr std::array<MemcachedOption, 40> kMemcachedOptions = {{
     {'p', "port", true},
     {'U', "udp-port", true},
     {'s', "unix-socket", true},
@@ -116,14 +116,14 @@ constexpr std::array<MemcachedSuboption, 59> kSuboptions = {{
 }  // namespace
 
 std::span<const MemcachedOption> memcached_options() noexcept {
-  return kOptions;
+  return kMemcachedOptions;
 }
 
 const MemcachedOption* find_memcached_option(char letter) noexcept {
   const auto* const found =
-      std::find_if(kOptions.begin(), kOptions.end(),
+      std::find_if(kMemcachedOptions.begin(), kMemcachedOptions.end(),
                    [&](const MemcachedOption& option) { return option.letter == letter; });
-  return found == kOptions.end() ? nullptr : found;
+  return found == kMemcachedOptions.end() ? nullptr : found;
 }
 
 const MemcachedSuboption* find_memcached_suboption(std::string_view name) noexcept {
@@ -138,7 +138,7 @@ const MemcachedSuboption* find_memcached_suboption(std::string_view name) noexce
 
 std::string memcached_options_allowed() {
   std::string text = "Allowed are";
-  for (const MemcachedOption& option : kOptions) {
+  for (const MemcachedOption& option : kMemcachedOptions) {
     text += std::string(" -") + option.letter + "/--" + std::string(option.name);
   }
   return text + ".";

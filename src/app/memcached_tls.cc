@@ -5,6 +5,8 @@
 #include <charconv>
 #include <optional>
 
+#include "app/stat_line.h"
+
 namespace kvferry::app {
 namespace {
 
@@ -20,7 +22,7 @@ constexpr std::array<std::string_view, 4> kVersions = {"tlsv1.0", "tlsv1.1", "tl
 constexpr std::array<std::string_view, 2> kKeyFormats = {"PEM", "DER"};
 constexpr std::uint32_t kBufferKilobytesMax = 1024 * 1024;
 
-std::optional<std::uint32_t> read_number(std::string_view text) {
+std::optional<std::uint32_t> read_tls_number(std::string_view text) {
   std::uint32_t number = 0;
   const char* const begin = text.data();
   const char* const end = begin + text.size();
@@ -36,13 +38,9 @@ std::optional<std::size_t> find(const std::array<std::string_view, Size>& words,
   if (word != words.end()) {
     return static_cast<std::size_t>(word - words.begin());
   }
-  const auto number = read_number(text);
+  const auto number = read_tls_number(text);
   const bool is_one = number && *number >= first && *number - first < Size;
   return is_one ? std::optional<std::size_t>(*number - first) : std::nullopt;
-}
-
-void line(std::string& out, std::string_view name, std::string_view value) {
-  out.append("STAT ").append(name).append(" ").append(value).append("\r\n");
 }
 
 std::string_view yes_no(bool flag) {
@@ -76,7 +74,7 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
   } else if (name.ends_with("ssl_kernel_tls")) {
     options.wants_kernel_tls = !name.starts_with("no_");
   } else if (name == "ssl_verify_mode") {
-    const auto mode = read_number(value);
+    const auto mode = read_tls_number(value);
     if (!mode || *mode >= kVerifyModes.size()) {
       return "0 (none), 1 (request), 2 (require) or 3 (once)";
     }
@@ -94,7 +92,7 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
     }
     tls.min_version = static_cast<TlsVersion>(*version);
   } else {
-    const auto kilobytes = read_number(value);
+    const auto kilobytes = read_tls_number(value);
     if (!kilobytes || *kilobytes > kBufferKilobytesMax) {
       return "kilobytes, up to 1048576";
     }
@@ -105,17 +103,18 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
 
 void append_tls_settings(const MemcachedOptions& options, std::string& out) {
   const net::TlsOptions& tls = options.tls;
-  line(out, "ssl_enabled", yes_no(options.has_tls));
-  line(out, "ssl_chain_cert", or_null(tls.cert, "(null)"));
-  line(out, "ssl_key", or_null(tls.key, "(null)"));
-  line(out, "ssl_verify_mode", std::to_string(verify_number(tls.verify)));
-  line(out, "ssl_keyformat", std::to_string(static_cast<int>(tls.key_format) + 1));
-  line(out, "ssl_ciphers", or_null(tls.ciphers, "NULL"));
-  line(out, "ssl_ca_cert", or_null(tls.ca, "NULL"));
-  line(out, "ssl_wbuf_size", std::to_string(std::uint64_t{options.tls_buffer_kilobytes} * 1024));
-  line(out, "ssl_session_cache", yes_no(tls.has_session_cache));
-  line(out, "ssl_kernel_tls", yes_no(options.wants_kernel_tls));
-  line(out, "ssl_min_version", kVersions[static_cast<std::size_t>(tls.min_version)]);
+  stat_line(out, "ssl_enabled", yes_no(options.has_tls));
+  stat_line(out, "ssl_chain_cert", or_null(tls.cert, "(null)"));
+  stat_line(out, "ssl_key", or_null(tls.key, "(null)"));
+  stat_line(out, "ssl_verify_mode", std::to_string(verify_number(tls.verify)));
+  stat_line(out, "ssl_keyformat", std::to_string(static_cast<int>(tls.key_format) + 1));
+  stat_line(out, "ssl_ciphers", or_null(tls.ciphers, "NULL"));
+  stat_line(out, "ssl_ca_cert", or_null(tls.ca, "NULL"));
+  stat_line(out, "ssl_wbuf_size",
+            std::to_string(std::uint64_t{options.tls_buffer_kilobytes} * 1024));
+  stat_line(out, "ssl_session_cache", yes_no(tls.has_session_cache));
+  stat_line(out, "ssl_kernel_tls", yes_no(options.wants_kernel_tls));
+  stat_line(out, "ssl_min_version", kVersions[static_cast<std::size_t>(tls.min_version)]);
 }
 
 }  // namespace kvferry::app

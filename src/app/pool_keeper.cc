@@ -16,8 +16,8 @@ namespace {
 constexpr base::Millis kFlushTimeout{30'000};
 
 /// A name is looked up again when its time to live ends, within these bounds.
-constexpr base::Seconds kLookupMin{1};
-constexpr base::Seconds kLookupMax{60};
+constexpr base::Seconds kServerLookupMin{1};
+constexpr base::Seconds kServerLookupMax{60};
 
 bool is_same_server(const pool::ServerOptions& left, const pool::ServerOptions& right) {
   return left.host == right.host && left.port == right.port && left.name == right.name &&
@@ -183,7 +183,7 @@ void PoolKeeper::look_up(Server& server) {
     return;
   }
   server.lookup_timer.cancel();
-  server.next_lookup = context_.loop.now() + kLookupMin;
+  server.next_lookup = context_.loop.now() + kServerLookupMin;
   const pool::ServerOptions& options = options_.servers[server.index];
   context_.resolver.resolve(
       options.host, options.port,
@@ -196,7 +196,7 @@ void PoolKeeper::look_up(Server& server) {
 
 void PoolKeeper::on_resolved(Server& server, base::Result<net::Resolution> outcome) {
   server.is_looking_up = false;
-  base::Seconds again = kLookupMin;
+  base::Seconds again = kServerLookupMin;
   if (!outcome) {
     context_.log.write(base::LogLevel::Warning, "pool", "cannot resolve the name of a backend",
                        {{"pool", options_.name},
@@ -204,8 +204,8 @@ void PoolKeeper::on_resolved(Server& server, base::Result<net::Resolution> outco
                         {"error", outcome.error().text()}});
     again = base::Seconds(5);
   } else {
-    again =
-        std::clamp(outcome->ttl.count() == 0 ? kLookupMax : outcome->ttl, kLookupMin, kLookupMax);
+    again = std::clamp(outcome->ttl.count() == 0 ? kServerLookupMax : outcome->ttl,
+                       kServerLookupMin, kServerLookupMax);
     const auto& addresses = outcome->addresses;
     // The address in use is kept for as long as the name still has it.
     const bool is_kept = server.address.is_set() && std::find(addresses.begin(), addresses.end(),

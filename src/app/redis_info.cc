@@ -16,10 +16,10 @@ namespace {
 
 using Sources = RedisInfoSources;
 
-const std::chrono::steady_clock::time_point kStarted = std::chrono::steady_clock::now();
+const std::chrono::steady_clock::time_point kUptimeOrigin = std::chrono::steady_clock::now();
 
 template <typename Value>
-void line(std::string& out, std::string_view name, const Value& value) {
+void figure_line(std::string& out, std::string_view name, const Value& value) {
   info_line(out, name, fmt::format("{}", value));
 }
 
@@ -37,20 +37,20 @@ std::string human(std::uint64_t bytes) {
 
 void server(const Sources& sources, std::string& out) {
   const auto uptime =
-      std::chrono::duration_cast<base::Seconds>(std::chrono::steady_clock::now() - kStarted)
+      std::chrono::duration_cast<base::Seconds>(std::chrono::steady_clock::now() - kUptimeOrigin)
           .count();
   const auto now = std::chrono::system_clock::now().time_since_epoch();
-  line(out, "redis_version", sources.asker.server_version);
-  line(out, "redis_mode", sources.asker.cluster == nullptr ? "standalone" : "cluster");
-  line(out, "kvferry_version", kVersion);
-  line(out, "os", "Linux");
-  line(out, "arch_bits", sizeof(void*) * 8);
-  line(out, "multiplexing_api", sources.io_engine);
-  line(out, "process_id", getpid());
-  line(out, "server_time_usec", std::chrono::duration_cast<base::Micros>(now).count());
-  line(out, "uptime_in_seconds", uptime);
-  line(out, "uptime_in_days", uptime / 86400);
-  line(out, "io_threads_active", sources.workers);
+  figure_line(out, "redis_version", sources.asker.server_version);
+  figure_line(out, "redis_mode", sources.asker.cluster == nullptr ? "standalone" : "cluster");
+  figure_line(out, "kvferry_version", kVersion);
+  figure_line(out, "os", "Linux");
+  figure_line(out, "arch_bits", sizeof(void*) * 8);
+  figure_line(out, "multiplexing_api", sources.io_engine);
+  figure_line(out, "process_id", getpid());
+  figure_line(out, "server_time_usec", std::chrono::duration_cast<base::Micros>(now).count());
+  figure_line(out, "uptime_in_seconds", uptime);
+  figure_line(out, "uptime_in_days", uptime / 86400);
+  figure_line(out, "io_threads_active", sources.workers);
 }
 
 /// Clients that wait for something to come.
@@ -63,11 +63,11 @@ std::uint64_t count_waiting(StatsRegistry& registry) {
 }
 
 void clients(const Sources& sources, std::string& out) {
-  line(out, "connected_clients", sum_fronts(sources.registry).connections);
-  line(out, "cluster_connections", 0);
-  line(out, "maxclients", sources.clients.max());
-  line(out, "blocked_clients", count_waiting(sources.registry));
-  line(out, "tracking_clients", 0);
+  figure_line(out, "connected_clients", sum_fronts(sources.registry).connections);
+  figure_line(out, "cluster_connections", 0);
+  figure_line(out, "maxclients", sources.clients.max());
+  figure_line(out, "blocked_clients", count_waiting(sources.registry));
+  figure_line(out, "tracking_clients", 0);
 }
 
 void memory(const Sources& sources, std::string& out) {
@@ -75,22 +75,22 @@ void memory(const Sources& sources, std::string& out) {
   const std::uint64_t used = store.allocated_bytes + sources.budget.used_bytes();
   const std::uint64_t resident = base::read_process_usage().resident_bytes;
   const std::uint64_t most = sources.serves_store() ? store.limit_maxbytes : 0;
-  line(out, "used_memory", used);
-  line(out, "used_memory_human", human(used));
-  line(out, "used_memory_rss", resident);
-  line(out, "used_memory_rss_human", human(resident));
-  line(out, "used_memory_dataset", store.bytes);
-  line(out, "maxmemory", most);
-  line(out, "maxmemory_human", human(most));
-  line(out, "maxmemory_policy", sources.serves_store() ? "allkeys-lru" : "noeviction");
-  line(out, "mem_clients_normal", sources.budget.used_bytes());
+  figure_line(out, "used_memory", used);
+  figure_line(out, "used_memory_human", human(used));
+  figure_line(out, "used_memory_rss", resident);
+  figure_line(out, "used_memory_rss_human", human(resident));
+  figure_line(out, "used_memory_dataset", store.bytes);
+  figure_line(out, "maxmemory", most);
+  figure_line(out, "maxmemory_human", human(most));
+  figure_line(out, "maxmemory_policy", sources.serves_store() ? "allkeys-lru" : "noeviction");
+  figure_line(out, "mem_clients_normal", sources.budget.used_bytes());
 }
 
 void persistence(const Sources& /*sources*/, std::string& out) {
-  line(out, "loading", 0);
-  line(out, "async_loading", 0);
-  line(out, "rdb_bgsave_in_progress", 0);
-  line(out, "aof_enabled", 0);
+  figure_line(out, "loading", 0);
+  figure_line(out, "async_loading", 0);
+  figure_line(out, "rdb_bgsave_in_progress", 0);
+  figure_line(out, "aof_enabled", 0);
 }
 
 void stats(const Sources& sources, std::string& out) {
@@ -109,27 +109,27 @@ void stats(const Sources& sources, std::string& out) {
   const auto kilobytes = [](std::uint64_t bytes) {
     return fmt::format("{:.2f}", static_cast<double>(bytes) / kKilobyte);
   };
-  line(out, "total_connections_received", fronts.connections_accepted);
-  line(out, "total_commands_processed", commands);
-  line(out, "instantaneous_ops_per_sec", rates[0]);
-  line(out, "total_net_input_bytes", fronts.bytes_received);
-  line(out, "total_net_output_bytes", fronts.bytes_sent);
-  line(out, "instantaneous_input_kbps", kilobytes(rates[1]));
-  line(out, "instantaneous_output_kbps", kilobytes(rates[2]));
-  line(out, "rejected_connections", fronts.connections_rejected);
-  line(out, "evicted_keys", sources.store.snapshot().evictions);
+  figure_line(out, "total_connections_received", fronts.connections_accepted);
+  figure_line(out, "total_commands_processed", commands);
+  figure_line(out, "instantaneous_ops_per_sec", rates[0]);
+  figure_line(out, "total_net_input_bytes", fronts.bytes_received);
+  figure_line(out, "total_net_output_bytes", fronts.bytes_sent);
+  figure_line(out, "instantaneous_input_kbps", kilobytes(rates[1]));
+  figure_line(out, "instantaneous_output_kbps", kilobytes(rates[2]));
+  figure_line(out, "rejected_connections", fronts.connections_rejected);
+  figure_line(out, "evicted_keys", sources.store.snapshot().evictions);
   const PubsubSums pubsub = sum_pubsubs(sources.registry);
-  line(out, "pubsub_channels", pubsub.heard[0]);
-  line(out, "pubsub_patterns", pubsub.heard[1]);
-  line(out, "pubsubshard_channels", pubsub.heard[2]);
-  line(out, "total_error_replies", errors);
-  line(out, "monitor_lines_dropped", sources.console.monitor_lines_lost.load());
+  figure_line(out, "pubsub_channels", pubsub.heard[0]);
+  figure_line(out, "pubsub_patterns", pubsub.heard[1]);
+  figure_line(out, "pubsubshard_channels", pubsub.heard[2]);
+  figure_line(out, "total_error_replies", errors);
+  figure_line(out, "monitor_lines_dropped", sources.console.monitor_lines_lost.load());
 }
 
 void replication(const Sources& /*sources*/, std::string& out) {
-  line(out, "role", "master");
-  line(out, "connected_slaves", 0);
-  line(out, "master_repl_offset", 0);
+  figure_line(out, "role", "master");
+  figure_line(out, "connected_slaves", 0);
+  figure_line(out, "master_repl_offset", 0);
 }
 
 void cpu(const Sources& /*sources*/, std::string& out) {
@@ -137,8 +137,8 @@ void cpu(const Sources& /*sources*/, std::string& out) {
   const auto seconds = [](base::Micros micros) {
     return fmt::format("{:.6f}", static_cast<double>(micros.count()) / 1e6);
   };
-  line(out, "used_cpu_sys", seconds(usage.cpu_system));
-  line(out, "used_cpu_user", seconds(usage.cpu_user));
+  figure_line(out, "used_cpu_sys", seconds(usage.cpu_system));
+  figure_line(out, "used_cpu_user", seconds(usage.cpu_user));
 }
 
 void command_stats(const Sources& sources, std::string& out) {
@@ -146,26 +146,27 @@ void command_stats(const Sources& sources, std::string& out) {
     const std::uint64_t micros = command.latency.sum_us();
     const double per_call =
         command.calls == 0 ? 0 : static_cast<double>(micros) / static_cast<double>(command.calls);
-    line(out, fmt::format("cmdstat_{}", redis::command(id).name),
-         fmt::format("calls={},usec={},usec_per_call={:.2f},rejected_calls={},failed_calls={}",
-                     command.calls, micros, per_call, command.rejected, command.failed));
+    figure_line(
+        out, fmt::format("cmdstat_{}", redis::command(id).name),
+        fmt::format("calls={},usec={},usec_per_call={:.2f},rejected_calls={},failed_calls={}",
+                    command.calls, micros, per_call, command.rejected, command.failed));
   }
 }
 
 void error_stats(const Sources& sources, std::string& out) {
   for (const auto& [kind, count] : sources.figures.fronts().errors) {
-    line(out, fmt::format("errorstat_{}", kind), fmt::format("count={}", count));
+    figure_line(out, fmt::format("errorstat_{}", kind), fmt::format("count={}", count));
   }
 }
 
 void cluster(const Sources& sources, std::string& out) {
-  line(out, "cluster_enabled", sources.asker.cluster == nullptr ? 0 : 1);
+  figure_line(out, "cluster_enabled", sources.asker.cluster == nullptr ? 0 : 1);
 }
 
 /// Of a pool the servers know; the line is there because tools look for it.
 void keyspace(const Sources& sources, std::string& out) {
   const std::uint64_t keys = sources.serves_store() ? sources.store.snapshot().curr_items : 0;
-  line(out, "db0", fmt::format("keys={},expires=0,avg_ttl=0", keys));
+  figure_line(out, "db0", fmt::format("keys={},expires=0,avg_ttl=0", keys));
 }
 
 struct Section {

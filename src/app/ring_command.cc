@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "app/exit_status.h"
 #include "cluster/ring.h"
 #include "cluster/ring_changes.h"
 #include "cluster/ring_survey.h"
@@ -17,13 +18,12 @@ namespace {
 using cluster::Ring;
 using cluster::RingNode;
 
-constexpr int kExitUsage = 2;
 constexpr std::size_t kBarColumns = 64;
 // What stands for the nodes of a rack in its bar; further ones share the last sign.
 constexpr std::string_view kSigns =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789*";
 constexpr std::size_t kTokensShown = 4;
-constexpr std::string_view kUsage =
+constexpr std::string_view kRingUsage =
     "usage: kvferry ring [--add SEED]... [--remove NODE]... FILE...\n"
     "Shows the ring that the files of its nodes describe (one file a node, as Dynomite has them):\n"
     "who has which part of the keys, where files disagree, and what a change would move.\n"
@@ -231,8 +231,8 @@ class RingExplainer final : public KeyExplainer {
   std::FILE* out_;
 };
 
-int usage_error(std::string_view what) {
-  fmt::print(stderr, "kvferry ring: {}\n{}", what, kUsage);
+int ring_usage_error(std::string_view what) {
+  fmt::print(stderr, "kvferry ring: {}\n{}", what, kRingUsage);
   return kExitUsage;
 }
 
@@ -274,7 +274,7 @@ int run_ring(const std::vector<std::string>& arguments) {
   for (std::size_t at = 0; at < arguments.size(); ++at) {
     const std::string& word = arguments[at];
     if (word == "-h" || word == "--help") {
-      fmt::print(stdout, "{}", kUsage);
+      fmt::print(stdout, "{}", kRingUsage);
       return 0;
     }
     if (word == "-c") {
@@ -282,18 +282,18 @@ int run_ring(const std::vector<std::string>& arguments) {
     }
     if (word != "--add" && word != "--remove") {
       if (word.starts_with('-')) {
-        return usage_error(fmt::format("unknown option '{}'", word));
+        return ring_usage_error(fmt::format("unknown option '{}'", word));
       }
       options.paths.push_back(word);
       continue;
     }
     if (++at == arguments.size()) {
-      return usage_error(fmt::format("'{}' needs a value", word));
+      return ring_usage_error(fmt::format("'{}' needs a value", word));
     }
     (word == "--add" ? options.added : options.removed).push_back(arguments[at]);
   }
   if (options.paths.empty()) {
-    return usage_error("no file given");
+    return ring_usage_error("no file given");
   }
   return run_ring(options, stdout, stderr);
 }

@@ -133,7 +133,7 @@ std::string fields_text(const std::array<std::string_view, Count>& fields, const
   return text;
 }
 
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
   std::string out = "\"";
   for (const char byte : text) {
     if (byte == '"' || byte == '\\') {
@@ -225,7 +225,7 @@ std::string servers_of(const cluster::NodePlan& plan, std::uint32_t number) {
   for (std::uint32_t node = 0; node < ring.nodes().size(); ++node) {
     if (ring.rack_of(node) == number) {
       const cluster::PeerPlace& place = plan.places[node];
-      const std::string host = quoted(place.host);
+      const std::string host = in_quotes(place.host);
       servers.push_back(fmt::format("{{\"name\":{},\"host\":{},\"port\":{},\n\"token\":{}\n}}",
                                     host, host, place.port,
                                     ring.nodes()[node].tokens.front().magnitude));
@@ -251,8 +251,8 @@ std::string compose_ring_info(const cluster::NodeConfig& config, const admin::Me
   const auto now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
   std::string text = fmt::format(
       R"({{"service":"dynomite","source":{},"version":{},"uptime":{},"timestamp":{},"rack":{},"dc":{},)",
-      quoted(host_name()), quoted(model.process.version), model.process.uptime.count(), now,
-      quoted(config.rack), quoted(config.datacenter));
+      in_quotes(host_name()), in_quotes(model.process.version), model.process.uptime.count(), now,
+      in_quotes(config.rack), in_quotes(config.datacenter));
   text += fmt::format(R"("latency_max":{},"latency_999th":{},"latency_99th":{},"latency_95th":{},)",
                       latency.quantile_us(1), latency.quantile_us(0.999), latency.quantile_us(0.99),
                       latency.quantile_us(0.95));
@@ -262,7 +262,7 @@ std::string compose_ring_info(const cluster::NodeConfig& config, const admin::Me
   text += fmt::format(
       R"(,"alloc_msgs":0,"free_msgs":0,"alloc_mbufs":0,"free_mbufs":0,"dyn_memory":{},)",
       model.process.usage.resident_bytes / 1024);
-  text += quoted(config.name) + ":{";
+  text += in_quotes(config.name) + ":{";
   text += fields_text(kPoolFields,
                       {{"client_connections", connections},
                        {"client_read_requests", ring("reads")},
@@ -275,7 +275,7 @@ std::string compose_ring_info(const cluster::NodeConfig& config, const admin::Me
                        {"peer_connections", value_of(model.ring_now, "peer_links")},
                        {"peer_requests", ring("peer_requests")},
                        {"peer_mismatch_requests", ring("peer_mismatches")}});
-  text += "," + quoted(config.store.to_string()) + ":{";
+  text += "," + in_quotes(config.store.to_string()) + ":{";
   text += fields_text(kServerFields,
                       {{"in_queue", store.inflight}, {"in_queue_bytes", store.queue_bytes}});
   return text + "}}}\n";
@@ -289,9 +289,9 @@ std::string describe_ring(const cluster::NodePlan& plan) {
     for (std::uint32_t rack = 0; rack < datacenter.rack_count; ++rack) {
       const std::uint32_t number = datacenter.first_rack + rack;
       racks.push_back(fmt::format(R"({{"name":{},"servers": [{}]}})",
-                                  quoted(ring.racks()[number].name), servers_of(plan, number)));
+                                  in_quotes(ring.racks()[number].name), servers_of(plan, number)));
     }
-    datacenters.push_back(fmt::format(R"({{"name":{},"racks": [{}]}})", quoted(datacenter.name),
+    datacenters.push_back(fmt::format(R"({{"name":{},"racks": [{}]}})", in_quotes(datacenter.name),
                                       fmt::join(racks, ",")));
   }
   return fmt::format("{{\"dcs\": [{}]}}\n", fmt::join(datacenters, ","));

@@ -18,7 +18,7 @@ namespace kvferry::app {
 namespace {
 
 /// Read from the file at a time.
-constexpr std::size_t kReadBytes = std::size_t{256} * 1024;
+constexpr std::size_t kSnapshotReadBytes = std::size_t{256} * 1024;
 /// Only the owner reads and writes: values are nobody else's.
 constexpr mode_t kFileMode = 0600;
 /// After so many buckets of the store, or so many bytes, a writer asks whether it has to stop.
@@ -97,14 +97,14 @@ class WithoutSizeSignal {
   void (*before_)(int);
 };
 
-std::string folder_of(const std::string& path) {
+std::string snapshot_folder_of(const std::string& path) {
   const std::size_t slash = path.rfind('/');
   return slash == std::string::npos ? "." : path.substr(0, std::max<std::size_t>(slash, 1));
 }
 
 /// Makes a rename last through a crash of the machine.
 int sync_folder(const std::string& path) {
-  const File folder(open(folder_of(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const File folder(open(snapshot_folder_of(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   return folder.is_open() && fsync(folder.descriptor()) == 0 ? 0 : errno;
 }
 
@@ -150,7 +150,7 @@ base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, con
                                                           std::to_string(reader.error()->at) +
                                                           ": " + reader.error()->text);
   };
-  std::vector<char> buffer(kReadBytes);
+  std::vector<char> buffer(kSnapshotReadBytes);
   for (;;) {
     const ssize_t count = ::read(file.descriptor(), buffer.data(), buffer.size());
     if (count < 0 && errno == EINTR) {

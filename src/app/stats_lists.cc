@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "app/memcached_tls.h"
+#include "app/stat_line.h"
 #include "net/address.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
@@ -28,14 +29,8 @@ constexpr std::size_t kCachedumpBytesMax = std::size_t{2} << 20;
 /// Classes that a memcached may have.
 constexpr std::uint32_t kClassMax = 63;
 
-void line(std::string& out, std::string_view name, std::string_view value) {
-  out.append("STAT ").append(name).append(" ").append(value).append("\r\n");
-}
-void line(std::string& out, std::string_view name, std::uint64_t value) {
-  line(out, name, std::string_view(std::to_string(value)));
-}
 void flag(std::string& out, std::string_view name, bool value) {
-  line(out, name, std::string_view(value ? "yes" : "no"));
+  stat_line(out, name, std::string_view(value ? "yes" : "no"));
 }
 
 /// "tcp:127.0.0.1:5", "tcp6:[::1]:5", "unix:/path".
@@ -107,45 +102,46 @@ std::string_view find_stats_list(std::string_view word) noexcept {
 void append_settings(const StatsSources& sources, std::string& out) {
   const MemcachedOptions& options = sources.options;
   const store::StoreConfig& store = sources.store.config();
-  line(out, "maxbytes", sources.store.limit_bytes());
-  line(out, "maxconns", sources.clients.max());
-  line(out, "tcpport", options.listeners.empty() ? 0U : options.listeners.front().endpoint.port);
-  line(out, "udpport", 0);
-  line(out, "inter", std::string_view("NULL"));
-  line(out, "verbosity", options.verbosity);
-  line(out, "oldest", 0);
-  line(out, "evictions", std::string_view(store.is_evicting ? "on" : "off"));
-  line(out, "domain_socket", std::string_view("NULL"));
-  line(out, "umask", std::string_view("700"));
-  line(out, "chunk_size", store::Record::kHeadBytes);
-  line(out, "growth_factor", std::string_view("1.00"));
-  line(out, "num_threads", sources.threads);
-  line(out, "num_threads_per_udp", 0);
-  line(out, "stat_key_prefix", std::string_view(&options.prefix_delimiter, 1));
+  stat_line(out, "maxbytes", sources.store.limit_bytes());
+  stat_line(out, "maxconns", sources.clients.max());
+  stat_line(out, "tcpport",
+            options.listeners.empty() ? 0U : options.listeners.front().endpoint.port);
+  stat_line(out, "udpport", 0);
+  stat_line(out, "inter", std::string_view("NULL"));
+  stat_line(out, "verbosity", options.verbosity);
+  stat_line(out, "oldest", 0);
+  stat_line(out, "evictions", std::string_view(store.is_evicting ? "on" : "off"));
+  stat_line(out, "domain_socket", std::string_view("NULL"));
+  stat_line(out, "umask", std::string_view("700"));
+  stat_line(out, "chunk_size", store::Record::kHeadBytes);
+  stat_line(out, "growth_factor", std::string_view("1.00"));
+  stat_line(out, "num_threads", sources.threads);
+  stat_line(out, "num_threads_per_udp", 0);
+  stat_line(out, "stat_key_prefix", std::string_view(&options.prefix_delimiter, 1));
   flag(out, "detail_enabled", sources.prefixes.is_on());
-  line(out, "reqs_per_event", options.requests_per_turn);
+  stat_line(out, "reqs_per_event", options.requests_per_turn);
   flag(out, "cas_enabled", store.has_cas);
-  line(out, "tcp_backlog", options.listeners.empty() ? 0U : options.listeners.front().backlog);
-  line(out, "binding_protocol", protocol_name(options));
+  stat_line(out, "tcp_backlog", options.listeners.empty() ? 0U : options.listeners.front().backlog);
+  stat_line(out, "binding_protocol", protocol_name(options));
   flag(out, "auth_enabled_sasl", false);
   flag(out, "auth_enabled_ascii", !options.auth_file.empty());
-  line(out, "item_size_max", store.item_bytes_max);
+  stat_line(out, "item_size_max", store.item_bytes_max);
   flag(out, "maxconns_fast", true);
-  line(out, "hashpower_init", 0);
+  stat_line(out, "hashpower_init", 0);
   flag(out, "slab_reassign", false);
-  line(out, "slab_automove", 0);
-  line(out, "slab_chunk_max", store::kInlineBytesMax);
+  stat_line(out, "slab_automove", 0);
+  stat_line(out, "slab_chunk_max", store::kInlineBytesMax);
   flag(out, "lru_crawler", true);
-  line(out, "lru_crawler_sleep", 0);
-  line(out, "lru_crawler_tocrawl", 0);
-  line(out, "tail_repair_time", 0);
+  stat_line(out, "lru_crawler_sleep", 0);
+  stat_line(out, "lru_crawler_tocrawl", 0);
+  stat_line(out, "tail_repair_time", 0);
   flag(out, "flush_enabled", options.allows_flush);
   flag(out, "dump_enabled", options.allows_dump);
-  line(out, "hash_algorithm", std::string_view("xxh3"));
+  stat_line(out, "hash_algorithm", std::string_view("xxh3"));
   flag(out, "lru_maintainer_thread", false);
   flag(out, "lru_segmented", true);
-  line(out, "hot_lru_pct", 10);
-  line(out, "idle_timeout", options.idle_timeout_seconds);
+  stat_line(out, "hot_lru_pct", 10);
+  stat_line(out, "idle_timeout", options.idle_timeout_seconds);
   flag(out, "track_sizes", false);
   flag(out, "inline_ascii_response", false);
   flag(out, "shutdown_command", options.allows_shutdown);
@@ -161,7 +157,7 @@ void append_items(const StatsSources& sources, std::string& out) {
     return;
   }
   const auto add = [&](std::string_view name, std::uint64_t value) {
-    line(out, "items:" + std::to_string(route::kOnlyClass) + ":" + std::string(name), value);
+    stat_line(out, "items:" + std::to_string(route::kOnlyClass) + ":" + std::string(name), value);
   };
   add("number", stats.curr_items);
   for (const char* name :
@@ -198,7 +194,7 @@ void append_slabs(const StatsSources& sources, std::string& out) {
   const bool has_items = stats.curr_items != 0;
   if (has_items) {
     const auto add = [&](std::string_view name, std::uint64_t value) {
-      line(out, std::to_string(route::kOnlyClass) + ":" + std::string(name), value);
+      stat_line(out, std::to_string(route::kOnlyClass) + ":" + std::string(name), value);
     };
     const std::uint64_t frames = stats.allocated_bytes / store::kFrameBytes;
     add("chunk_size", store::kFrameBytes);
@@ -217,8 +213,8 @@ void append_slabs(const StatsSources& sources, std::string& out) {
     add("cas_badval", total(StoreCount::CasBadval));
     add("touch_hits", total(StoreCount::TouchHits));
   }
-  line(out, "active_slabs", has_items ? 1U : 0U);
-  line(out, "total_malloced", stats.allocated_bytes);
+  stat_line(out, "active_slabs", has_items ? 1U : 0U);
+  stat_line(out, "total_malloced", stats.allocated_bytes);
 }
 
 void append_connections(const StatsSources& sources, std::string& out) {
@@ -245,13 +241,13 @@ void append_connections(const StatsSources& sources, std::string& out) {
             return address.ends_with(local.substr(port)) || local == "unix:" + address;
           });
       if (is_client) {
-        line(out, number + ":addr", std::string_view(name_of(peer, peer_size)));
-        line(out, number + ":listen_addr", std::string_view(local));
-        line(out, number + ":state", std::string_view("conn_read"));
+        stat_line(out, number + ":addr", std::string_view(name_of(peer, peer_size)));
+        stat_line(out, number + ":listen_addr", std::string_view(local));
+        stat_line(out, number + ":state", std::string_view("conn_read"));
       }
     } else {
-      line(out, number + ":addr", std::string_view(local));
-      line(out, number + ":state", std::string_view("conn_listening"));
+      stat_line(out, number + ":addr", std::string_view(local));
+      stat_line(out, number + ":state", std::string_view("conn_listening"));
     }
   }
 }

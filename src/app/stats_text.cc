@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "app/front_sums.h"
+#include "app/stat_line.h"
 #include "app/stats_lists.h"
 #include "app/version.h"
 
@@ -18,13 +19,6 @@ namespace {
 
 /// When this process began; what uptime counts from.
 const std::chrono::steady_clock::time_point kStarted = std::chrono::steady_clock::now();
-
-void line(std::string& out, std::string_view name, std::string_view value) {
-  out.append("STAT ").append(name).append(" ").append(value).append("\r\n");
-}
-void line(std::string& out, std::string_view name, std::uint64_t value) {
-  line(out, name, std::to_string(value));
-}
 
 std::string seconds_of(const timeval& time) {
   std::string micros = std::to_string(time.tv_usec);
@@ -39,46 +33,47 @@ void general(const StatsSources& sources, std::string& out) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto uptime =
       std::chrono::duration_cast<std::chrono::seconds>(std::chrono::steady_clock::now() - kStarted);
-  line(out, "pid", static_cast<std::uint64_t>(getpid()));
-  line(out, "uptime", static_cast<std::uint64_t>(uptime.count()));
-  line(out, "time",
-       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::seconds>(now).count()));
-  line(out, "version", kProtocolVersion);
-  line(out, "pointer_size", sizeof(void*) * 8);
-  line(out, "rusage_user", seconds_of(usage.ru_utime));
-  line(out, "rusage_system", seconds_of(usage.ru_stime));
-  line(out, "max_connections", sources.clients.max());
-  line(out, "curr_connections", sums.connections);
-  line(out, "total_connections", sums.accepted);
-  line(out, "rejected_connections", sums.rejected);
-  line(out, "auth_cmds", sums.authentications);
-  line(out, "auth_errors", sums.authentications_failed);
-  line(out, "bytes_read", sums.bytes_received);
-  line(out, "bytes_written", sums.bytes_sent);
-  line(out, "accepting_conns", 1);
-  line(out, "threads", sources.threads);
+  stat_line(out, "pid", static_cast<std::uint64_t>(getpid()));
+  stat_line(out, "uptime", static_cast<std::uint64_t>(uptime.count()));
+  stat_line(
+      out, "time",
+      static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::seconds>(now).count()));
+  stat_line(out, "version", kProtocolVersion);
+  stat_line(out, "pointer_size", sizeof(void*) * 8);
+  stat_line(out, "rusage_user", seconds_of(usage.ru_utime));
+  stat_line(out, "rusage_system", seconds_of(usage.ru_stime));
+  stat_line(out, "max_connections", sources.clients.max());
+  stat_line(out, "curr_connections", sums.connections);
+  stat_line(out, "total_connections", sums.accepted);
+  stat_line(out, "rejected_connections", sums.rejected);
+  stat_line(out, "auth_cmds", sums.authentications);
+  stat_line(out, "auth_errors", sums.authentications_failed);
+  stat_line(out, "bytes_read", sums.bytes_received);
+  stat_line(out, "bytes_written", sums.bytes_sent);
+  stat_line(out, "accepting_conns", 1);
+  stat_line(out, "threads", sources.threads);
   const watch::HubStats watched = sources.watch.stats();
-  line(out, "log_worker_written", watched.written);
-  line(out, "log_watcher_skipped", watched.skipped);
-  line(out, "log_watcher_sent", watched.sent);
-  line(out, "log_watchers", watched.watchers);
-  line(out, "proxy_conn_requests",
-       sums.of({Command::Get, Command::Gets, Command::Gat, Command::Gats, Command::Set,
-                Command::Add, Command::Replace, Command::Append, Command::Prepend, Command::Cas,
-                Command::Incr, Command::Decr, Command::Touch, Command::Delete, Command::Mg,
-                Command::Ms, Command::Md, Command::Ma, Command::Me}));
-  line(out, "proxy_conn_errors", sums.parse_errors);
-  line(out, "proxy_conn_oom", sums.memory_refusals);
-  line(out, "proxy_req_active", sums.inflight);
+  stat_line(out, "log_worker_written", watched.written);
+  stat_line(out, "log_watcher_skipped", watched.skipped);
+  stat_line(out, "log_watcher_sent", watched.sent);
+  stat_line(out, "log_watchers", watched.watchers);
+  stat_line(out, "proxy_conn_requests",
+            sums.of({Command::Get, Command::Gets, Command::Gat, Command::Gats, Command::Set,
+                     Command::Add, Command::Replace, Command::Append, Command::Prepend,
+                     Command::Cas, Command::Incr, Command::Decr, Command::Touch, Command::Delete,
+                     Command::Mg, Command::Ms, Command::Md, Command::Ma, Command::Me}));
+  stat_line(out, "proxy_conn_errors", sums.parse_errors);
+  stat_line(out, "proxy_conn_oom", sums.memory_refusals);
+  stat_line(out, "proxy_req_active", sums.inflight);
 }
 
 void proxy(const StatsSources& sources, std::string& out) {
   const FrontSums sums = sum_fronts(sources.registry);
-  line(out, "buffer_memory_limit", sources.budget.limit_bytes());
-  line(out, "buffer_memory_used", sources.budget.used_bytes());
+  stat_line(out, "buffer_memory_limit", sources.budget.limit_bytes());
+  stat_line(out, "buffer_memory_used", sources.budget.used_bytes());
   for (std::size_t i = 1; i <= static_cast<std::size_t>(Command::Delete); ++i) {
-    line(out, "cmd_" + std::string(memcache::command_name(static_cast<Command>(i))),
-         sums.requests[i]);
+    stat_line(out, "cmd_" + std::string(memcache::command_name(static_cast<Command>(i))),
+              sums.requests[i]);
   }
 }
 
@@ -118,7 +113,7 @@ void idle(std::string& out) {
                                  "direct_reclaims",
                                  "lru_bumps_dropped"};
   for (const char* name : kNames) {
-    line(out, name, 0);
+    stat_line(out, name, 0);
   }
 }
 
@@ -126,18 +121,19 @@ void backends(const StatsSources& sources, std::string& out) {
   for (const auto& entry : sources.registry.backends()) {
     const std::string prefix = entry.pool + ":" + entry.label + ":";
     const pool::BackendStats& stats = *entry.stats;
-    line(out, prefix + "address", entry.address);
-    line(out, prefix + "state",
-         entry.health->is_down() ? (entry.is_ejecting ? "ejected" : "down") : "up");
-    line(out, prefix + "links", stats.links_up.get());
-    line(out, prefix + "inflight", stats.inflight.get());
-    line(out, prefix + "requests", stats.requests.get());
-    line(out, prefix + "bytes_sent", stats.bytes_sent.get());
-    line(out, prefix + "bytes_received", stats.bytes_received.get());
+    stat_line(out, prefix + "address", entry.address);
+    stat_line(out, prefix + "state",
+              entry.health->is_down() ? (entry.is_ejecting ? "ejected" : "down") : "up");
+    stat_line(out, prefix + "links", stats.links_up.get());
+    stat_line(out, prefix + "inflight", stats.inflight.get());
+    stat_line(out, prefix + "requests", stats.requests.get());
+    stat_line(out, prefix + "bytes_sent", stats.bytes_sent.get());
+    stat_line(out, prefix + "bytes_received", stats.bytes_received.get());
     for (std::size_t i = 0; i < pool::kFailureKinds; ++i) {
-      line(out,
-           prefix + "failed_" + std::string(pool::failure_name(static_cast<pool::FailureKind>(i))),
-           stats.failures[i].get());
+      stat_line(
+          out,
+          prefix + "failed_" + std::string(pool::failure_name(static_cast<pool::FailureKind>(i))),
+          stats.failures[i].get());
     }
   }
 }
@@ -151,7 +147,7 @@ bool compose_stats(const StatsSources& sources, std::string_view words, std::str
     general(sources, out);
     for (const route::StatLine& stat :
          route::store_stat_lines(sources.registry.store_totals(), sources.store.snapshot())) {
-      line(out, stat.name, stat.value);
+      stat_line(out, stat.name, stat.value);
     }
     idle(out);
   } else if (list == "proxy") {
@@ -171,7 +167,7 @@ bool compose_stats(const StatsSources& sources, std::string_view words, std::str
   } else if (list == "slabs") {
     append_slabs(sources, out);
   } else if (list == "sizes") {
-    line(out, "sizes_status", std::string_view("disabled"));
+    stat_line(out, "sizes_status", std::string_view("disabled"));
   } else if (list == "conns") {
     append_connections(sources, out);
   } else if (list == "detail") {

@@ -19,6 +19,7 @@ kvferry_library(base
     intrusive_list.h
     json_text.h
     lazy_histogram.h
+    line_end.h
     log.h
     memory_budget.h
     parsed.h

@@ -7,8 +7,6 @@
 namespace kvferry::cluster {
 namespace {
 
-using memcache::Command;
-
 /// Whether a meta request has one of `letters` among its flags. The key is word 1, and of ms the
 /// length word 2; no letter of interest begins a number.
 bool has_flag(const memcache::Request& request, std::string_view letters) noexcept {
@@ -25,11 +23,11 @@ bool has_flag(const memcache::Request& request, std::string_view letters) noexce
 
 bool may_change(const memcache::Request& request) noexcept {
   switch (request.command) {
-    case Command::Get:
-    case Command::Gets:
-    case Command::Me:
+    case memcache::Command::Get:
+    case memcache::Command::Gets:
+    case memcache::Command::Me:
       return false;
-    case Command::Mg:
+    case memcache::Command::Mg:
       return has_flag(request, "NTE");  // Makes an item, touches it, gives it a number.
     default:
       return true;
@@ -39,7 +37,7 @@ bool may_change(const memcache::Request& request) noexcept {
 }  // namespace
 
 bool counts_on_cas(const memcache::Request& request) noexcept {
-  return request.command == Command::Cas ||
+  return request.command == memcache::Command::Cas ||
          (memcache::is_meta(request.command) && has_flag(request, "C"));
 }
 

@@ -23,7 +23,7 @@ using acl::RuleError;
 constexpr std::string_view kFilePrefix = "file:";
 constexpr std::string_view kEnvironmentPrefix = "env:";
 /// Longest piece of a wrong rule that a message repeats.
-constexpr std::size_t kFoundBytesMax = 80;
+constexpr std::size_t kShownRuleBytesMax = 80;
 /// Users that a warning names before it only counts the rest.
 constexpr std::size_t kNamesShownMax = 8;
 
@@ -40,7 +40,7 @@ std::string unknown_command_text(std::string_view name) {
   const std::vector<std::string_view> words(known.begin(), known.end());
   const std::string_view near = suggest(name, words);
   return fmt::format("unknown {} '{}'{}", is_category ? "category" : "command",
-                     printable(name, kFoundBytesMax),
+                     printable(name, kShownRuleBytesMax),
                      near.empty() ? "" : fmt::format("; did you mean '{}'?", near));
 }
 
@@ -49,7 +49,7 @@ std::string shown_rule(std::string_view rule) {
   constexpr std::string_view kSecretSigns = "><#!";
   return !rule.empty() && kSecretSigns.find(rule.front()) != std::string_view::npos
              ? std::string(rule.substr(0, 1)).append("***")
-             : printable(rule, kFoundBytesMax);
+             : printable(rule, kShownRuleBytesMax);
 }
 
 std::string rule_problem_text(const std::string& rule, RuleError error) {
@@ -248,7 +248,7 @@ void UserCheck::check_pool(const acl::User& user) {
   Problem problem = place();
   problem.code = "E-missing";
   problem.message = fmt::format("user '{}': there is no pool '{}' of Redis servers", user.name(),
-                                printable(name, kFoundBytesMax));
+                                printable(name, kShownRuleBytesMax));
   state_.problems.add(std::move(problem));
 }
 

@@ -16,9 +16,6 @@ using base::Millis;
 using base::Seconds;
 using cluster::NodeConfig;
 
-constexpr std::int64_t kDayMillis = 86'400'000;
-constexpr std::int64_t kInt32Max = 2'147'483'647;
-constexpr std::int64_t kMillion = 1'000'000;
 constexpr std::int64_t kBytesMax = std::int64_t{1} << 40;
 constexpr std::int64_t kPathBytesMax = 4096;
 
@@ -46,10 +43,6 @@ constexpr std::array<std::string_view, 1> kNodeDialectWords = {"dynomite"};
 
 NodeConfig& config(NodeDraft& draft) {
   return draft.file.node;
-}
-
-std::uint32_t to_u32(const Value& value) {
-  return static_cast<std::uint32_t>(value.number);
 }
 
 void set_address(const Value& value, Reader& reader, cluster::NodeAddress& address) {

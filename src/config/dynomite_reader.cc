@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "config/address_text.h"
+#include "config/key_table.h"
 #include "config/pool_reader.h"
 #include "config/scalar.h"
 #include "config/source.h"
@@ -20,8 +21,6 @@ namespace {
 using cluster::Consistency;
 using cluster::NodeConfig;
 using cluster::Token;
-
-constexpr std::string_view kProcessKey = "kvferry";
 
 constexpr std::array<std::string_view, 4> kBucketKeys = {"name", "read_consistency",
                                                          "write_consistency", "n_val"};

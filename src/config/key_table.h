@@ -18,6 +18,17 @@ namespace kvferry::config {
 
 class Reader;
 
+/// The key at the top of a file that holds what is of the whole process.
+inline constexpr std::string_view kProcessKey = "kvferry";
+
+// Usual ends of ranges.
+inline constexpr std::int64_t kHourMillis = 3'600'000;
+inline constexpr std::int64_t kDayMillis = 24 * kHourMillis;
+inline constexpr std::int64_t kMegabyte = 1 << 20;
+inline constexpr std::int64_t kGigabyte = 1 << 30;
+inline constexpr std::int64_t kMillion = 1'000'000;
+inline constexpr std::int64_t kInt32Max = 2'147'483'647;
+
 enum class ValueType : std::uint8_t {
   Bool,
   Int,
@@ -67,6 +78,11 @@ struct Value {
   Secret secret;
   Endpoint endpoint;
 };
+
+/// The number of a key whose range lies within 32 bits.
+inline std::uint32_t to_u32(const Value& value) {
+  return static_cast<std::uint32_t>(value.number);
+}
 
 template <typename Target>
 struct Key {

@@ -23,8 +23,6 @@
 namespace kvferry::config {
 namespace {
 
-constexpr std::string_view kProcessKey = "kvferry";
-
 /// Reads the files of one configuration one after the other into one model.
 class Loading {
  public:

@@ -31,7 +31,7 @@ constexpr Key<LuaDraft> kLuaKeys[] = {
      }},
 };
 
-void check_required(const Node::Entry& entry, Reader& reader) {
+void check_required_of_lua(const Node::Entry& entry, Reader& reader) {
   const std::pair<std::string_view, std::string_view> required[] = {
       {"file", "name the script, such as file: routes.lua"},
       {"listen", "add the address for clients, such as listen: 127.0.0.1:11211"}};
@@ -66,7 +66,7 @@ void read_lua(const Node::Entry& entry, Reader& reader, TakenNames& taken,
   LuaDraft draft;
   reader.read_mapping(*entry.value, lua_keys(),
                       {.noun = "'lua'", .path = "lua.", .is_process = true}, draft);
-  check_required(entry, reader);
+  check_required_of_lua(entry, reader);
   check_addresses(draft.listeners, "'lua'", reader, taken);
   for (const ListenerDraft& listener : draft.listeners) {
     if (listener.protocol) {

@@ -15,16 +15,11 @@ namespace {
 
 using Pool = PoolDraft;
 
-constexpr std::int64_t kInt32Max = 2147483647;
-constexpr std::int64_t kHourMillis = 3'600'000;
-constexpr std::int64_t kMegabyte = 1 << 20;
-constexpr std::int64_t kGigabyte = 1 << 30;
-
 pool::RedisOptions& redis(Pool& pool) {
   return pool.config.options.redis;
 }
 
-constexpr Key<Pool> kKeys[] = {
+constexpr Key<Pool> kPoolCommandKeys[] = {
     {{.name = "commands",
       .type = ValueType::Mapping,
       .doc = "Commands that kvferry does not know, such as those of modules: a mapping from their "
@@ -157,7 +152,7 @@ constexpr Key<Pool> kKeys[] = {
 }  // namespace
 
 std::span<const Key<PoolDraft>> pool_command_keys() {
-  return kKeys;
+  return kPoolCommandKeys;
 }
 
 }  // namespace kvferry::config

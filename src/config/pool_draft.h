@@ -44,4 +44,9 @@ struct PoolDraft {
   bool has_restart_wait = false;         // Else a pool that only routes name does not wait.
 };
 
+/// Where most keys of a pool put their values.
+inline pool::PoolOptions& options(PoolDraft& pool) {
+  return pool.config.options;
+}
+
 }  // namespace kvferry::config

@@ -5,17 +5,14 @@
 #include "config/access_reader.h"
 #include "config/choices.h"
 #include "config/key_table.h"
+#include "config/pool_draft.h"
 
 namespace kvferry::config {
 namespace {
 
 using Pool = PoolDraft;
 
-pool::PoolOptions& options(Pool& pool) {
-  return pool.config.options;
-}
-
-constexpr Key<Pool> kKeys[] = {
+constexpr Key<Pool> kGuardKeys[] = {
     {{.name = "gutter",
       .type = ValueType::Text,
       .most = 256,
@@ -113,7 +110,7 @@ constexpr Key<Pool> kKeys[] = {
 }  // namespace
 
 std::span<const Key<PoolDraft>> pool_guard_keys() {
-  return kKeys;
+  return kGuardKeys;
 }
 
 }  // namespace kvferry::config

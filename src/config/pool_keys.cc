@@ -9,6 +9,7 @@
 #include "config/choices.h"
 #include "config/key_table.h"
 #include "config/output_limit_text.h"
+#include "config/pool_draft.h"
 #include "config/pool_reader.h"
 #include "config/reader.h"
 #include "config/redis_reader.h"
@@ -19,21 +20,6 @@ namespace {
 
 using base::Millis;
 using Pool = PoolDraft;
-
-constexpr std::int64_t kDayMillis = 86400000;
-constexpr std::int64_t kHourMillis = 3600000;
-constexpr std::int64_t kMillion = 1000000;
-constexpr std::int64_t kInt32Max = 2147483647;
-constexpr std::int64_t kMegabyte = 1 << 20;
-constexpr std::int64_t kGigabyte = 1 << 30;
-
-std::uint32_t to_u32(const Value& value) {
-  return static_cast<std::uint32_t>(value.number);
-}
-
-pool::PoolOptions& options(Pool& pool) {
-  return pool.config.options;
-}
 
 constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "listen",

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "config/choices.h"
 #include "config/key_table.h"
+#include "config/pool_draft.h"
 
 namespace kvferry::config {
 namespace {
@@ -11,14 +12,7 @@ namespace {
 using base::Millis;
 using Pool = PoolDraft;
 
-constexpr std::int64_t kDayMillis = 86400000;
-constexpr std::int64_t kHourMillis = 3600000;
-
-pool::PoolOptions& options(Pool& pool) {
-  return pool.config.options;
-}
-
-constexpr Key<Pool> kKeys[] = {
+constexpr Key<Pool> kLinkKeys[] = {
     {{.name = "queue_timeout",
       .type = ValueType::Duration,
       .least = 1,
@@ -174,7 +168,7 @@ constexpr Key<Pool> kKeys[] = {
 }  // namespace
 
 std::span<const Key<PoolDraft>> pool_link_keys() {
-  return kKeys;
+  return kLinkKeys;
 }
 
 }  // namespace kvferry::config

@@ -23,7 +23,7 @@ std::size_t character_count(std::string_view text) {
   }));
 }
 
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
   std::string out;
   base::append_json_string(out, text);
   return out;
@@ -109,13 +109,14 @@ std::string to_json(const std::vector<Problem>& problems) {
   std::string out = "[";
   for (const Problem& problem : problems) {
     out += out.size() == 1 ? "\n " : ",\n ";
-    out += fmt::format(R"({{"file": {}, "line": {}, "column": {}, )", quoted(problem.where.file),
+    out += fmt::format(R"({{"file": {}, "line": {}, "column": {}, )", in_quotes(problem.where.file),
                        problem.where.line, problem.where.column);
     out += fmt::format(R"("severity": "{}", "code": {}, )", to_string(problem.severity),
-                       quoted(problem.code));
-    out += fmt::format(R"("pool": {}, "key": {}, )", quoted(problem.pool), quoted(problem.key));
-    out += fmt::format(R"("message": {}, "hint": {}}})", quoted(problem.message),
-                       quoted(problem.hint));
+                       in_quotes(problem.code));
+    out +=
+        fmt::format(R"("pool": {}, "key": {}, )", in_quotes(problem.pool), in_quotes(problem.key));
+    out += fmt::format(R"("message": {}, "hint": {}}})", in_quotes(problem.message),
+                       in_quotes(problem.hint));
   }
   out += problems.empty() ? "]\n" : "\n]\n";
   return out;

@@ -14,9 +14,6 @@ namespace {
 using Process = ProcessOptions;
 
 constexpr std::int64_t kKilobyte = 1 << 10;
-constexpr std::int64_t kMegabyte = 1 << 20;
-constexpr std::int64_t kGigabyte = 1 << 30;
-constexpr std::int64_t kHourMillis = 3600000;
 constexpr std::int64_t kWorkersMax = 256;
 
 std::uint64_t to_u64(const Value& value) {

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "config/choices.h"
+#include "config/key_table.h"
 #include "config/pool_reader.h"
 #include "config/route_reader.h"
 
@@ -15,13 +16,6 @@ using Draft = RouteDraft;
 using route::RouteKind;
 
 constexpr std::int64_t kIntMax = 2147483647;
-constexpr std::int64_t kHourMillis = 3600000;
-constexpr std::int64_t kMegabyte = std::int64_t{1} << 20;
-constexpr std::int64_t kGigabyte = std::int64_t{1} << 30;
-
-std::uint32_t to_u32(const Value& value) {
-  return static_cast<std::uint32_t>(value.number);
-}
 
 constexpr std::array<std::string_view, 2> kRouteProtocolWords = {"memcache", "redis"};
 constexpr std::array<std::string_view, 1> kLaterRouteProtocolWords = {"auto"};

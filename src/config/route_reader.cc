@@ -138,8 +138,8 @@ void read_commands(const Node& arguments, RouteDraft& draft, Reader& reader) {
   }
 }
 
-void check_required(const RouteKindInfo& kind, const Node& kind_node, const Node& arguments,
-                    Reader& reader) {
+void check_required_of_route(const RouteKindInfo& kind, const Node& kind_node,
+                             const Node& arguments, Reader& reader) {
   for (const std::string_view key : kind.required) {
     if (arguments.find(key) == nullptr) {
       reader.fail(kind_node, "E-missing", key,
@@ -200,7 +200,7 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
   } else if (arguments.is_mapping()) {
     const std::string noun = fmt::format("'{}'", kind->word);
     reader.read_mapping(arguments, kind->keys, {.noun = noun, .path = {}}, draft);
-    check_required(*kind, *entry.key, arguments, reader);
+    check_required_of_route(*kind, *entry.key, arguments, reader);
   }
   if (kind->kind != RouteKind::RateLimit) {
     draft.spec.bucket = {};

@@ -99,7 +99,7 @@ void check_presence(const PoolDraft& pool, Reader& reader) {
   }
 }
 
-void check_required(const PoolDraft& pool, Reader& reader) {
+void check_required_of_pool(const PoolDraft& pool, Reader& reader) {
   if (pool.node->find("listen") == nullptr) {
     reader.expect_reference(pool.config.name, *pool.name_node);
   }
@@ -350,7 +350,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   options.placement.weights_given = pool.has_weights || options.servers.empty();
   check_protocol(pool, reader);
   check_presence(pool, reader);
-  check_required(pool, reader);
+  check_required_of_pool(pool, reader);
   check_tls(pool, reader);
   check_server_names(pool, reader);
   check_addresses(pool.listeners, fmt::format("pool '{}'", pool.config.name), reader, taken);

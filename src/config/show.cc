@@ -21,9 +21,9 @@ namespace kvferry::config {
 namespace {
 
 bool is_plain(char byte) {
-  constexpr std::string_view kOthers = "_./-:";
+  constexpr std::string_view kOtherBytes = "_./-:";
   return (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') ||
-         (byte >= '0' && byte <= '9') || kOthers.find(byte) != std::string_view::npos;
+         (byte >= '0' && byte <= '9') || kOtherBytes.find(byte) != std::string_view::npos;
 }
 
 /// `text` as a YAML scalar: bare when every parser reads it as it stands, else in quotes.

@@ -57,7 +57,7 @@ constexpr KeyInfo kCiphers{
         "OpenSSL's list of ciphers for TLS 1.2, such as `ECDHE+AESGCM`. Without it OpenSSL and "
         "the system decide. TLS 1.3 has no ciphers to choose from."};
 
-constexpr Key<TlsOptions> kListenerKeys[] = {
+constexpr Key<TlsOptions> kListenerTlsKeys[] = {
     {{.name = "cert",
       .type = ValueType::Text,
       .doc = "PEM file with the certificate, and behind it those that lead to its authority. "
@@ -158,7 +158,7 @@ void add(const TlsUse& use, std::string_view key, Severity severity, std::string
 }  // namespace
 
 std::span<const Key<TlsOptions>> listener_tls_keys() {
-  return kListenerKeys;
+  return kListenerTlsKeys;
 }
 
 std::span<const Key<TlsOptions>> server_tls_keys() {

@@ -60,6 +60,7 @@ kvferry_library(front
     resp_stats.h
     resp_subscriber.h
     resp_transaction.h
+    resp_words.h
     server_login.h
     service.h
     service_stats.h

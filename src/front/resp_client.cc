@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <utility>
 
+#include "base/line_end.h"
 #include "front/client_registry.h"
 #include "front/console.h"
 #include "front/resp_pins.h"
@@ -23,7 +24,6 @@ using memcache::ReplyCode;
 
 namespace {
 
-constexpr std::size_t kLineEndBytes = 2;
 constexpr std::string_view kTooLargeError = "ERR kvferry: the request is larger than is kept here";
 constexpr std::string_view kMemoryError = "OVERLOAD kvferry: memory limit reached";
 
@@ -206,7 +206,7 @@ bool RespClient::may_stream(const resp::RequestRun& run) {
 
 std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_view bytes) {
   intake_ = Intake::Stream;
-  streamed_left_ = run.streamed_bytes + kLineEndBytes;
+  streamed_left_ = run.streamed_bytes + base::kLineEndBytes;
   is_last_run_ = run.is_last();
   const redis::Command& command = *resolve(run.args, run.arg_count).command;
   session_.service_.stats_->resp.of(command.id).calls.add(1);
@@ -231,7 +231,7 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
 std::size_t RespClient::begin_discard(const resp::RequestRun& run, std::string_view refusal) {
   intake_ = Intake::Discard;
   refusal_ = refusal;
-  streamed_left_ = run.streamed_bytes + kLineEndBytes;
+  streamed_left_ = run.streamed_bytes + base::kLineEndBytes;
   is_last_run_ = run.is_last();
   if (!is_last_run_) {
     parser_.skip();
@@ -244,7 +244,7 @@ std::size_t RespClient::go_on(const resp::RequestRun& run, std::string_view byte
   const std::size_t size_bytes = run.size_bytes;
   const bool is_whole_end = run.is_last() && run.streamed_bytes == 0;
   is_last_run_ = run.is_last();
-  streamed_left_ = run.streamed_bytes == 0 ? 0 : run.streamed_bytes + kLineEndBytes;
+  streamed_left_ = run.streamed_bytes == 0 ? 0 : run.streamed_bytes + base::kLineEndBytes;
   if (intake_ == Intake::Stream) {
     pass_piece(bytes.substr(0, size_bytes), is_whole_end);
   } else if (is_whole_end) {

@@ -8,6 +8,7 @@
 #include "front/cluster_face.h"
 #include "front/redis_host.h"
 #include "front/resp_server_commands.h"
+#include "front/resp_words.h"
 #include "protocol/resp/words.h"
 
 namespace kvferry::front::server_commands {
@@ -16,7 +17,6 @@ using resp::ReplyWriter;
 
 namespace {
 
-constexpr std::string_view kNoCluster = "ERR This instance has cluster support disabled";
 /// Nodes of a cluster talk to each other at their port and this; ours do not, and show it all the
 /// same.
 constexpr std::uint32_t kBusPortDistance = 10'000;

@@ -10,6 +10,7 @@
 #include "front/console.h"
 #include "front/resp_client.h"
 #include "front/resp_pins.h"
+#include "front/resp_words.h"
 #include "front/session.h"
 #include "front/shown_request.h"
 #include "protocol/redis_commands/block_requests.h"
@@ -37,11 +38,6 @@ bool is_about_pauses(const Command& command) {
   static const Command* const kPause = redis::find_full_name("client|pause");
   static const Command* const kUnpause = redis::find_full_name("client|unpause");
   return &command == kPause || &command == kUnpause;
-}
-
-const Command& exec_command() {
-  static const Command* const kExec = redis::find_command("exec");
-  return *kExec;
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "front/cluster_face.h"
 #include "front/redis_host.h"
 #include "front/resp_client.h"
+#include "front/resp_words.h"
 #include "front/server_login.h"
 #include "front/session.h"
 #include "front/slot_scan.h"
@@ -20,7 +21,6 @@ using resp::ReplyWriter;
 
 namespace {
 
-constexpr std::string_view kNoCluster = "ERR This instance has cluster support disabled";
 constexpr std::string_view kNoInteger = "ERR value is not an integer or out of range";
 
 bool is_slot(std::int64_t number) {

@@ -9,6 +9,7 @@
 #include "front/client_registry.h"
 #include "front/resp_client.h"
 #include "front/resp_pins.h"
+#include "front/resp_words.h"
 #include "front/session.h"
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_table.h"
@@ -29,10 +30,6 @@ constexpr std::string_view kRulesChanged =
     "transaction was accumulated and the EXEC call. This command is no longer allowed for the "
     "following reason: no permission to execute the command or subcommand";
 
-const Command& exec_command() {
-  static const Command* const kExec = redis::find_command("exec");
-  return *kExec;
-}
 const Command& multi_command() {
   static const Command* const kMulti = redis::find_command("multi");
   return *kMulti;

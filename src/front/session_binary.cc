@@ -7,7 +7,6 @@ namespace kvferry::front {
 
 using call::Call;
 using call::Flow;
-using memcache::Command;
 using memcache::ReplyCode;
 using memcache_binary::Opcode;
 using memcache_binary::RequestError;
@@ -41,28 +40,28 @@ ReplyCode code_of(Status status) {
 }
 
 /// The command that a packet without a call is counted as.
-Command command_of(Opcode plain) {
+memcache::Command command_of(Opcode plain) {
   switch (plain) {
     case Opcode::Noop:
-      return Command::Mn;
+      return memcache::Command::Mn;
     case Opcode::Version:
-      return Command::Version;
+      return memcache::Command::Version;
     case Opcode::Quit:
-      return Command::Quit;
+      return memcache::Command::Quit;
     case Opcode::Stat:
-      return Command::Stats;
+      return memcache::Command::Stats;
     case Opcode::Verbosity:
-      return Command::Verbosity;
+      return memcache::Command::Verbosity;
     default:
-      return Command::Unknown;
+      return memcache::Command::Unknown;
   }
 }
 
 call::Quiet quiet_of(const memcache::Request& request) {
   switch (request.command) {
-    case Command::Mg:
+    case memcache::Command::Mg:
       return call::Quiet::Miss;
-    case Command::FlushAll:
+    case memcache::Command::FlushAll:
       return call::Quiet::Good;
     default:
       return call::Quiet::Success;

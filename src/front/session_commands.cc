@@ -7,7 +7,6 @@
 
 namespace kvferry::front {
 
-using memcache::Command;
 using memcache::ReplyCode;
 
 namespace {
@@ -39,28 +38,28 @@ bool is_dump(const memcache::Request& request) {
 
 void Session::answer_locally(const memcache::Request& request) {
   switch (request.command) {
-    case Command::Mn:
+    case memcache::Command::Mn:
       answer_with("MN\r\n", ReplyCode::MetaMn);
       return;
-    case Command::Version: {
+    case memcache::Command::Version: {
       std::string line = "VERSION ";
       line.append(service_.context_.commands.version()).append("\r\n");
       answer_with(line, ReplyCode::Version);
       return;
     }
-    case Command::Quit:
+    case memcache::Command::Quit:
       if (!arguments_of(request).empty() && !service_.options_.quits_with_words) {
         break;  // Not even noreply is known to it.
       }
       phase_ = Phase::Ending;
       return;
-    case Command::Stats:
+    case memcache::Command::Stats:
       answer_stats(arguments_of(request));
       return;
-    case Command::Verbosity:
+    case memcache::Command::Verbosity:
       set_verbosity(request);
       return;
-    case Command::LruCrawler:
+    case memcache::Command::LruCrawler:
       if (service_.options_.allows_admin && is_dump(request)) {
         service_.target_->send(make_call(request), request);
         return;
@@ -69,13 +68,13 @@ void Session::answer_locally(const memcache::Request& request) {
         return;
       }
       break;
-    case Command::FlushAll:
+    case memcache::Command::FlushAll:
       if (service_.options_.allows_admin) {
         service_.target_->send(make_call(request), request);
         return;
       }
       break;
-    case Command::Watch:
+    case memcache::Command::Watch:
       start_watching(arguments_of(request));
       return;
     default:
@@ -84,7 +83,7 @@ void Session::answer_locally(const memcache::Request& request) {
       }
       break;
   }
-  if (!request.noreply || request.command == Command::Quit) {
+  if (!request.noreply || request.command == memcache::Command::Quit) {
     answer_with(kErrorLine, ReplyCode::Error);
   }
 }
@@ -102,7 +101,7 @@ bool Session::administer(const memcache::Request& request) {
 
 /// The first request must be a set (of any key) whose value is "user password".
 void Session::authenticate(const memcache::Request& request) {
-  if (request.command != Command::Set || !request.has_complete_value ||
+  if (request.command != memcache::Command::Set || !request.has_complete_value ||
       request.value.size() > kAuthenticationBytesMax) {
     answer_with("CLIENT_ERROR unauthenticated\r\n", ReplyCode::ClientError);
     phase_ = Phase::Ending;

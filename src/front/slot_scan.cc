@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/line_end.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/integer.h"
@@ -11,18 +12,17 @@ namespace kvferry::front {
 
 namespace {
 
-constexpr std::string_view kLineEnd = "\r\n";
 /// Places that a server looks at in one step.
 constexpr std::string_view kStepCount = "1000";
 
 /// Cuts a line that begins with `type` and has a number off `bytes`.
 bool cut_count(char type, std::string_view& bytes, std::int64_t& count) {
-  const std::size_t end = bytes.find(kLineEnd);
+  const std::size_t end = bytes.find(base::kLineEnd);
   if (end == std::string_view::npos || bytes.front() != type ||
       !resp::read_integer(bytes.substr(1, end - 1), count) || count < 0) {
     return false;
   }
-  bytes.remove_prefix(end + kLineEnd.size());
+  bytes.remove_prefix(end + base::kLineEnd.size());
   return true;
 }
 
@@ -33,7 +33,7 @@ bool cut_bulk(std::string_view& bytes, std::string_view& text) {
     return false;
   }
   text = bytes.substr(0, static_cast<std::size_t>(size));
-  bytes.remove_prefix(text.size() + kLineEnd.size());
+  bytes.remove_prefix(text.size() + base::kLineEnd.size());
   return true;
 }
 

@@ -4,23 +4,22 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "base/line_end.h"
 #include "front/shown_request.h"
 #include "protocol/resp/integer.h"
 
 namespace kvferry::front {
 namespace {
 
-constexpr std::string_view kLineEnd = "\r\n";
-
 /// The number of the line that begins with `type`, which is cut off `bytes`. False: it is not
 /// whole.
 bool cut_number(char type, std::string_view& bytes, std::int64_t& number) {
-  const std::size_t end = bytes.find(kLineEnd);
+  const std::size_t end = bytes.find(base::kLineEnd);
   if (end == std::string_view::npos || bytes.front() != type ||
       !resp::read_integer(bytes.substr(1, end - 1), number) || number < 0) {
     return false;
   }
-  bytes.remove_prefix(end + kLineEnd.size());
+  bytes.remove_prefix(end + base::kLineEnd.size());
   return true;
 }
 
@@ -61,7 +60,7 @@ std::vector<std::string> words_of_brief(std::string_view bytes) {
     const auto wanted = static_cast<std::uint64_t>(size);
     args.push_back(bytes.substr(0, wanted));
     missing_bytes = wanted - args.back().size();
-    bytes.remove_prefix(std::min<std::uint64_t>(bytes.size(), wanted + kLineEnd.size()));
+    bytes.remove_prefix(std::min<std::uint64_t>(bytes.size(), wanted + base::kLineEnd.size()));
   }
   return slow_words(args, static_cast<std::size_t>(count), missing_bytes);
 }

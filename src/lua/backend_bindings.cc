@@ -7,6 +7,7 @@
 #include "lua/config_numbers.h"
 #include "lua/config_state.h"
 #include "lua/redis_pools.h"
+#include "lua/stack.h"
 #include "pool/key_hash.h"
 
 namespace kvferry::lua {
@@ -27,10 +28,6 @@ constexpr const char* kHashType = "mcp.hash";
 using BackendPointer = std::shared_ptr<ScriptBackend>;
 using PoolPointer = ConfigValue::Pool;
 
-ConfigState& state_of(lua_State* lua) {
-  return Vm::owner_of<ConfigState>(lua);
-}
-
 BackendPointer& push_backend(lua_State* lua) {
   void* memory = lua_newuserdatauv(lua, sizeof(BackendPointer), 0);
   auto* pointer = std::construct_at(static_cast<BackendPointer*>(memory));
@@ -44,8 +41,8 @@ int collect_backend(lua_State* lua) {
 }
 
 /// Copies the text at the top of the stack, and pops it.
-void take_text(lua_State* lua, std::string& out, std::size_t bytes_max, const char* missing,
-               const char* too_long) {
+void take_option_text(lua_State* lua, std::string& out, std::size_t bytes_max, const char* missing,
+                      const char* too_long) {
   if (lua_isstring(lua, -1) == 0) {
     raise(lua, missing);
   }
@@ -142,14 +139,14 @@ constexpr const char* kProtocols[] = {"memcache", "redis", nullptr};
 
 void read_backend(lua_State* lua, ScriptBackend& backend) {
   lua_getfield(lua, 1, "label");
-  take_text(lua, backend.label, kLabelBytesMax, "backend must have a label argument",
-            "backend label too long");
+  take_option_text(lua, backend.label, kLabelBytesMax, "backend must have a label argument",
+                   "backend label too long");
   lua_getfield(lua, 1, "host");
-  take_text(lua, backend.host, kHostBytesMax, "backend must have a host argument",
-            "backend name too long");
+  take_option_text(lua, backend.host, kHostBytesMax, "backend must have a host argument",
+                   "backend name too long");
   lua_getfield(lua, 1, "port");
-  take_text(lua, backend.port, kPortBytesMax, "backend must have a port argument",
-            "backend port too long");
+  take_option_text(lua, backend.port, kPortBytesMax, "backend must have a port argument",
+                   "backend port too long");
   read_times(lua, backend);
   read_limits(lua, backend);
   with_field(lua, "tcpkeepalive", [&](int at) { backend.tcp_keepalive = check_bool(lua, at); });
@@ -164,8 +161,8 @@ void read_backend(lua_State* lua, ScriptBackend& backend) {
 
 int make_backend(lua_State* lua) {
   BackendPointer& backend = push_backend(lua);
-  backend = std::make_shared<ScriptBackend>(state_of(lua).settings().backend);
-  backend->is_tls = state_of(lua).settings().uses_tls;
+  backend = std::make_shared<ScriptBackend>(config_state_of(lua).settings().backend);
+  backend->is_tls = config_state_of(lua).settings().uses_tls;
   if (lua_istable(lua, 1) != 0) {
     lua_insert(lua, 2);
     lua_settop(lua, 2);
@@ -175,21 +172,21 @@ int make_backend(lua_State* lua) {
   lua_insert(lua, 1);
   lua_settop(lua, 4);
   lua_pushvalue(lua, 2);
-  take_text(lua, backend->label, kLabelBytesMax, "backend must have a label argument",
-            "backend label too long");
+  take_option_text(lua, backend->label, kLabelBytesMax, "backend must have a label argument",
+                   "backend label too long");
   lua_pushvalue(lua, 3);
-  take_text(lua, backend->host, kHostBytesMax, "backend must have a host argument",
-            "backend name too long");
+  take_option_text(lua, backend->host, kHostBytesMax, "backend must have a host argument",
+                   "backend name too long");
   lua_pushvalue(lua, 4);
-  take_text(lua, backend->port, kPortBytesMax, "backend must have a port argument",
-            "backend port too long");
+  take_option_text(lua, backend->port, kPortBytesMax, "backend must have a port argument",
+                   "backend port too long");
   lua_settop(lua, 1);
   return 1;
 }
 
 // Pools.
 
-int collect_pool(lua_State* lua) {
+int collect_config_pool(lua_State* lua) {
   std::destroy_at(static_cast<PoolPointer*>(lua_touserdata(lua, 1)));
   return 0;
 }
@@ -332,7 +329,7 @@ ScriptBackend& check_backend(lua_State* lua) {
     raise(lua, "mcp.backend expected");
   }
   if ((*backend)->is_tls) {
-    (*backend)->tls = state_of(lua).settings().tls;
+    (*backend)->tls = config_state_of(lua).settings().tls;
     if ((*backend)->tls == nullptr) {
       raise(lua, "TLS requested but not initialized: call mcp.init_tls()");
     }
@@ -390,7 +387,7 @@ int make_pool(lua_State* lua) {
   auto* options = new McpPoolOptions;  // NOLINT(cppcoreguidelines-owning-memory): the userdata owns
                                        // it from the next line on.
   pointer->reset(options);
-  options->is_process_wide = state_of(lua).settings().uses_iothread;
+  options->is_process_wide = config_state_of(lua).settings().uses_iothread;
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, 1));
   for (lua_Integer i = 1; i <= count; ++i) {
     lua_rawgeti(lua, 1, i);
@@ -418,7 +415,7 @@ int find_named_pool(lua_State* lua) {
   luaL_setmetatable(lua, kConfigNamedPoolType);
   {
     auto found = std::make_shared<NamedPool>(NamedPool{.name = std::string(name)});
-    found->kind = state_of(lua).host().find_pool(found->name);
+    found->kind = config_state_of(lua).host().find_pool(found->name);
     *pointer = std::move(found);
   }
   if ((*pointer)->kind == NamedPool::Kind::None) {
@@ -428,15 +425,14 @@ int find_named_pool(lua_State* lua) {
   return 1;
 }
 
-constexpr luaL_Reg kNone[] = {{nullptr, nullptr}};
 constexpr luaL_Reg kNamedPoolMeta[] = {{"__gc", &collect_named_pool}, {nullptr, nullptr}};
 constexpr luaL_Reg kBackendMeta[] = {{"__gc", &collect_backend}, {nullptr, nullptr}};
-constexpr luaL_Reg kPoolMeta[] = {{"__gc", &collect_pool}, {nullptr, nullptr}};
+constexpr luaL_Reg kConfigPoolMeta[] = {{"__gc", &collect_config_pool}, {nullptr, nullptr}};
 constexpr luaL_Reg kRedisPoolMeta[] = {{"__gc", &collect_redis_pool}, {nullptr, nullptr}};
-constexpr luaL_Reg kFunctions[] = {{"backend", &make_backend},
-                                   {"named_pool", &find_named_pool},
-                                   {"pool", &make_pool},
-                                   {nullptr, nullptr}};
+constexpr luaL_Reg kBackendFunctions[] = {{"backend", &make_backend},
+                                          {"named_pool", &find_named_pool},
+                                          {"pool", &make_pool},
+                                          {nullptr, nullptr}};
 
 /// Those of twemproxy, beside hash_xxhash.
 constexpr std::pair<const char*, pool::HashKind> kHashes[] = {
@@ -462,7 +458,7 @@ void push_hash(lua_State* lua, pool::HashKind kind) {
 }  // namespace
 
 void define_placement_objects(lua_State* lua) {
-  define_type(lua, kHashType, kNone, kNone);
+  define_type(lua, kHashType, kNoFunctions, kNoFunctions);
   push_hash(lua, pool::HashKind::Xxh3);
   lua_setfield(lua, -2, "hash_xxhash");
   lua_newtable(lua);
@@ -489,11 +485,11 @@ void define_placement_objects(lua_State* lua) {
 }
 
 void define_backends(lua_State* lua) {
-  define_type(lua, kConfigBackendType, kNone, kBackendMeta);
-  define_type(lua, kConfigPoolType, kNone, kPoolMeta);
-  define_type(lua, kConfigRedisPoolType, kNone, kRedisPoolMeta);
-  define_type(lua, kConfigNamedPoolType, kNone, kNamedPoolMeta);
-  luaL_setfuncs(lua, kFunctions, 0);
+  define_type(lua, kConfigBackendType, kNoFunctions, kBackendMeta);
+  define_type(lua, kConfigPoolType, kNoFunctions, kConfigPoolMeta);
+  define_type(lua, kConfigRedisPoolType, kNoFunctions, kRedisPoolMeta);
+  define_type(lua, kConfigNamedPoolType, kNoFunctions, kNamedPoolMeta);
+  luaL_setfuncs(lua, kBackendFunctions, 0);
 }
 
 }  // namespace kvferry::lua

@@ -7,66 +7,65 @@
 
 #include "lua/config_numbers.h"
 #include "lua/config_state.h"
+#include "lua/stack.h"
 
 namespace kvferry::lua {
 
 namespace {
 
-ConfigState& state_of(lua_State* lua) {
-  return Vm::owner_of<ConfigState>(lua);
-}
-
 // Tunables.
 
 int set_connect_timeout(lua_State* lua) {
-  state_of(lua).settings().backend.connect_timeout = micros_of(luaL_checknumber(lua, 1));
+  config_state_of(lua).settings().backend.connect_timeout = micros_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_read_timeout(lua_State* lua) {
-  state_of(lua).settings().backend.read_timeout = micros_of(luaL_checknumber(lua, 1));
+  config_state_of(lua).settings().backend.read_timeout = micros_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_retry_waittime(lua_State* lua) {
-  state_of(lua).settings().backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, 1));
+  config_state_of(lua).settings().backend.retry_waittime =
+      whole_seconds_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_failure_limit(lua_State* lua) {
-  state_of(lua).settings().backend.failure_limit =
+  config_state_of(lua).settings().backend.failure_limit =
       check_count(lua, 1, "backend_failure_limit must be >= 0");
   return 0;
 }
 int set_depth_limit(lua_State* lua) {
-  state_of(lua).settings().backend.depth_limit =
+  config_state_of(lua).settings().backend.depth_limit =
       check_count(lua, 1, "backend_depth_limit must be >= 0");
   return 0;
 }
 int set_flap_time(lua_State* lua) {
-  state_of(lua).settings().backend.flap_time = micros_of(luaL_checknumber(lua, 1));
+  config_state_of(lua).settings().backend.flap_time = micros_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_flap_ramp(lua_State* lua) {
-  state_of(lua).settings().backend.flap_backoff_ramp = std::max(luaL_checknumber(lua, 1), kRampMin);
+  config_state_of(lua).settings().backend.flap_backoff_ramp =
+      std::max(luaL_checknumber(lua, 1), kRampMin);
   return 0;
 }
 int set_flap_max(lua_State* lua) {
-  state_of(lua).settings().backend.flap_backoff_max =
+  config_state_of(lua).settings().backend.flap_backoff_max =
       truncated_seconds_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_keepalive(lua_State* lua) {
-  state_of(lua).settings().backend.tcp_keepalive = check_bool(lua, 1);
+  config_state_of(lua).settings().backend.tcp_keepalive = check_bool(lua, 1);
   return 0;
 }
 int set_iothread(lua_State* lua) {
-  state_of(lua).settings().uses_iothread = check_bool(lua, 1);
+  config_state_of(lua).settings().uses_iothread = check_bool(lua, 1);
   return 0;
 }
 int set_tls(lua_State* lua) {
-  state_of(lua).settings().uses_tls = check_bool(lua, 1);
+  config_state_of(lua).settings().uses_tls = check_bool(lua, 1);
   return 0;
 }
 int set_gc_ratio(lua_State* lua) {
-  state_of(lua).settings().gc_ratio = std::max(luaL_checknumber(lua, 1), kRampMin);
+  config_state_of(lua).settings().gc_ratio = std::max(luaL_checknumber(lua, 1), kRampMin);
   return 0;
 }
 /// Kibibytes at 1, as bytes.
@@ -78,28 +77,28 @@ std::size_t check_kib(lua_State* lua, const char* error) {
   return static_cast<std::size_t>(kib) * 1024;
 }
 int set_vm_memory_limit(lua_State* lua) {
-  state_of(lua).settings().vm_limits.vm_bytes_max =
+  config_state_of(lua).settings().vm_limits.vm_bytes_max =
       check_kib(lua, "vm_memory_limit must be kilobytes, 1 or more");
   return 0;
 }
 int set_run_memory_limit(lua_State* lua) {
-  state_of(lua).settings().vm_limits.run_bytes_max =
+  config_state_of(lua).settings().vm_limits.run_bytes_max =
       check_kib(lua, "run_memory_limit must be kilobytes, 1 or more");
   return 0;
 }
 int set_run_instruction_limit(lua_State* lua) {
   const std::uint32_t count = check_count(lua, 1, "run_instruction_limit must be >= 0");
-  state_of(lua).settings().vm_limits.run_instructions_max =
+  config_state_of(lua).settings().vm_limits.run_instructions_max =
       std::min(count, static_cast<std::uint32_t>(std::numeric_limits<int>::max()));
   return 0;
 }
 int set_active_limit(lua_State* lua) {
-  state_of(lua).settings().active_request_limit =
+  config_state_of(lua).settings().active_request_limit =
       check_count(lua, 1, "active_req_limit must be >= 0");
   return 0;
 }
 int set_buffer_limit(lua_State* lua) {
-  state_of(lua).settings().buffer_memory_limit_bytes =
+  config_state_of(lua).settings().buffer_memory_limit_bytes =
       std::uint64_t{check_count(lua, 1, "buffer_memory_limit must be >= 0")} * 1024;
   return 0;
 }
@@ -113,7 +112,7 @@ int set_stat_limit(lua_State* lua) {
         stderr,
         "PROXY WARNING: setting ustats limit above default may cause performance problems\n"));
   }
-  state_of(lua).settings().user_counter_limit =
+  config_state_of(lua).settings().user_counter_limit =
       limit <= 0 ? kUserCountersDefault : static_cast<std::size_t>(limit);
   return 0;
 }
@@ -121,7 +120,7 @@ int set_stat_limit(lua_State* lua) {
 int add_stat(lua_State* lua) {
   const lua_Integer index = luaL_checkinteger(lua, 1);
   const std::string_view name = check_text(lua, 2);
-  ConfigState::Settings& settings = state_of(lua).settings();
+  ConfigState::Settings& settings = config_state_of(lua).settings();
   if (index < 1) {
     return raise(lua, "stat index must be 1 or higher");
   }
@@ -178,7 +177,7 @@ int server_stats(lua_State* lua) {
   void* memory = lua_newuserdatauv(lua, sizeof(std::string), 0);
   auto* text = std::construct_at(static_cast<std::string*>(memory));
   luaL_setmetatable(lua, "mcp.text");
-  if (!state_of(lua).host().compose_stats(words, *text)) {
+  if (!config_state_of(lua).host().compose_stats(words, *text)) {
     return raise(lua, "unknown subcommand passed to server_stats");
   }
   const bool has_groups = words == "items" || words == "slabs" || words == "conns";
@@ -218,12 +217,12 @@ int register_cron(lua_State* lua) {
   if (lua_getfield(lua, 2, "func") != LUA_TFUNCTION) {
     return raise(lua, "proxy cron entry missing 'func' field");
   }
-  state_of(lua).add_cron(lua, name, base::Seconds(every), reruns);
+  config_state_of(lua).add_cron(lua, name, base::Seconds(every), reruns);
   return 0;
 }
 
 int schedule_reload(lua_State* lua) {
-  state_of(lua).wish_reload();
+  config_state_of(lua).wish_reload();
   return 0;
 }
 
@@ -241,52 +240,51 @@ int collect_limiter(lua_State* lua) {
   return 0;
 }
 
-int log_message(lua_State* lua) {
-  ConfigHost& host = state_of(lua).host();
+int log_config_message(lua_State* lua) {
+  ConfigHost& host = config_state_of(lua).host();
   if (host.wants_messages()) {
     host.on_message(check_text(lua, 1));
   }
   return 0;
 }
 
-constexpr luaL_Reg kNone[] = {{nullptr, nullptr}};
-constexpr luaL_Reg kLimiterMeta[] = {{"__gc", &collect_limiter}, {nullptr, nullptr}};
+constexpr luaL_Reg kConfigLimiterMeta[] = {{"__gc", &collect_limiter}, {nullptr, nullptr}};
 constexpr luaL_Reg kTextMeta[] = {{"__gc", &collect_text}, {nullptr, nullptr}};
 
-constexpr luaL_Reg kFunctions[] = {{"active_req_limit", &set_active_limit},
-                                   {"add_stat", &add_stat},
-                                   {"backend_connect_timeout", &set_connect_timeout},
-                                   {"backend_depth_limit", &set_depth_limit},
-                                   {"backend_failure_limit", &set_failure_limit},
-                                   {"backend_flap_backoff_max", &set_flap_max},
-                                   {"backend_flap_backoff_ramp", &set_flap_ramp},
-                                   {"backend_flap_time", &set_flap_time},
-                                   {"backend_read_timeout", &set_read_timeout},
-                                   {"backend_retry_timeout", &set_retry_waittime},
-                                   {"backend_retry_waittime", &set_retry_waittime},
-                                   {"backend_use_iothread", &set_iothread},
-                                   {"backend_use_tls", &set_tls},
-                                   {"buffer_memory_limit", &set_buffer_limit},
-                                   {"log", &log_message},
-                                   {"luagc_ratio", &set_gc_ratio},
-                                   {"ratelim_global_tbf", &make_shared_limiter},
-                                   {"register_cron", &register_cron},
-                                   {"run_instruction_limit", &set_run_instruction_limit},
-                                   {"run_memory_limit", &set_run_memory_limit},
-                                   {"schedule_config_reload", &schedule_reload},
-                                   {"server_stats", &server_stats},
-                                   {"stat_limit", &set_stat_limit},
-                                   {"tcp_keepalive", &set_keepalive},
-                                   {"vm_memory_limit", &set_vm_memory_limit},
-                                   {nullptr, nullptr}};
+constexpr luaL_Reg kConfigFunctions[] = {{"active_req_limit", &set_active_limit},
+                                         {"add_stat", &add_stat},
+                                         {"backend_connect_timeout", &set_connect_timeout},
+                                         {"backend_depth_limit", &set_depth_limit},
+                                         {"backend_failure_limit", &set_failure_limit},
+                                         {"backend_flap_backoff_max", &set_flap_max},
+                                         {"backend_flap_backoff_ramp", &set_flap_ramp},
+                                         {"backend_flap_time", &set_flap_time},
+                                         {"backend_read_timeout", &set_read_timeout},
+                                         {"backend_retry_timeout", &set_retry_waittime},
+                                         {"backend_retry_waittime", &set_retry_waittime},
+                                         {"backend_use_iothread", &set_iothread},
+                                         {"backend_use_tls", &set_tls},
+                                         {"buffer_memory_limit", &set_buffer_limit},
+                                         {"log", &log_config_message},
+                                         {"luagc_ratio", &set_gc_ratio},
+                                         {"ratelim_global_tbf", &make_shared_limiter},
+                                         {"register_cron", &register_cron},
+                                         {"run_instruction_limit", &set_run_instruction_limit},
+                                         {"run_memory_limit", &set_run_memory_limit},
+                                         {"schedule_config_reload", &schedule_reload},
+                                         {"server_stats", &server_stats},
+                                         {"stat_limit", &set_stat_limit},
+                                         {"tcp_keepalive", &set_keepalive},
+                                         {"vm_memory_limit", &set_vm_memory_limit},
+                                         {nullptr, nullptr}};
 
 }  // namespace
 
 void define_config_functions(lua_State* lua) {
   define_backends(lua);
-  define_type(lua, kConfigLimiterType, kNone, kLimiterMeta);
-  define_type(lua, "mcp.text", kNone, kTextMeta);
-  luaL_setfuncs(lua, kFunctions, 0);
+  define_type(lua, kConfigLimiterType, kNoFunctions, kConfigLimiterMeta);
+  define_type(lua, "mcp.text", kNoFunctions, kTextMeta);
+  luaL_setfuncs(lua, kConfigFunctions, 0);
   // Both kinds of states have it; only workers can use it.
   lua_newuserdatauv(lua, 0, 0);
   lua_setfield(lua, -2, "internal_handler");

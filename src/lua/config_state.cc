@@ -3,18 +3,12 @@
 #include "lua/constants.h"
 #include "lua/log_line.h"
 #include "lua/routelib.h"
+#include "lua/stack.h"
 
 namespace kvferry::lua {
 namespace {
 
-int add_traceback(lua_State* lua) {
-  if (lua_type(lua, 1) == LUA_TSTRING) {
-    luaL_traceback(lua, lua, lua_tostring(lua, 1), 1);
-  }
-  return 1;
-}
-
-std::string text_of_error(lua_State* lua) {
+std::string text_of_load_error(lua_State* lua) {
   return lua_type(lua, -1) == LUA_TSTRING ? std::string(text_at(lua, -1)) : "(null)";
 }
 
@@ -91,7 +85,7 @@ base::Result<CompiledFile> ConfigState::run_file(const std::string& name) {
   const int loaded = is_library ? luaL_loadbufferx(lua, text.data(), text.size(), "=routelib", "t")
                                 : luaL_loadfilex(lua, name.c_str(), "t");
   if (loaded != LUA_OK) {
-    return failure("Failed to load proxy_startfile: ", text_of_error(lua));
+    return failure("Failed to load proxy_startfile: ", text_of_load_error(lua));
   }
   CompiledFile file{.name = "@" + name, .code = dump_chunk(lua), .is_library = is_library};
   if (auto done = call_protected(0, "Failed to load data into lua config state: "); !done) {
@@ -108,7 +102,7 @@ base::Result<void> ConfigState::call_protected(int results, std::string_view wha
   lua_insert(lua, function);
   const Vm::Run run(vm_, lua, Vm::Run::Kind::Load);
   if (lua_pcall(lua, 0, results, function) != LUA_OK) {
-    return failure(what, text_of_error(lua));
+    return failure(what, text_of_load_error(lua));
   }
   lua_remove(lua, function);
   return {};

@@ -150,4 +150,9 @@ void define_tls(lua_State* lua);
 /// Adds what `mcp` has in the configuration state to the table at the top of the stack.
 void define_config_functions(lua_State* lua);
 
+/// The state that a binding of the configuration is called in.
+inline ConfigState& config_state_of(lua_State* lua) {
+  return Vm::owner_of<ConfigState>(lua);
+}
+
 }  // namespace kvferry::lua

@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "lua/redis_objects.h"
+#include "lua/stack.h"
 #include "route/route_reply.h"
 
 namespace kvferry::lua {
@@ -69,11 +70,6 @@ constexpr std::array<std::uint8_t, memcache::kCommandCount> make_numbers() {
   return numbers;
 }
 constexpr auto kNumbers = make_numbers();
-
-struct NamedNumber {
-  const char* name;
-  lua_Integer number;
-};
 
 constexpr NamedNumber named(const char* name, AnswerCode code) {
   return {name, static_cast<lua_Integer>(code)};

@@ -7,6 +7,7 @@
 
 #include "lua/generator.h"
 #include "lua/script_slot.h"
+#include "lua/stack.h"
 #include "lua/worker_state.h"
 
 namespace kvferry::lua {
@@ -391,28 +392,27 @@ int client_name(lua_State* lua) {
   return push_client_text(lua, RedisClients::Text::Name);
 }
 
-constexpr luaL_Reg kMethods[] = {{"db", &database},
-                                 {"resp", &version},
-                                 {"user", &user},
-                                 {"client_name", &client_name},
-                                 {"enqueue", &enqueue},
-                                 {"enqueue_and_wait", &enqueue_and_wait},
-                                 {"wait_handle", &wait_handle},
-                                 {"wait_cond", &wait_cond},
-                                 {"sleep", &sleep},
-                                 {"res_good", &res_good},
-                                 {"res_ok", &res_ok},
-                                 {"res_any", &res_any},
-                                 {"result", &result},
-                                 {"best_result", &best_result},
-                                 {"worst_result", &worst_result},
-                                 {"handle_set_cb", &handle_set_cb},
-                                 {"request_new", &request_new},
-                                 {"response_new", &response_new},
-                                 {"cfd", &cfd},
-                                 {"tls_peer_cn", &tls_peer_cn},
-                                 {nullptr, nullptr}};
-constexpr luaL_Reg kMetamethods[] = {{nullptr, nullptr}};
+constexpr luaL_Reg kContextMethods[] = {{"db", &database},
+                                        {"resp", &version},
+                                        {"user", &user},
+                                        {"client_name", &client_name},
+                                        {"enqueue", &enqueue},
+                                        {"enqueue_and_wait", &enqueue_and_wait},
+                                        {"wait_handle", &wait_handle},
+                                        {"wait_cond", &wait_cond},
+                                        {"sleep", &sleep},
+                                        {"res_good", &res_good},
+                                        {"res_ok", &res_ok},
+                                        {"res_any", &res_any},
+                                        {"result", &result},
+                                        {"best_result", &best_result},
+                                        {"worst_result", &worst_result},
+                                        {"handle_set_cb", &handle_set_cb},
+                                        {"request_new", &request_new},
+                                        {"response_new", &response_new},
+                                        {"cfd", &cfd},
+                                        {"tls_peer_cn", &tls_peer_cn},
+                                        {nullptr, nullptr}};
 
 }  // namespace
 
@@ -443,7 +443,7 @@ int run_local(lua_State* lua) {
 }
 
 void define_context(lua_State* lua) {
-  define_type(lua, kContextType, kMethods, kMetamethods);
+  define_type(lua, kContextType, kContextMethods, kNoFunctions);
 }
 
 }  // namespace kvferry::lua

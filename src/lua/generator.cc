@@ -25,12 +25,12 @@ Generator* box_at(lua_State* lua, int index) {
   return static_cast<Generator*>(luaL_testudata(lua, index, kGeneratorType));
 }
 
-int collect(lua_State* lua) {
+int collect_generator(lua_State* lua) {
   std::destroy_at(box_at(lua, 1));
   return 0;
 }
 
-int make(lua_State* lua) {
+int new_generator(lua_State* lua) {
   push_generator(lua, Vm::owner_of<WorkerState>(lua));
   return 1;
 }
@@ -113,9 +113,9 @@ int ready(lua_State* lua) {
   return 0;
 }
 
-constexpr luaL_Reg kMethods[] = {
+constexpr luaL_Reg kGeneratorMethods[] = {
     {"new_handle", &new_handle}, {"ready", &ready}, {nullptr, nullptr}};
-constexpr luaL_Reg kMetamethods[] = {{"__gc", &collect}, {nullptr, nullptr}};
+constexpr luaL_Reg kGeneratorMetamethods[] = {{"__gc", &collect_generator}, {nullptr, nullptr}};
 
 }  // namespace
 
@@ -475,8 +475,8 @@ Generator* generator_at(lua_State* lua, int index) {
 }
 
 void define_generator(lua_State* lua) {
-  define_type(lua, kGeneratorType, kMethods, kMetamethods);
-  lua_pushcfunction(lua, &make);
+  define_type(lua, kGeneratorType, kGeneratorMethods, kGeneratorMetamethods);
+  lua_pushcfunction(lua, &new_generator);
   lua_setfield(lua, -2, "funcgen_new");
 }
 

@@ -5,6 +5,7 @@
 
 #include "lua/box_type.h"
 #include "lua/boxes.h"
+#include "lua/stack.h"
 #include "lua/step_reader.h"
 #include "route/inspector.h"
 
@@ -16,7 +17,7 @@ using route::InspectStep;
 using route::InspectValue;
 using route::InspectValues;
 
-constexpr const char* kWhat = "inspector";
+constexpr const char* kInspectorWord = "inspector";
 constexpr BoxType kInspector{.name = "mcp.inspector", .registry_name = "mcp.inspector"};
 
 /// The maps of KeyPiece steps lie in a table, by the numbers of their steps; the table is the
@@ -29,28 +30,35 @@ struct Inspector {
 };
 static_assert(alignof(Inspector) <= alignof(lua_Integer), "what Lua aligns userdata to");
 
-struct NamedKind {
+struct NamedInspectKind {
   std::string_view name;
   InspectKind kind;
 };
-constexpr std::array kKinds = {
-    NamedKind{"sepkey", InspectKind::KeyPiece},     NamedKind{"keybegin", InspectKind::KeyBegins},
-    NamedKind{"keyis", InspectKind::KeyIs},         NamedKind{"hasflag", InspectKind::HasFlag},
-    NamedKind{"flagtoken", InspectKind::FlagToken}, NamedKind{"flagint", InspectKind::FlagInteger},
-    NamedKind{"flagis", InspectKind::FlagIs},       NamedKind{"cmdis", InspectKind::CommandIs},
-    NamedKind{"argis", InspectKind::WordIs},        NamedKind{"argbegin", InspectKind::WordBegins},
-    NamedKind{"argint", InspectKind::WordInteger},  NamedKind{"hasword", InspectKind::HasWord},
-    NamedKind{"restype", InspectKind::ReplyType},   NamedKind{"resint", InspectKind::ReplyInteger},
-    NamedKind{"reserr", InspectKind::ReplyError},
+constexpr std::array kInspectKinds = {
+    NamedInspectKind{"sepkey", InspectKind::KeyPiece},
+    NamedInspectKind{"keybegin", InspectKind::KeyBegins},
+    NamedInspectKind{"keyis", InspectKind::KeyIs},
+    NamedInspectKind{"hasflag", InspectKind::HasFlag},
+    NamedInspectKind{"flagtoken", InspectKind::FlagToken},
+    NamedInspectKind{"flagint", InspectKind::FlagInteger},
+    NamedInspectKind{"flagis", InspectKind::FlagIs},
+    NamedInspectKind{"cmdis", InspectKind::CommandIs},
+    NamedInspectKind{"argis", InspectKind::WordIs},
+    NamedInspectKind{"argbegin", InspectKind::WordBegins},
+    NamedInspectKind{"argint", InspectKind::WordInteger},
+    NamedInspectKind{"hasword", InspectKind::HasWord},
+    NamedInspectKind{"restype", InspectKind::ReplyType},
+    NamedInspectKind{"resint", InspectKind::ReplyInteger},
+    NamedInspectKind{"reserr", InspectKind::ReplyError},
 };
 
-InspectKind read_kind(const StepReader& reader, bool reads_replies) {
+InspectKind read_inspect_kind(const StepReader& reader, bool reads_replies) {
   const auto name = reader.text("t");
   if (!name) {
     reader.refuse("unknown step type");
   }
-  const auto* const found = std::ranges::find(kKinds, *name, &NamedKind::name);
-  if (found == kKinds.end() ||
+  const auto* const found = std::ranges::find(kInspectKinds, *name, &NamedInspectKind::name);
+  if (found == kInspectKinds.end() ||
       !(reads_replies ? route::reads_reply(found->kind) : route::reads_request(found->kind))) {
     reader.refuse("step incompatible with inspector type");
   }
@@ -93,9 +101,9 @@ std::int64_t read_word_number(const StepReader& reader) {
   return lua_tointeger(reader.lua(), -1);
 }
 
-void read_step(const StepReader& reader, Inspector& inspector, int maps) {
+void read_inspect_step(const StepReader& reader, Inspector& inspector, int maps) {
   InspectStep& step = inspector.steps.emplace_back();
-  step.kind = read_kind(reader, inspector.reads_replies);
+  step.kind = read_inspect_kind(reader, inspector.reads_replies);
   inspector.results += static_cast<int>(route::result_count(step.kind));
   if (step.kind == InspectKind::KeyPiece) {
     read_piece(reader, step, maps);
@@ -148,7 +156,7 @@ int make_inspector(lua_State* lua, bool reads_replies) {
   const int maps = count + 2;
   for (int i = 1; i <= count; ++i) {
     luaL_checktype(lua, i, LUA_TTABLE);
-    read_step(StepReader(lua, kWhat, i), *inspector, maps);
+    read_inspect_step(StepReader(lua, kInspectorWord, i), *inspector, maps);
     lua_settop(lua, maps);
   }
   lua_settop(lua, count + 1);
@@ -163,7 +171,7 @@ int make_reply_inspector(lua_State* lua) {
   return make_inspector(lua, true);
 }
 
-void push_value(lua_State* lua, const InspectValue& value) {
+void push_inspected(lua_State* lua, const InspectValue& value) {
   switch (value.kind) {
     case InspectValue::Kind::Nothing:
       lua_pushnil(lua);
@@ -192,9 +200,9 @@ void look_up(lua_State* lua, int number) {
 }
 
 void push_values(lua_State* lua, const InspectStep& step, int number, const InspectValues& values) {
-  push_value(lua, values[0]);
+  push_inspected(lua, values[0]);
   if (route::result_count(step.kind) == 2) {
-    push_value(lua, values[1]);
+    push_inspected(lua, values[1]);
   }
   if (step.has_map && values[0].kind != InspectValue::Kind::Nothing) {
     look_up(lua, number);
@@ -242,7 +250,7 @@ int inspect(lua_State* lua) {
   return run(lua, inspector, *reply);
 }
 
-int destroy(lua_State* lua) {
+int destroy_inspector(lua_State* lua) {
   auto* const inspector = static_cast<Inspector*>(box_at(lua, 1, kInspector));
   if (inspector != nullptr && !inspector->is_over) {
     inspector->is_over = true;
@@ -251,17 +259,16 @@ int destroy(lua_State* lua) {
   return 0;
 }
 
-constexpr luaL_Reg kMethods[] = {{nullptr, nullptr}};
-constexpr luaL_Reg kMetamethods[] = {
+constexpr luaL_Reg kInspectorMetamethods[] = {
     {"__call", inspect},
-    {"__gc", destroy},
+    {"__gc", destroy_inspector},
     {nullptr, nullptr},
 };
 
 }  // namespace
 
 void define_inspectors(lua_State* lua) {
-  define_box_type(lua, kInspector, kMethods, kMetamethods);
+  define_box_type(lua, kInspector, kNoFunctions, kInspectorMetamethods);
   lua_pushcfunction(lua, make_request_inspector);
   lua_setfield(lua, -2, "req_inspector_new");
   lua_pushcfunction(lua, make_reply_inspector);

@@ -4,6 +4,7 @@
 
 #include "lua/box_type.h"
 #include "lua/boxes.h"
+#include "lua/stack.h"
 #include "lua/step_reader.h"
 #include "route/mutator.h"
 
@@ -17,13 +18,13 @@ using route::MutateStep;
 using route::RouteReply;
 using route::RouteRequest;
 
-constexpr const char* kWhat = "mutator";
+constexpr const char* kMutatorWord = "mutator";
 constexpr std::size_t kCommandBytesMax = 20;
 constexpr BoxType kMutator{.name = "mcp.mutator", .registry_name = "mcp.mutator"};
 
 /// Index of the object that is written, and of the argument that steps call 1.
-constexpr int kTarget = 2;
-constexpr int kFirstArgument = 3;
+constexpr int kMutatorTarget = 2;
+constexpr int kFirstMutatorArgument = 3;
 
 struct MutatorBox {
   bool writes_replies = false;
@@ -33,40 +34,40 @@ struct MutatorBox {
 };
 static_assert(alignof(MutatorBox) <= alignof(lua_Integer), "what Lua aligns userdata to");
 
-struct NamedKind {
+struct NamedMutateKind {
   std::string_view name;
   MutateKind kind;
 };
-constexpr std::array kKinds = {
-    NamedKind{"cmdset", MutateKind::SetCommand},
-    NamedKind{"cmdcopy", MutateKind::CopyCommand},
-    NamedKind{"keyset", MutateKind::SetKey},
-    NamedKind{"keycopy", MutateKind::CopyKey},
-    NamedKind{"flagset", MutateKind::SetFlag},
-    NamedKind{"flagcopy", MutateKind::CopyFlag},
-    NamedKind{"flagcopyall", MutateKind::CopyAllFlags},
-    NamedKind{"valcopy", MutateKind::CopyValue},
-    NamedKind{"resnull", MutateKind::NothingThere},
-    NamedKind{"rescodeset", MutateKind::SetCode},
-    NamedKind{"rescodecopy", MutateKind::CopyCode},
-    NamedKind{"reserr", MutateKind::SetError},
-    NamedKind{"keyprefix", MutateKind::PrefixKey},
-    NamedKind{"keytrim", MutateKind::TrimKey},
-    NamedKind{"argset", MutateKind::SetWord},
-    NamedKind{"argcopy", MutateKind::CopyWord},
-    NamedKind{"argadd", MutateKind::CopyWord},
-    NamedKind{"resok", MutateKind::ReplyOk},
-    NamedKind{"resbulk", MutateKind::ReplyBulk},
-    NamedKind{"resint", MutateKind::ReplyInteger},
+constexpr std::array kMutateKinds = {
+    NamedMutateKind{"cmdset", MutateKind::SetCommand},
+    NamedMutateKind{"cmdcopy", MutateKind::CopyCommand},
+    NamedMutateKind{"keyset", MutateKind::SetKey},
+    NamedMutateKind{"keycopy", MutateKind::CopyKey},
+    NamedMutateKind{"flagset", MutateKind::SetFlag},
+    NamedMutateKind{"flagcopy", MutateKind::CopyFlag},
+    NamedMutateKind{"flagcopyall", MutateKind::CopyAllFlags},
+    NamedMutateKind{"valcopy", MutateKind::CopyValue},
+    NamedMutateKind{"resnull", MutateKind::NothingThere},
+    NamedMutateKind{"rescodeset", MutateKind::SetCode},
+    NamedMutateKind{"rescodecopy", MutateKind::CopyCode},
+    NamedMutateKind{"reserr", MutateKind::SetError},
+    NamedMutateKind{"keyprefix", MutateKind::PrefixKey},
+    NamedMutateKind{"keytrim", MutateKind::TrimKey},
+    NamedMutateKind{"argset", MutateKind::SetWord},
+    NamedMutateKind{"argcopy", MutateKind::CopyWord},
+    NamedMutateKind{"argadd", MutateKind::CopyWord},
+    NamedMutateKind{"resok", MutateKind::ReplyOk},
+    NamedMutateKind{"resbulk", MutateKind::ReplyBulk},
+    NamedMutateKind{"resint", MutateKind::ReplyInteger},
 };
 
-MutateKind read_kind(const StepReader& reader, bool writes_replies) {
+MutateKind read_mutate_kind(const StepReader& reader, bool writes_replies) {
   const auto name = reader.text("t");
   if (!name) {
     reader.refuse("unknown step type");
   }
-  const auto* const found = std::ranges::find(kKinds, *name, &NamedKind::name);
-  if (found == kKinds.end() ||
+  const auto* const found = std::ranges::find(kMutateKinds, *name, &NamedMutateKind::name);
+  if (found == kMutateKinds.end() ||
       !(writes_replies ? route::fits_reply(found->kind) : route::fits_request(found->kind))) {
     reader.refuse("step incompatible with mutator type");
   }
@@ -137,7 +138,7 @@ void read_error(const StepReader& reader, MutatorBox& box, MutateStep& step) {
 }
 
 /// Of steps with a fixed word or the number of an argument.
-void read_word(const StepReader& reader, MutateStep& step) {
+void read_step_word(const StepReader& reader, MutateStep& step) {
   if (const auto word = reader.text("val")) {
     step.text = *word;
   } else {
@@ -157,8 +158,8 @@ std::size_t read_trimmed_bytes(const StepReader& reader, const char* name) {
   return static_cast<std::size_t>(count);
 }
 
-void read_step(const StepReader& reader, MutatorBox& box) {
-  MutateStep& step = box.mutator.add(read_kind(reader, box.writes_replies));
+void read_mutate_step(const StepReader& reader, MutatorBox& box) {
+  MutateStep& step = box.mutator.add(read_mutate_kind(reader, box.writes_replies));
   box.is_for_redis = box.is_for_redis || route::is_for_redis(step.kind);
   switch (step.kind) {
     case MutateKind::SetCommand: {
@@ -179,7 +180,7 @@ void read_step(const StepReader& reader, MutatorBox& box) {
       step.text = stored_part(reader.need_some_text("val"));
       return;
     case MutateKind::SetFlag:
-      step.text = reader.need_flag(kWhat);
+      step.text = reader.need_flag(kMutatorWord);
       step.text += stored_part(read_flag_value(reader));
       return;
     case MutateKind::SetError:
@@ -196,7 +197,7 @@ void read_step(const StepReader& reader, MutatorBox& box) {
     case MutateKind::CopyWord:
     case MutateKind::ReplyBulk:
     case MutateKind::ReplyInteger:
-      read_word(reader, step);
+      read_step_word(reader, step);
       return;
     case MutateKind::ReplyOk:
       return;
@@ -207,7 +208,7 @@ void read_step(const StepReader& reader, MutatorBox& box) {
       }
       break;
     case MutateKind::CopyFlag:
-      step.letter = reader.need_flag(kWhat);
+      step.letter = reader.need_flag(kMutatorWord);
       break;
     default:
       break;
@@ -230,7 +231,7 @@ int make_mutator(lua_State* lua, bool writes_replies) {
   set_box_type(lua, kMutator);
   for (int i = 1; i <= count; ++i) {
     luaL_checktype(lua, i, LUA_TTABLE);
-    read_step(StepReader(lua, kWhat, i), *box);
+    read_mutate_step(StepReader(lua, kMutatorWord, i), *box);
     lua_settop(lua, count + 1);
   }
   box->mutator.finish();
@@ -269,13 +270,13 @@ MutateArgument argument_at(lua_State* lua, int index) {
 }
 
 void read_arguments(lua_State* lua, route::Mutator& mutator) {
-  const int last = std::min(lua_gettop(lua), kFirstArgument + kStepsMax);
-  for (int i = kFirstArgument; i <= last; ++i) {
+  const int last = std::min(lua_gettop(lua), kFirstMutatorArgument + kStepsMax);
+  for (int i = kFirstMutatorArgument; i <= last; ++i) {
     if (lua_type(lua, i) == LUA_TNUMBER) {
       lua_tolstring(lua, i, nullptr);  // Turns it into a text in its place.
     }
   }
-  int index = kFirstArgument;
+  int index = kFirstMutatorArgument;
   for (MutateArgument& argument : mutator.arguments()) {
     argument = argument_at(lua, index);
     ++index;
@@ -298,7 +299,7 @@ bool writes_redis(MutatorBox& box, resp::Version& version) {
   return is_for_redis;
 }
 
-int write_request(lua_State* lua, MutatorBox& box, RouteRequest& request) {
+int write_mutated_request(lua_State* lua, MutatorBox& box, RouteRequest& request) {
   if (request.has_value()) {
     return raise(lua, "mutator: request has already been rendered");
   }
@@ -344,16 +345,16 @@ int mutate(lua_State* lua) {
     refuse_type(lua, 1, kMutator);
   }
   if (box->writes_replies) {
-    RouteReply* const reply = reply_at(lua, kTarget);
-    return reply == nullptr ? luaL_argerror(lua, kTarget, kWrongObject)
+    RouteReply* const reply = reply_at(lua, kMutatorTarget);
+    return reply == nullptr ? luaL_argerror(lua, kMutatorTarget, kWrongObject)
                             : write_reply(lua, *box, *reply);
   }
-  RouteRequest* const request = request_at(lua, kTarget);
-  return request == nullptr ? luaL_argerror(lua, kTarget, kWrongObject)
-                            : write_request(lua, *box, *request);
+  RouteRequest* const request = request_at(lua, kMutatorTarget);
+  return request == nullptr ? luaL_argerror(lua, kMutatorTarget, kWrongObject)
+                            : write_mutated_request(lua, *box, *request);
 }
 
-int destroy(lua_State* lua) {
+int destroy_mutator(lua_State* lua) {
   auto* const box = static_cast<MutatorBox*>(box_at(lua, 1, kMutator));
   if (box != nullptr && !box->is_over) {
     box->is_over = true;
@@ -362,17 +363,16 @@ int destroy(lua_State* lua) {
   return 0;
 }
 
-constexpr luaL_Reg kMethods[] = {{nullptr, nullptr}};
-constexpr luaL_Reg kMetamethods[] = {
+constexpr luaL_Reg kMutatorMetamethods[] = {
     {"__call", mutate},
-    {"__gc", destroy},
+    {"__gc", destroy_mutator},
     {nullptr, nullptr},
 };
 
 }  // namespace
 
 void define_mutators(lua_State* lua) {
-  define_box_type(lua, kMutator, kMethods, kMetamethods);
+  define_box_type(lua, kMutator, kNoFunctions, kMutatorMetamethods);
   lua_pushcfunction(lua, make_request_mutator);
   lua_setfield(lua, -2, "req_mutator_new");
   lua_pushcfunction(lua, make_reply_mutator);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "lua/generator.h"
+#include "lua/stack.h"
 #include "lua/worker_state.h"
 #include "pool/mcp_pool.h"
 #include "route/bridge_route.h"
@@ -282,7 +283,7 @@ constexpr int kKindPlace = 1;
 constexpr int kFieldsPlace = 2;
 constexpr int kHookPlace = 3;
 
-int collect(lua_State* lua) {
+int collect_native_hook(lua_State* lua) {
   std::destroy_at(static_cast<NativeHook*>(lua_touserdata(lua, 1)));
   return 0;
 }
@@ -456,8 +457,7 @@ int make_bridge(lua_State* lua) {
   return 1;
 }
 
-constexpr luaL_Reg kMethods[] = {{nullptr, nullptr}};
-constexpr luaL_Reg kMetamethods[] = {{"__gc", &collect}, {nullptr, nullptr}};
+constexpr luaL_Reg kNativeHookMetamethods[] = {{"__gc", &collect_native_hook}, {nullptr, nullptr}};
 
 }  // namespace
 
@@ -466,7 +466,7 @@ NativeHook* native_hook_at(lua_State* lua, int index) {
 }
 
 void define_native_routes(lua_State* lua) {
-  define_type(lua, kNativeHookType, kMethods, kMetamethods);
+  define_type(lua, kNativeHookType, kNoFunctions, kNativeHookMetamethods);
   lua_pushcfunction(lua, &make_bridge);
   lua_setfield(lua, -2, "bridge");
 }

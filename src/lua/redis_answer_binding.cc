@@ -9,6 +9,7 @@
 #include "lua/boxes.h"
 #include "lua/redis_objects.h"
 #include "lua/script_slot.h"
+#include "lua/stack.h"
 #include "lua/worker_state.h"
 #include "protocol/resp/reply_writer.h"
 #include "route/redis_answers.h"
@@ -21,7 +22,7 @@ using resp::Version;
 namespace {
 
 constexpr BoxType kAnswerType{.name = "mcp.resp_answer", .registry_name = "mcp.resp_answer"};
-constexpr std::size_t kFormatBytes = 3;
+constexpr std::size_t kFormatNameBytes = 3;
 
 /// Its texts follow it in the same block.
 struct Answer {
@@ -85,11 +86,11 @@ int simple(lua_State* lua) {
   return answer(lua, [&](ReplyWriter& reply) { reply.simple(text); });
 }
 
-int ok(lua_State* lua) {
+int ok_answer(lua_State* lua) {
   return answer(lua, [](ReplyWriter& reply) { reply.simple("OK"); });
 }
 
-int error(lua_State* lua) {
+int error_answer(lua_State* lua) {
   const std::string_view text = check_text(lua, 1);
   RedisScratch& scratch = begin(lua);
   route::append_error_reply(text, scratch.two);
@@ -121,13 +122,13 @@ int bulk(lua_State* lua) {
 int verbatim(lua_State* lua) {
   const std::string_view format = check_text(lua, 1);
   const std::string_view text = check_text(lua, 2);
-  if (format.size() != kFormatBytes) {
+  if (format.size() != kFormatNameBytes) {
     return raise(lua, "mcp.resp_verbatim: the format has three letters, such as txt");
   }
   return answer(lua, [&](ReplyWriter& reply) { reply.verbatim(format, text); });
 }
 
-int null(lua_State* lua) {
+int null_answer(lua_State* lua) {
   return answer(lua, [](ReplyWriter& reply) { reply.null(); });
 }
 
@@ -216,22 +217,21 @@ int answer_as_session(lua_State* lua) {
   return push_answer(lua);
 }
 
-constexpr luaL_Reg kNone[] = {{nullptr, nullptr}};
-constexpr luaL_Reg kFunctions[] = {{"resp_array", &array},
-                                   {"resp_bool", &boolean},
-                                   {"resp_bulk", &bulk},
-                                   {"resp_double", &real},
-                                   {"resp_error", &error},
-                                   {"resp_int", &integer},
-                                   {"resp_map", &map},
-                                   {"resp_null", &null},
-                                   {"resp_null_array", &null_array},
-                                   {"resp_ok", &ok},
-                                   {"resp_set", &set},
-                                   {"resp_simple", &simple},
-                                   {"resp_verbatim", &verbatim},
-                                   {"route_local", &answer_as_session},
-                                   {nullptr, nullptr}};
+constexpr luaL_Reg kAnswerFunctions[] = {{"resp_array", &array},
+                                         {"resp_bool", &boolean},
+                                         {"resp_bulk", &bulk},
+                                         {"resp_double", &real},
+                                         {"resp_error", &error_answer},
+                                         {"resp_int", &integer},
+                                         {"resp_map", &map},
+                                         {"resp_null", &null_answer},
+                                         {"resp_null_array", &null_array},
+                                         {"resp_ok", &ok_answer},
+                                         {"resp_set", &set},
+                                         {"resp_simple", &simple},
+                                         {"resp_verbatim", &verbatim},
+                                         {"route_local", &answer_as_session},
+                                         {nullptr, nullptr}};
 
 }  // namespace
 
@@ -241,8 +241,8 @@ std::string_view redis_answer_at(lua_State* lua, int index, Version version) {
 }
 
 void define_redis_answers(lua_State* lua) {
-  define_box_type(lua, kAnswerType, kNone, kNone);
-  luaL_setfuncs(lua, kFunctions, 0);
+  define_box_type(lua, kAnswerType, kNoFunctions, kNoFunctions);
+  luaL_setfuncs(lua, kAnswerFunctions, 0);
 }
 
 }  // namespace kvferry::lua

@@ -68,7 +68,7 @@ void fill(RouteRequest& request, const std::vector<std::string_view>& words) {
   request.begin_command().assign(words, {});
 }
 
-int make_request(lua_State* lua) {
+int build_redis_request(lua_State* lua) {
   std::vector<std::string_view>& words = begin_words(lua);
   append_rest(lua, 1, lua_gettop(lua), words);
   if (words.empty()) {
@@ -139,7 +139,7 @@ int make_factory(lua_State* lua) {
 }  // namespace
 
 void define_redis_requests(lua_State* lua) {
-  lua_pushcfunction(lua, &make_request);
+  lua_pushcfunction(lua, &build_redis_request);
   lua_setfield(lua, -2, "resp_request");
   lua_pushcfunction(lua, &make_factory);
   lua_setfield(lua, -2, "resp_factory");

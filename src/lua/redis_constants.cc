@@ -2,6 +2,7 @@
 
 #include "lua/redis_cover.h"
 #include "lua/redis_objects.h"
+#include "lua/stack.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::lua {
@@ -13,33 +14,28 @@ constexpr std::string_view kCommandPrefix = "RESP_";
 /// Its address is mcp.null.
 constexpr char kNullMark = 0;
 
-struct NamedNumber {
-  const char* name;
-  lua_Integer number;
-};
-
-constexpr NamedNumber named(const char* name, RedisType type) {
+constexpr NamedNumber named_type(const char* name, RedisType type) {
   return {name, static_cast<lua_Integer>(type)};
 }
 
-constexpr NamedNumber kNumbers[] = {
+constexpr NamedNumber kRedisConstants[] = {
     {"PROTO_MEMCACHE", 1},
     {"PROTO_REDIS", 2},
     {"RESP_ANY", kRedisAny},
     {"RESP_ANY_READ", kRedisAnyRead},
     {"RESP_ANY_WRITE", kRedisAnyWrite},
-    named("T_SIMPLE", RedisType::Simple),
-    named("T_ERROR", RedisType::Error),
-    named("T_INT", RedisType::Integer),
-    named("T_BULK", RedisType::Bulk),
-    named("T_NULL", RedisType::Null),
-    named("T_ARRAY", RedisType::Array),
-    named("T_BOOL", RedisType::Boolean),
-    named("T_DOUBLE", RedisType::Double),
-    named("T_BIG", RedisType::Big),
-    named("T_VERBATIM", RedisType::Verbatim),
-    named("T_MAP", RedisType::Map),
-    named("T_SET", RedisType::Set),
+    named_type("T_SIMPLE", RedisType::Simple),
+    named_type("T_ERROR", RedisType::Error),
+    named_type("T_INT", RedisType::Integer),
+    named_type("T_BULK", RedisType::Bulk),
+    named_type("T_NULL", RedisType::Null),
+    named_type("T_ARRAY", RedisType::Array),
+    named_type("T_BOOL", RedisType::Boolean),
+    named_type("T_DOUBLE", RedisType::Double),
+    named_type("T_BIG", RedisType::Big),
+    named_type("T_VERBATIM", RedisType::Verbatim),
+    named_type("T_MAP", RedisType::Map),
+    named_type("T_SET", RedisType::Set),
 };
 
 /// The __index of mcp: finds mcp.RESP_..., and keeps it there. There are hundreds of them, of which
@@ -76,7 +72,7 @@ bool is_redis_null(lua_State* lua, int index) {
 }
 
 void define_redis_constants(lua_State* lua) {
-  for (const auto& [name, number] : kNumbers) {
+  for (const auto& [name, number] : kRedisConstants) {
     lua_pushinteger(lua, number);
     lua_setfield(lua, -2, name);
   }

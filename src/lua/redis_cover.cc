@@ -10,7 +10,6 @@
 
 namespace kvferry::lua {
 
-using redis::Command;
 using redis::Routing;
 
 namespace {
@@ -29,14 +28,14 @@ char constant_byte(char byte) {
   return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
 }
 
-bool is_routed(const Command& command) {
+bool is_routed(const redis::Command& command) {
   return (command.routing != Routing::Local && command.routing != Routing::Session &&
           command.routing != Routing::Refused) ||
          &command == &route::exec_command();
 }
 
 /// They change what the session is, so it runs them itself.
-bool is_of_session(const Command& command) {
+bool is_of_session(const redis::Command& command) {
   constexpr std::string_view kNames[] = {"auth", "client|reply", "hello",
                                          "quit", "reset",        "select"};
   return (command.routing == Routing::Session && &command != &route::exec_command()) ||
@@ -45,7 +44,7 @@ bool is_of_session(const Command& command) {
 
 }  // namespace
 
-unsigned RedisCover::closeness(const Command& asked) const noexcept {
+unsigned RedisCover::closeness(const redis::Command& asked) const noexcept {
   switch (kind) {
     case Kind::Any:
       return is_routed(asked) ? 1 : 0;
@@ -106,7 +105,7 @@ std::optional<RedisCover> cover_of_word(std::string_view word) {
   std::string name(word);
   std::ranges::replace(name, ' ', '|');
   std::ranges::transform(name, name.begin(), small);
-  if (const Command* const command = redis::find_full_name(name)) {
+  if (const redis::Command* const command = redis::find_full_name(name)) {
     return RedisCover{.kind = RedisCover::Kind::Command, .command = command};
   }
   return RedisCover{.kind = RedisCover::Kind::Unlisted, .name = std::move(name)};
@@ -122,12 +121,12 @@ std::string_view attach_refusal(const RedisCover& cover) noexcept {
   return {};
 }
 
-std::string_view name_of(const Command& command, std::string_view first_word) noexcept {
+std::string_view name_of(const redis::Command& command, std::string_view first_word) noexcept {
   return &command == &redis::unknown_command() ? first_word : command.name;
 }
 
-const Command* command_of_constant(std::string_view name) noexcept {
-  for (const Command& command : redis::all_commands()) {
+const redis::Command* command_of_constant(std::string_view name) noexcept {
+  for (const redis::Command& command : redis::all_commands()) {
     if (std::ranges::equal(command.name, name, {}, constant_byte)) {
       return &command;
     }

@@ -8,7 +8,6 @@
 
 namespace kvferry::lua {
 
-using redis::Command;
 using redis::Routing;
 
 namespace {
@@ -32,7 +31,7 @@ Hookable* RedisAttachments::put(const RedisCover& cover, const RedisHook& hook) 
   return replaced;
 }
 
-RedisHook RedisAttachments::find(const Command& command) const {
+RedisHook RedisAttachments::find(const redis::Command& command) const {
   RedisHook closest;
   unsigned closeness = 1;
   for (const Entry& entry : entries_) {
@@ -56,7 +55,7 @@ void RedisHooks::build(const RedisAttachments& own, const RedisAttachments& unta
   }
   std::vector<bool> taken(redis::command_count() + 1, false);
   bool is_any_taken = false;
-  for (const Command& command : redis::all_commands()) {
+  for (const redis::Command& command : redis::all_commands()) {
     const RedisHook hook = own.find(command);
     by_command_.push_back(hook.target != nullptr ? hook : untagged.find(command));
     taken[command.id] = command.routing == Routing::Local && by_command_.back().target != nullptr;
@@ -75,7 +74,7 @@ void RedisHooks::build(const RedisAttachments& own, const RedisAttachments& unta
   }
 }
 
-RedisHook RedisHooks::find(const Command& command) const {
+RedisHook RedisHooks::find(const redis::Command& command) const {
   if (by_command_.empty() || command.id < by_command_.size()) [[likely]] {
     return by_command_.empty() ? RedisHook() : by_command_[command.id];
   }
@@ -84,7 +83,7 @@ RedisHook RedisHooks::find(const Command& command) const {
 }
 
 RedisHook RedisHooks::find(const route::RedisAsk& ask) const {
-  const Command& command = ask.command();
+  const redis::Command& command = ask.command();
   if (command.id >= by_command_.size() && !unlisted_.empty()) [[unlikely]] {
     if (const RedisHook hook = find_unlisted(ask); hook.target != nullptr) {
       return hook;

@@ -296,7 +296,7 @@ int block(lua_State* lua) {
   return 1;
 }
 
-constexpr luaL_Reg kMethods[] = {
+constexpr luaL_Reg kRedisRequestMethods[] = {
     {"add_token", add_token},   {"block", block},
     {"class", class_of},        {"command_name", command_name},
     {"copy_to", copy_to},       {"del_token", delete_token},
@@ -312,7 +312,7 @@ constexpr luaL_Reg kMethods[] = {
 }  // namespace
 
 const luaL_Reg* redis_request_methods() {
-  return kMethods;
+  return kRedisRequestMethods;
 }
 
 int redis_key(lua_State* lua, const RouteCommand& command) {

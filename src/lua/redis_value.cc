@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/line_end.h"
 #include "lua/redis_objects.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/reply_scanner.h"
@@ -13,7 +14,6 @@ namespace kvferry::lua {
 
 namespace {
 
-constexpr std::size_t kLineEndBytes = 2;
 constexpr std::size_t kFormatBytes = 4;  // "txt:" of a verbatim string.
 
 /// The first line of a reply.
@@ -31,7 +31,7 @@ Head take_head(std::string_view& rest) noexcept {
   }
   Head head{.type = rest.front(), .text = rest.substr(1, end - 1)};
   resp::read_integer(head.text, head.number);
-  rest.remove_prefix(std::min(rest.size(), end + kLineEndBytes));
+  rest.remove_prefix(std::min(rest.size(), end + base::kLineEndBytes));
   return head;
 }
 
@@ -51,7 +51,7 @@ std::string_view take_text(const Head& head, std::string_view& rest) {
   const std::size_t size =
       std::min(rest.size(), static_cast<std::size_t>(std::max<std::int64_t>(head.number, 0)));
   const std::string_view text = rest.substr(0, size);
-  rest.remove_prefix(std::min(rest.size(), size + kLineEndBytes));
+  rest.remove_prefix(std::min(rest.size(), size + base::kLineEndBytes));
   return head.type == '=' ? text.substr(std::min(text.size(), kFormatBytes)) : text;
 }
 

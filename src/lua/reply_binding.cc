@@ -4,6 +4,7 @@
 #include "lua/boxes.h"
 #include "lua/redis_objects.h"
 #include "lua/script_slot.h"
+#include "lua/stack.h"
 #include "lua/tickets.h"
 
 namespace kvferry::lua {
@@ -21,14 +22,14 @@ struct OwnedReply {
 };
 static_assert(alignof(OwnedReply) <= alignof(lua_Integer), "what Lua aligns userdata to");
 
-constexpr std::string_view kRequestIsOver =
+constexpr std::string_view kReplyIsOver =
     "response: its request is over, it cannot be used any more";
 
 ReplyBox* reply_box_at(lua_State* lua, int index) {
   return static_cast<ReplyBox*>(box_at(lua, index, kShownReply, kOwnedReply));
 }
 
-int destroy(lua_State* lua) {
+int destroy_reply(lua_State* lua) {
   auto* const owned = static_cast<OwnedReply*>(box_at(lua, 1, kOwnedReply));
   // Scripts can call this too, and go on using the object.
   if (owned != nullptr && owned->box.reply != nullptr) {
@@ -55,15 +56,6 @@ int code(lua_State* lua) {
 
 int value_length(lua_State* lua) {
   lua_pushinteger(lua, static_cast<lua_Integer>(check_reply(lua, 1).value_bytes()));
-  return 1;
-}
-
-int push_text_or_nil(lua_State* lua, std::string_view text) {
-  if (text.empty()) {
-    lua_pushnil(lua);
-  } else {
-    push_text(lua, text);
-  }
   return 1;
 }
 
@@ -161,7 +153,7 @@ int close(lua_State* lua) {
   return 0;
 }
 
-constexpr luaL_Reg kMethods[] = {
+constexpr luaL_Reg kReplyMethods[] = {
     {"ok", ok},           {"hit", hit},
     {"code", code},       {"vlen", value_length},
     {"line", line},       {"flag_blank", flag_blank},
@@ -171,13 +163,13 @@ constexpr luaL_Reg kMethods[] = {
     {"at", element},      {"len", length},
     {"err", error},       {nullptr, nullptr},
 };
-constexpr luaL_Reg kShownMetamethods[] = {
+constexpr luaL_Reg kShownReplyMetamethods[] = {
     {"__close", close},
     {nullptr, nullptr},
 };
-constexpr luaL_Reg kOwnedMetamethods[] = {
+constexpr luaL_Reg kOwnedReplyMetamethods[] = {
     {"__close", close},
-    {"__gc", destroy},
+    {"__gc", destroy_reply},
     {nullptr, nullptr},
 };
 
@@ -207,14 +199,14 @@ RouteReply& check_reply(lua_State* lua, int index) {
     if (Ticket::at(lua, index).is_foreign() || Ticket::at(lua, index).is_request()) {
       refuse_ticket(lua, index, kReplyType);
     }
-    raise(lua, kRequestIsOver);
+    raise(lua, kReplyIsOver);
   }
   const ReplyBox* const box = reply_box_at(lua, index);
   if (box == nullptr) {
     refuse_type(lua, index, kShownReply);
   }
   if (box->reply == nullptr) {
-    raise(lua, kRequestIsOver);
+    raise(lua, kReplyIsOver);
   }
   return *box->reply;
 }
@@ -230,8 +222,8 @@ RouteReply* reply_at(lua_State* lua, int index) {
 }
 
 void define_reply(lua_State* lua) {
-  define_box_type(lua, kShownReply, kMethods, kShownMetamethods);
-  define_box_type(lua, kOwnedReply, kMethods, kOwnedMetamethods);
+  define_box_type(lua, kShownReply, kReplyMethods, kShownReplyMetamethods);
+  define_box_type(lua, kOwnedReply, kReplyMethods, kOwnedReplyMetamethods);
 }
 
 }  // namespace kvferry::lua

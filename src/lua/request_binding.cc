@@ -7,6 +7,7 @@
 #include "lua/redis_cover.h"
 #include "lua/redis_objects.h"
 #include "lua/script_slot.h"
+#include "lua/stack.h"
 #include "lua/tickets.h"
 #include "lua/worker_state.h"
 #include "protocol/memcache/number.h"
@@ -81,7 +82,7 @@ int make_request(lua_State* lua) {
   return 1;
 }
 
-int destroy(lua_State* lua) {
+int destroy_request(lua_State* lua) {
   auto* const owned = static_cast<OwnedRequest*>(box_at(lua, 1, kOwnedRequest));
   // Scripts can call this too, and go on using the object.
   if (owned != nullptr && owned->box.request != nullptr) {
@@ -89,14 +90,6 @@ int destroy(lua_State* lua) {
     owned->request.~RouteRequest();
   }
   return 0;
-}
-
-void push_text_or_nil(lua_State* lua, std::string_view text) {
-  if (text.empty()) {
-    lua_pushnil(lua);
-  } else {
-    push_text(lua, text);
-  }
 }
 
 int command(lua_State* lua) {
@@ -364,7 +357,7 @@ int match_reply(lua_State* lua) {
   return 2;
 }
 
-constexpr luaL_Reg kMethods[] = {
+constexpr luaL_Reg kRequestMethods[] = {
     {"command", command},           {"key", key},
     {"ltrimkey", trim_key_left},    {"rtrimkey", trim_key_right},
     {"raw_line", raw_line},         {"raw_value", raw_value},
@@ -375,13 +368,13 @@ constexpr luaL_Reg kMethods[] = {
     {"flag_replace", flag_replace}, {"flag_del", flag_delete},
     {"match_res", match_reply},     {nullptr, nullptr},
 };
-constexpr luaL_Reg kShownMetamethods[] = {
+constexpr luaL_Reg kShownRequestMetamethods[] = {
     {"__tostring", raw_line},
     {nullptr, nullptr},
 };
-constexpr luaL_Reg kOwnedMetamethods[] = {
+constexpr luaL_Reg kOwnedRequestMetamethods[] = {
     {"__tostring", raw_line},
-    {"__gc", destroy},
+    {"__gc", destroy_request},
     {nullptr, nullptr},
 };
 
@@ -464,8 +457,8 @@ void push_request_line(lua_State* lua, const RouteRequest& request) {
 }
 
 void define_request(lua_State* lua) {
-  define_box_type(lua, kShownRequest, kMethods, kShownMetamethods);
-  define_box_type(lua, kOwnedRequest, kMethods, kOwnedMetamethods);
+  define_box_type(lua, kShownRequest, kRequestMethods, kShownRequestMetamethods);
+  define_box_type(lua, kOwnedRequest, kRequestMethods, kOwnedRequestMetamethods);
   for (const BoxType* const type : {&kShownRequest, &kOwnedRequest}) {
     add_methods(lua, *type, redis_request_methods());
   }

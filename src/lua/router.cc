@@ -7,6 +7,7 @@
 
 #include "lua/native_hook.h"
 #include "lua/redis_cover.h"
+#include "lua/stack.h"
 #include "lua/worker_state.h"
 #include "route/redis_answers.h"
 #include "route/route_command.h"
@@ -218,13 +219,12 @@ void Router::release() {
 
 namespace {
 
-int collect(lua_State* lua) {
+int collect_router(lua_State* lua) {
   std::destroy_at(router_at(lua, 1));
   return 0;
 }
 
-constexpr luaL_Reg kMethods[] = {{nullptr, nullptr}};
-constexpr luaL_Reg kMetamethods[] = {{"__gc", &collect}, {nullptr, nullptr}};
+constexpr luaL_Reg kRouterMetamethods[] = {{"__gc", &collect_router}, {nullptr, nullptr}};
 
 /// The generator or native route at the top of the stack, kept alive by the router at 2.
 Hookable* take_hook(lua_State* lua) {
@@ -331,7 +331,7 @@ void read_rule(lua_State* lua, PrefixRule& rule) {
   }
 }
 
-int make(lua_State* lua) {
+int new_router(lua_State* lua) {
   if (lua_istable(lua, 1) == 0) {
     return raise(lua, "Must pass a table of arguments to mcp.router_new");
   }
@@ -382,8 +382,8 @@ Router* router_at(lua_State* lua, int index) {
 }
 
 void define_router(lua_State* lua) {
-  define_type(lua, kRouterType, kMethods, kMetamethods);
-  lua_pushcfunction(lua, &make);
+  define_type(lua, kRouterType, kNoFunctions, kRouterMetamethods);
+  lua_pushcfunction(lua, &new_router);
   lua_setfield(lua, -2, "router_new");
 }
 

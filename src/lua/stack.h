@@ -42,4 +42,31 @@ inline void push_text(lua_State* lua, std::string_view text) {
 void define_type(lua_State* lua, const char* name, const luaL_Reg* methods,
                  const luaL_Reg* metamethods);
 
+/// For a type without methods, or without metamethods.
+inline constexpr luaL_Reg kNoFunctions[] = {{nullptr, nullptr}};
+
+/// A constant of `mcp`.
+struct NamedNumber {
+  const char* name;
+  lua_Integer number;
+};
+
+/// Pushes `text`, or nil for an empty one. Gives 1, for a binding to return.
+inline int push_text_or_nil(lua_State* lua, std::string_view text) {
+  if (text.empty()) {
+    lua_pushnil(lua);
+  } else {
+    push_text(lua, text);
+  }
+  return 1;
+}
+
+/// The message handler of protected calls: errors that are texts get the stack of calls.
+inline int add_traceback(lua_State* lua) {
+  if (lua_type(lua, 1) == LUA_TSTRING) {
+    luaL_traceback(lua, lua, lua_tostring(lua, 1), 1);
+  }
+  return 1;
+}
+
 }  // namespace kvferry::lua

@@ -8,6 +8,7 @@
 #include "lua/log_line.h"
 #include "lua/native_hook.h"
 #include "lua/router.h"
+#include "lua/stack.h"
 #include "lua/worker_state.h"
 
 namespace kvferry::lua {
@@ -286,7 +287,6 @@ int collect_shared_limiter(lua_State* lua) {
   return 0;
 }
 
-constexpr luaL_Reg kNone[] = {{nullptr, nullptr}};
 constexpr luaL_Reg kPoolMeta[] = {{"__gc", &collect_pool}, {nullptr, nullptr}};
 constexpr luaL_Reg kLimiterMeta[] = {{"__call", &take_tokens}, {nullptr, nullptr}};
 constexpr luaL_Reg kSharedLimiterMeta[] = {
@@ -385,9 +385,9 @@ void WorkerState::push_limiter(const ConfigValue::Limiter& limiter) {
 }
 
 void define_worker_functions(lua_State* lua, WorkerState& state) {
-  define_type(lua, kPoolType, kNone, kPoolMeta);
-  define_type(lua, kLimiterType, kNone, kLimiterMeta);
-  define_type(lua, kSharedLimiterType, kNone, kSharedLimiterMeta);
+  define_type(lua, kPoolType, kNoFunctions, kPoolMeta);
+  define_type(lua, kLimiterType, kNoFunctions, kLimiterMeta);
+  define_type(lua, kSharedLimiterType, kNoFunctions, kSharedLimiterMeta);
   luaL_setfuncs(lua, kFunctions, 0);
   push_pool_box(lua).child = state.local_child();
   lua_setfield(lua, -2, "internal_handler");

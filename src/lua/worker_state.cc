@@ -9,20 +9,13 @@
 #include "lua/native_hook.h"
 #include "lua/router.h"
 #include "lua/script_slot.h"
+#include "lua/stack.h"
 
 namespace kvferry::lua {
 
 namespace {
 
 constexpr std::size_t kTracebackBytesMax = 4096;
-
-/// Message handler: adds a traceback to texts.
-int add_traceback(lua_State* lua) {
-  if (lua_type(lua, 1) == LUA_TSTRING) {
-    luaL_traceback(lua, lua, lua_tostring(lua, 1), 1);
-  }
-  return 1;
-}
 
 std::string text_of_error(lua_State* lua, int index) {
   return lua_type(lua, index) == LUA_TSTRING ? std::string(text_at(lua, index)) : "(null)";

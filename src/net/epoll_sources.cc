@@ -6,14 +6,13 @@
 #include <utility>
 
 #include "net/epoll_engine.h"
+#include "net/socket.h"
 
 namespace kvferry::net {
 namespace {
 
 using base::Error;
 using base::Result;
-
-constexpr base::Millis kAcceptRetryDelay{100};
 
 static_assert(EPOLLIN == POLLIN && EPOLLOUT == POLLOUT, "events are handed over as they are");
 

@@ -8,6 +8,7 @@
 #include <sys/types.h>
 #include <utility>
 
+#include "base/clock.h"
 #include "base/result.h"
 #include "net/address.h"
 
@@ -89,5 +90,8 @@ void set_non_blocking(int fd, bool non_blocking) noexcept;
 /// Whether an error of accept() is that of one connection, which went away before it was taken. Any
 /// other one (descriptors, memory) goes on until others give something back: waiting helps.
 bool is_accept_of_lost_peer(int error) noexcept;
+
+/// How long a listener rests when the system has nothing left to accept a connection with.
+inline constexpr base::Millis kAcceptRetryDelay{100};
 
 }  // namespace kvferry::net

@@ -16,8 +16,6 @@ namespace {
 
 using base::Result;
 
-constexpr base::Millis kAcceptRetryDelay{100};
-
 /// One listening socket. The kernel may hand over any number of connections at once, so they wait
 /// in `pending_` and are taken in batches.
 class UringAcceptor final : public UringSource {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "protocol/memcache/request_parser.h"
 #include "protocol/memcache/token_walker.h"
 
@@ -12,11 +13,9 @@ namespace kvferry::pool {
 
 using call::Call;
 using memcache::Command;
-using memcache::Request;
 
 namespace {
 
-constexpr std::string_view kLineEnd = "\r\n";
 /// A line may have no room for an exptime that is longer than its own.
 constexpr std::string_view kTooLongLine =
     "SERVER_ERROR kvferry: the line is too long for the pool that stands in for the backend\r\n";
@@ -58,7 +57,7 @@ void Gutter::append_capped(std::string_view exptime) {
 }
 
 /// T is the exptime of what is written, N that of what mg and ma make when there is nothing.
-bool Gutter::shorten_meta(const Request& request) {
+bool Gutter::shorten_meta(const memcache::Request& request) {
   memcache::TokenWalker words(request.line_text());
   const std::size_t fixed = request.command == Command::Ms ? 3 : 2;
   bool has_exptime = request.command != Command::Ms;
@@ -80,7 +79,7 @@ bool Gutter::shorten_meta(const Request& request) {
   return true;
 }
 
-bool Gutter::shorten(const Request& request) {
+bool Gutter::shorten(const memcache::Request& request) {
   text_.clear();
   if (has_exptime_flag(request.command)) {
     return shorten_meta(request);
@@ -99,12 +98,12 @@ bool Gutter::shorten(const Request& request) {
   return true;
 }
 
-void Gutter::send(Call& call, const Request& request) {
+void Gutter::send(Call& call, const memcache::Request& request) {
   if (!shorten(request)) {
     target_->send(call, request);
     return;
   }
-  text_ += kLineEnd;
+  text_ += base::kLineEnd;
   if (request.has_complete_value) {
     // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
     text_.append(request.line.data() + request.line.size(),

@@ -8,7 +8,8 @@ using call::Call;
 
 namespace {
 
-constexpr MergeWords kWords{.cut_line = kMcpFailureLine, .foreign_key_line = kMcpFailureLine};
+constexpr MergeWords kMcpMergeWords{.cut_line = kMcpFailureLine,
+                                    .foreign_key_line = kMcpFailureLine};
 /// Requests of one part for which room is kept.
 constexpr std::size_t kBytesKeptMax = std::size_t{64} * 1024;
 
@@ -57,7 +58,7 @@ void McpGets::send(Call& parent, const memcache::Request& request, GetForm form)
   forget_servers();
   MultiGet& multiget =
       make(parent, request.keys.size(), servers_.size(),
-           MergeRules{.on_partial = OnPartial::Element, .form = form, .words = kWords});
+           MergeRules{.on_partial = OnPartial::Element, .form = form, .words = kMcpMergeWords});
   const auto head_bytes = static_cast<std::size_t>(request.keys.data() - request.line.data());
   for (std::uint16_t part = 0; part < part_count(multiget); ++part) {
     send_part(multiget, part, request.line.substr(0, head_bytes), form);

@@ -7,6 +7,7 @@
 #include "base/prefetch.h"
 #include "pool/link.h"
 #include "pool/mcp_link.h"
+#include "protocol/memcache/reply.h"
 
 namespace kvferry::pool {
 
@@ -35,11 +36,6 @@ McpFailure failure_of(AnyReplyError error) {
       break;
   }
   return McpFailure::Parsing;
-}
-
-/// Whether it answers a get.
-bool is_of_items(ReplyCode code) {
-  return code == ReplyCode::Value || code == ReplyCode::End;
 }
 
 /// Fetches what the calls behind `call` will need, while that is being answered: of each first the

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "pool/multigets.h"
+#include "protocol/memcache/reply.h"
 
 namespace kvferry::pool {
 
@@ -17,11 +18,6 @@ using memcache::ScanEvent;
 namespace {
 
 constexpr std::string_view kEndLine = "END\r\n";
-
-/// Whether it may hold items; other replies are one line.
-bool is_of_items(ReplyCode code) {
-  return code == ReplyCode::Value || code == ReplyCode::End;
-}
 
 }  // namespace
 

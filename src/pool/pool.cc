@@ -11,7 +11,6 @@ namespace kvferry::pool {
 using call::Call;
 using memcache::Command;
 using memcache::ReplyCode;
-using memcache::Request;
 
 Pool::Pool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot)
     : context_(context),
@@ -20,7 +19,7 @@ Pool::Pool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snaps
 
 Pool::~Pool() = default;
 
-void Pool::send(Call& call, const Request& request) {
+void Pool::send(Call& call, const memcache::Request& request) {
   if (PoolGets::is_for(request)) {
     if (!gets_.start(call, request, *kept_.snapshot().placement, backends(), options().on_partial,
                      kept_.random_state())) {
@@ -44,7 +43,7 @@ void Pool::send(Call& call, const Request& request) {
   send_to_one(*backends()[index], call, request);
 }
 
-void Pool::send_to_one(Backend& backend, Call& call, const Request& request) {
+void Pool::send_to_one(Backend& backend, Call& call, const memcache::Request& request) {
   // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
   std::string_view bytes(request.line.data(), request.size_bytes);
   if (must_unmute(request)) [[unlikely]] {
@@ -57,7 +56,7 @@ void Pool::send_to_one(Backend& backend, Call& call, const Request& request) {
   backend.forward(call, bytes);
 }
 
-void Pool::broadcast(Call& call, const Request& request) {
+void Pool::broadcast(Call& call, const memcache::Request& request) {
   if (request.command != Command::FlushAll) {
     call::answer(call, "ERROR\r\n", ReplyCode::Error);
     return;

@@ -4,6 +4,7 @@
 #include <array>
 #include <string>
 
+#include "base/line_end.h"
 #include "pool/backend.h"
 #include "pool/gutter.h"
 #include "protocol/memcache/token_walker.h"
@@ -14,10 +15,9 @@ using call::Call;
 
 namespace {
 
-constexpr MergeWords kWords{
+constexpr MergeWords kPoolMergeWords{
     .cut_line = "SERVER_ERROR kvferry: connection to backend lost\r\n",
     .foreign_key_line = "SERVER_ERROR kvferry: backend sent a key that was not asked for\r\n"};
-constexpr std::string_view kLineEnd = "\r\n";
 
 /// The words before the keys, with one blank between them: what the line of each part begins with.
 class GetHead {
@@ -46,7 +46,7 @@ class GetHead {
 };
 
 constexpr std::size_t kTouchKeysBytesMax =
-    kTouchLineBytesMax - GetHead::kBytesMax - kLineEnd.size();
+    kTouchLineBytesMax - GetHead::kBytesMax - base::kLineEnd.size();
 static_assert(1 + memcache::kKeyBytesMax <= kTouchKeysBytesMax);
 /// Two parts in a row of one backend have more than fits into one; a backend's last part may be
 /// small, and no pool has so many of them.
@@ -118,7 +118,7 @@ void PoolGets::send(Call& parent, const memcache::Request& request,
   }
   MultiGet& multiget =
       make(parent, request.keys.size(), backend_of_part_.size(),
-           MergeRules{.on_partial = on_partial, .form = GetForm::Wide, .words = kWords});
+           MergeRules{.on_partial = on_partial, .form = GetForm::Wide, .words = kPoolMergeWords});
   const GetHead head(request);
   for (std::uint16_t part = 0; part < part_count(multiget); ++part) {
     if (backend_of_part_[part] == backends.size()) [[unlikely]] {
@@ -134,7 +134,7 @@ void PoolGets::send_to_gutter(const MultiGet& multiget, std::uint16_t index,
                               std::string_view head) {
   std::string line(head);
   for_each_key(multiget, index, [&](std::string_view key) { line.append(" ").append(key); });
-  gutter_.send_line(call_of(multiget, index), line.append(kLineEnd));
+  gutter_.send_line(call_of(multiget, index), line.append(base::kLineEnd));
 }
 
 void PoolGets::send_part(const MultiGet& multiget, std::uint16_t index, Backend& backend,
@@ -147,13 +147,13 @@ void PoolGets::send_part(const MultiGet& multiget, std::uint16_t index, Backend&
     return;
   }
   link->write(head);
-  std::size_t bytes = head.size() + kLineEnd.size();
+  std::size_t bytes = head.size() + base::kLineEnd.size();
   for_each_key(multiget, index, [&](std::string_view key) {
     link->write(" ");
     link->write(key);
     bytes += 1 + key.size();
   });
-  link->write(kLineEnd);
+  link->write(base::kLineEnd);
   backend.stats().bytes_sent.add(bytes);
   link->commit(call);
 }

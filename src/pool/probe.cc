@@ -13,8 +13,6 @@ namespace {
 /// A greeting is answered with less; a server that sends more is no Redis server.
 constexpr std::size_t kReplyBytesMax = std::size_t{64} * 1024;
 
-constexpr const char* kPing = "*1\r\n$4\r\nPING\r\n";
-
 std::string first_line(const std::string& reply) {
   return reply.substr(0, std::min(reply.find_first_of("\r\n"), kRefusalBytesMax));
 }
@@ -27,9 +25,10 @@ ProbeQuestion probe_question(const PoolOptions& options) {
   }
   if (options.redis.auth_mode == AuthMode::Passthrough && options.redis.password.empty()) {
     // We may have no login of our own there; a server that says so is up.
-    return {.bytes = kPing, .answer = "+PONG\r\n", .other_answer = "-NOAUTH"};
+    return {
+        .bytes = std::string(resp::kPingRequest), .answer = "+PONG\r\n", .other_answer = "-NOAUTH"};
   }
-  return {.bytes = kPing,
+  return {.bytes = std::string(resp::kPingRequest),
           .answer = "+PONG\r\n",
           .greeting = redis_greeting(options.redis, resp::Version::Two, options.redis.db_base)};
 }

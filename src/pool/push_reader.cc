@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/line_end.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/reply_scanner.h"
 
@@ -13,7 +14,6 @@ namespace {
 using Kind = call::ChannelKind;
 using Verb = PushFrame::Verb;
 
-constexpr std::string_view kLineEnd = "\r\n";
 /// A type, a sign and 19 digits.
 constexpr std::size_t kNumberLineBytesMax = 21;
 constexpr std::int64_t kWordBytesMax = std::int64_t{1} << 32;
@@ -50,12 +50,13 @@ class Cursor {
   /// The rest of a line of at most `bytes_max`, without its end.
   std::string_view line(std::size_t bytes_max) noexcept {
     const std::string_view rest = bytes_.substr(at_);
-    const std::size_t end = rest.substr(0, bytes_max + kLineEnd.size()).find(kLineEnd);
+    const std::size_t end = rest.substr(0, bytes_max + base::kLineEnd.size()).find(base::kLineEnd);
     if (end == std::string_view::npos) {
-      stop(rest.size() < bytes_max + kLineEnd.size() ? State::More : State::Bad, bytes_.size() + 1);
+      stop(rest.size() < bytes_max + base::kLineEnd.size() ? State::More : State::Bad,
+           bytes_.size() + 1);
       return {};
     }
-    at_ += end + kLineEnd.size();
+    at_ += end + base::kLineEnd.size();
     return rest.substr(0, end);
   }
   /// The number behind `type`.
@@ -78,7 +79,7 @@ class Cursor {
       return {};
     }
     const std::size_t begin = at_;
-    const std::size_t end = begin + static_cast<std::size_t>(size) + kLineEnd.size();
+    const std::size_t end = begin + static_cast<std::size_t>(size) + base::kLineEnd.size();
     if (bytes_.size() < end) {
       stop(State::More, end);
       return {};

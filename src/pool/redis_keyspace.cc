@@ -14,7 +14,7 @@ using call::ReplyPart;
 
 namespace {
 
-constexpr std::string_view kQuestion = "*2\r\n$4\r\nINFO\r\n$8\r\nkeyspace\r\n";
+constexpr std::string_view kInfoKeyspaceRequest = "*2\r\n$4\r\nINFO\r\n$8\r\nkeyspace\r\n";
 constexpr std::string_view kDatabase = "db";
 
 /// The number behind `name` in `line`; 0 when there is none.
@@ -80,7 +80,7 @@ void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done don
     call.started = loop.now();
     call.redis_command = kInfo;
     ++asker->left_;
-    backend->control_lane(resp::Version::Two).forward(call, kQuestion);
+    backend->control_lane(resp::Version::Two).forward(call, kInfoKeyspaceRequest);
   }
   asker->leave_if_over();
 }

@@ -16,7 +16,6 @@ using memcache::ReplyCode;
 
 namespace {
 
-constexpr std::string_view kPing = "*1\r\n$4\r\nPING\r\n";
 constexpr std::string_view kWrongPassword =
     "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 
@@ -80,7 +79,7 @@ void RedisLogins::judge(Call& call, std::string_view user, std::string_view pass
 }
 
 void RedisLogins::judge_nobody(Call& call) {
-  ask(nobody_, call, kPing);
+  ask(nobody_, call, resp::kPingRequest);
 }
 
 /// Of the first server that is up: all of a pool have the same users, or their clients would be

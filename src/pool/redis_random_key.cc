@@ -14,7 +14,7 @@ using memcache::ReplyCode;
 
 namespace {
 
-constexpr std::string_view kQuestion = "*1\r\n$9\r\nRANDOMKEY\r\n";
+constexpr std::string_view kRandomKeyRequest = "*1\r\n$9\r\nRANDOMKEY\r\n";
 
 }  // namespace
 
@@ -46,7 +46,7 @@ void RedisRandomKey::ask() {
   parent_.source = this;
   --left_;
   RedisBackend& backend = *kept_.list()[(first_ + left_) % count];
-  backend.lane(version_, database_).forward(call, kQuestion);
+  backend.lane(version_, database_).forward(call, kRandomKeyRequest);
 }
 
 Flow RedisRandomKey::on_reply(Call& call, const ReplyPart& part) {

@@ -16,20 +16,19 @@ namespace kvferry::pool {
 
 using call::Call;
 using redis::Block;
-using redis::Command;
 using redis::QueuedCommand;
 using redis::Request;
 
 namespace {
 
 /// EVAL in the place of EVALSHA.
-const Command& eval_for(const Command& command) {
-  static const Command* const kEval = redis::find_command("eval");
-  static const Command* const kEvalRo = redis::find_command("eval_ro");
+const redis::Command& eval_for(const redis::Command& command) {
+  static const redis::Command* const kEval = redis::find_command("eval");
+  static const redis::Command* const kEvalRo = redis::find_command("eval_ro");
   return command.name == "evalsha_ro" ? *kEvalRo : *kEval;
 }
 
-void append_eval(const Command& command, std::span<const std::string_view> args,
+void append_eval(const redis::Command& command, std::span<const std::string_view> args,
                  std::string_view body, std::string& bytes) {
   const auto write = [&](std::string_view piece) { bytes += piece; };
   bytes += resp::LengthLine('*', args.size()).text();
@@ -47,7 +46,7 @@ std::uint64_t epoch_of(RedisBackend& backend, const RedisShared& shared) {
 
 }  // namespace
 
-ScriptUse script_use(const Command& command) noexcept {
+ScriptUse script_use(const redis::Command& command) noexcept {
   static const redis::CommandId kIds[] = {
       redis::find_command("eval")->id,          redis::find_command("eval_ro")->id,
       redis::find_command("evalsha")->id,       redis::find_command("evalsha_ro")->id,
@@ -218,7 +217,7 @@ bool RedisScripts::spell_out(const Block& block, SpelledBlock& spelled) {
   std::vector<ScriptDigest> done;
   redis::for_each_request(block, [&](const Request& request) {
     const std::size_t begin = spelled.bytes.size();
-    const Command* command = &request.command;
+    const redis::Command* command = &request.command;
     const std::optional<ScriptDigest> digest = script_use(*command) == ScriptUse::EvalSha
                                                    ? ScriptDigest::parse(request.args[1])
                                                    : std::nullopt;

@@ -23,7 +23,7 @@ using redis::Request;
 
 namespace {
 
-constexpr std::uint32_t kPing = std::numeric_limits<std::uint32_t>::max();
+constexpr std::uint32_t kPingTag = std::numeric_limits<std::uint32_t>::max();
 
 /// The time that a server may take, as text: what the client has said, but no more than `limit`.
 /// What is no time is for the server to refuse.
@@ -94,12 +94,12 @@ void RedisWait::ask(std::size_t index, const Request& request, bool is_ping) {
   call.lane = parent_->lane;
   call.redis_command = parent_->redis_command;
   call.client_fd = parent_->client_fd;
-  call.owner_index = is_ping ? kPing : static_cast<std::uint32_t>(index);
+  call.owner_index = is_ping ? kPingTag : static_cast<std::uint32_t>(index);
   pins_[index]->send(call, request);
 }
 
 Flow RedisWait::on_reply(Call& call, const ReplyPart& part) {
-  if (call.owner_index != kPing) {
+  if (call.owner_index != kPingTag) {
     std::string& reply = replies_[call.owner_index];
     if (part.is_broken) {
       reply = lost_part_line(kept_.options());

@@ -19,7 +19,6 @@ constexpr std::array<std::string_view, call::kChannelKinds> kSubscribe = {"SUBSC
                                                                           "SSUBSCRIBE"};
 constexpr std::array<std::string_view, call::kChannelKinds> kUnsubscribe = {
     "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"};
-constexpr std::string_view kPing = "*1\r\n$4\r\nPING\r\n";
 /// A greeting is answered with shorter lines.
 constexpr std::size_t kGreetingLineBytesMax = std::size_t{64} * 1024;
 
@@ -243,7 +242,7 @@ void SubscriberFeed::send(std::vector<Tap*>& taps) {
 }
 
 void SubscriberFeed::ping() {
-  stream_->write(kPing);
+  stream_->write(resp::kPingRequest);
   sent_.push_back(Command{});
 }
 

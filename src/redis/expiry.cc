@@ -9,8 +9,8 @@ namespace kvferry::redis {
 
 namespace {
 
-constexpr std::int64_t kMax = std::numeric_limits<std::int64_t>::max();
-constexpr std::int64_t kMin = std::numeric_limits<std::int64_t>::min();
+constexpr std::int64_t kTimeMax = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t kTimeMin = std::numeric_limits<std::int64_t>::min();
 constexpr std::int64_t kPerSecond = 1000;
 
 }  // namespace
@@ -25,13 +25,13 @@ Expiry read_expiry(std::string_view text, ExpiryForm form, bool is_past_good, st
     return out_of_range;
   }
   if (form.is_in_seconds) {
-    if (number > kMax / kPerSecond || number < kMin / kPerSecond) {
+    if (number > kTimeMax / kPerSecond || number < kTimeMin / kPerSecond) {
       return out_of_range;
     }
     number *= kPerSecond;
   }
   if (form.is_relative) {
-    if (number > kMax - now_ms) {
+    if (number > kTimeMax - now_ms) {
       return out_of_range;
     }
     number += now_ms;

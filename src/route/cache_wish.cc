@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "base/line_end.h"
 #include "protocol/memcache/number.h"
 
 namespace kvferry::route {
@@ -22,11 +23,11 @@ constexpr std::string_view kNoCommand =
     "CLIENT_ERROR kvferry: a bridge to Redis does not have this command\r\n";
 constexpr std::string_view kBadDelta = "CLIENT_ERROR invalid numeric delta argument\r\n";
 
-constexpr std::size_t kLineEndBytes = 2;
 constexpr std::size_t kDeltaDigitsMax = 20;
 
 std::string_view without_end(std::string_view value) {
-  return value.substr(0, value.size() < kLineEndBytes ? 0 : value.size() - kLineEndBytes);
+  return value.substr(0,
+                      value.size() < base::kLineEndBytes ? 0 : value.size() - base::kLineEndBytes);
 }
 
 bool read_times(std::string_view text, CacheWish& wish) {

@@ -10,14 +10,14 @@
 namespace kvferry::route {
 namespace {
 
-using Kind = InspectValue::Kind;
+using ValueKind = InspectValue::Kind;
 
 InspectValue boolean(bool is_true) {
-  return {.kind = Kind::Boolean, .is_true = is_true};
+  return {.kind = ValueKind::Boolean, .is_true = is_true};
 }
 
 InspectValue text_value(std::string_view text) {
-  return {.kind = Kind::Text, .text = text};
+  return {.kind = ValueKind::Text, .text = text};
 }
 
 /// Piece number `position` of `key`. Separators at its beginning are skipped; behind the first
@@ -50,7 +50,7 @@ InspectValues inspect_flag(const InspectStep& step, const FlagToken& flag) {
     values[1] = boolean(flag.text == step.text);
   } else if (step.kind == InspectKind::FlagInteger &&
              memcache::read_number(flag.text, values[1].integer)) {
-    values[1].kind = Kind::Integer;
+    values[1].kind = ValueKind::Integer;
   }
   return values;
 }
@@ -120,7 +120,7 @@ InspectValues inspect_words(const InspectStep& step, const RouteRequest& request
   }
   InspectValues values{boolean(true), InspectValue{}};
   if (resp::read_integer(word, values[1].integer)) {
-    values[1].kind = Kind::Integer;
+    values[1].kind = ValueKind::Integer;
   }
   return values;
 }
@@ -129,7 +129,7 @@ InspectValue inspect_redis_reply(const InspectStep& step, const RouteReply& repl
   const std::string_view bytes = reply.is_redis() ? reply.bytes() : std::string_view();
   const RedisType type = type_of(bytes);
   if (step.kind == InspectKind::ReplyType) {
-    return {.kind = Kind::Integer, .integer = static_cast<std::int64_t>(type)};
+    return {.kind = ValueKind::Integer, .integer = static_cast<std::int64_t>(type)};
   }
   if (step.kind == InspectKind::ReplyError) {
     const std::string_view text = text_of_reply(bytes);
@@ -138,7 +138,7 @@ InspectValue inspect_redis_reply(const InspectStep& step, const RouteReply& repl
   InspectValue value;
   if (type == RedisType::Integer &&
       resp::read_integer(bytes.substr(1, bytes.find('\r') - 1), value.integer)) {
-    value.kind = Kind::Integer;
+    value.kind = ValueKind::Integer;
   }
   return value;
 }

@@ -5,15 +5,15 @@
 #include <charconv>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "route/null_answer.h"
 
 namespace kvferry::route {
 namespace {
 
 using memcache::Command;
-using Kind = MutateArgument::Kind;
+using ArgumentKind = MutateArgument::Kind;
 
-constexpr std::string_view kLineEnd = "\r\n";
 /// Bytes of the code of a meta answer.
 constexpr std::size_t kMetaCodeBytes = 2;
 
@@ -66,10 +66,10 @@ MutateResult Mutator::compose() {
       return MutateResult::Unusable;
     }
   }
-  if (is_too_long_ || line_.size() + kLineEnd.size() > kEditedLineBytesMax) {
+  if (is_too_long_ || line_.size() + base::kLineEnd.size() > kEditedLineBytesMax) {
     return MutateResult::TooLong;
   }
-  line_ += kLineEnd;
+  line_ += base::kLineEnd;
   return MutateResult::Written;
 }
 
@@ -93,14 +93,14 @@ bool Mutator::run(const MutateStep& step) {
 bool Mutator::copy_name(const MutateStep& step, const MutateArgument& from) {
   std::string_view name;
   if (step.kind == MutateKind::NothingThere) {
-    name = from.kind == Kind::Request ? nothing_there(from.request->command()) : name;
-  } else if (from.kind == Kind::Text) {
+    name = from.kind == ArgumentKind::Request ? nothing_there(from.request->command()) : name;
+  } else if (from.kind == ArgumentKind::Text) {
     name = from.text;
   } else if (step.kind == MutateKind::CopyCode) {
-    name = from.kind == Kind::Reply && from.reply->is_meta()
+    name = from.kind == ArgumentKind::Reply && from.reply->is_meta()
                ? from.reply->bytes().substr(0, kMetaCodeBytes)
                : name;
-  } else if (from.kind == Kind::Request && !from.request->is_empty()) {
+  } else if (from.kind == ArgumentKind::Request && !from.request->is_empty()) {
     name = step.kind == MutateKind::CopyKey ? from.request->key()
                                             : memcache::command_name(from.request->command());
   }
@@ -110,17 +110,17 @@ bool Mutator::copy_name(const MutateStep& step, const MutateArgument& from) {
 bool Mutator::copy_flag(const MutateStep& step, const MutateArgument& from) {
   const std::string_view letter(&step.letter, 1);
   switch (from.kind) {
-    case Kind::Nothing:
+    case ArgumentKind::Nothing:
       return true;
-    case Kind::True:
+    case ArgumentKind::True:
       return append(letter);
-    case Kind::Text:
+    case ArgumentKind::Text:
       return append(letter, from.text);
-    case Kind::Request:
+    case ArgumentKind::Request:
       return append_flag(step, from.request->is_meta(), from.request->find_flag(step.letter));
-    case Kind::Reply:
+    case ArgumentKind::Reply:
       return append_flag(step, from.reply->is_meta(), from.reply->find_flag(step.letter));
-    case Kind::Other:
+    case ArgumentKind::Other:
       break;
   }
   return false;
@@ -135,11 +135,11 @@ bool Mutator::append_flag(const MutateStep& step, bool is_meta, const FlagToken&
 
 bool Mutator::copy_all_flags(const MutateArgument& from) {
   switch (from.kind) {
-    case Kind::Text:
+    case ArgumentKind::Text:
       return append(from.text);
-    case Kind::Request:
+    case ArgumentKind::Request:
       return from.request->is_meta() && append(from.request->flags_text());
-    case Kind::Reply:
+    case ArgumentKind::Reply:
       return from.reply->is_meta() && append(from.reply->flags_text());
     default:
       return false;
@@ -148,20 +148,20 @@ bool Mutator::copy_all_flags(const MutateArgument& from) {
 
 bool Mutator::copy_value(const MutateArgument& from) {
   std::string_view value;
-  if (from.kind == Kind::Text) {
+  if (from.kind == ArgumentKind::Text) {
     value = from.text;
-  } else if (from.kind == Kind::Request) {
+  } else if (from.kind == ArgumentKind::Request) {
     value = from.request->value_with_end();
-  } else if (from.kind == Kind::Reply) {
+  } else if (from.kind == ArgumentKind::Reply) {
     value = from.reply->value_with_end();
   }
-  if (!value.ends_with(kLineEnd) || !value_.empty()) {
+  if (!value.ends_with(base::kLineEnd) || !value_.empty()) {
     return false;
   }
   value_ = value;
   std::array<char, 24> digits{};
-  const auto written =
-      std::to_chars(digits.data(), digits.data() + digits.size(), value.size() - kLineEnd.size());
+  const auto written = std::to_chars(digits.data(), digits.data() + digits.size(),
+                                     value.size() - base::kLineEnd.size());
   return append({digits.data(), static_cast<std::size_t>(written.ptr - digits.data())});
 }
 

@@ -1,4 +1,5 @@
 // Mutators that write commands and replies of Redis.
+#include "base/line_end.h"
 #include "call/redis_target.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/integer.h"
@@ -10,16 +11,14 @@ using Kind = MutateArgument::Kind;
 
 namespace {
 
-constexpr std::size_t kLineEndBytes = 2;
-
 /// The value of a request of either protocol; null data: it has none.
 std::string_view value_of(const RouteRequest& request) {
   if (const RouteCommand* const command = request.redis()) {
     return command->value();
   }
   const std::string_view value = request.value_with_end();
-  return value.size() < kLineEndBytes ? std::string_view()
-                                      : value.substr(0, value.size() - kLineEndBytes);
+  return value.size() < base::kLineEndBytes ? std::string_view()
+                                            : value.substr(0, value.size() - base::kLineEndBytes);
 }
 
 std::string_view command_of(const RouteRequest& request) {

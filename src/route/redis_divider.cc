@@ -12,7 +12,6 @@ namespace kvferry::route {
 
 using call::Call;
 using call::RedisTarget;
-using redis::Request;
 using redis::Routing;
 
 namespace {
@@ -21,7 +20,7 @@ constexpr std::string_view kSeveralPoolsError =
     "ERR kvferry: a cursor goes through one pool, and this listener has several";
 
 /// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
-bool is_divisible(const Request& request) {
+bool is_divisible(const redis::Request& request) {
   return request.command.routing == Routing::SplitKeys && request.command.key_step > 0 &&
          (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
 }
@@ -41,7 +40,7 @@ void RedisDivider::send(Call& call, const RedisAsk& ask) {
     send_block(call, ask);
     return;
   }
-  const Request& request = *ask.request;
+  const redis::Request& request = *ask.request;
   const std::size_t at = request.command.sole_key;
   if (at != 0 && at < request.args.size()) [[likely]] {
     send_to(ways_.find_way(request.command, request.args[at]), call, ask);
@@ -52,7 +51,7 @@ void RedisDivider::send(Call& call, const RedisAsk& ask) {
   }
 }
 
-void RedisDivider::send_by_keys(Call& call, const Request& request) {
+void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
@@ -77,7 +76,7 @@ void RedisDivider::send_by_keys(Call& call, const Request& request) {
   }
 }
 
-void RedisDivider::send_apart(Call& call, const Request& request) {
+void RedisDivider::send_apart(Call& call, const redis::Request& request) {
   std::vector<RedisParts::Way> parts;
   for (std::uint32_t i = 0; i < keys_.size(); ++i) {
     RedisTarget* const target = ways_.find_way(request.command, request.args[keys_.all()[i].index]);
@@ -94,7 +93,7 @@ void RedisDivider::send_apart(Call& call, const Request& request) {
   RedisParts::start(calls_, call, request, std::move(parts));
 }
 
-void RedisDivider::send_to_all(Call& call, const Request& request) {
+void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
   std::vector<RedisTarget*> targets;
   ways_.list_ways(request.command, targets);
   if (targets.size() < 2) {
@@ -113,7 +112,7 @@ void RedisDivider::send_to_all(Call& call, const Request& request) {
   RedisParts::start(calls_, call, request, std::move(parts));
 }
 
-std::string_view RedisDivider::find_one_way(const Request& request, RedisTarget*& way) {
+std::string_view RedisDivider::find_one_way(const redis::Request& request, RedisTarget*& way) {
   redis::find_keys(request.command, request.args, request.arg_count, keys_);
   for (const redis::KeyPlace& key : keys_.all()) {
     RedisTarget* const target = ways_.find_way(exec_command(), request.args[key.index]);
@@ -128,7 +127,7 @@ std::string_view RedisDivider::find_one_way(const Request& request, RedisTarget*
   return {};
 }
 
-std::string_view RedisDivider::join(const Request& request, call::BlockPlace& place) {
+std::string_view RedisDivider::join(const redis::Request& request, call::BlockPlace& place) {
   RedisTarget* way = nullptr;
   if (const std::string_view error = find_one_way(request, way); !error.empty() || way == nullptr) {
     return error;

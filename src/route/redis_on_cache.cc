@@ -24,31 +24,31 @@ constexpr std::string_view kSyntax = "ERR syntax error";
 /// Memcached's times have 32 bits.
 constexpr std::int64_t kTimeMax = std::numeric_limits<std::int32_t>::max();
 
-enum class Kind : std::uint8_t { None, Get, Set, SetNx, Delete, Exists, Count, Expire };
+enum class CacheVerb : std::uint8_t { None, Get, Set, SetNx, Delete, Exists, Count, Expire };
 
 struct Row {
   std::string_view name;
-  Kind kind;
+  CacheVerb kind;
 };
-constexpr std::array<Row, 15> kRows = {{{"get", Kind::Get},
-                                        {"mget", Kind::Get},
-                                        {"set", Kind::Set},
-                                        {"setex", Kind::Set},
-                                        {"psetex", Kind::Set},
-                                        {"setnx", Kind::SetNx},
-                                        {"del", Kind::Delete},
-                                        {"unlink", Kind::Delete},
-                                        {"exists", Kind::Exists},
-                                        {"incr", Kind::Count},
-                                        {"decr", Kind::Count},
-                                        {"incrby", Kind::Count},
-                                        {"decrby", Kind::Count},
-                                        {"expire", Kind::Expire},
-                                        {"mset", Kind::Set}}};
+constexpr std::array<Row, 15> kVerbRows = {{{"get", CacheVerb::Get},
+                                            {"mget", CacheVerb::Get},
+                                            {"set", CacheVerb::Set},
+                                            {"setex", CacheVerb::Set},
+                                            {"psetex", CacheVerb::Set},
+                                            {"setnx", CacheVerb::SetNx},
+                                            {"del", CacheVerb::Delete},
+                                            {"unlink", CacheVerb::Delete},
+                                            {"exists", CacheVerb::Exists},
+                                            {"incr", CacheVerb::Count},
+                                            {"decr", CacheVerb::Count},
+                                            {"incrby", CacheVerb::Count},
+                                            {"decrby", CacheVerb::Count},
+                                            {"expire", CacheVerb::Expire},
+                                            {"mset", CacheVerb::Set}}};
 
-Kind kind_of(const RouteCommand& command) {
-  const auto* const row = std::ranges::find(kRows, command.command().name, &Row::name);
-  return row == kRows.end() ? Kind::None : row->kind;
+CacheVerb kind_of(const RouteCommand& command) {
+  const auto* const row = std::ranges::find(kVerbRows, command.command().name, &Row::name);
+  return row == kVerbRows.end() ? CacheVerb::None : row->kind;
 }
 
 bool is_cache_key(std::string_view key) {
@@ -189,8 +189,8 @@ std::string write_expire(const RouteCommand& command, base::WallTime now, std::s
 std::string write_cache_request(const RouteCommand& command, base::WallTime now, std::string& line,
                                 std::string& value) {
   value.clear();
-  const Kind kind = command.is_block() ? Kind::None : kind_of(command);
-  if (kind == Kind::None) {
+  const CacheVerb kind = command.is_block() ? CacheVerb::None : kind_of(command);
+  if (kind == CacheVerb::None) {
     return std::string("ERR kvferry: memcached has nothing like '")
         .append(command.name())
         .append("'");
@@ -200,18 +200,18 @@ std::string write_cache_request(const RouteCommand& command, base::WallTime now,
     return "ERR kvferry: memcached takes no such key: it has up to 250 bytes, and no blanks";
   }
   switch (kind) {
-    case Kind::Get:
+    case CacheVerb::Get:
       line.assign("get ").append(key).append("\r\n");
       return {};
-    case Kind::Exists:
+    case CacheVerb::Exists:
       line.assign("mg ").append(key).append("\r\n");
       return {};
-    case Kind::Delete:
+    case CacheVerb::Delete:
       line.assign("delete ").append(key).append("\r\n");
       return {};
-    case Kind::Count:
+    case CacheVerb::Count:
       return write_count(command, line);
-    case Kind::Expire:
+    case CacheVerb::Expire:
       return write_expire(command, now, line);
     default:
       return write_store(command, now, line, value);
@@ -244,7 +244,7 @@ void append_redis_answer(const RouteCommand& command, const RouteReply& reply, s
   const ReplyCode code = reply.wire_code();
   std::int64_t number = 0;
   switch (kind_of(command)) {
-    case Kind::Get:
+    case CacheVerb::Get:
       if (command.command().name == "mget") {
         writer.array(1);
       }
@@ -254,20 +254,20 @@ void append_redis_answer(const RouteCommand& command, const RouteReply& reply, s
         writer.null();
       }
       return;
-    case Kind::Set:
+    case CacheVerb::Set:
       if (code == ReplyCode::Stored) {
         writer.simple("OK");
       } else {
         writer.null();  // NX or XX have said no.
       }
       return;
-    case Kind::SetNx:
+    case CacheVerb::SetNx:
       writer.integer(code == ReplyCode::Stored ? 1 : 0);
       return;
-    case Kind::Exists:
+    case CacheVerb::Exists:
       writer.integer(code == ReplyCode::MetaHd ? 1 : 0);
       return;
-    case Kind::Count:
+    case CacheVerb::Count:
       if (memcache::read_number(reply.value(), number)) {
         writer.integer(number);
       } else {

@@ -14,12 +14,11 @@ using call::Call;
 using call::Flow;
 using call::ReplyPart;
 using redis::Merge;
-using redis::Request;
 using resp::ArrayWalker;
 
 namespace {
 
-constexpr std::string_view kCutLine =
+constexpr std::string_view kCutPartLine =
     "-UNAVAIL kvferry: connection lost after the command was sent; it may have run\r\n";
 constexpr std::string_view kTooLargeLine =
     "-OVERLOAD kvferry: merged reply is larger than routes keep (64 MiB)\r\n";
@@ -49,7 +48,7 @@ RedisParts::RedisParts(call::CallPool& calls, Call& call, const redis::Command& 
       left_(ways_.size() + 1),
       says_first_error_(says_first_error) {}
 
-void RedisParts::start(call::CallPool& calls, Call& call, const Request& request,
+void RedisParts::start(call::CallPool& calls, Call& call, const redis::Request& request,
                        std::vector<Way> ways, bool says_first_error) {
   auto* const parts =
       // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it owns itself until the last answer.
@@ -58,7 +57,7 @@ void RedisParts::start(call::CallPool& calls, Call& call, const Request& request
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the calls that wait hold it
 }
 
-bool RedisParts::start_each_key(call::CallPool& calls, Call& call, const Request& request,
+bool RedisParts::start_each_key(call::CallPool& calls, Call& call, const redis::Request& request,
                                 call::RedisTarget& target) {
   const auto stride = static_cast<std::size_t>(request.command.key_step);
   const bool is_divisible = request.command.routing == redis::Routing::SplitKeys && stride != 0 &&
@@ -76,7 +75,7 @@ bool RedisParts::start_each_key(call::CallPool& calls, Call& call, const Request
   return true;
 }
 
-void RedisParts::send(const Request& request) {
+void RedisParts::send(const redis::Request& request) {
   for (std::uint32_t i = 0; i < ways_.size(); ++i) {
     send_part(i, request);
   }
@@ -85,7 +84,7 @@ void RedisParts::send(const Request& request) {
   }
 }
 
-void RedisParts::send_part(std::uint32_t index, const Request& request) {
+void RedisParts::send_part(std::uint32_t index, const redis::Request& request) {
   Call& call = calls_.acquire();
   call.sink = this;
   call.started = call_.started;
@@ -107,20 +106,20 @@ void RedisParts::send_part(std::uint32_t index, const Request& request) {
   }
   std::string bytes;
   resp::append_request(words, bytes);
-  way.target->send(call, Request{.command = request.command,
-                                 .args = words,
-                                 .arg_count = static_cast<std::uint32_t>(words.size()),
-                                 .bytes = bytes,
-                                 .version = request.version,
-                                 .database = request.database,
-                                 .client_id = request.client_id});
+  way.target->send(call, redis::Request{.command = request.command,
+                                        .args = words,
+                                        .arg_count = static_cast<std::uint32_t>(words.size()),
+                                        .bytes = bytes,
+                                        .version = request.version,
+                                        .database = request.database,
+                                        .client_id = request.client_id});
 }
 
 Flow RedisParts::on_reply(Call& call, const ReplyPart& part) {
   std::string& reply = replies_[call.owner_index];
   kept_bytes_ += part.bytes.size();
   if (part.is_broken) {
-    reply = part.bytes.empty() ? kCutLine : part.bytes;
+    reply = part.bytes.empty() ? kCutPartLine : part.bytes;
   } else if (kept_bytes_ > kPartsBytesMax) {
     reply = kTooLargeLine;
   } else {

@@ -9,7 +9,6 @@
 namespace kvferry::route {
 
 using memcache::ReplyCode;
-using redis::Command;
 
 namespace {
 
@@ -46,7 +45,7 @@ bool has_only_nulls(std::string_view reply) {
 
 /// No such key: a null, and an empty aggregate where a command reads all of one key, or names of
 /// keys.
-bool is_miss(std::string_view reply, const Command& command) {
+bool is_miss(std::string_view reply, const redis::Command& command) {
   if (is_null(reply)) {
     return true;
   }
@@ -81,7 +80,7 @@ void RouteReply::refuse(std::string_view line) {
   code_ = AnswerCode::ServerError;
 }
 
-void RouteReply::take(const call::ReplyPart& part, const Command& command) {
+void RouteReply::take(const call::ReplyPart& part, const redis::Command& command) {
   if (part.is_first) {
     reset();
     is_redis_ = true;
@@ -120,7 +119,7 @@ void RouteReply::keep_part(std::string_view bytes) {
   is_own_ = true;
 }
 
-void RouteReply::classify_redis(const Command& command) {
+void RouteReply::classify_redis(const redis::Command& command) {
   if (origin_ == call::ReplyOrigin::Script || bytes_.empty()) {
     return;
   }

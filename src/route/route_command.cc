@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/request_parser.h"
 #include "protocol/resp/request_writer.h"
@@ -16,8 +17,6 @@ using redis::QueuedCommand;
 using Words = RouteCommand::Words;
 
 namespace {
-
-constexpr std::size_t kLineEndBytes = 2;
 
 bool lies_in(std::string_view word, std::string_view bytes) {
   const std::less_equal<> is_not_behind;
@@ -31,11 +30,11 @@ void show_composed(std::string_view bytes, std::span<std::string_view> words) {
   for (std::string_view& word : words) {
     at += resp::LengthLine('$', word.size()).text().size();
     word = bytes.substr(at, word.size());
-    at += word.size() + kLineEndBytes;
+    at += word.size() + base::kLineEndBytes;
   }
 }
 
-void clear(std::string& buffer) {
+void clear_list(std::string& buffer) {
   buffer.clear();
   if (buffer.capacity() > kCommandBytesKept) {
     std::string().swap(buffer);
@@ -43,7 +42,7 @@ void clear(std::string& buffer) {
 }
 
 template <typename Item>
-void clear(std::vector<Item>& list) {
+void clear_list(std::vector<Item>& list) {
   list.clear();
   if (list.capacity() > kCommandWordsKept) {
     std::vector<Item>().swap(list);
@@ -140,12 +139,12 @@ void RouteCommand::reset() {
   block_.reset();
   is_own_ = false;
   has_keys_ = false;
-  clear(bytes_);
-  clear(next_bytes_);
-  clear(words_);
-  clear(next_words_);
-  clear(names_);
-  clear(queued_);
+  clear_list(bytes_);
+  clear_list(next_bytes_);
+  clear_list(words_);
+  clear_list(next_words_);
+  clear_list(names_);
+  clear_list(queued_);
 }
 
 Words RouteCommand::words() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "protocol/memcache/reply_parser.h"
 #include "protocol/memcache/request.h"
 #include "protocol/memcache/token_walker.h"
@@ -91,8 +92,6 @@ bool is_two_letters(std::string_view word) {
          });
 }
 
-constexpr std::string_view kLineEnd = "\r\n";
-
 /// Whether `value` with its line end is what `line` announces.
 bool fits(std::string_view line, ReplyCode code, std::string_view value) {
   if (code != ReplyCode::MetaVa) {
@@ -100,7 +99,8 @@ bool fits(std::string_view line, ReplyCode code, std::string_view value) {
   }
   memcache::ValueHeader header;
   return memcache::read_value_header(line, header) &&
-         value.size() == header.value_bytes + kLineEnd.size() && value.ends_with(kLineEnd);
+         value.size() == header.value_bytes + base::kLineEnd.size() &&
+         value.ends_with(base::kLineEnd);
 }
 
 }  // namespace
@@ -141,7 +141,7 @@ bool RouteReply::assign(std::string_view line, std::string_view value) {
   const bool is_answer =
       (type != AnswerType::Bad && type != AnswerType::Version && type != AnswerType::Get) ||
       is_two_letters(memcache::token_at(without_line_end(line), 0));
-  if (!is_answer || line.size() > memcache::kReplyLineBytesMax || !line.ends_with(kLineEnd) ||
+  if (!is_answer || line.size() > memcache::kReplyLineBytesMax || !line.ends_with(base::kLineEnd) ||
       line.find('\n') != line.size() - 1 || !fits(line, code, value)) {
     return false;
   }
@@ -342,7 +342,8 @@ std::string_view RouteReply::value() const {
 }
 
 std::string_view RouteReply::value_with_end() const {
-  return has_value_ ? bytes_.substr(value_at_, value_bytes_ + kLineEnd.size()) : std::string_view();
+  return has_value_ ? bytes_.substr(value_at_, value_bytes_ + base::kLineEnd.size())
+                    : std::string_view();
 }
 
 bool RouteReply::has_value() const {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "protocol/memcache/request_parser.h"
 #include "protocol/memcache/token_walker.h"
 
@@ -15,20 +16,19 @@ namespace {
 using memcache::Command;
 using memcache::Request;
 
-constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::string_view kNoreply = " noreply";
 
 /// Room for a line and for the line end that parse_line() puts behind it.
-using LineBuffer = std::array<char, kEditedLineBytesMax + kLineEnd.size()>;
+using LineBuffer = std::array<char, kEditedLineBytesMax + base::kLineEnd.size()>;
 
 /// Parses the first `line_bytes` of `buffer` as one line without its value. False when they are no
 /// request, or more than one.
 bool parse_filled(LineBuffer& buffer, std::size_t line_bytes, Request& head) {
   // An announced value of no bytes still has a line end; longer ones are not waited for, since all
   // of them count as streamed.
-  std::ranges::copy(kLineEnd, buffer.begin() + static_cast<std::ptrdiff_t>(line_bytes));
+  std::ranges::copy(base::kLineEnd, buffer.begin() + static_cast<std::ptrdiff_t>(line_bytes));
   memcache::RequestParser parser(memcache::ParserLimits{.stream_bytes_min = 0});
-  const auto parsed = parser.parse({buffer.data(), line_bytes + kLineEnd.size()});
+  const auto parsed = parser.parse({buffer.data(), line_bytes + base::kLineEnd.size()});
   if (!parsed.is_done() || parsed.value().line.size() != line_bytes) {
     return false;
   }
@@ -38,7 +38,7 @@ bool parse_filled(LineBuffer& buffer, std::size_t line_bytes, Request& head) {
 
 /// The same of a line that lies elsewhere; the views of `head` point into `buffer`.
 bool parse_line(std::string_view line, LineBuffer& buffer, Request& head) {
-  if (line.size() > kEditedLineBytesMax || !line.ends_with(kLineEnd)) {
+  if (line.size() > kEditedLineBytesMax || !line.ends_with(base::kLineEnd)) {
     return false;
   }
   std::ranges::copy(line, buffer.begin());
@@ -88,7 +88,7 @@ void blank_noreply(Command command, std::string_view text, char* at) {
   } while (true);
 }
 
-void clear(std::string& buffer) {
+void clear_buffer(std::string& buffer) {
   buffer.clear();
   if (buffer.capacity() > kRequestBytesKept) {
     std::string().swap(buffer);
@@ -157,8 +157,9 @@ void RouteRequest::show(const Request& head, std::string_view bytes) {
   request_ = moved(head, from, to);
   const std::string_view value = bytes.substr(request_.line.size());
   request_.has_complete_value = true;
-  request_.value =
-      value.ends_with(kLineEnd) ? value.substr(0, value.size() - kLineEnd.size()) : value;
+  request_.value = value.ends_with(base::kLineEnd)
+                       ? value.substr(0, value.size() - base::kLineEnd.size())
+                       : value;
   request_.size_bytes = bytes.size();
   has_wire_ = false;
 }
@@ -196,8 +197,8 @@ void RouteRequest::reset() {
   if (std::exchange(is_redis_, false)) [[unlikely]] {
     command_->reset();
   }
-  clear(own_bytes_);
-  clear(wire_bytes_);
+  clear_buffer(own_bytes_);
+  clear_buffer(wire_bytes_);
 }
 
 bool RouteRequest::is_empty() const {
@@ -301,7 +302,8 @@ bool RouteRequest::is_consistent() const {
     return !has_value();
   }
   const std::string_view value = value_with_end();
-  return value.size() == request_.value_bytes + kLineEnd.size() && value.ends_with(kLineEnd);
+  return value.size() == request_.value_bytes + base::kLineEnd.size() &&
+         value.ends_with(base::kLineEnd);
 }
 
 EditError RouteRequest::set_token(std::size_t number, std::string_view text) {

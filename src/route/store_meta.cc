@@ -18,7 +18,7 @@ using memcache::MetaError;
 using memcache::MetaFlags;
 using memcache::ReplyCode;
 
-store::StoreMode mode_of(const MetaFlags& flags) {
+store::StoreMode mode_of_flags(const MetaFlags& flags) {
   switch (flags.mode) {
     case 'E':
       return store::StoreMode::Add;
@@ -236,7 +236,7 @@ void StoreTarget::on_meta_set(call::Call& call, const memcache::Request& request
   order.key = key;
   order.flags = flags;
   store::StoreOptions& options = order.options;
-  options.mode = mode_of(flags);
+  options.mode = mode_of_flags(flags);
   options.has_compare_cas = flags.has('C');
   options.compare_cas = flags.compare_cas;
   options.may_invalidate = flags.has('I');

@@ -4,13 +4,12 @@
 #include <span>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "route/store_target.h"
 
 namespace kvferry::route {
 
 namespace {
-
-constexpr std::string_view kLineEnd = "\r\n";
 
 /// Copies `text` into `place` and returns the copy.
 std::string_view keep(std::string_view text, std::span<char> place) noexcept {
@@ -73,7 +72,8 @@ call::Flow Upload::on_body(call::Call& call, std::string_view bytes, bool is_las
   }
   missing_bytes_ -= value_part;
   for (const char byte : bytes.substr(value_part)) {
-    is_end_good_ = is_end_good_ && end_bytes_ < kLineEnd.size() && byte == kLineEnd[end_bytes_];
+    is_end_good_ =
+        is_end_good_ && end_bytes_ < base::kLineEnd.size() && byte == base::kLineEnd[end_bytes_];
     ++end_bytes_;
   }
   if (is_last) {

@@ -48,8 +48,8 @@ bool is_host(std::string_view text) noexcept {
 
 /// Plain digits up to `max`, without a sign or needless zeros.
 std::optional<std::uint64_t> read_number(std::string_view text, std::uint64_t max) noexcept {
-  constexpr std::size_t kDigitsMax = 10;
-  if (text.empty() || text.size() > kDigitsMax || (text.size() > 1 && text.front() == '0')) {
+  constexpr std::size_t kNumberDigitsMax = 10;
+  if (text.empty() || text.size() > kNumberDigitsMax || (text.size() > 1 && text.front() == '0')) {
     return std::nullopt;
   }
   std::uint64_t number = 0;

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <array>
 
+#include "base/line_end.h"
+
 namespace kvferry::http {
 
 namespace {
 
 using Outcome = RequestParser::Outcome;
 
-constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::string_view kHeadEnd = "\r\n\r\n";
 constexpr std::string_view kTokenMarks = "!#$%&'*+-.^_`|~";
 
@@ -165,13 +166,13 @@ std::optional<RequestError> parse_field(std::string_view line, Framing& framing)
 /// Parses a complete head. `request.size_bytes` then counts the announced body too.
 std::optional<RequestError> parse_head(std::string_view head, Request& request) noexcept {
   std::string_view rest = head;
-  if (auto error = parse_request_line(take_until(rest, kLineEnd), request)) {
+  if (auto error = parse_request_line(take_until(rest, base::kLineEnd), request)) {
     return error;
   }
-  request.fields = rest.substr(0, rest.size() - kLineEnd.size());
+  request.fields = rest.substr(0, rest.size() - base::kLineEnd.size());
   Framing framing;
   for (std::string_view lines = request.fields; !lines.empty();) {
-    if (auto error = parse_field(take_until(lines, kLineEnd), framing)) {
+    if (auto error = parse_field(take_until(lines, base::kLineEnd), framing)) {
       return error;
     }
   }
@@ -206,7 +207,7 @@ std::string_view text_of(RequestError error) noexcept {
 
 std::optional<std::string_view> Request::field(std::string_view name) const noexcept {
   for (std::string_view lines = fields; !lines.empty();) {
-    std::string_view value = take_until(lines, kLineEnd);
+    std::string_view value = take_until(lines, base::kLineEnd);
     if (equals_any_case(take_until(value, ":"), name)) {
       return trim_blanks(value);
     }

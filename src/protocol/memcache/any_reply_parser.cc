@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/request.h"
 #include "protocol/memcache/token_walker.h"
@@ -15,14 +16,6 @@ constexpr std::string_view kEndLine = "END\r\n";
 constexpr std::string_view kStatWord = "STAT ";
 /// Any length that a number can say: one that is too large is told from one that is none.
 constexpr std::uint64_t kAnyLength = std::numeric_limits<std::uint64_t>::max() / 16;
-
-std::string_view without_line_end(std::string_view line) {
-  line.remove_suffix(1);
-  if (line.ends_with('\r')) {
-    line.remove_suffix(1);
-  }
-  return line;
-}
 
 bool is_letter(char byte) {
   return (byte >= 'A' && byte <= 'Z') || (byte >= 'a' && byte <= 'z');
@@ -105,7 +98,7 @@ bool AnyReplyParser::take_line(std::string_view bytes, std::size_t& at) noexcept
 }
 
 AnyReplyParser::Phase AnyReplyParser::phase_after(std::string_view line) noexcept {
-  const std::string_view text = without_line_end(line);
+  const std::string_view text = base::without_line_end(line);
   code_ = find_reply_code(line);
   switch (code_) {
     case ReplyCode::Value:
@@ -133,7 +126,7 @@ AnyReplyParser::Phase AnyReplyParser::phase_after(std::string_view line) noexcep
 AnyReplyParser::Phase AnyReplyParser::phase_between(std::string_view line) noexcept {
   const ReplyCode code = find_reply_code(line);
   if (code == ReplyCode::Value) {
-    return value_phase(without_line_end(line));
+    return value_phase(base::without_line_end(line));
   }
   if (code != ReplyCode::End && !is_error(code)) {
     error_ = AnyReplyError::MissingEnd;

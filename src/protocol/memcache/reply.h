@@ -78,4 +78,9 @@ struct ReplyChunk {
   bool is_last = false;
 };
 
+/// Whether a line with `code` is part of the reply to a `get` that has not failed.
+constexpr bool is_of_items(ReplyCode code) {
+  return code == ReplyCode::Value || code == ReplyCode::End;
+}
+
 }  // namespace kvferry::memcache

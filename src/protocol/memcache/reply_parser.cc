@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/line_end.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/request.h"
 #include "protocol/memcache/token_walker.h"
@@ -12,16 +13,6 @@ namespace {
 
 constexpr std::string_view kValueWord = "VALUE ";
 constexpr std::string_view kMetaValueWord = "VA ";
-
-std::string_view without_line_end(std::string_view line) {
-  if (line.ends_with('\n')) {
-    line.remove_suffix(1);
-  }
-  if (line.ends_with('\r')) {
-    line.remove_suffix(1);
-  }
-  return line;
-}
 
 /// Replies of one line that answer classic commands. Words that are not known are let through, as
 /// servers invent new ones; words of the other kinds mean that replies have shifted.
@@ -33,7 +24,7 @@ bool fits_line_kind(ReplyCode code) {
 }  // namespace
 
 bool read_value_header(std::string_view line, ValueHeader& header) noexcept {
-  line = without_line_end(line);
+  line = base::without_line_end(line);
   std::string_view length;
   if (line.starts_with(kValueWord)) {
     TokenWalker words(line.substr(kValueWord.size()));

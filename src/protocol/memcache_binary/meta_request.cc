@@ -6,6 +6,7 @@
 #include <limits>
 #include <string_view>
 
+#include "base/line_end.h"
 #include "protocol/memcache/base64.h"
 
 namespace kvferry::memcache_binary {
@@ -13,7 +14,6 @@ namespace {
 
 using memcache::Command;
 
-constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::size_t kEncodedKeyBytesMax = memcache::encoded_base64_bytes(memcache::kKeyBytesMax);
 /// Meta commands read exptimes with a sign, packets have none.
 constexpr std::uint32_t kExptimeMax = std::numeric_limits<std::int32_t>::max();
@@ -123,7 +123,7 @@ void compose_flush(const Request& packet, std::string& text, memcache::Request& 
     const auto delay = read_big_endian<std::uint32_t>(packet.extras);
     add_flag(text, "", std::min(delay, kExptimeMax));
   }
-  text += kLineEnd;
+  text += base::kLineEnd;
   made.line = text;
   made.size_bytes = text.size();
 }
@@ -160,12 +160,12 @@ bool compose_text_request(const Request& packet, KeyLimit limit, std::string& te
     text += " b";
   }
   add_flags(packet, text);
-  text += kLineEnd;
+  text += base::kLineEnd;
   const std::size_t line_bytes = text.size();
   made.has_complete_value = packet.has_complete_value;
   if (has_value && packet.has_complete_value) {
     text += packet.value;
-    text += kLineEnd;
+    text += base::kLineEnd;
   }
   const std::string_view whole = text;
   made.key_count = 1;

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "base/line_end.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/request_writer.h"
 
@@ -12,20 +13,19 @@ namespace {
 
 using Form = ReplyShape::Form;
 
-constexpr ReplyShape kPlain{};
+constexpr ReplyShape kUnchanged{};
 constexpr std::string_view kNull = "_\r\n";
 constexpr std::string_view kLineTypes = "+-:_,#(";
 constexpr std::string_view kHeadTypes = "$*!=%~";
 /// What stands before the bytes of a text for people.
 constexpr std::string_view kTextFormat = "txt:";
-constexpr std::size_t kLineEndBytes = 2;
 /// A server writes a number with fewer bytes.
 constexpr std::int64_t kNumberBytesMax = 64;
 /// No name that is looked for is longer.
 constexpr std::size_t kNameBytesMax = 32;
 
 const ReplyShape* or_plain(const ReplyShape* shape) {
-  return shape == nullptr ? &kPlain : shape;
+  return shape == nullptr ? &kUnchanged : shape;
 }
 
 /// Whether `text` can stand in a line as a number, as servers write them: "-1.5e+20", "inf", "nan".
@@ -45,7 +45,7 @@ void append_head(char type, std::int64_t count, std::string& out) {
 }  // namespace
 
 ReplyLifter::ReplyLifter(std::vector<const ReplyShape*> elements)
-    : shape_(&kPlain), elements_(std::move(elements)) {}
+    : shape_(&kUnchanged), elements_(std::move(elements)) {}
 
 void ReplyLifter::lift(std::string_view bytes, std::string& out) {
   while (!bytes.empty()) {
@@ -84,13 +84,13 @@ const ReplyShape* ReplyLifter::next_shape(std::string& out) {
     case Form::Map:
       is_naming_ = !level.is_value && !shape.fields.empty();
       return level.is_value ? or_plain(level.field == nullptr ? shape.inner : level.field)
-                            : &kPlain;
+                            : &kUnchanged;
     case Form::Pairs:
       out += level.is_value ? "" : "*2\r\n";
-      return level.is_value ? or_plain(shape.inner) : &kPlain;
+      return level.is_value ? or_plain(shape.inner) : &kUnchanged;
     case Form::PairMap:
       is_half_ = true;
-      return &kPlain;
+      return &kUnchanged;
     default:
       return or_plain(level.left == 1 && shape.last != nullptr ? shape.last : shape.inner);
   }
@@ -137,8 +137,8 @@ void ReplyLifter::on_head(std::string& out) {
   const char type = head_.front();
   std::int64_t number = 0;
   const std::string_view line = head_;
-  if (line.size() <= 1 + kLineEndBytes ||
-      !resp::read_integer(line.substr(1, line.size() - 1 - kLineEndBytes), number)) {
+  if (line.size() <= 1 + base::kLineEndBytes ||
+      !resp::read_integer(line.substr(1, line.size() - 1 - base::kLineEndBytes), number)) {
     out += line;  // No reply has such a line.
     phase_ = Phase::Raw;
     return;
@@ -163,7 +163,7 @@ void ReplyLifter::on_head(std::string& out) {
 }
 
 void ReplyLifter::on_string(std::int64_t length, std::string& out) {
-  bulk_left_ = static_cast<std::uint64_t>(length) + kLineEndBytes;
+  bulk_left_ = static_cast<std::uint64_t>(length) + base::kLineEndBytes;
   phase_ = Phase::Bulk;
   const bool is_plain = head_.front() == '$';
   if (is_plain && shape_->form == Form::Number && length <= kNumberBytesMax) {
@@ -235,7 +235,8 @@ void ReplyLifter::take_number(std::string_view& bytes, std::string& out) {
   if (bulk_left_ != 0) {
     return;
   }
-  const std::string_view text = std::string_view(head_).substr(0, head_.size() - kLineEndBytes);
+  const std::string_view text =
+      std::string_view(head_).substr(0, head_.size() - base::kLineEndBytes);
   if (is_number(text)) {
     out += ',';
   } else {

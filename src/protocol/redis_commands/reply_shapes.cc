@@ -114,7 +114,7 @@ bool has_word(std::span<const std::string_view> args, std::size_t from, std::str
              [word](std::string_view argument) { return equal_letters(argument, word); });
 }
 
-bool fits(const ShapeRule& rule, std::span<const std::string_view> args) {
+bool rule_fits(const ShapeRule& rule, std::span<const std::string_view> args) {
   switch (rule.when) {
     case When::Always:
       return true;
@@ -153,7 +153,7 @@ const ReplyShape& shape_of(const Command& command,
   const ShapeRule* const end = std::end(kRules);
   for (const ShapeRule* rule = first;
        rule != nullptr && rule != end && rule->command == first->command; ++rule) {
-    if (fits(*rule, args)) {
+    if (rule_fits(*rule, args)) {
       return *rule->shape;
     }
   }

@@ -28,7 +28,7 @@ std::string decimal(Number number) {
   return std::to_string(static_cast<std::int64_t>(number));
 }
 
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
   return '"' + std::string(text) + '"';
 }
 
@@ -74,7 +74,7 @@ void append_key_specs(std::span<const CommandRow> rows, std::string& out) {
       out += "  {KeySpec::Begin{" + decimal(spec.begin) + "}, KeySpec::Find{" + decimal(spec.find) +
              "}, " + decimal(spec.begin_at) + ", " + decimal(spec.last) + ", " +
              decimal(spec.step) + ", " + decimal(spec.limit) + ", " + decimal(spec.access) + ", " +
-             quoted(spec.keyword) + "},  // " + std::string(row.command.name) + "\n";
+             in_quotes(spec.keyword) + "},  // " + std::string(row.command.name) + "\n";
     }
   }
   out += "};\n\n";
@@ -104,7 +104,7 @@ void append_command(std::span<const CommandRow> rows, std::size_t id, std::size_
                       : "std::span(" + std::string(array) + ").subspan(" + decimal(first) + ", " +
                             decimal(count) + ")";
   };
-  out += "  {.name = " + quoted(command.name) + ", .id = " + decimal(id) +
+  out += "  {.name = " + in_quotes(command.name) + ", .id = " + decimal(id) +
          ", .arity = " + decimal(command.arity) + ", .flags = " + decimal(command.flags) +
          ", .categories = " + decimal(command.categories) +
          ", .first_key = " + decimal(command.first_key) +
@@ -129,8 +129,9 @@ void append_commands(std::span<const CommandRow> rows, std::string& out) {
   }
   out += "};\n\nconstexpr CommandFacts kFacts[] = {\n";
   for (const CommandRow& row : rows) {
-    out += "  {" + quoted(row.group) + ", " + quoted(row.since) + ", " + quoted(row.doc_flag) +
-           ", " + quoted(row.tips) + ", " + quoted(row.note) + "},\n";
+    out += "  {" + in_quotes(row.group) + ", " + in_quotes(row.since) + ", " +
+           in_quotes(row.doc_flag) + ", " + in_quotes(row.tips) + ", " + in_quotes(row.note) +
+           "},\n";
   }
   out += "};\n\n";
 }

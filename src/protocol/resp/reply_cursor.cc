@@ -2,25 +2,20 @@
 
 #include <cstddef>
 
+#include "base/line_end.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/reply_scanner.h"
 
 namespace kvferry::resp {
 
-namespace {
-
-constexpr std::string_view kLineEnd = "\r\n";
-
-}  // namespace
-
 bool ReplyCursor::line(char& type, std::string_view& text) noexcept {
-  const std::size_t end = rest_.find(kLineEnd);
+  const std::size_t end = rest_.find(base::kLineEnd);
   if (is_lost_ || end == std::string_view::npos || end == 0) {
     return lose();
   }
   type = rest_.front();
   text = rest_.substr(1, end - 1);
-  rest_.remove_prefix(end + kLineEnd.size());
+  rest_.remove_prefix(end + base::kLineEnd.size());
   return true;
 }
 
@@ -56,12 +51,12 @@ bool ReplyCursor::text(std::string_view& text) noexcept {
   }
   std::int64_t size = 0;
   if ((type != '$' && type != '=') || !read_integer(head, size) || size < 0 ||
-      static_cast<std::uint64_t>(size) + kLineEnd.size() > rest_.size() ||
-      rest_.substr(static_cast<std::size_t>(size), kLineEnd.size()) != kLineEnd) {
+      static_cast<std::uint64_t>(size) + base::kLineEnd.size() > rest_.size() ||
+      rest_.substr(static_cast<std::size_t>(size), base::kLineEnd.size()) != base::kLineEnd) {
     return lose();
   }
   text = rest_.substr(0, static_cast<std::size_t>(size));
-  rest_.remove_prefix(static_cast<std::size_t>(size) + kLineEnd.size());
+  rest_.remove_prefix(static_cast<std::size_t>(size) + base::kLineEnd.size());
   constexpr std::size_t kFormatBytes = 4;  // "txt:" before a text for people.
   if (type == '=' && text.size() >= kFormatBytes) {
     text.remove_prefix(kFormatBytes);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/line_end.h"
 #include "protocol/resp/integer.h"
 
 namespace kvferry::resp {
@@ -11,7 +12,6 @@ namespace {
 constexpr std::string_view kLineTypes = "+-:_,#(";
 constexpr std::string_view kBulkTypes = "$!=";
 constexpr std::string_view kAggregateTypes = "*%~|>";
-constexpr std::uint64_t kLineEndBytes = 2;
 
 }  // namespace
 
@@ -52,11 +52,11 @@ void ReplyScanner::take_bulk(std::string_view bytes, std::size_t& at) noexcept {
 /// So many bytes of a bulk string, and its line end, are to come.
 void ReplyScanner::expect_bulk(std::uint64_t bytes) noexcept {
   phase_ = bytes == 0 ? Phase::BulkEnd : Phase::Bulk;
-  bulk_left_ = bytes == 0 ? kLineEndBytes : bytes;
+  bulk_left_ = bytes == 0 ? base::kLineEndBytes : bytes;
 }
 
 ReplyScanner::Step ReplyScanner::take_bulk_end(char byte) noexcept {
-  if (byte != (bulk_left_ == kLineEndBytes ? '\r' : '\n')) {
+  if (byte != (bulk_left_ == base::kLineEndBytes ? '\r' : '\n')) {
     return Step::Bad;
   }
   return --bulk_left_ == 0 ? on_element() : Step::Go;

@@ -5,16 +5,17 @@
 #include <charconv>
 #include <cmath>
 
+#include "base/line_end.h"
+
 namespace kvferry::resp {
 
 namespace {
 
-constexpr std::string_view kLineEnd = "\r\n";
 /// The longest: a sign, 17 digits with a point, an exponent with a sign and three digits.
 using NumberText = std::array<char, 32>;
 
 template <typename Number>
-std::string_view text_of(Number number, NumberText& room) {
+std::string_view digits_of(Number number, NumberText& room) {
   const auto [end, error] = std::to_chars(room.data(), room.data() + room.size(), number);
   return {room.data(), static_cast<std::size_t>(end - room.data())};
 }
@@ -26,19 +27,19 @@ std::string_view text_of_double(double number, NumberText& room) {
   if (std::isinf(number)) {
     return number > 0 ? "inf" : "-inf";
   }
-  return text_of(number, room);
+  return digits_of(number, room);
 }
 
 }  // namespace
 
 void ReplyWriter::line(char type, std::string_view text) {
   text_.push_back(type);
-  text_.append(text).append(kLineEnd);
+  text_.append(text).append(base::kLineEnd);
 }
 
 void ReplyWriter::begin(char type, std::uint64_t count) {
   NumberText room{};
-  line(type, text_of(count, room));
+  line(type, digits_of(count, room));
 }
 
 void ReplyWriter::error(std::string_view text) {
@@ -48,17 +49,17 @@ void ReplyWriter::error(std::string_view text) {
   std::replace_if(
       text_.begin() + static_cast<std::ptrdiff_t>(from), text_.end(),
       [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
-  text_.append(kLineEnd);
+  text_.append(base::kLineEnd);
 }
 
 void ReplyWriter::integer(std::int64_t number) {
   NumberText room{};
-  line(':', text_of(number, room));
+  line(':', digits_of(number, room));
 }
 
 void ReplyWriter::bulk(std::string_view bytes) {
   begin('$', bytes.size());
-  text_.append(bytes).append(kLineEnd);
+  text_.append(bytes).append(base::kLineEnd);
 }
 
 void ReplyWriter::boolean(bool is_true) {
@@ -85,7 +86,7 @@ void ReplyWriter::verbatim(std::string_view format, std::string_view bytes) {
     return;
   }
   begin('=', format.size() + 1 + bytes.size());
-  text_.append(format).append(":").append(bytes).append(kLineEnd);
+  text_.append(format).append(":").append(bytes).append(base::kLineEnd);
 }
 
 void ReplyWriter::map(std::uint64_t count) {

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/line_end.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
 
@@ -11,7 +12,6 @@ namespace kvferry::resp {
 
 namespace {
 
-constexpr std::size_t kLineEndBytes = 2;
 /// redis-server takes a larger count for none.
 constexpr std::int64_t kCountMax = std::numeric_limits<std::int32_t>::max();
 
@@ -77,7 +77,8 @@ RequestParser::Step RequestParser::read_count(std::string_view bytes) {
     return step;
   }
   std::int64_t count = 0;
-  if (!line.ends_with('\r') || !read_integer(line.substr(1, line.size() - kLineEndBytes), count) ||
+  if (!line.ends_with('\r') ||
+      !read_integer(line.substr(1, line.size() - base::kLineEndBytes), count) ||
       count > std::min<std::int64_t>(limits_.args_max, kCountMax)) {
     return fail(RequestError::BadCount);
   }
@@ -117,8 +118,9 @@ RequestParser::Step RequestParser::read_length(std::string_view bytes) {
     return step;
   }
   std::int64_t length = 0;
-  if (!line.ends_with('\r') || !read_integer(line.substr(1, line.size() - kLineEndBytes), length) ||
-      length < 0 || static_cast<std::uint64_t>(length) > limits_.bulk_bytes_max) {
+  if (!line.ends_with('\r') ||
+      !read_integer(line.substr(1, line.size() - base::kLineEndBytes), length) || length < 0 ||
+      static_cast<std::uint64_t>(length) > limits_.bulk_bytes_max) {
     return fail(RequestError::BadLength);
   }
   bulk_bytes_ = static_cast<std::uint64_t>(length);
@@ -136,7 +138,7 @@ RequestParser::Step RequestParser::read_length(std::string_view bytes) {
 
 RequestParser::Step RequestParser::read_element(std::string_view bytes) {
   const auto size = static_cast<std::size_t>(bulk_bytes_);
-  if (bytes.size() - at_ < size + kLineEndBytes) {
+  if (bytes.size() - at_ < size + base::kLineEndBytes) {
     return Step::NeedMore;
   }
   const std::string_view rest = bytes.substr(at_);
@@ -144,7 +146,7 @@ RequestParser::Step RequestParser::read_element(std::string_view bytes) {
     return fail(RequestError::NoLineEnd);
   }
   places_.push_back({.begin = at_, .size = size});
-  at_ += size + kLineEndBytes;
+  at_ += size + base::kLineEndBytes;
   has_length_ = false;
   return Step::Go;
 }

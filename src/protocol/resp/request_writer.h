@@ -68,4 +68,6 @@ inline void append_request(std::span<const std::string_view> args, std::string& 
   }
 }
 
+inline constexpr std::string_view kPingRequest = "*1\r\n$4\r\nPING\r\n";
+
 }  // namespace kvferry::resp
