@@ -7,6 +7,7 @@ option(KVFERRY_WERROR "Treat compiler warnings as errors" OFF)
 option(KVFERRY_TESTS "Build the unit tests and the corpus replay of the fuzz targets" ON)
 option(KVFERRY_BENCH "Build the micro-benchmarks and the load generator" ON)
 option(KVFERRY_FUZZ "Build the fuzz targets with libFuzzer (needs clang)" OFF)
+set(KVFERRY_BATCH 20 CACHE STRING "Sources of a room that are compiled as one unit; with 1, each by itself")
 set(KVFERRY_SANITIZE "" CACHE STRING "Sanitizers to build with: address,undefined or thread")
 
 include(KvferryDependencies)

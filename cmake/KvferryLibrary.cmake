@@ -5,6 +5,23 @@
 # libraries from outside that only this room's sources need.
 include(GoogleTest)
 
+if(KVFERRY_TESTS)
+  add_library(kvf_tests_folder STATIC "${PROJECT_SOURCE_DIR}/tests/support/tests_folder.cc")
+  target_include_directories(kvf_tests_folder PRIVATE "${PROJECT_SOURCE_DIR}")
+  target_compile_definitions(kvf_tests_folder PRIVATE "KVF_TESTS_FOLDER=\"${PROJECT_SOURCE_DIR}/tests\"")
+endif()
+
+# Compiles the sources of <target> in batches, each as one unit. The templates and inline functions that the sources of a
+# room share are then made once a batch, and that is most of the work. tools/check_layers.py sees to it that sources mean the
+# same either way.
+function(kvferry_batched target)
+  if(KVFERRY_BATCH GREATER 1)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${KVFERRY_BATCH})
+    # A batch includes its sources, so g++ takes their unnamed namespaces for those of headers.
+    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+  endif()
+endfunction()
+
 function(kvferry_library room)
   cmake_parse_arguments(arg "" "" "SOURCES;HEADERS;DEPS;LIBS;TESTS" ${ARGN})
   set(target kvf_${room})
@@ -14,6 +31,7 @@ function(kvferry_library room)
     add_library(${target} STATIC ${arg_SOURCES})
     target_link_libraries(${target} PUBLIC kvf_flags ${deps} PRIVATE ${arg_LIBS})
     kvferry_precompiled(${target} kvf_common_headers)
+    kvferry_batched(${target})
     set(scope PUBLIC)
   else()
     add_library(${target} INTERFACE)
@@ -30,16 +48,10 @@ function(kvferry_library room)
     list(TRANSFORM arg_TESTS PREPEND "${test_dir}/")
     add_executable(${room}_test ${arg_TESTS})
     target_include_directories(${room}_test PRIVATE "${PROJECT_SOURCE_DIR}")
-    foreach(source ${arg_TESTS})
-      # Only those that read files get the path, so that the others compile alike in every clone.
-      file(STRINGS "${source}" uses_data REGEX "KVF_TEST_DATA|placement_data[.]h|ring_data[.]h" LIMIT_COUNT 1)
-      if(uses_data)
-        set_property(SOURCE "${source}" APPEND PROPERTY COMPILE_DEFINITIONS "KVF_TEST_DATA=\"${PROJECT_SOURCE_DIR}/tests\"")
-      endif()
-    endforeach()
-    target_link_libraries(${room}_test PRIVATE ${target} GTest::gtest GTest::gmock GTest::gtest_main Threads::Threads)
+    target_link_libraries(${room}_test PRIVATE ${target} kvf_tests_folder GTest::gtest GTest::gmock GTest::gtest_main Threads::Threads)
     target_compile_options(${room}_test PRIVATE ${KVFERRY_TEST_OPTIONS})
     kvferry_precompiled(${room}_test kvf_test_headers)
+    kvferry_batched(${room}_test)
     gtest_discover_tests(${room}_test TEST_PREFIX "${room}." DISCOVERY_TIMEOUT 60)
   endif()
 endfunction()

@@ -3,7 +3,9 @@ set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+# All of it goes into programs. With -fPIC, which CMake would give to libraries, g++ inlines no public function.
+add_compile_options(-fPIE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
+add_link_options(-pie)
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)

@@ -8,7 +8,7 @@
 option(KVFERRY_PCH "Precompile headers of the standard library (needs g++)" ON)
 
 set(common_headers
-  <algorithm> <array> <atomic> <bit> <charconv> <chrono> <cstddef> <cstdint> <cstring> <deque> <functional> <iterator>
+  <algorithm> <array> <atomic> <bit> <charconv> <chrono> <cstddef> <cstdint> <cstring> <deque> <filesystem> <functional> <iterator>
   <limits> <list> <map> <memory> <mutex> <new> <optional> <span> <string> <string_view> <tuple> <unordered_map>
   <unordered_set> <utility> <variant> <vector> <fmt/format.h>)
 
@@ -29,8 +29,6 @@ target_precompile_headers(kvf_common_headers PRIVATE ${common_headers})
 if(KVFERRY_TESTS)
   add_library(kvf_test_headers OBJECT "${CMAKE_CURRENT_LIST_DIR}/precompiled.cc")
   target_link_libraries(kvf_test_headers PRIVATE kvf_flags GTest::gtest GTest::gmock)
-  # As programs are compiled: g++ takes precompiled headers only where all such settings are the same.
-  set_target_properties(kvf_test_headers PROPERTIES POSITION_INDEPENDENT_CODE OFF)
-  target_compile_options(kvf_test_headers PRIVATE -fPIE ${KVFERRY_TEST_OPTIONS})
+  target_compile_options(kvf_test_headers PRIVATE ${KVFERRY_TEST_OPTIONS})
   target_precompile_headers(kvf_test_headers PRIVATE ${common_headers} <gtest/gtest.h> <gmock/gmock.h>)
 endif()

@@ -25,6 +25,11 @@ USING_NAMESPACE = re.compile(r"^\s*using\s+namespace\b")
 # An open end needs the number of an issue right behind it.
 OPEN_END = re.compile(r"\b(?:TODO|FIXME|XXX)\b(?!\(#\d+\))")
 CODE_SPAN = re.compile(r"`([^`]+)`")
+UNNAMED_NAMESPACE = re.compile(r"^namespace \{\n(.*?)^\}  // namespace$", re.S | re.M)
+# In formatted code a declaration begins in the first column. Aliases may be repeated: the compiler compares them.
+DECLARATION = re.compile(r"^(?!template|static_assert|namespace|using)[A-Za-z\[].*", re.M)
+TEMPLATE_ARGUMENTS = re.compile(r"<[^(]*>")
+DECLARED_NAME = re.compile(r"^(?:struct|class|enum class|enum) (\w+)|(?<![:\w])(\w+)(?:\[\w*\])?(?:\(| =|\{|;)")
 
 
 class TableError(Exception):
@@ -128,6 +133,24 @@ def check_text(path, lines):
             yield number, "an open end needs an issue: TODO(#123): ..."
 
 
+def private_names(text):
+    """Yields (line number, name) of what a source declares in its unnamed namespaces."""
+    for block in UNNAMED_NAMESPACE.finditer(text):
+        for line in DECLARATION.finditer(text, *block.span(1)):
+            if found := DECLARED_NAME.search(TEMPLATE_ARGUMENTS.sub("", line[0])):
+                yield text.count("\n", 0, line.start()) + 1, found[1] or found[2]
+
+
+def check_private_names(root):
+    """Sources of a room are compiled in batches, where two functions of one name would be overloads of each other."""
+    owners = {}
+    for file in sorted((root / "src").rglob("*.cc")):
+        for number, name in private_names(file.read_text(encoding="utf-8")):
+            owner = owners.setdefault((file.parent, name), file)
+            if owner != file:
+                yield f"{file.relative_to(root)}:{number}: {owner.name} has a {name} too; share it, or rename one"
+
+
 def check_rooms(src, table):
     """Every room has code, a row and a short README.md."""
     folders = {path.relative_to(src).as_posix() for path in src.glob("*") if path.is_dir()}
@@ -157,6 +180,7 @@ def check_tree(root):
     if cycle:
         problems.append(f"docs/style.md:1: the table of rooms has a cycle: {' -> '.join(cycle)}")
     problems += check_rooms(root / "src", table)
+    problems += check_private_names(root)
     for folder in CODE_FOLDERS:
         for file in sorted((root / folder).rglob("*")):
             if file.suffix not in SOURCE_SUFFIXES or "node_modules" in file.parts:

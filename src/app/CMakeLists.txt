@@ -53,6 +53,7 @@ kvferry_library(app
     cli_config.h
     command_line.h
     config_watch.h
+    exit_status.h
     front_sums.h
     listen_keeper.h
     memcached_command_line.h
@@ -65,27 +66,28 @@ kvferry_library(app
     metrics.h
     node_keeper.h
     plan.h
-    ring_console.h
-    route_plan.h
     pool_doors.h
     pool_keeper.h
     rate_meter.h
-    redis_pool_doors.h
-    redis_figures.h
     redis_census.h
+    redis_figures.h
     redis_info.h
     redis_management.h
     redis_operations.h
+    redis_pool_doors.h
     redis_settings.h
+    ring_console.h
+    route_plan.h
     script_control.h
     script_pools.h
     script_stats_text.h
     script_worker.h
     server.h
+    snapshot_file.h
+    stat_line.h
     stats_lists.h
     stats_registry.h
     stats_text.h
-    snapshot_file.h
     store_clock.h
     tls_watch.h
     version.h
@@ -133,4 +135,5 @@ kvferry_library(ring_command
 
 add_executable(kvferry main.cc)
 target_link_libraries(kvferry PRIVATE kvf_app)
+kvferry_precompiled(kvferry kvf_common_headers)
 set_target_properties(kvferry PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")

@@ -129,3 +129,14 @@ def test_a_missing_table_is_a_problem(tree):
 def test_tests_are_checked_for_words_but_not_for_includes(tree):
     put(tree, "tests/unit/base/x_test.cc", '#include "pool/pool.h"\nusing namespace std;\n')
     assert len(problems(tree)) == 1
+
+
+@pytest.mark.parametrize("declaration", [
+    "int twice(int number) {", "constexpr std::array<int, 2> twice = {1, 2};", "struct twice {", "constexpr int twice[] = {1};"])
+def test_a_private_name_is_one_of_its_room(tree, declaration):
+    text = f"namespace {{\n{declaration}\n}}  // namespace\n"
+    put(tree, "src/pool/a.cc", text)
+    put(tree, "src/call/a.cc", text)
+    assert problems(tree) == []
+    put(tree, "src/pool/b.cc", text)
+    assert problems(tree) == ["src/pool/b.cc:2: a.cc has a twice too; share it, or rename one"]

@@ -8,7 +8,7 @@
 
 #include "acl/rule_words.h"
 
-namespace kvferry::acl {
+namespace kvferry::acl::acl_replies_test {
 namespace {
 
 class AclRepliesTest : public testing::Test {
@@ -77,4 +77,4 @@ TEST_F(AclRepliesTest, HelpsAndListsCategories) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::acl_replies_test

@@ -11,7 +11,7 @@
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::acl {
+namespace kvferry::acl::command_rules_test {
 namespace {
 
 /// The text of the rules that `line` makes, all of which are good.
@@ -148,4 +148,4 @@ TEST(CommandRules, KnowCommandsOfModulesByTheDotInTheirNames) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::command_rules_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::acl {
+namespace kvferry::acl::denial_log_test {
 namespace {
 
 DeniedUse use(std::string object) {
@@ -49,4 +49,4 @@ TEST(DenialLog, ForgetsTheOldest) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::denial_log_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::acl {
+namespace kvferry::acl::password_test {
 namespace {
 
 // As ACL LIST of redis-server shows ">pw".
@@ -44,4 +44,4 @@ TEST(Password, IsMadeOfAsManyDigitsAsBitsNeed) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::password_test

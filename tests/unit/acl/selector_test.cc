@@ -6,7 +6,7 @@
 
 #include "tests/unit/acl/rules.h"
 
-namespace kvferry::acl {
+namespace kvferry::acl::selector_test {
 namespace {
 
 using test::check;
@@ -128,4 +128,4 @@ TEST(Selector, LetsEverybodyLogIn) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::selector_test

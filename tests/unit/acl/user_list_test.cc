@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::acl {
+namespace kvferry::acl::user_list_test {
 namespace {
 
 using Kind = ListProblem::Kind;
@@ -81,4 +81,4 @@ TEST(UserList, KeepsItsDefaultUser) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::user_list_test

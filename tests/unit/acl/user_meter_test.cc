@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::acl {
+namespace kvferry::acl::user_meter_test {
 namespace {
 
 using base::Millis;
@@ -41,4 +41,4 @@ TEST(UserMeter, GivesASecondsWorthAtOnceAndTheRestEvenly) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::user_meter_test

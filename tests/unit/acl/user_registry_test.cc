@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::acl {
+namespace kvferry::acl::user_registry_test {
 namespace {
 
 class UserRegistryTest : public testing::Test {
@@ -65,4 +65,4 @@ TEST_F(UserRegistryTest, TellsWhetherChangesAreLost) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::user_registry_test

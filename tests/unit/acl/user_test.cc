@@ -6,7 +6,7 @@
 
 #include "tests/unit/acl/rules.h"
 
-namespace kvferry::acl {
+namespace kvferry::acl::user_test {
 namespace {
 
 using test::check;
@@ -128,4 +128,4 @@ TEST(User, WithTheRoleReadChangesNothing) {
 }
 
 }  // namespace
-}  // namespace kvferry::acl
+}  // namespace kvferry::acl::user_test

@@ -15,7 +15,7 @@
 #include "tests/unit/admin/model_sample.h"
 #include "tests/unit/net/loop_fixture.h"
 
-namespace kvferry::admin {
+namespace kvferry::admin::admin_server_test {
 namespace {
 
 using net::Recorder;
@@ -349,4 +349,4 @@ TEST(AdminToken, ComparesWhole) {
 }
 
 }  // namespace
-}  // namespace kvferry::admin
+}  // namespace kvferry::admin::admin_server_test

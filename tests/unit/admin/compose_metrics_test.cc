@@ -6,9 +6,10 @@
 #include <gtest/gtest.h>
 
 #include "admin/metrics_model.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/admin/model_sample.h"
 
-namespace kvferry::admin {
+namespace kvferry::admin::compose_metrics_test {
 namespace {
 
 bool has_line(const std::string& text, const std::string& line) {
@@ -77,7 +78,7 @@ TEST(ComposeMetrics, ShowsEveryNumberOfTheModel) {
 }
 
 TEST(ComposeMetrics, EveryFamilyIsDescribedOnceAndDocumented) {
-  const std::ifstream file(std::string(KVF_TEST_DATA) + "/../docs/operations.md");
+  const std::ifstream file(test::tests_folder() + "/../docs/operations.md");
   std::stringstream document;
   document << file.rdbuf();
   std::istringstream text(compose_metrics(make_model_sample()));
@@ -103,4 +104,4 @@ TEST(ComposeMetrics, EmptyModelHasTheProcessOnly) {
 }
 
 }  // namespace
-}  // namespace kvferry::admin
+}  // namespace kvferry::admin::compose_metrics_test

@@ -5,7 +5,7 @@
 #include "admin/metrics_model.h"
 #include "tests/unit/admin/model_sample.h"
 
-namespace kvferry::admin {
+namespace kvferry::admin::compose_state_json_test {
 namespace {
 
 TEST(ComposeStateJson, EmptyModelIsExactlyThis) {
@@ -55,4 +55,4 @@ TEST(BackendStateName, NamesEveryState) {
 }
 
 }  // namespace
-}  // namespace kvferry::admin
+}  // namespace kvferry::admin::compose_state_json_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::admin {
+namespace kvferry::admin::metrics_writer_test {
 namespace {
 
 TEST(MetricsWriter, WritesHeadOnceBeforeTheSamples) {
@@ -78,4 +78,4 @@ TEST(MetricsWriter, WholeSecondsHaveNoPoint) {
 }
 
 }  // namespace
-}  // namespace kvferry::admin
+}  // namespace kvferry::admin::metrics_writer_test

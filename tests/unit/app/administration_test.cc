@@ -6,7 +6,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::app {
+namespace kvferry::app::administration_test {
 namespace {
 
 class AdministrationTest : public testing::Test {
@@ -117,4 +117,4 @@ TEST_F(AdministrationTest, TheClockMovesForTestsOnly) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::administration_test

@@ -8,7 +8,7 @@
 
 #include "app/memcached_option_table.h"
 
-namespace kvferry::app {
+namespace kvferry::app::memcached_command_line_test {
 namespace {
 
 using Action = MemcachedCommandLine::Action;
@@ -230,4 +230,4 @@ TEST(MemcachedCommandLine, HelpNamesEveryOptionThatHasAnEffect) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::memcached_command_line_test

@@ -7,7 +7,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app {
+namespace kvferry::app::memcached_mode_test {
 namespace {
 
 config::ListenerOptions listener(std::string host, std::uint16_t port) {
@@ -61,4 +61,4 @@ TEST(MemcachedMode, ReadsCredentials) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::memcached_mode_test

@@ -7,7 +7,7 @@
 
 #include "app/memcached_command_line.h"
 
-namespace kvferry::app {
+namespace kvferry::app::memcached_tls_test {
 namespace {
 
 using net::TlsKeyFormat;
@@ -131,4 +131,4 @@ TEST(MemcachedTls, SettingsReadAsThoseOfMemcached) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::memcached_tls_test

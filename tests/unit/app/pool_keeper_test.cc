@@ -5,7 +5,7 @@
 #include "tests/support/fake_backend.h"
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::app {
+namespace kvferry::app::pool_keeper_test {
 namespace {
 
 /// Keeps questions until the test answers them.
@@ -311,4 +311,4 @@ TEST_F(PoolKeeperTest, UnderKeepTheKeysOfABackendThatIsTakenOutStayItsOwn) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::pool_keeper_test

@@ -7,7 +7,7 @@
 #include "tests/support/fake_backend.h"
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::app {
+namespace kvferry::app::redis_census_test {
 namespace {
 
 TEST(ServerVersion, IsReadFromItsNumbers) {
@@ -220,4 +220,4 @@ TEST_F(RedisCensusTest, AServerThatWasStartedAnewGetsThemToo) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::redis_census_test

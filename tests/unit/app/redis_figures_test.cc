@@ -4,7 +4,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::app {
+namespace kvferry::app::redis_figures_test {
 namespace {
 
 std::shared_ptr<front::ServiceStats> add_service(StatsRegistry& registry) {
@@ -85,4 +85,4 @@ TEST(RedisFigures, BackendsBeginAnewToo) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::redis_figures_test

@@ -5,7 +5,7 @@
 #include "front/cluster_face.h"
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::app {
+namespace kvferry::app::redis_info_test {
 namespace {
 
 class RedisInfoTest : public testing::Test {
@@ -144,4 +144,4 @@ TEST_F(RedisInfoTest, MonitorsCountInTheirSteps) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::redis_info_test

@@ -12,14 +12,15 @@
 
 #include "app/cli_explain.h"
 #include "config/text_file.h"
+#include "tests/support/tests_folder.h"
 
-namespace kvferry::app {
+namespace kvferry::app::ring_command_test {
 namespace {
 
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-const std::string kRoot = std::string(KVF_TEST_DATA) + "/../";
+const std::string kRoot = test::tests_folder() + "/../";
 
 struct FileCloser {
   void operator()(std::FILE* file) const { std::fclose(file); }
@@ -105,4 +106,4 @@ TEST_F(RingCommandTest, ExplainStillKnowsPools) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::ring_command_test

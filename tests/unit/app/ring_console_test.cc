@@ -5,7 +5,7 @@
 
 #include "cluster/ring.h"
 
-namespace kvferry::app {
+namespace kvferry::app::ring_console_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -52,4 +52,4 @@ TEST(RingConsole, TellsWhatIsCountedAndZeroForTheRest) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::ring_console_test

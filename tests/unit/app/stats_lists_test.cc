@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace kvferry::app {
+namespace kvferry::app::stats_lists_test {
 namespace {
 
 using testing::HasSubstr;
@@ -124,4 +124,4 @@ TEST_F(StatsLists, WhatIsUnknownIsSaid) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::stats_lists_test

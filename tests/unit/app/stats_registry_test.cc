@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app {
+namespace kvferry::app::stats_registry_test {
 namespace {
 
 StatsRegistry::BackendEntry backend(const std::string& label) {
@@ -81,4 +81,4 @@ TEST(StatsRegistry, SumsTheStoreCountersOfTheWorkersThatLive) {
 }
 
 }  // namespace
-}  // namespace kvferry::app
+}  // namespace kvferry::app::stats_registry_test

@@ -10,7 +10,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::base {
+namespace kvferry::base::byte_chain_test {
 namespace {
 
 constexpr std::size_t kSmallRoom = kBlockBytesSmall - sizeof(Block);
@@ -321,4 +321,4 @@ TEST(ByteChainModelTest, EqualsAStringUnderRandomSteps) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::byte_chain_test

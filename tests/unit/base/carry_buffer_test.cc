@@ -8,7 +8,7 @@
 
 #include "tests/support/splitter.h"
 
-namespace kvferry::base {
+namespace kvferry::base::carry_buffer_test {
 namespace {
 
 class CarryBufferTest : public testing::Test {
@@ -172,4 +172,4 @@ TEST_F(CarryBufferTest, MemoryStaysBoundedWhileBytesPassThrough) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::carry_buffer_test

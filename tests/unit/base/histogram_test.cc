@@ -11,7 +11,7 @@
 
 #include "base/lazy_histogram.h"
 
-namespace kvferry::base {
+namespace kvferry::base::histogram_test {
 namespace {
 
 constexpr std::uint64_t kLongestUs = std::uint64_t{1} << 27;
@@ -140,4 +140,4 @@ TEST(LazyHistogram, IsThereFromTheFirstValueOn) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::histogram_test

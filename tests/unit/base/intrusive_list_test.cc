@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::base {
+namespace kvferry::base::intrusive_list_test {
 namespace {
 
 struct ReadyTag;
@@ -157,4 +157,4 @@ TEST(Fifo, GivesMembersInOrderAndCanBeFilledAgain) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::intrusive_list_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::base {
+namespace kvferry::base::json_text_test {
 namespace {
 
 using std::string_view_literals::operator""sv;
@@ -66,4 +66,4 @@ TEST(Utf8, KnowsTheEdgesOfEveryForm) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::json_text_test

@@ -15,7 +15,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::base {
+namespace kvferry::base::log_test {
 namespace {
 
 using std::string_view_literals::operator""sv;
@@ -263,4 +263,4 @@ TEST(LogThrottle, LetsOneLineAPassThroughPerSecond) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::log_test

@@ -7,7 +7,7 @@
 
 #include "base/byte_chain.h"
 
-namespace kvferry::base {
+namespace kvferry::base::memory_budget_test {
 namespace {
 
 TEST(MemoryBudget, IsExhaustedFromItsLimitOn) {
@@ -74,4 +74,4 @@ TEST(MemoryBudget, SeesTheSlabsOfBlockPools) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::memory_budget_test

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::base {
+namespace kvferry::base::process_usage_test {
 namespace {
 
 TEST(ProcessUsage, ReadsTheSecondNumberOfStatm) {
@@ -43,4 +43,4 @@ TEST(ProcessUsage, CountsDescriptors) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::process_usage_test

@@ -9,7 +9,7 @@
 
 #include "base/parsed.h"
 
-namespace kvferry::base {
+namespace kvferry::base::result_test {
 namespace {
 
 Result<int> half_of(int number) {
@@ -87,4 +87,4 @@ TEST(Parsed, IsExactlyOneOfThree) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::result_test

@@ -10,7 +10,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::base {
+namespace kvferry::base::slab_pool_test {
 namespace {
 
 constexpr std::size_t kBigPiece = kSlabBytes / 4;  // Three fit beside the slab's head.
@@ -189,4 +189,4 @@ TEST(SlabPoolModel, PiecesNeverOverlapUnderRandomSteps) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::slab_pool_test

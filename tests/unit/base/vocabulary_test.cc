@@ -9,7 +9,7 @@
 #include "base/delegate.h"
 #include "base/strong.h"
 
-namespace kvferry::base {
+namespace kvferry::base::vocabulary_test {
 namespace {
 
 using CasUnique = Strong<struct CasUniqueTag, std::uint64_t>;
@@ -69,4 +69,4 @@ TEST(CheckDeathTest, NamesTheConditionAndThePlace) {
 }
 
 }  // namespace
-}  // namespace kvferry::base
+}  // namespace kvferry::base::vocabulary_test

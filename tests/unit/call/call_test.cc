@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::call {
+namespace kvferry::call::call_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -75,4 +75,4 @@ TEST(CallPool, GivesCleanCallsAndCountsThem) {
 }
 
 }  // namespace
-}  // namespace kvferry::call
+}  // namespace kvferry::call::call_test

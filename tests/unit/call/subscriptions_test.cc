@@ -8,7 +8,7 @@
 
 #include "call/channel_table.h"
 
-namespace kvferry::call {
+namespace kvferry::call::subscriptions_test {
 namespace {
 
 class Listener final : public Subscriber {
@@ -93,4 +93,4 @@ TEST(Subscriptions, AMessageIsMadeOnceForEachVersion) {
 }
 
 }  // namespace
-}  // namespace kvferry::call
+}  // namespace kvferry::call::subscriptions_test

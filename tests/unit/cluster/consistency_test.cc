@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::consistency_test {
 namespace {
 
 TEST(Consistency, IsFoundInAnyLetterCase) {
@@ -16,4 +16,4 @@ TEST(Consistency, IsFoundInAnyLetterCase) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::consistency_test

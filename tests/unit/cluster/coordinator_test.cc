@@ -14,7 +14,7 @@
 #include "tests/unit/route/native_rig.h"
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::coordinator_test {
 namespace {
 
 using Texts = std::vector<std::string>;
@@ -326,4 +326,4 @@ TEST_F(MemcacheRing, RefusesWhatOnlyOneCopyCouldDo) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::coordinator_test

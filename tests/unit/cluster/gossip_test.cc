@@ -9,7 +9,7 @@
 
 #include "tests/unit/cluster/membership_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::gossip_test {
 namespace {
 
 constexpr std::size_t kPayloadBytesMax = 16'384 - 64;
@@ -155,4 +155,4 @@ TEST(GossipRoundsMax, GrowsWithTheLogarithmOfTheRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::gossip_test

@@ -5,7 +5,7 @@
 #include "tests/unit/cluster/ring_data.h"
 #include "tests/unit/pool/placement_data.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::key_hash_test {
 namespace {
 
 TEST(KeyHash, MeetsEveryTokenOfDynomite) {
@@ -64,4 +64,4 @@ TEST(KeyHash, MeetsTheWideHashesOfTheRewrite) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::key_hash_test

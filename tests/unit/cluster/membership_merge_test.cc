@@ -9,7 +9,7 @@
 #include "cluster/membership.h"
 #include "tests/unit/cluster/membership_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::membership_merge_test {
 namespace {
 
 using Records = std::vector<dnode::GossipRecord>;
@@ -160,4 +160,4 @@ TEST(MembershipMerge, MakesOfRecordedGossipWhatItsReceiverMadeOfIt) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::membership_merge_test

@@ -8,7 +8,7 @@
 
 #include "tests/unit/cluster/membership_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::membership_test {
 namespace {
 
 /// Rounds of `members` at each second in (from, to].
@@ -271,4 +271,4 @@ TEST(Membership, KeepsItsTokenAgainstRecordsOfNodesThatAreGone) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::membership_test

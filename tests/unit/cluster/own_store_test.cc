@@ -11,7 +11,7 @@
 #include "tests/unit/route/native_rig.h"
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::own_store_test {
 namespace {
 
 using Texts = std::vector<std::string>;
@@ -89,4 +89,4 @@ TEST_F(OwnStoreTest, KeepsNoMoreThanItsLimit) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::own_store_test

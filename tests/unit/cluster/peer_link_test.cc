@@ -5,9 +5,10 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/tests_folder.h"
 #include "tests/unit/cluster/peer_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::peer_link_test {
 namespace {
 
 using dnode::FrameType;
@@ -72,7 +73,7 @@ class PeerLinkTest : public testing::TestWithParam<Engine>, public PeerLinkHost 
 };
 
 TEST_P(PeerLinkTest, CarriesRequestsRepliesAndGossipToASession) {
-  const auto key = test::open_ring_key(KVF_TEST_DATA);
+  const auto key = test::open_ring_key(kvferry::test::tests_folder());
   for (const bool is_encrypted : {false, true}) {
     test::Node node(rig, calls, {.ring_key = key, .buffer_bytes = 512});
     connect({.address = node.address(),
@@ -229,4 +230,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, PeerLinkTest, testing::ValuesIn(kvferry::test:
                          kvferry::test::name_of);
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::peer_link_test

@@ -17,6 +17,7 @@
 #include "net/loop.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/dnode/ring_key_file.h"
 
 namespace kvferry::cluster::test {
@@ -33,7 +34,7 @@ inline std::string reply_of(std::string_view value) {
   return "$" + std::to_string(value.size()) + "\r\n" + std::string(value) + "\r\n";
 }
 
-/// The key of recorded connections. `data` is KVF_TEST_DATA.
+/// The key of recorded connections. `data` is test::tests_folder().
 inline std::shared_ptr<const dnode::RingKey> open_ring_key(const std::string& data) {
   const kvferry::test::TempFolder folder;
   auto key = dnode::RingKey::open(dnode::test::write_ring_key(folder, data));

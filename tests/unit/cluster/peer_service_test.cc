@@ -12,7 +12,7 @@
 #include "protocol/resp/request_writer.h"
 #include "tests/unit/cluster/peer_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::peer_service_test {
 namespace {
 
 using kvferry::test::Engine;
@@ -207,4 +207,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, PeerServiceTest, testing::ValuesIn(kvferry::te
                          kvferry::test::name_of);
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::peer_service_test

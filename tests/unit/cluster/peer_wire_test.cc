@@ -9,9 +9,10 @@
 #include "base/memory_budget.h"
 #include "protocol/dnode/gossip.h"
 #include "tests/support/splitter.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/cluster/peer_rig.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::peer_wire_test {
 namespace {
 
 using Found = PeerWire::Found;
@@ -74,7 +75,7 @@ class PeerWireTest : public testing::Test {
 
   base::MemoryBudget budget{0};
   base::BlockPool blocks{budget};
-  std::shared_ptr<const dnode::RingKey> key = test::open_ring_key(KVF_TEST_DATA);
+  std::shared_ptr<const dnode::RingKey> key = test::open_ring_key(kvferry::test::tests_folder());
   RedisRequestMeter requests;
   RedisReplyMeter replies;
 };
@@ -182,4 +183,4 @@ TEST_F(PeerWireTest, TakesAnotherKeyButNotForEver) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::peer_wire_test

@@ -11,10 +11,11 @@
 #include "cluster/quorum.h"
 #include "cluster/request_plan.h"
 #include "cluster/ring_view.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/cluster/ring_data.h"
 #include "tests/unit/cluster/ring_request.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::quorum_cases_test {
 namespace {
 
 /// Of NoCopy: the node was asked, and the key is not its.
@@ -75,7 +76,7 @@ void read_node(std::string_view line, Case& read) {
 }
 
 std::vector<Case> read_cases() {
-  std::ifstream file(std::string(KVF_TEST_DATA) + "/data/ring_cases/quorum.txt");
+  std::ifstream file(test::tests_folder() + "/data/ring_cases/quorum.txt");
   EXPECT_TRUE(file.is_open());
   std::vector<Case> cases;
   for (std::string line; std::getline(file, line);) {
@@ -238,4 +239,4 @@ TEST(QuorumCases, AreAnsweredAsRecordedInEveryOrderOfReplies) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::quorum_cases_test

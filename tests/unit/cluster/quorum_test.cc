@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::quorum_test {
 namespace {
 
 using Rule = Quorum::Rule;
@@ -276,4 +276,4 @@ TEST_F(QuorumTest, TimeOutIsToldInTheWordsOfWhoeverIsMissing) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::quorum_test

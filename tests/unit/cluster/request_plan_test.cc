@@ -5,7 +5,7 @@
 #include "tests/unit/cluster/ring_data.h"
 #include "tests/unit/cluster/ring_request.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::request_plan_test {
 namespace {
 
 using Reach = RequestPlan::Reach;
@@ -65,4 +65,4 @@ TEST_F(RequestPlanTest, KeepsReadsWithoutAKeyHomeAndTellsAllOfScripts) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::request_plan_test

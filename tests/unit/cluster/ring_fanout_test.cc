@@ -14,7 +14,7 @@
 #include "tests/unit/cluster/ring_data.h"
 #include "tests/unit/cluster/ring_request.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::ring_fanout_test {
 namespace {
 
 /// Where the original does otherwise, and why we do not.
@@ -127,4 +127,4 @@ TEST(RingFanout, ReachesWhomDynomiteReaches) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::ring_fanout_test

@@ -9,7 +9,7 @@
 #include "cluster/token.h"
 #include "tests/unit/cluster/ring_data.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::ring_test {
 namespace {
 
 RingNode node(std::string datacenter, std::string rack, std::vector<std::uint32_t> tokens,
@@ -143,4 +143,4 @@ TEST(Ring, RefusesWhatIsNoRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::ring_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::seeds_test {
 namespace {
 
 Token token(std::uint32_t magnitude) {
@@ -150,4 +150,4 @@ TEST(ParseSeedProvider, KnowsFourNames) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::seeds_test

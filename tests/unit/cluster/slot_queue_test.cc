@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::slot_queue_test {
 namespace {
 
 TEST(SlotQueue, FindsMembersByTheirNumbers) {
@@ -39,4 +39,4 @@ TEST(SlotQueue, KeepsNumbersWhileItGrowsAndMoves) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::slot_queue_test

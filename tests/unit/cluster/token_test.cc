@@ -4,7 +4,7 @@
 
 #include "tests/unit/pool/placement_data.h"
 
-namespace kvferry::cluster {
+namespace kvferry::cluster::token_test {
 namespace {
 
 TEST(Token, ReadsEveryTextAsDynomiteDoes) {
@@ -40,4 +40,4 @@ TEST(Token, SortsTheTextZeroFirstAndNegativeOnesLast) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster
+}  // namespace kvferry::cluster::token_test

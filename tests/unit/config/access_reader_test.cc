@@ -10,7 +10,7 @@
 #include "config/text_file.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::access_reader_test {
 namespace {
 
 class AccessReader : public testing::Test {
@@ -97,4 +97,4 @@ TEST_F(AccessReader, WritesFilesWhole) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::access_reader_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::address_text_test {
 namespace {
 
 constexpr AddressRules kNutcracker{};
@@ -123,4 +123,4 @@ INSTANTIATE_TEST_SUITE_P(
                     BadServer{"/tmp/a:11:1", "E-weight"}, BadServer{"tmp/a:1:1", "E-server"}));
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::address_text_test

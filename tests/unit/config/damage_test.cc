@@ -8,14 +8,15 @@
 #include "config/loader.h"
 #include "config/show.h"
 #include "config/text_file.h"
+#include "tests/support/tests_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::damage_test {
 namespace {
 
 constexpr int kRounds = 3000;
 
 std::string example(const char* name) {
-  const std::string path = std::string(KVF_TEST_DATA) + "/../examples/" + name;
+  const std::string path = test::tests_folder() + "/../examples/" + name;
   base::Result<std::string> text = read_text_file(path, kFileBytesMax);
   EXPECT_TRUE(text) << path;
   return text ? *text : "";
@@ -98,4 +99,4 @@ TEST(Damage, IsAlwaysAnsweredWithALine) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::damage_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::dynomite_reader_test {
 namespace {
 
 using cluster::Consistency;
@@ -224,4 +224,4 @@ TEST(DynomiteReader, TableIsComplete) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::dynomite_reader_test

@@ -12,12 +12,13 @@
 
 #include "config/loader.h"
 #include "config/text_file.h"
+#include "tests/support/tests_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::errors_test {
 namespace {
 
 std::filesystem::path folder() {
-  return std::filesystem::path(KVF_TEST_DATA) / "data" / "config" / "errors";
+  return std::filesystem::path(test::tests_folder()) / "data" / "config" / "errors";
 }
 
 std::vector<std::string> case_names() {
@@ -99,4 +100,4 @@ TEST(Errors, EveryCodeHasAFile) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::errors_test

@@ -7,7 +7,7 @@
 
 #include "config/loader.h"
 
-namespace kvferry::config {
+namespace kvferry::config::key_table_test {
 namespace {
 
 std::string pool_text(std::string_view dialect, std::string_view extra) {
@@ -123,4 +123,4 @@ TEST(KeyTable, EveryReservedKeyGetsAClearAnswer) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::key_table_test

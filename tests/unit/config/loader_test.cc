@@ -9,8 +9,9 @@
 
 #include "config/text_file.h"
 #include "tests/support/temp_folder.h"
+#include "tests/support/tests_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::loader_test {
 namespace {
 
 using base::Millis;
@@ -276,7 +277,7 @@ TEST(Loader, SaysWhyAFileCannotBeRead) {
 }
 
 TEST(Loader, ReadsTheExamples) {
-  const std::string folder = std::string(KVF_TEST_DATA) + "/../examples/";
+  const std::string folder = test::tests_folder() + "/../examples/";
   const Loaded nutcracker = load({folder + "nutcracker.yml"});
   ASSERT_TRUE(nutcracker.model) << nutcracker.text();
   ASSERT_EQ(nutcracker.model->pools.size(), 4U);
@@ -296,4 +297,4 @@ TEST(Loader, ReadsTheExamples) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::loader_test

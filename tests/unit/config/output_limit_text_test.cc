@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::output_limit_text_test {
 namespace {
 
 TEST(OutputLimitText, ReadsOneClassOrBoth) {
@@ -34,4 +34,4 @@ TEST(OutputLimitText, SaysWhatIsWrong) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::output_limit_text_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::problem_test {
 namespace {
 
 Problem example() {
@@ -97,4 +97,4 @@ TEST(ProblemList, OrdersByFileAndPlace) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::problem_test

@@ -6,7 +6,7 @@
 
 #include "config/loader.h"
 
-namespace kvferry::config {
+namespace kvferry::config::redis_command_reader_test {
 namespace {
 
 using redis::CommandDefinition;
@@ -100,4 +100,4 @@ TEST(RedisCommandReader, IsForRedisPoolsOnly) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::redis_command_reader_test

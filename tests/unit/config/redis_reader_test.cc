@@ -7,7 +7,7 @@
 
 #include "config/loader.h"
 
-namespace kvferry::config {
+namespace kvferry::config::redis_reader_test {
 namespace {
 
 Loaded load_with(std::string_view protocol, std::string_view lines) {
@@ -71,4 +71,4 @@ TEST(RedisReader, RefusesLatencyMonitorsThatCountNothing) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::redis_reader_test

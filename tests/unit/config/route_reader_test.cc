@@ -6,7 +6,7 @@
 
 #include "config/loader.h"
 
-namespace kvferry::config {
+namespace kvferry::config::route_reader_test {
 namespace {
 
 using route::RouteKind;
@@ -188,4 +188,4 @@ TEST(RouteReader, EveryKindHasAWord) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::route_reader_test

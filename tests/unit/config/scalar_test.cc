@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::scalar_test {
 namespace {
 
 using State = WholeNumber::State;
@@ -62,4 +62,4 @@ TEST(Scalar, WritesWhatItReads) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::scalar_test

@@ -9,7 +9,7 @@
 #include "config/loader.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::secret_test {
 namespace {
 
 class SecretFile : public testing::Test {
@@ -86,4 +86,4 @@ TEST(Secret, SaysWhyItsFileCannotBeRead) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::secret_test

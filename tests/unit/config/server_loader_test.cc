@@ -5,7 +5,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::server_loader_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -97,4 +97,4 @@ TEST_F(ServerLoaderTest, WhatIsMerelyMissingIsWarnedOf) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::server_loader_test

@@ -8,8 +8,9 @@
 #include "config/key_table.h"
 #include "config/loader.h"
 #include "config/text_file.h"
+#include "tests/support/tests_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::show_test {
 namespace {
 
 constexpr const char* kFiles[] = {
@@ -144,7 +145,7 @@ TEST(Show, HidesPasswordsOfUsers) {
 }
 
 TEST(Document, FileEqualsTheTables) {
-  const std::string path = std::string(KVF_TEST_DATA) + "/../docs/configuration.md";
+  const std::string path = test::tests_folder() + "/../docs/configuration.md";
   const base::Result<std::string> text = read_text_file(path, std::size_t{1} << 20);
   ASSERT_TRUE(text) << text.error().text();
   EXPECT_EQ(*text, configuration_document())
@@ -160,4 +161,4 @@ TEST(Document, NamesEveryKeyOfAPool) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::show_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::source_test {
 namespace {
 
 TEST(Source, FindsLines) {
@@ -53,4 +53,4 @@ TEST(Source, HidesLinesOnRequest) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::source_test

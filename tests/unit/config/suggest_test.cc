@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::suggest_test {
 namespace {
 
 TEST(Suggest, CountsSingleChangesAndSwaps) {
@@ -37,4 +37,4 @@ TEST(Suggest, SaysNothingWhenNothingIsNear) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::suggest_test

@@ -11,7 +11,7 @@
 #include "tests/support/certificates.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::config {
+namespace kvferry::config::tls_test {
 namespace {
 
 using net::TlsOptions;
@@ -178,4 +178,4 @@ TEST_F(ConfigTls, OfAStoreStandsAtItsListeners) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::tls_test

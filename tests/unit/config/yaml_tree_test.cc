@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::config {
+namespace kvferry::config::yaml_tree_test {
 namespace {
 
 TreeOutcome parse(std::string text) {
@@ -128,4 +128,4 @@ TEST(YamlTree, TellsWhereABrokenCollectionBegan) {
 }
 
 }  // namespace
-}  // namespace kvferry::config
+}  // namespace kvferry::config::yaml_tree_test

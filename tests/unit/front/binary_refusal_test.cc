@@ -4,7 +4,7 @@
 
 #include "protocol/memcache_binary/packet.h"
 
-namespace kvferry::front {
+namespace kvferry::front::binary_refusal_test {
 namespace {
 
 // From the protocol's description of a response header: magic, opcode, key length, extras length,
@@ -43,4 +43,4 @@ TEST(BinaryRefusal, WhatHasNotComeIsZero) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::binary_refusal_test

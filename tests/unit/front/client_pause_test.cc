@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::client_pause_test {
 namespace {
 
 using Mode = ClientPause::Mode;
@@ -44,4 +44,4 @@ TEST(ClientPause, EndsWhenToldSo) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::client_pause_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::cluster_face_test {
 namespace {
 
 TEST(ClusterFace, ReadsAddressesAndNamesThemByTheirSha1) {
@@ -39,4 +39,4 @@ TEST(ClusterFace, ShowsTheOwnAddressWhenNothingIsAnnounced) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::cluster_face_test

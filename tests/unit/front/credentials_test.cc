@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::credentials_test {
 namespace {
 
 TEST(Credentials, AllowsWhomTheFileNames) {
@@ -30,4 +30,4 @@ TEST(Credentials, RefusesAFileThatNamesNobody) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::credentials_test

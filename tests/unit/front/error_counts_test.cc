@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::error_counts_test {
 namespace {
 
 std::map<std::string, std::uint64_t> all_of(const ErrorCounts& counts) {
@@ -46,4 +46,4 @@ TEST(ErrorCounts, CountsWhatIsBeyondItsLimitTogether) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::error_counts_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::latency_events_test {
 namespace {
 
 using base::Millis;
@@ -68,4 +68,4 @@ TEST(LatencyEvents, AreShownToPeople) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::latency_events_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::output_limit_test {
 namespace {
 
 using Verdict = OutputGuard::Verdict;
@@ -42,4 +42,4 @@ TEST(OutputGuard, ZeroIsNoLimit) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::output_limit_test

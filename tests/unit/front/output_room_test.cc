@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::output_room_test {
 namespace {
 
 constexpr std::size_t kWindow = 1000;
@@ -37,4 +37,4 @@ TEST(OutputRoom, IsTheWindowAgainOnceTheClientHasRead) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::output_room_test

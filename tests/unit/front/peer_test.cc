@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::peer_test {
 namespace {
 
 TEST(PeerAddress, LinesSayWhoCameAndWhyTheyLeft) {
@@ -33,4 +33,4 @@ TEST(PeerAddress, TellsWhoIsOnThisMachine) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::peer_test

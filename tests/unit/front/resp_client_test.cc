@@ -3,7 +3,7 @@
 
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::resp_client_test {
 namespace {
 
 using test::Peer;
@@ -432,4 +432,4 @@ TEST_P(RespClientTest, TellsProtocolsApartByTheirFirstByte) {
 INSTANTIATE_TEST_SUITE_P(Engines, RespClientTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::resp_client_test

@@ -4,7 +4,7 @@
 #include "front/console.h"
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::resp_console_test {
 namespace {
 
 using test::Peer;
@@ -206,4 +206,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RespConsoleTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::resp_console_test

@@ -6,7 +6,7 @@
 
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::resp_pins_test {
 namespace {
 
 using test::Peer;
@@ -336,4 +336,4 @@ TEST_P(RespPinsTest, ATransactionHasLimits) {
 INSTANTIATE_TEST_SUITE_P(Engines, RespPinsTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::resp_pins_test

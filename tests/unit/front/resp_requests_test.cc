@@ -2,7 +2,7 @@
 #include "front/resp_client.h"
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::resp_requests_test {
 namespace {
 
 using redis::CommandDefinition;
@@ -164,4 +164,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RespRequestsTest, testing::ValuesIn(test::kEng
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::resp_requests_test

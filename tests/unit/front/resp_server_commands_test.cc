@@ -4,7 +4,7 @@
 #include "front/cluster_face.h"
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::resp_server_commands_test {
 namespace {
 
 using test::Peer;
@@ -204,4 +204,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RespServerCommandsTest, testing::ValuesIn(test
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::resp_server_commands_test

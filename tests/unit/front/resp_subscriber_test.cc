@@ -4,7 +4,7 @@
 
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::resp_subscriber_test {
 namespace {
 
 using test::Peer;
@@ -243,4 +243,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RespSubscriberTest, testing::ValuesIn(test::kE
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::resp_subscriber_test

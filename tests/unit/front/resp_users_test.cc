@@ -3,7 +3,7 @@
 
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::resp_users_test {
 namespace {
 
 using test::Peer;
@@ -264,4 +264,4 @@ TEST_P(RespUsersTest, AsksControlForTheFileOfUsersAndWaitsForIt) {
 INSTANTIATE_TEST_SUITE_P(Engines, RespUsersTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::resp_users_test

@@ -10,7 +10,7 @@
 
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::server_login_test {
 namespace {
 
 using test::Peer;
@@ -190,4 +190,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, ServerLoginTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::server_login_test

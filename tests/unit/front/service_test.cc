@@ -6,7 +6,7 @@
 
 #include "tests/unit/front/session_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::service_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -220,4 +220,4 @@ TEST_P(ServiceTest, NewOptionsAndTargetHoldForTheNextRequest) {
 INSTANTIATE_TEST_SUITE_P(Engines, ServiceTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::service_test

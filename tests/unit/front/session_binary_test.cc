@@ -4,7 +4,7 @@
 #include "tests/support/binary_packets.h"
 #include "tests/unit/front/session_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::session_binary_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -280,4 +280,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, BinarySessionTest, testing::ValuesIn(test::kEn
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::session_binary_test

@@ -2,7 +2,7 @@
 #include "front/session.h"
 #include "tests/unit/front/session_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::session_flow_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -471,4 +471,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, FlowTest, testing::ValuesIn(test::kEngines), t
 INSTANTIATE_TEST_SUITE_P(Engines, StreamedTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::session_flow_test

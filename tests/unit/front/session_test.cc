@@ -4,7 +4,7 @@
 #include "front/binary_refusal.h"
 #include "tests/unit/front/session_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::session_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -312,4 +312,4 @@ TEST_P(SessionTest, CountsWhatItDoes) {
 INSTANTIATE_TEST_SUITE_P(Engines, SessionTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::session_test

@@ -4,7 +4,7 @@
 #include "front/session.h"
 #include "tests/unit/front/session_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::session_watch_test {
 namespace {
 
 using test::Peer;
@@ -152,4 +152,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, SessionAuthenticationTest, testing::ValuesIn(t
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::session_watch_test

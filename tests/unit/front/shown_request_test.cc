@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::front {
+namespace kvferry::front::shown_request_test {
 namespace {
 
 using Words = std::vector<std::string_view>;
@@ -65,4 +65,4 @@ TEST(ShownRequest, BoundsTheLineOfMonitor) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::shown_request_test

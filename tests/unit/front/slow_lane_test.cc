@@ -5,7 +5,7 @@
 
 #include "tests/unit/front/resp_rig.h"
 
-namespace kvferry::front {
+namespace kvferry::front::slow_lane_test {
 namespace {
 
 using test::Peer;
@@ -67,4 +67,4 @@ TEST_P(SlowLaneTest, InfoTellsWhatServersHave) {
 INSTANTIATE_TEST_SUITE_P(Engines, SlowLaneTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::slow_lane_test

@@ -7,7 +7,7 @@
 
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::front {
+namespace kvferry::front::slow_log_test {
 namespace {
 
 using Strings = std::vector<std::string>;
@@ -83,4 +83,4 @@ TEST(SlowLog, ReadsTheBeginOfARequestCutAnywhere) {
 }
 
 }  // namespace
-}  // namespace kvferry::front
+}  // namespace kvferry::front::slow_log_test

@@ -12,7 +12,7 @@
 #include "tests/support/temp_folder.h"
 #include "tests/unit/lua/worker_rig.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::allocation_failure_test {
 namespace {
 
 static_assert(kCanFailAllocations, "tests are for builds with KVF_DCHECK");
@@ -253,4 +253,4 @@ TEST_P(AllocationFailure, FailsTheRequestForWhichNoSlotCanBeMade) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::allocation_failure_test

@@ -7,7 +7,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::config_state_test {
 namespace {
 
 constexpr base::SteadyTime kStart{base::Seconds(1000)};
@@ -163,4 +163,4 @@ TEST(StartArgument, IsATextOrATable) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::config_state_test

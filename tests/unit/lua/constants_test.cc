@@ -5,7 +5,7 @@
 #include "route/context.h"
 #include "tests/unit/lua/plain_state.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::constants_test {
 namespace {
 
 using memcache::Command;
@@ -60,4 +60,4 @@ TEST(Constants, NameTheWaitModes) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::constants_test

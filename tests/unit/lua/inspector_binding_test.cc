@@ -3,7 +3,7 @@
 #include "lua/boxes.h"
 #include "tests/unit/lua/plain_state.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::inspector_binding_test {
 namespace {
 
 /// A state in which show(...) gives its arguments, nil included, as one text with their number.
@@ -156,4 +156,4 @@ TEST(InspectorBinding, SurvivesAStateWithoutMemory) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::inspector_binding_test

@@ -4,7 +4,7 @@
 
 #include "lua/vm.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::memory_profile_test {
 namespace {
 
 TEST(MemoryProfile, CountsByKindSinceTheLastLine) {
@@ -38,4 +38,4 @@ TEST(MemoryProfile, AStateReportsWhatItsScriptsMake) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::memory_profile_test

@@ -3,7 +3,7 @@
 #include "lua/boxes.h"
 #include "tests/unit/lua/plain_state.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::mutator_binding_test {
 namespace {
 
 /// A state with the empty objects `dst` (a request) and `res` (a reply).
@@ -207,4 +207,4 @@ TEST(MutatorBinding, SurvivesAStateWithoutMemory) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::mutator_binding_test

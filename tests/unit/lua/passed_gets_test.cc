@@ -6,7 +6,7 @@
 #include "tests/unit/lua/worker_rig.h"
 #include "tests/unit/pool/mcp_rig.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::passed_gets_test {
 namespace {
 
 using memcache::Command;
@@ -353,4 +353,4 @@ TEST_P(PassedGetsTest, FunctionsBelowNativeRoutesAreCounted) {
 INSTANTIATE_TEST_SUITE_P(Engines, PassedGetsTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::passed_gets_test

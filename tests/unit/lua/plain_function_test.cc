@@ -5,7 +5,7 @@
 #include "tests/unit/lua/plain_state.h"
 #include "tests/unit/lua/worker_rig.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::plain_function_test {
 namespace {
 
 class PlainShapesTest : public testing::Test {
@@ -105,4 +105,4 @@ end)"));
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::plain_function_test

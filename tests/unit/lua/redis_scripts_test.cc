@@ -5,7 +5,7 @@
 
 #include "tests/unit/lua/worker_rig.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::redis_scripts_test {
 namespace {
 
 using Texts = std::vector<std::string>;
@@ -444,4 +444,4 @@ TEST_F(RedisScriptsTest, ABridgeSpeaksToMemcached) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::redis_scripts_test

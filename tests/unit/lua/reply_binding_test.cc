@@ -3,7 +3,7 @@
 #include "lua/boxes.h"
 #include "tests/unit/lua/plain_state.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::reply_binding_test {
 namespace {
 
 /// A state with an answer in the global `res`.
@@ -114,4 +114,4 @@ TEST(ReplyBinding, FindsRepliesAmongOtherValues) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::reply_binding_test

@@ -5,7 +5,7 @@
 #include "protocol/memcache/request_parser.h"
 #include "tests/unit/lua/plain_state.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::request_binding_test {
 namespace {
 
 /// A state with a client's request in the global `req`.
@@ -307,4 +307,4 @@ TEST(RequestBinding, SurvivesAStateWithoutMemory) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::request_binding_test

@@ -8,7 +8,7 @@
 #include "lua/generator.h"
 #include "tests/unit/lua/worker_rig.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::tickets_test {
 namespace {
 
 constexpr std::uint32_t kLastSerial = (1U << Ticket::kSerialBits) - 1;
@@ -220,4 +220,4 @@ TEST_F(TicketsTest, AGeneratorHasAsManyHandlesAsTicketsCanName) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::tickets_test

@@ -8,7 +8,7 @@
 
 #include "tests/unit/lua/worker_rig.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::vm_test {
 namespace {
 
 constexpr const char* kFailure = "SERVER_ERROR lua failure\r\n";
@@ -163,4 +163,4 @@ end)"));
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::vm_test

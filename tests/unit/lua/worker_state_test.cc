@@ -4,7 +4,7 @@
 
 #include "tests/unit/lua/worker_rig.h"
 
-namespace kvferry::lua {
+namespace kvferry::lua::worker_state_test {
 namespace {
 
 /// A configuration whose route function is `body`, with rctx, req and handles a, b, c.
@@ -307,4 +307,4 @@ TEST_F(WorkerStateTest, CountersLastOverLoadsAndBelongToIndexes) {
 }
 
 }  // namespace
-}  // namespace kvferry::lua
+}  // namespace kvferry::lua::worker_state_test

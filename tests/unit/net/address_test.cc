@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::net {
+namespace kvferry::net::address_test {
 namespace {
 
 TEST(Address, KnowsNumericAddresses) {
@@ -65,4 +65,4 @@ TEST(Address, ComparesFamilyHostAndPort) {
 }
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::address_test

@@ -12,7 +12,7 @@
 #include "tests/support/temp_folder.h"
 #include "tests/unit/net/loop_fixture.h"
 
-namespace kvferry::net {
+namespace kvferry::net::listener_test {
 namespace {
 
 class ListenerTest : public LoopTest {
@@ -341,4 +341,4 @@ TEST_P(ListenerTest, ThousandsOfConnectionsEchoAndLeaveNothing) {
 INSTANTIATE_TEST_SUITE_P(Engines, ListenerTest, testing::ValuesIn(kEngines), engine_name_of);
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::listener_test

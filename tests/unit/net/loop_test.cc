@@ -15,7 +15,7 @@
 #include "net/uring_ring.h"
 #include "tests/unit/net/loop_fixture.h"
 
-namespace kvferry::net {
+namespace kvferry::net::loop_test {
 namespace {
 
 TEST_P(LoopTest, SaysWhichEngineItIs) {
@@ -273,4 +273,4 @@ TEST(LoopOpen, TheLimitOfLockedMemoryIsNamed) {
 }
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::loop_test

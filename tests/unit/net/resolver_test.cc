@@ -10,7 +10,7 @@
 #include "net/socket.h"
 #include "tests/unit/net/loop_fixture.h"
 
-namespace kvferry::net {
+namespace kvferry::net::resolver_test {
 namespace {
 
 constexpr std::size_t kDnsHeaderBytes = 12;
@@ -203,4 +203,4 @@ TEST_P(ResolverTest, LookupsOnTheirWayEndSilentlyWithTheResolver) {
 INSTANTIATE_TEST_SUITE_P(Engines, ResolverTest, testing::ValuesIn(kEngines), engine_name_of);
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::resolver_test

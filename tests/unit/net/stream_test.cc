@@ -9,7 +9,7 @@
 
 #include "tests/unit/net/loop_fixture.h"
 
-namespace kvferry::net {
+namespace kvferry::net::stream_test {
 namespace {
 
 /// Bytes that repeat with a period that no buffer size divides, so that lost or swapped parts show.
@@ -458,4 +458,4 @@ TEST_P(StreamTest, ALoopMayEndWithHullsThatStillLinger) {
 INSTANTIATE_TEST_SUITE_P(Engines, StreamTest, testing::ValuesIn(kEngines), engine_name_of);
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::stream_test

@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::net {
+namespace kvferry::net::timer_test {
 namespace {
 
 using base::Millis;
@@ -179,4 +179,4 @@ TEST_F(TimerWheelTest, AgreesWithAModelUnderRandomUse) {
 }
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::timer_test

@@ -12,7 +12,7 @@
 #include "tests/support/certificates.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::net {
+namespace kvferry::net::tls_context_test {
 namespace {
 
 using test::CertificateFiles;
@@ -165,4 +165,4 @@ TEST(TlsFailureKind, EachHasItsWord) {
 }
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::tls_context_test

@@ -11,7 +11,7 @@
 
 #include "tests/unit/net/tls_fixture.h"
 
-namespace kvferry::net {
+namespace kvferry::net::tls_peer_test {
 namespace {
 
 class TlsPeerTest : public TlsStreamTest {
@@ -308,4 +308,4 @@ TEST_P(TlsPeerTest, NeedsAVersionInCommon) {
 INSTANTIATE_TEST_SUITE_P(Engines, TlsPeerTest, testing::ValuesIn(kEngines), engine_name_of);
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::tls_peer_test

@@ -8,7 +8,7 @@
 #include "net/tls_filter.h"
 #include "tests/unit/net/tls_fixture.h"
 
-namespace kvferry::net {
+namespace kvferry::net::tls_stream_test {
 namespace {
 
 TEST_P(TlsStreamTest, EchoesWhatIsWritten) {
@@ -345,4 +345,4 @@ TEST_P(TlsStreamTest, AStormOfHandshakesIsSpreadOverTurns) {
 INSTANTIATE_TEST_SUITE_P(Engines, TlsStreamTest, testing::ValuesIn(kEngines), engine_name_of);
 
 }  // namespace
-}  // namespace kvferry::net
+}  // namespace kvferry::net::tls_stream_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::backend_test {
 namespace {
 
 using test::Outcome;
@@ -434,4 +434,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, BackendTest, testing::ValuesIn(test::kEngines)
 INSTANTIATE_TEST_SUITE_P(Engines, RestartTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::backend_test

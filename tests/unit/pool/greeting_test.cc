@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool {
+namespace kvferry::pool::greeting_test {
 namespace {
 
 using resp::Version;
@@ -60,4 +60,4 @@ TEST(Greeting, RefusalsAreAFixedList) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::greeting_test

@@ -9,7 +9,7 @@
 #include "pool/pool.h"
 #include "tests/unit/pool/placed_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::gutter_test {
 namespace {
 
 using test::Outcome;
@@ -123,4 +123,4 @@ TEST_P(GutterTest, AGetOfSeveralKeysAsksBoth) {
 INSTANTIATE_TEST_SUITE_P(Engines, GutterTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::gutter_test

@@ -12,7 +12,7 @@
 #include "pool/hash_crc.h"
 #include "pool/hash_md5.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::key_hash_test {
 namespace {
 
 struct Row {
@@ -234,4 +234,4 @@ TEST(KeyHash, NamesEveryKindDifferently) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::key_hash_test

@@ -4,7 +4,7 @@
 #include "pool/placement.h"
 #include "tests/unit/pool/placement_data.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::libmemcached_test {
 namespace {
 
 constexpr std::string_view kFolder = "/unit/pool/data/";
@@ -43,4 +43,4 @@ TEST(LibmemcachedPlacement, DiffersFromTwemproxysForUnixSockets) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::libmemcached_test

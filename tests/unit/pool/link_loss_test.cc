@@ -7,7 +7,7 @@
 #include "protocol/resp/request_parser.h"
 #include "tests/unit/pool/link_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::link_loss_test {
 namespace {
 
 using memcache::Command;
@@ -373,4 +373,4 @@ TEST_P(LinkLossTest, EachReadGetsItsOwnAnswerHoweverConnectionsEnd) {
 INSTANTIATE_TEST_SUITE_P(Engines, LinkLossTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::link_loss_test

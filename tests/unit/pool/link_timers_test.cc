@@ -2,7 +2,7 @@
 #include "pool/link.h"
 #include "tests/unit/pool/link_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::link_timers_test {
 namespace {
 
 using memcache::Command;
@@ -221,4 +221,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, LinkTimersTest, testing::ValuesIn(test::kEngin
 INSTANTIATE_TEST_SUITE_P(Engines, LinkIdleTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::link_timers_test

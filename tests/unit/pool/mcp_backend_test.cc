@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/mcp_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_backend_test {
 namespace {
 
 using base::Millis;
@@ -199,4 +199,4 @@ TEST_P(McpBackendTest, AnAnswerThatDoesNotComeIsConntimeout) {
 INSTANTIATE_TEST_SUITE_P(Engines, McpBackendTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_backend_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/mcp_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_backends_test {
 namespace {
 
 using test::Outcome;
@@ -151,4 +151,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, McpBackendsTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_backends_test

@@ -6,7 +6,7 @@
 #include "protocol/memcache/token_walker.h"
 #include "tests/unit/pool/mcp_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_gets_test {
 namespace {
 
 using test::Outcome;
@@ -457,4 +457,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, McpGetFormsTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_gets_test

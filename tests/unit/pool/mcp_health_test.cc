@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_health_test {
 namespace {
 
 using base::Micros;
@@ -142,4 +142,4 @@ TEST(McpFailure, EachHasAWordOfItsOwn) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_health_test

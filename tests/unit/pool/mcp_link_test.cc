@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/mcp_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_link_test {
 namespace {
 
 using base::Millis;
@@ -453,4 +453,4 @@ TEST_P(McpLinkTest, FlappingMarksBadWithALongerPause) {
 INSTANTIATE_TEST_SUITE_P(Engines, McpLinkTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_link_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/mcp_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_pool_test {
 namespace {
 
 using test::Outcome;
@@ -126,4 +126,4 @@ TEST_P(McpPoolTest, APlacementThatCannotBeMadeIsAnErrorAndFailsAllRequests) {
 INSTANTIATE_TEST_SUITE_P(Engines, McpPoolTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_pool_test

@@ -4,7 +4,7 @@
 
 #include "tests/unit/pool/mcp_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_remote_test {
 namespace {
 
 using test::Outcome;
@@ -213,4 +213,4 @@ TEST_P(McpRemoteTest, WithoutAnOwnerEachWorkerHasItsOwn) {
 INSTANTIATE_TEST_SUITE_P(Engines, McpRemoteTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_remote_test

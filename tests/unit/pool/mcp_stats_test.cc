@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool {
+namespace kvferry::pool::mcp_stats_test {
 namespace {
 
 using Bad = std::vector<std::pair<std::string, std::uint64_t>>;
@@ -21,4 +21,4 @@ TEST(McpStats, ListsLabelsThatHaveBadConnectionsAsLongAsTheyLive) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::mcp_stats_test

@@ -9,7 +9,7 @@
 #include "pool/placement.h"
 #include "tests/unit/pool/placement_data.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::memcached_proxy_placement_test {
 namespace {
 
 constexpr std::array<std::string_view, 8> kKeys = {
@@ -112,4 +112,4 @@ TEST(MemcachedProxyPlacement, AgreesWithTwemproxysKetamaInItsMode) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::memcached_proxy_placement_test

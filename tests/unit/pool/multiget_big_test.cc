@@ -2,7 +2,7 @@
 #include "pool/multiget.h"
 #include "tests/unit/pool/multiget_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::multiget_big_test {
 namespace {
 
 using test::Outcome;
@@ -159,4 +159,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, BigMultiGetTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::multiget_big_test

@@ -7,7 +7,7 @@
 
 #include "tests/unit/pool/multiget_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::multiget_test {
 namespace {
 
 using test::Outcome;
@@ -375,4 +375,4 @@ TEST_P(MultiGetTest, TheRoomForThePlacesOfVeryManyKeysIsGivenBack) {
 INSTANTIATE_TEST_SUITE_P(Engines, MultiGetTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::multiget_test

@@ -15,6 +15,7 @@
 #include "pool/options.h"
 #include "pool/placement.h"
 #include "pool/server_label.h"
+#include "tests/support/tests_folder.h"
 
 namespace kvferry::pool {
 
@@ -65,7 +66,7 @@ struct Table {
 
 /// `folder` is below tests/.
 inline Table read_table(const std::string& name, std::string_view folder = "/data/placement/") {
-  std::ifstream file(std::string(KVF_TEST_DATA).append(folder) + name);
+  std::ifstream file(test::tests_folder().append(folder) + name);
   EXPECT_TRUE(file.is_open()) << name;
   Table table;
   std::string line;

@@ -12,7 +12,7 @@
 #include "pool/spread_hash.h"
 #include "tests/unit/pool/placement_data.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::placement_test {
 namespace {
 
 constexpr DistributionKind kDistributions[] = {
@@ -365,4 +365,4 @@ TEST(Placement, RefusesOptionsThatItCannotServe) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::placement_test

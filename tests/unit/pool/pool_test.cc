@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/multiget_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::pool_test {
 namespace {
 
 using test::Outcome;
@@ -158,4 +158,4 @@ TEST_P(PoolTest, RetiredAndShutItAnswersEverything) {
 INSTANTIATE_TEST_SUITE_P(Engines, PoolTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::pool_test

@@ -7,7 +7,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::pubsub_replies_test {
 namespace {
 
 using Kind = call::ChannelKind;
@@ -130,4 +130,4 @@ TEST(PubsubReplies, SaysWhatIsWrongWithTooManyArguments) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::pubsub_replies_test

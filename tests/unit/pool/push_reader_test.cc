@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool {
+namespace kvferry::pool::push_reader_test {
 namespace {
 
 using call::ChannelKind;
@@ -103,4 +103,4 @@ TEST(PushReader, RefusesWhatNoServerSendsToASubscriber) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::push_reader_test

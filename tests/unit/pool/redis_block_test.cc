@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_block_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -236,4 +236,4 @@ TEST_P(RedisBlockTest, WithoutABackendOrDatabaseItIsAnError) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisBlockTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_block_test

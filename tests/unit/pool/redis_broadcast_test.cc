@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_broadcast_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -202,4 +202,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisBroadcastTest, testing::ValuesIn(test::kE
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_broadcast_test

@@ -7,7 +7,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_gutter_test {
 namespace {
 
 using test::Outcome;
@@ -108,4 +108,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisGutterTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_gutter_test

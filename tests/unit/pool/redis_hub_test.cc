@@ -5,7 +5,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_hub_test {
 namespace {
 
 using call::ChannelKind;
@@ -395,4 +395,4 @@ TEST_P(RedisHubTest, CountsOfPubsubAreThoseOfClients) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisHubTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_hub_test

@@ -4,7 +4,7 @@
 
 #include "tests/unit/pool/pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_inquiry_test {
 namespace {
 
 using Replies = std::vector<std::string>;
@@ -88,4 +88,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisInquiryTest, testing::ValuesIn(test::kEng
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_inquiry_test

@@ -5,7 +5,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_keyspace_test {
 namespace {
 
 TEST(KeyspaceLines, AddsWhatServersTellOfEachDatabase) {
@@ -61,4 +61,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisKeyspaceTest, testing::ValuesIn(test::kEn
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_keyspace_test

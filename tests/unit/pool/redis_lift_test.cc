@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_lift_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -180,4 +180,4 @@ TEST_P(RedisLiftTest, WhatWaitsForAnExclusiveConnectionIsToldToGoOn) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisLiftTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_lift_test

@@ -6,7 +6,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_logins_test {
 namespace {
 
 using call::RedisLoginPtr;
@@ -163,4 +163,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisLoginsTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_logins_test

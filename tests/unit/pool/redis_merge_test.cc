@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_merge_test {
 namespace {
 
 using redis::Merge;
@@ -83,4 +83,4 @@ TEST(RedisMerge, RefusesWhatDoesNotFit) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_merge_test

@@ -6,7 +6,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_pin_test {
 namespace {
 
 using call::PinUse;
@@ -319,4 +319,4 @@ TEST_P(RedisPinTest, KeysOfTwoBackendsHaveNoConnectionInCommon) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisPinTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_pin_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_pool_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -264,4 +264,4 @@ TEST_P(RedisPoolTest, TwemproxyStyleSaysSystemErrors) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisPoolTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_pool_test

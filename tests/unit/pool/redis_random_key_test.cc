@@ -4,7 +4,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_random_key_test {
 namespace {
 
 using test::Outcome;
@@ -76,4 +76,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisRandomKeyTest, testing::ValuesIn(test::kE
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_random_key_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_scan_test {
 namespace {
 
 using test::Outcome;
@@ -196,4 +196,4 @@ TEST_P(RedisScanTest, ErrorsAndOtherRepliesEndTheStep) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisScanTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_scan_test

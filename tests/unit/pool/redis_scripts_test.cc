@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_scripts_test {
 namespace {
 
 using test::Outcome;
@@ -344,4 +344,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisScriptsTest, testing::ValuesIn(test::kEng
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_scripts_test

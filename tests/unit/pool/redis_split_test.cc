@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_split_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -526,4 +526,4 @@ TEST_P(RedisSplitTest, NullsForWhatFailedAreCounted) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisSplitTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_split_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_upload_test {
 namespace {
 
 using test::Outcome;
@@ -99,4 +99,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisUploadTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_upload_test

@@ -4,7 +4,7 @@
 
 #include "tests/unit/pool/redis_pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::redis_wait_test {
 namespace {
 
 using test::Outcome;
@@ -96,4 +96,4 @@ TEST_P(RedisWaitTest, IsRefusedUnlessTheOptionSaysOtherwise) {
 INSTANTIATE_TEST_SUITE_P(Engines, RedisWaitTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::redis_wait_test

@@ -8,7 +8,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::repeatable_test {
 namespace {
 
 using memcache::Command;
@@ -74,4 +74,4 @@ TEST(Repeatable, OfRedisGoesByTheCommandTableAndConditions) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::repeatable_test

@@ -6,7 +6,7 @@
 
 #include "pool/hash_ring.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::ring_points_test {
 namespace {
 
 TEST(RingPoints, GiveEqualWeights160PointsButForRounding) {
@@ -50,4 +50,4 @@ TEST(RingPoints, RoundDownToWholeDigestsOnMemcachedsRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::ring_points_test

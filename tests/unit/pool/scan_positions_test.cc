@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool {
+namespace kvferry::pool::scan_positions_test {
 namespace {
 
 const base::SteadyTime kNow = base::SteadyTime() + base::Seconds(1000);
@@ -51,4 +51,4 @@ TEST(ScanPositions, ThoseOfAnotherRunAreNone) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::scan_positions_test

@@ -4,7 +4,7 @@
 
 #include "pool/known_scripts.h"
 
-namespace kvferry::pool {
+namespace kvferry::pool::script_cache_test {
 namespace {
 
 TEST(ScriptDigest, IsWhatAServerNamesAScriptBy) {
@@ -87,4 +87,4 @@ TEST(KnownScripts, ForgetsAllInAnotherEpoch) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::pool::script_cache_test

@@ -11,8 +11,9 @@
 
 #include "protocol/resp/inline_words.h"
 #include "protocol/resp/reply_scanner.h"
+#include "tests/support/tests_folder.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::store_commands_test {
 namespace {
 
 using resp::Version;
@@ -60,7 +61,7 @@ std::string bulk(std::string_view bytes) {
 TEST_F(StoreCommandsTest, AnswersAsRedisServerDoes) {
   for (const Version version : {Version::Two, Version::Three}) {
     version_ = version;
-    std::ifstream file(std::string(KVF_TEST_DATA) + "/data/redis/replies.txt");
+    std::ifstream file(test::tests_folder() + "/data/redis/replies.txt");
     std::string line;
     std::string request;
     std::string got;
@@ -317,4 +318,4 @@ TEST_F(StoreCommandsTest, KnowsWhatTransactionsMayHaveBeside) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::store_commands_test

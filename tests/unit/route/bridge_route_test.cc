@@ -4,7 +4,7 @@
 #include "pool/script_cache.h"
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::bridge_route_test {
 namespace {
 
 base::WallTime fixed_now() {
@@ -201,4 +201,4 @@ TEST_F(BridgeTest, ATransactionIsNoneOfMemcached) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::bridge_route_test

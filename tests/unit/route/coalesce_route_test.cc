@@ -6,7 +6,7 @@
 
 #include "tests/unit/route/native_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::coalesce_route_test {
 namespace {
 
 constexpr std::string_view kReply = "VALUE k 0 1\r\nx\r\nEND\r\n";
@@ -160,4 +160,4 @@ TEST_F(CoalesceRouteTest, AnswersThatComeAtOnceLeaveNothingToJoin) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::coalesce_route_test

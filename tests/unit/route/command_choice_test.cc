@@ -4,7 +4,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::route {
+namespace kvferry::route::command_choice_test {
 namespace {
 
 std::optional<std::size_t> choose(std::initializer_list<std::string_view> words,
@@ -43,4 +43,4 @@ TEST(CommandChoice, UnknownWordsAreTold) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::command_choice_test

@@ -6,7 +6,7 @@
 
 #include "tests/unit/route/native_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::context_test {
 namespace {
 
 using base::Micros;
@@ -260,4 +260,4 @@ TEST_F(ContextTest, AValueOfAnotherLengthIsNeverSent) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::context_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::route {
+namespace kvferry::route::inspector_test {
 namespace {
 
 /// A result as a test writes it.
@@ -119,4 +119,4 @@ TEST(Inspector, FindsNoFlagsWhereThereAreNone) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::inspector_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::route {
+namespace kvferry::route::mutator_test {
 namespace {
 
 using Kind = MutateArgument::Kind;
@@ -264,4 +264,4 @@ TEST(Mutator, CanWriteARequestFromItself) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::mutator_test

@@ -6,7 +6,7 @@
 #include "tests/unit/route/native_rig.h"
 #include "tests/unit/route/store_conversation.h"
 
-namespace kvferry::route {
+namespace kvferry::route::near_route_test {
 namespace {
 
 constexpr base::SteadyTime kStart{std::chrono::hours(100)};
@@ -297,4 +297,4 @@ TEST_F(NearRouteTest, CountsAgeFromWhenTheReadWasSent) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::near_route_test

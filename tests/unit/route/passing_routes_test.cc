@@ -2,7 +2,7 @@
 
 #include "tests/unit/route/native_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::passing_routes_test {
 namespace {
 
 using Bucket = RateLimitRoute::Bucket;
@@ -133,4 +133,4 @@ TEST_F(PassingRoutesTest, TtlRefusesALineThatWouldBeTooLong) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::passing_routes_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::redis_answers_test {
 namespace {
 
 struct Case {
@@ -58,4 +58,4 @@ TEST(RedisAnswers, ErrorsHaveACode) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::redis_answers_test

@@ -9,7 +9,7 @@
 #include "route/selecting_routes.h"
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::redis_routes_test {
 namespace {
 
 class RedisKindsTest : public RedisRouteTest {};
@@ -328,4 +328,4 @@ TEST_F(RedisTreeTest, IsIdleOnceAllSubRequestsHaveEnded) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::redis_routes_test

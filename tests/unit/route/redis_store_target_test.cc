@@ -15,7 +15,7 @@
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::route {
+namespace kvferry::route::redis_store_target_test {
 namespace {
 
 using Words = std::vector<std::string>;
@@ -190,4 +190,4 @@ TEST(RedisStoreTarget, ATransactionIsOneMoment) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::redis_store_target_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::route_command_test {
 namespace {
 
 std::string text_of(const RouteCommand& command) {
@@ -139,4 +139,4 @@ TEST(RouteCommand, CanBeUsedAgain) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::route_command_test

@@ -4,7 +4,7 @@
 
 #include "protocol/memcache/reply_parser.h"
 
-namespace kvferry::route {
+namespace kvferry::route::route_reply_test {
 namespace {
 
 using call::ReplyOrigin;
@@ -314,4 +314,4 @@ TEST(RouteReply, ForgetsTheLastReplyWhenTheNextBegins) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::route_reply_test

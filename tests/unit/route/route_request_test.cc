@@ -4,7 +4,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::route {
+namespace kvferry::route::route_request_test {
 namespace {
 
 using call::Quiet;
@@ -378,4 +378,4 @@ TEST(RouteRequest, IsNotConsistentWhileItsValueIsStillComing) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::route_request_test

@@ -5,7 +5,7 @@
 #include "route/selecting_routes.h"
 #include "tests/unit/route/native_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::route_tree_test {
 namespace {
 
 RouteSpec pool(std::string name) {
@@ -207,4 +207,4 @@ TEST_F(RouteTreeTest, EveryKindCanBeMade) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::route_tree_test

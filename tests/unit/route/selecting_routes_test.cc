@@ -2,7 +2,7 @@
 
 #include "tests/unit/route/native_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::selecting_routes_test {
 namespace {
 
 using memcache::Command;
@@ -72,4 +72,4 @@ TEST_F(SelectingRoutesTest, AnErrorOfItsOwn) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::selecting_routes_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::route {
+namespace kvferry::route::token_bucket_test {
 namespace {
 
 using base::Millis;
@@ -45,4 +45,4 @@ TEST(SharedTokenBucket, CountsForAllWhoShareIt) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::token_bucket_test

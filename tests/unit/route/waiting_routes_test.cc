@@ -4,7 +4,7 @@
 #include "route/waiting_route.h"
 #include "tests/unit/route/native_rig.h"
 
-namespace kvferry::route {
+namespace kvferry::route::waiting_routes_test {
 namespace {
 
 using FailoverRouteTest = NativeRouteTest;
@@ -302,4 +302,4 @@ TEST_F(WaitingRouteTest, AnswersOfAScriptArePassedOnAsTheyAre) {
 }
 
 }  // namespace
-}  // namespace kvferry::route
+}  // namespace kvferry::route::waiting_routes_test

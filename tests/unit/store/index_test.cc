@@ -13,7 +13,7 @@
 #include "store/segment.h"
 #include "tests/unit/store/store_probe.h"
 
-namespace kvferry::store {
+namespace kvferry::store::index_test {
 namespace {
 
 /// Frames, records with keys, and an index of them.
@@ -150,4 +150,4 @@ TEST_F(IndexTest, VisitsEachItemInExactlyOneBucket) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::index_test

@@ -8,7 +8,7 @@
 
 #include "tests/unit/store/store_probe.h"
 
-namespace kvferry::store {
+namespace kvferry::store::record_test {
 namespace {
 
 /// Room for the longest record.
@@ -120,4 +120,4 @@ TEST(Record, KnowsWhichCasFits) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::record_test

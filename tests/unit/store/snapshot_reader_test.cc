@@ -10,7 +10,7 @@
 #include "store/snapshot_writer.h"
 #include "tests/support/splitter.h"
 
-namespace kvferry::store {
+namespace kvferry::store::snapshot_reader_test {
 namespace {
 
 class TextSink final : public SnapshotSink {
@@ -244,4 +244,4 @@ TEST(Snapshot, AWriterStopsWhenItsSinkDoes) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::snapshot_reader_test

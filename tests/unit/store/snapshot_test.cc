@@ -8,7 +8,7 @@
 #include "store/snapshot_loader.h"
 #include "store/snapshot_saver.h"
 
-namespace kvferry::store {
+namespace kvferry::store::snapshot_test {
 namespace {
 
 constexpr Instant kStart{1'000'000};
@@ -182,4 +182,4 @@ TEST(SnapshotOfAStore, MayBeLargerThanTheStoreThatReadsIt) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::snapshot_test

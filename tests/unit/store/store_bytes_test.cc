@@ -7,7 +7,7 @@
 #include "store/store.h"
 #include "tests/unit/store/store_probe.h"
 
-namespace kvferry::store {
+namespace kvferry::store::store_bytes_test {
 namespace {
 
 /// CAS unique, last access, lengths of key and value.
@@ -78,4 +78,4 @@ TEST(StoreBytes, EveryLengthOfValueStaysWithinThePromise) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::store_bytes_test

@@ -5,7 +5,7 @@
 
 #include "store/store.h"
 
-namespace kvferry::store {
+namespace kvferry::store::store_edit_test {
 namespace {
 
 constexpr Instant kNow{1'800'000'000};
@@ -121,4 +121,4 @@ TEST_F(StoreEditTest, RefusesWhatIsTooLarge) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::store_edit_test

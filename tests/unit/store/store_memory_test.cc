@@ -9,7 +9,7 @@
 #include "store/store.h"
 #include "tests/unit/store/store_probe.h"
 
-namespace kvferry::store {
+namespace kvferry::store::store_memory_test {
 namespace {
 
 TEST(StoreMemory, PinnedValuesStayWhateverHappensToTheItem) {
@@ -240,4 +240,4 @@ TEST(StoreMemory, AppendsOfManyThreadsToOneLargeValueAllArrive) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::store_memory_test

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::store {
+namespace kvferry::store::store_model_test {
 namespace {
 
 StoreStats run_model(std::uint64_t seed, int steps, const StoreConfig& config) {
@@ -44,4 +44,4 @@ TEST(StoreModel, AgreesWithAMapWithManyShards) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::store_model_test

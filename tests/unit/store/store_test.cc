@@ -8,7 +8,7 @@
 #include "store/record.h"
 #include "tests/unit/store/store_probe.h"
 
-namespace kvferry::store {
+namespace kvferry::store::store_test {
 namespace {
 
 TEST(Store, ReturnsValuesOfEveryLengthAsTheyWere) {
@@ -207,4 +207,4 @@ TEST(Store, TellsWhenAnItemWasReadLast) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::store_test

@@ -18,7 +18,7 @@
 #include "store/store.h"
 #include "tests/unit/store/store_probe.h"
 
-namespace kvferry::store {
+namespace kvferry::store::store_threads_test {
 namespace {
 
 constexpr std::size_t kThreads = 4;
@@ -322,4 +322,4 @@ TEST_P(StoreThreads, SeeWholeValuesThatNeverGoBack) {
 INSTANTIATE_TEST_SUITE_P(Shards, StoreThreads, testing::Values(std::size_t{1}, std::size_t{4}));
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::store_threads_test

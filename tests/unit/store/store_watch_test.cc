@@ -10,7 +10,7 @@
 #include "store/key_watch.h"
 #include "store/store.h"
 
-namespace kvferry::store {
+namespace kvferry::store::store_watch_test {
 namespace {
 
 constexpr Instant kNow{1000};
@@ -164,4 +164,4 @@ TEST_F(StoreWatchTest, OthersWaitForAHolder) {
 }
 
 }  // namespace
-}  // namespace kvferry::store
+}  // namespace kvferry::store::store_watch_test

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::watch {
+namespace kvferry::watch::hub_test {
 namespace {
 
 base::WallTime clock_at_five() {
@@ -149,4 +149,4 @@ TEST(Hub, PassesLinesOnAsTheyAreWhereAskedTo) {
 }
 
 }  // namespace
-}  // namespace kvferry::watch
+}  // namespace kvferry::watch::hub_test

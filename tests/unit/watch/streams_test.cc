@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::watch {
+namespace kvferry::watch::streams_test {
 namespace {
 
 StreamMask both(Stream left, Stream right) {
@@ -42,4 +42,4 @@ TEST(Streams, WhatMonitorReadsHasNoName) {
 }
 
 }  // namespace
-}  // namespace kvferry::watch
+}  // namespace kvferry::watch::streams_test

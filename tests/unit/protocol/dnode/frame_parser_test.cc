@@ -8,9 +8,10 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/splitter.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/dnode/recordings.h"
 
-namespace kvferry::dnode {
+namespace kvferry::dnode::frame_parser_test {
 namespace {
 
 using Found = FrameParser::Found;
@@ -21,7 +22,7 @@ using std::string_view_literals::operator""sv;
 
 constexpr std::string_view kGet = "*2\r\n$3\r\nGET\r\n$9\r\ncity:rome\r\n";
 
-const char* const kRecordings = KVF_TEST_DATA "/data/dnode/frames.tsv";
+const std::string kRecordings = kvferry::test::tests_folder() + "/data/dnode/frames.tsv";
 
 /// What a stream of frames said, in a form that can be compared.
 std::string describe(const FrameHeader& header) {
@@ -367,4 +368,4 @@ TEST(HeaderText, HoldsTheLongestHeader) {
 }
 
 }  // namespace
-}  // namespace kvferry::dnode
+}  // namespace kvferry::dnode::frame_parser_test

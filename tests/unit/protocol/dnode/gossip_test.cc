@@ -6,9 +6,10 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/dnode/recordings.h"
 
-namespace kvferry::dnode {
+namespace kvferry::dnode::gossip_test {
 namespace {
 
 constexpr GossipRecord kSelf = {.dc = "dc-a",
@@ -150,7 +151,7 @@ TEST(Gossip, NeverSaysWhatWouldKillAnotherNode) {
 TEST(Gossip, ReadsRecordedTablesAndSaysTheSameAgain) {
   std::size_t good = 0;
   std::size_t damaged = 0;
-  const std::string path = KVF_TEST_DATA "/data/dnode/frames.tsv";
+  const std::string path = kvferry::test::tests_folder() + "/data/dnode/frames.tsv";
   for (const std::string_view kind : {"plain", "sealed"}) {
     for (const test::Recording& recording : test::read_recordings(path, kind)) {
       if (recording.header.type != FrameType::GossipSyn || recording.payload.empty()) {
@@ -180,4 +181,4 @@ TEST(Gossip, NamesStatesAsTheAdminPortDoes) {
 }
 
 }  // namespace
-}  // namespace kvferry::dnode
+}  // namespace kvferry::dnode::gossip_test

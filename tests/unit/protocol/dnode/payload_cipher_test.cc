@@ -8,9 +8,10 @@
 
 #include "protocol/dnode/frame_parser.h"
 #include "tests/support/splitter.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/dnode/recordings.h"
 
-namespace kvferry::dnode {
+namespace kvferry::dnode::payload_cipher_test {
 namespace {
 
 std::string hex_of(std::string_view bytes) {
@@ -151,7 +152,7 @@ TEST(PayloadCipher, RefusesWhatWasNotEncryptedLikeThis) {
 TEST(PayloadCipher, MakesTheBytesOfAllRecordedFrames) {
   std::size_t count = 0;
   for (const test::Recording& recording :
-       test::read_recordings(KVF_TEST_DATA "/data/dnode/frames.tsv", "sealed")) {
+       test::read_recordings(kvferry::test::tests_folder() + "/data/dnode/frames.tsv", "sealed")) {
     SCOPED_TRACE(recording.scenario + ": " + std::to_string(recording.header.id));
     PayloadCipher cipher(recording.session_key, recording.buffer_bytes);
     const std::string encrypted = encrypt(cipher, recording.payload);
@@ -177,4 +178,4 @@ TEST(PayloadCipher, MakesTheBytesOfAllRecordedFrames) {
 }
 
 }  // namespace
-}  // namespace kvferry::dnode
+}  // namespace kvferry::dnode::payload_cipher_test

@@ -7,10 +7,11 @@
 #include <string>
 
 #include "tests/support/temp_folder.h"
+#include "tests/support/tests_folder.h"
 
 namespace kvferry::dnode::test {
 
-/// Writes it into `folder`, and returns its path. `data` is KVF_TEST_DATA.
+/// Writes it into `folder`, and returns its path. `data` is test::tests_folder().
 inline std::string write_ring_key(const kvferry::test::TempFolder& folder,
                                   const std::string& data) {
   std::ifstream file(data + "/data/dnode/throwaway-key.b64");

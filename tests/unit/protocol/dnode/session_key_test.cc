@@ -11,10 +11,11 @@
 #include "base/check.h"
 #include "protocol/dnode/frame_parser.h"
 #include "tests/support/temp_folder.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/dnode/recordings.h"
 #include "tests/unit/protocol/dnode/ring_key_file.h"
 
-namespace kvferry::dnode {
+namespace kvferry::dnode::session_key_test {
 namespace {
 
 using kvferry::test::TempFolder;
@@ -34,12 +35,12 @@ std::string write_key(const TempFolder& folder, EVP_PKEY* key, const char* passw
 
 TEST(RingKey, OpensTheKeysOfRecordedConnections) {
   const TempFolder folder;
-  const auto key = RingKey::open(test::write_ring_key(folder, KVF_TEST_DATA));
+  const auto key = RingKey::open(test::write_ring_key(folder, kvferry::test::tests_folder()));
   ASSERT_TRUE(key.has_value()) << key.error().text();
   EXPECT_EQ(key->bits(), kRingKeyBitsCompatible);
   std::size_t count = 0;
   for (const test::Recording& recording :
-       test::read_recordings(KVF_TEST_DATA "/data/dnode/frames.tsv", "sealed")) {
+       test::read_recordings(kvferry::test::tests_folder() + "/data/dnode/frames.tsv", "sealed")) {
     FrameParser parser;
     ASSERT_EQ(parser.parse(recording.header_text).found, FrameParser::Found::Header);
     EXPECT_EQ(parser.header().has_key(), recording.data == "*");
@@ -53,7 +54,7 @@ TEST(RingKey, OpensTheKeysOfRecordedConnections) {
 
 TEST(RingKey, OpensWhatItHasClosedAndNothingElse) {
   const TempFolder folder;
-  const auto key = RingKey::open(test::write_ring_key(folder, KVF_TEST_DATA));
+  const auto key = RingKey::open(test::write_ring_key(folder, kvferry::test::tests_folder()));
   ASSERT_TRUE(key.has_value());
   const auto session_key = make_session_key();
   ASSERT_TRUE(session_key.has_value());
@@ -102,4 +103,4 @@ TEST(RingKey, SaysWhyAFileIsNoGood) {
 }
 
 }  // namespace
-}  // namespace kvferry::dnode
+}  // namespace kvferry::dnode::session_key_test

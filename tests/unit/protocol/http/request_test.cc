@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::http {
+namespace kvferry::http::request_test {
 namespace {
 
 using std::string_view_literals::operator""sv;
@@ -241,4 +241,4 @@ TEST(HttpRequest, EveryErrorHasAStatusAndAText) {
 }
 
 }  // namespace
-}  // namespace kvferry::http
+}  // namespace kvferry::http::request_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::http {
+namespace kvferry::http::response_test {
 namespace {
 
 std::string composed(const Response& response, const ResponseFraming& framing = {}) {
@@ -61,4 +61,4 @@ TEST(HttpResponse, HasAReasonForEveryStatusThatRequestsCanCause) {
 }
 
 }  // namespace
-}  // namespace kvferry::http
+}  // namespace kvferry::http::response_test

@@ -8,7 +8,7 @@
 
 #include "tests/support/splitter.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::any_reply_parser_test {
 namespace {
 
 struct Outcome {
@@ -197,4 +197,4 @@ TEST(AnyReplyParser, BoundsTheLine) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::any_reply_parser_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::base64_test {
 namespace {
 
 std::optional<std::string> decode(std::string_view encoded) {
@@ -58,4 +58,4 @@ TEST(Base64, NeverWritesOverItsSpace) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::base64_test

@@ -6,7 +6,7 @@
 
 #include "protocol/memcache/token_walker.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::command_test {
 namespace {
 
 TEST(Command, IsFoundByItsNameAndByNothingNear) {
@@ -61,4 +61,4 @@ TEST(TokenWalker, FindsAWordByItsIndex) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::command_test

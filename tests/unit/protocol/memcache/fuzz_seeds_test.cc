@@ -8,8 +8,9 @@
 #include <gtest/gtest.h>
 
 #include "protocol/memcache/request_parser.h"
+#include "tests/support/tests_folder.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::fuzz_seeds_test {
 namespace {
 
 /// Bytes in front of the stream of an input: limits and cuts.
@@ -31,8 +32,8 @@ void note_commands(std::string_view stream, Seen& seen) {
 
 TEST(FuzzSeeds, CoverEveryCommand) {
   Seen seen{};
-  const std::filesystem::path folder =
-      std::filesystem::path(KVF_TEST_DATA).parent_path() / "fuzz" / "corpus" / "request_parser";
+  const std::filesystem::path folder = std::filesystem::path(test::tests_folder()).parent_path() /
+                                       "fuzz" / "corpus" / "request_parser";
   for (const auto& entry : std::filesystem::directory_iterator(folder)) {
     std::ifstream file(entry.path(), std::ios::binary);
     const std::string text{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
@@ -46,4 +47,4 @@ TEST(FuzzSeeds, CoverEveryCommand) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::fuzz_seeds_test

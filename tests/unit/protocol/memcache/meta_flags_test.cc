@@ -6,7 +6,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::meta_flags_test {
 namespace {
 
 MetaFlags flags_of(std::string_view line) {
@@ -149,4 +149,4 @@ TEST(MetaErrorLine, IsWhatMemcachedAnswers) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::meta_flags_test

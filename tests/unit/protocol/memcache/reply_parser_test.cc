@@ -9,7 +9,7 @@
 
 #include "tests/support/splitter.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::reply_parser_test {
 namespace {
 
 /// What became of one reply that was fed in pieces, and whether the parser kept its promises.
@@ -249,4 +249,4 @@ TEST(ReplyErrorText, NamesEveryError) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::reply_parser_test

@@ -8,7 +8,7 @@
 
 #include "tests/unit/protocol/memcache/request_feeder.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::request_parser_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -299,4 +299,4 @@ TEST(RequestErrorLine, SpeaksTheWordsOfEachFront) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::request_parser_test

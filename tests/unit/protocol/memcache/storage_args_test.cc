@@ -7,7 +7,7 @@
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::storage_args_test {
 namespace {
 
 /// The request at the front of `bytes`, which must be whole and well formed.
@@ -77,4 +77,4 @@ TEST(ValueLength, IsReadUpToItsLimit) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::storage_args_test

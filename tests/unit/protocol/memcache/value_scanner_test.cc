@@ -9,7 +9,7 @@
 #include "protocol/memcache/reply_parser.h"
 #include "tests/support/splitter.h"
 
-namespace kvferry::memcache {
+namespace kvferry::memcache::value_scanner_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -89,4 +89,4 @@ TEST(ValueScanner, KnowsTheSizeOfAnItemAtItsHeader) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache
+}  // namespace kvferry::memcache::value_scanner_test

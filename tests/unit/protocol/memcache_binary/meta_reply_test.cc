@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::memcache_binary {
+namespace kvferry::memcache_binary::meta_reply_test {
 namespace {
 
 MetaReply read(Opcode plain, std::string_view line) {
@@ -75,4 +75,4 @@ TEST(BinaryMetaReply, OtherFailuresKeepTheirWords) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache_binary
+}  // namespace kvferry::memcache_binary::meta_reply_test

@@ -6,7 +6,7 @@
 #include "protocol/memcache/request_parser.h"
 #include "tests/support/binary_packets.h"
 
-namespace kvferry::memcache_binary {
+namespace kvferry::memcache_binary::meta_request_test {
 namespace {
 
 using test::big_endian;
@@ -137,4 +137,4 @@ TEST(BinaryMetaRequest, AStreamedValueIsNotThere) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache_binary
+}  // namespace kvferry::memcache_binary::meta_request_test

@@ -4,7 +4,7 @@
 
 #include "tests/support/binary_packets.h"
 
-namespace kvferry::memcache_binary {
+namespace kvferry::memcache_binary::packet_test {
 namespace {
 
 TEST(BinaryPacket, OpcodesHaveTheNumbersOfTheProtocol) {
@@ -81,4 +81,4 @@ TEST(BinaryPacket, EveryFailureHasAText) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache_binary
+}  // namespace kvferry::memcache_binary::packet_test

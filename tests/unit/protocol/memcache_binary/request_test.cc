@@ -4,7 +4,7 @@
 
 #include "tests/support/binary_packets.h"
 
-namespace kvferry::memcache_binary {
+namespace kvferry::memcache_binary::request_test {
 namespace {
 
 using test::PacketText;
@@ -175,4 +175,4 @@ TEST(BinaryRequest, WhatAClientSaysOfItselfIsNoItem) {
 }
 
 }  // namespace
-}  // namespace kvferry::memcache_binary
+}  // namespace kvferry::memcache_binary::request_test

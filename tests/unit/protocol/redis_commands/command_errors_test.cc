@@ -8,9 +8,10 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/resp/reply_writer.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/redis_commands/recorded.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::command_errors_test {
 namespace {
 
 /// The line that says what is wrong with a request before it runs; empty when nothing is.
@@ -33,7 +34,7 @@ std::string error_line(std::span<const std::string_view> args) {
 
 TEST(CommandErrors, AreThoseOfTheServer) {
   int count = 0;
-  for (const RecordedReply& recorded : read_recorded_replies(KVF_TEST_DATA)) {
+  for (const RecordedReply& recorded : read_recorded_replies(test::tests_folder())) {
     if (!recorded.line.starts_with("command get") && recorded.version_two.starts_with('-')) {
       const std::string got = error_line(views_of(recorded.words));
       if (!got.empty() || !recorded.line.starts_with("command list")) {
@@ -47,7 +48,7 @@ TEST(CommandErrors, AreThoseOfTheServer) {
 
 TEST(CommandErrors, AboutCountsAreThoseOfTheServerForEachCommand) {
   int count = 0;
-  for (const std::vector<std::string>& row : read_recorded_commands(KVF_TEST_DATA)) {
+  for (const std::vector<std::string>& row : read_recorded_commands(test::tests_folder())) {
     ASSERT_EQ(row.size(), 14U) << row[0];
     const Command* const named = find_full_name(row[0]);
     ASSERT_NE(named, nullptr) << row[0];
@@ -94,4 +95,4 @@ TEST(CommandErrors, AFunctionHasAWordOfItsOwnForABadNumberOfKeys) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::command_errors_test

@@ -6,7 +6,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::command_help_test {
 namespace {
 
 std::string help_of(const Command& container) {
@@ -42,4 +42,4 @@ TEST(CommandHelp, NamesEachSubcommandThatIsNotRefused) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::command_help_test

@@ -11,9 +11,10 @@
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/reply_scanner.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/redis_commands/recorded.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::command_replies_test {
 namespace {
 
 using resp::Version;
@@ -22,7 +23,7 @@ using resp::Version;
 class ServerCommands {
  public:
   ServerCommands() {
-    for (const std::vector<std::string>& row : read_recorded_commands(KVF_TEST_DATA)) {
+    for (const std::vector<std::string>& row : read_recorded_commands(test::tests_folder())) {
       names_.insert(row[0]);
     }
   }
@@ -105,7 +106,7 @@ std::string keys_text(std::string_view reply) {
 TEST(CommandReplies, AreThoseOfTheServer) {
   ServerCommands commands;
   int count = 0;
-  for (const RecordedReply& recorded : read_recorded_replies(KVF_TEST_DATA)) {
+  for (const RecordedReply& recorded : read_recorded_replies(test::tests_folder())) {
     if (!recorded.line.starts_with("command ")) {
       continue;
     }
@@ -228,7 +229,7 @@ TEST(CommandReplies, TellTheFactsOfTheServerOfEachCommand) {
     add_rows(info, all_docs.at(info.values[0].text), rows);
   }
   std::vector<std::string> recorded;
-  for (std::vector<std::string> fields : read_recorded_commands(KVF_TEST_DATA)) {
+  for (std::vector<std::string> fields : read_recorded_commands(test::tests_folder())) {
     std::string row = fields[0];
     for (std::size_t at = 1; at < 12; ++at) {
       row.append(",").append(fields[at]);
@@ -298,4 +299,4 @@ TEST(CommandReplies, HelpIsAnArrayOfSimpleStrings) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::command_replies_test

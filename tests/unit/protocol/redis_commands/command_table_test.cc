@@ -12,7 +12,7 @@
 #include "protocol/redis_commands/key_spec.h"
 #include "protocol/redis_commands/packed_word.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::command_table_test {
 namespace {
 
 Resolution resolve_words(std::initializer_list<std::string_view> words) {
@@ -161,4 +161,4 @@ TEST(PackedWord, TakesWordsUpToItsLimit) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::command_table_test

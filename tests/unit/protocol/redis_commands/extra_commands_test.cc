@@ -6,7 +6,7 @@
 
 #include "protocol/redis_commands/key_places.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::extra_commands_test {
 namespace {
 
 using State = Resolution::State;
@@ -135,4 +135,4 @@ TEST(CommandShelf, TakesNoMoreThanItsLimit) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::extra_commands_test

@@ -10,7 +10,7 @@
 #include "tests/unit/protocol/redis_commands/recorded.h"
 
 // That all commands give the keys of COMMAND GETKEYS is tested in command_replies_test.cc.
-namespace kvferry::redis {
+namespace kvferry::redis::key_places_test {
 namespace {
 
 constexpr std::uint16_t kRead = kAccessRo | kAccessAccess;
@@ -175,4 +175,4 @@ TEST(KeyPlaces, SortPatternsThatNeedOtherKeys) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::key_places_test

@@ -8,7 +8,7 @@
 #include "protocol/redis_commands/command_replies.h"
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::learned_commands_test {
 namespace {
 
 /// One entry as servers from 7.0 on tell it: flags, tips and key specs are whole replies.
@@ -125,4 +125,4 @@ TEST(LearnedCommands, OtherRepliesAreNone) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::learned_commands_test

@@ -9,9 +9,10 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/reply_shapes.h"
 #include "tests/support/splitter.h"
+#include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/redis_commands/recorded.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::reply_lifter_test {
 namespace {
 
 /// Texts that differ each time a server is asked, or name what is no business of a file: only their
@@ -50,7 +51,7 @@ const RecordedReply kMade[] = {
 };
 
 std::vector<RecordedReply> all_replies() {
-  std::vector<RecordedReply> all = read_recorded_replies(KVF_TEST_DATA, "shape_replies.txt");
+  std::vector<RecordedReply> all = read_recorded_replies(test::tests_folder(), "shape_replies.txt");
   for (RecordedReply made : kMade) {
     made.words = words_of(made.line);
     all.push_back(made);
@@ -143,4 +144,4 @@ TEST(ReplyLifter, MakesAReplyOfWhatDoesNotFitTheShape) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::reply_lifter_test

@@ -6,7 +6,7 @@
 
 #include "protocol/redis_commands/table_writer.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::row_reader_test {
 namespace {
 
 const std::string kHead =
@@ -102,4 +102,4 @@ TEST(TableWriter, WritesEachRowOnce) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::row_reader_test

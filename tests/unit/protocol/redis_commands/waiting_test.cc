@@ -8,7 +8,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::redis {
+namespace kvferry::redis::waiting_test {
 namespace {
 
 struct Case {
@@ -72,4 +72,4 @@ TEST(Waiting, EveryCommandThatTheTableCallsBlockedCan) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis
+}  // namespace kvferry::redis::waiting_test

@@ -7,7 +7,7 @@
 
 #include "tests/support/splitter.h"
 
-namespace kvferry::resp {
+namespace kvferry::resp::array_walker_test {
 namespace {
 
 struct Walked {
@@ -83,4 +83,4 @@ TEST(ArrayWalker, RefusesWhatIsNoArray) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::array_walker_test

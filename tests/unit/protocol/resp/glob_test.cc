@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::resp {
+namespace kvferry::resp::glob_test {
 namespace {
 
 bool matches(std::string_view pattern, std::string_view text) {
@@ -64,4 +64,4 @@ TEST(Glob, TakesLittleTimeForManyStars) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::glob_test

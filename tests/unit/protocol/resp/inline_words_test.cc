@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace kvferry::resp {
+namespace kvferry::resp::inline_words_test {
 namespace {
 
 using testing::ElementsAre;
@@ -57,4 +57,4 @@ TEST(InlineWords, MayHaveANulInThem) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::inline_words_test

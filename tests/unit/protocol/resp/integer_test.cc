@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::resp {
+namespace kvferry::resp::integer_test {
 namespace {
 
 TEST(Integer, IsReadWhole) {
@@ -33,4 +33,4 @@ TEST(Integer, IsNothingElse) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::integer_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::resp {
+namespace kvferry::resp::reply_cursor_test {
 namespace {
 
 TEST(ReplyCursor, ReadsValuesInTheirOrder) {
@@ -51,4 +51,4 @@ TEST(ReplyCursor, IsLostForGoodOnceSomethingElseStandsThere) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::reply_cursor_test

@@ -8,7 +8,7 @@
 
 #include "tests/support/splitter.h"
 
-namespace kvferry::resp {
+namespace kvferry::resp::reply_scanner_test {
 namespace {
 
 using testing::ElementsAre;
@@ -143,4 +143,4 @@ TEST(ReplyScanner, PassesLongStringsOnAsTheyCome) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::reply_scanner_test

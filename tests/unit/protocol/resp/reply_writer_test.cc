@@ -7,7 +7,7 @@
 
 #include "protocol/resp/reply_scanner.h"
 
-namespace kvferry::resp {
+namespace kvferry::resp::reply_writer_test {
 namespace {
 
 /// What `compose` writes in both versions; every one must be a reply, or the begin of one.
@@ -50,4 +50,4 @@ TEST(ReplyWriter, GivesOldClientsWhatTheyKnow) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::reply_writer_test

@@ -5,7 +5,7 @@
 
 #include "tests/unit/protocol/resp/run_feeder.h"
 
-namespace kvferry::resp {
+namespace kvferry::resp::request_parser_test {
 namespace {
 
 using testing::ElementsAre;
@@ -230,4 +230,4 @@ TEST(RespRequestParser, SkipsARequestArgumentByArgument) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::request_parser_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::resp {
+namespace kvferry::resp::request_test {
 namespace {
 
 std::string line_of(RequestError error, char found = 0) {
@@ -40,4 +40,4 @@ TEST(RequestError, SaysNothingToABrowser) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::request_test

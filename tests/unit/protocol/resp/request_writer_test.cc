@@ -6,7 +6,7 @@
 
 #include "protocol/resp/request_parser.h"
 
-namespace kvferry::resp {
+namespace kvferry::resp::request_writer_test {
 namespace {
 
 TEST(RespRequestWriter, WritesArraysOfBulkStrings) {
@@ -30,4 +30,4 @@ TEST(RespRequestWriter, WritesWhatTheParserReads) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::request_writer_test

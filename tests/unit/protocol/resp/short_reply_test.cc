@@ -6,7 +6,7 @@
 
 #include "protocol/resp/reply_scanner.h"
 
-namespace kvferry::resp {
+namespace kvferry::resp::short_reply_test {
 namespace {
 
 TEST(ShortReply, FindsWhatIsShortAndWhole) {
@@ -44,4 +44,4 @@ TEST(ShortReply, AgreesWithTheScanner) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::short_reply_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::resp {
+namespace kvferry::resp::words_test {
 namespace {
 
 TEST(RespWords, AreTheSameInAnyCase) {
@@ -21,4 +21,4 @@ TEST(RespWords, DifferByAnyOtherByte) {
 }
 
 }  // namespace
-}  // namespace kvferry::resp
+}  // namespace kvferry::resp::words_test
