@@ -278,6 +278,15 @@ base::Result<void> NodeKeeper::set_places(const std::vector<Place>& places, Node
   if (!whole || !datacenter) {
     return whole ? std::move(datacenter).error() : std::move(whole).error();
   }
+  if (plan.config.shadow_distribution) {
+    cluster::RingOptions options = plan.config.ring;
+    options.distribution = *plan.config.shadow_distribution;
+    auto shadow = cluster::Ring::make(std::move(options), nodes);
+    if (!shadow) {
+      return std::move(shadow).error();
+    }
+    plan.shadow = std::move(shadow).value();
+  }
   plan.whole = std::move(whole).value();
   plan.datacenter = std::move(datacenter).value();
   plan.places = std::move(peers);

@@ -1,12 +1,14 @@
 # Who owns which key. Pure: no sockets, no clocks; tools and the configuration room use it too.
 kvferry_library(ring
   SOURCES
+    bucket_types.cc
     consistency.cc
     key_hash.cc
     ring.cc
     ring_changes.cc
     token.cc
   HEADERS
+    bucket_types.h
     consistency.h
     key_hash.h
     ring.h
@@ -14,6 +16,7 @@ kvferry_library(ring
     token.h
   DEPS base placement
   TESTS
+    bucket_types_test.cc
     consistency_test.cc
     key_hash_test.cc
     ring_changes_test.cc
@@ -122,6 +125,7 @@ kvferry_library(coordinator
     ring_nodes.h
   DEPS base call cluster route
   TESTS
+    coordinator_levels_test.cc
     coordinator_test.cc)
 
 # This node on one worker: all of the above together.

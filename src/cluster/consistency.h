@@ -5,6 +5,7 @@
 #pragma once
 
 #include <array>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -17,6 +18,14 @@ enum class Consistency : std::uint8_t {
   DcQuorum,          // Most copies of the own datacenter; when no two agree, the first reply.
   DcSafeQuorum,      // The same; when too few agree, an error.
   DcEachSafeQuorum,  // Most copies of each datacenter.
+};
+
+/// Levels that override others; what is not set stays as it is.
+struct LevelOverride {
+  std::optional<Consistency> read{};
+  std::optional<Consistency> write{};
+
+  friend auto operator<=>(const LevelOverride&, const LevelOverride&) = default;
 };
 
 /// In the order of Consistency.

@@ -40,30 +40,70 @@ bool lacks_quorum(Quorum::Rule rule) {
          rule == Quorum::Rule::NotAgreed;
 }
 
+/// Keeps the first `count` of `replicas`. Another datacenter is kept whole or not at all: whoever
+/// gets a write there passes it on to all racks.
+void limit_copies(std::size_t count, std::vector<Replica>& replicas) {
+  const std::uint32_t last = replicas[count - 1].datacenter;
+  while (last != replicas.front().datacenter && count < replicas.size() &&
+         replicas[count].datacenter == last) {
+    ++count;
+  }
+  replicas.erase(replicas.begin() + static_cast<std::ptrdiff_t>(count), replicas.end());
+}
+
 }  // namespace
+
+/// Takes the part of a divided command whose keys are at one site. Needed only while it is sent.
+class Coordinator::RedisPart final : public call::RedisTarget {
+ public:
+  RedisPart(Coordinator& home, const Site& site, const LevelOverride& wanted)
+      : home_(home), site_(site), wanted_(wanted) {}
+  void send(Call& call, const redis::Request& request) override {
+    home_.send_to_site(site_, call, request, home_.plan(request, site_, wanted_).terms);
+  }
+  const Site& site() const noexcept { return site_; }
+
+ private:
+  Coordinator& home_;
+  Site site_;
+  LevelOverride wanted_;
+};
+
+/// Takes the single keys of a get. Needed only while they are sent.
+class Coordinator::MemcachePart final : public call::Target {
+ public:
+  MemcachePart(Coordinator& home, const LevelOverride& wanted) : home_(home), wanted_(wanted) {}
+  void send(Call& call, const memcache::Request& request) override {
+    home_.send(call, request, wanted_);
+  }
+
+ private:
+  Coordinator& home_;
+  LevelOverride wanted_;
+};
 
 Coordinator::Coordinator(call::CallPool& calls, RingView view, const RequestPlanner& planner,
                          RingNodes& nodes, const Levels& levels)
-    : calls_(calls), view_(std::move(view)), planner_(planner), nodes_(nodes), levels_(levels) {
-  groups_.reserve(view_.ring().group_count());
-  for (std::uint32_t group = 0; group < view_.ring().group_count(); ++group) {
-    groups_.emplace_back(*this, group);
-  }
-}
+    : calls_(calls), view_(std::move(view)), planner_(planner), nodes_(nodes), levels_(levels) {}
 
 Coordinator::~Coordinator() {
   KVF_DCHECK(is_idle());
 }
 
-void Coordinator::send(Call& call, const Request& request) {
+void Coordinator::send(Call& call, const Request& request, const LevelOverride& wanted) {
   if (!request.is_complete()) [[unlikely]] {
     route::answer_redis_error(call, kLargeError);
     return;
   }
-  const RequestPlan plan = this->plan(request);
-  switch (plan.reach) {
+  const std::size_t sole_key = request.command.sole_key;
+  if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
+    const Site site = locate(request.args[sole_key]);
+    send_to_site(site, call, request, plan(request, site, wanted).terms);
+    return;
+  }
+  switch (planner_.plan(request, levels_).reach) {
     case RequestPlan::Reach::Owners:
-      send_by_keys(call, request, plan);
+      send_by_keys(call, request, wanted);
       return;
     case RequestPlan::Reach::OwnStore:
       send_home(call, request);
@@ -76,10 +116,26 @@ void Coordinator::send(Call& call, const Request& request) {
   }
 }
 
-RequestPlan Coordinator::plan(const Request& request) const {
-  return planner_.plan(request, client_levels_ == nullptr
-                                    ? levels_
-                                    : client_levels_->of(request.client_id, levels_));
+Coordinator::Site Coordinator::locate(std::string_view key) {
+  const std::uint32_t group = view_.ring().group_of(key);
+  if (shadow_ != nullptr &&
+      !std::ranges::equal(view_.ring().owners(group), shadow_->owners(shadow_->group_of(key)))) {
+    ++counts_.shadow_disagreements;
+  }
+  return {.group = group, .bucket = buckets_.find(key)};
+}
+
+Levels Coordinator::levels_at(const Site& site) const {
+  return site.bucket == nullptr ? levels_ : levels_.with(site.bucket->levels);
+}
+
+RequestPlan Coordinator::plan(const Request& request, const Site& site,
+                              const LevelOverride& wanted) const {
+  Levels levels = levels_at(site);
+  if (client_levels_ != nullptr) {
+    levels = client_levels_->of(request.client_id, levels);
+  }
+  return planner_.plan(request, levels.with(wanted));
 }
 
 void Coordinator::send_home(Call& call, const Request& request) {
@@ -91,29 +147,27 @@ void Coordinator::send_home(Call& call, const Request& request) {
   nodes_.target(view_.self(), false).send(call, request);
 }
 
-void Coordinator::send_by_keys(Call& call, const Request& request, const RequestPlan& plan) {
-  const Ring& ring = view_.ring();
-  const std::size_t sole_key = request.command.sole_key;
-  if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
-    send_to_group(ring.group_of(request.args[sole_key]), call, request, plan);
-    return;
-  }
+void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOverride& wanted) {
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
     send_home(call, request);  // Without keys, or wrong in a way that any server tells.
     return;
   }
-  const auto group_of = [&](const redis::KeyPlace& place) {
-    return ring.group_of(request.args[place.index]);
+  sites_.clear();
+  for (const redis::KeyPlace& place : keys_.all()) {
+    sites_.push_back(locate(request.args[place.index]));
+  }
+  const Site first = sites_.front();
+  const auto has_same_copies = [&](const Site& site) {
+    return site.group == first.group && site.copies_max() == first.copies_max();
   };
-  const std::uint32_t first = group_of(keys_.all().front());
-  const bool is_one = std::ranges::all_of(
-      keys_.all(), [&](const redis::KeyPlace& place) { return group_of(place) == first; });
-  if (is_one) {
-    send_to_group(first, call, request, plan);
+  if (std::ranges::all_of(sites_, [&](const Site& site) { return site == first; })) {
+    send_to_site(first, call, request, plan(request, first, wanted).terms);
   } else if (is_divisible(request)) {
-    send_apart(call, request);
+    send_apart(call, request, wanted);
+  } else if (std::ranges::all_of(sites_, has_same_copies)) {
+    send_together(call, request, wanted);
   } else if (request.command.key_rule == redis::KeyRule::Script) {
     answer_ring_error(call, kApartScriptText);
   } else {
@@ -121,52 +175,71 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const Request
   }
 }
 
-/// Sends one part for each group of the keys in keys_.
-void Coordinator::send_apart(Call& call, const Request& request) {
-  std::vector<route::RedisParts::Way> ways;
-  for (std::uint32_t at = 0; at < keys_.size(); ++at) {
-    Group& group = groups_[view_.ring().group_of(request.args[keys_.all()[at].index])];
-    auto way = std::ranges::find(ways, &group, &route::RedisParts::Way::target);
-    if (way == ways.end()) {
-      way = ways.insert(way, route::RedisParts::Way{.target = &group});
+/// Sends a command with keys of several bucket types, in sites_, at the highest of their levels.
+void Coordinator::send_together(Call& call, const Request& request, const LevelOverride& wanted) {
+  Quorum::Terms terms = plan(request, sites_.front(), wanted).terms;
+  for (const Site& site : sites_) {
+    terms.level = std::max(terms.level, plan(request, site, wanted).terms.level);
+  }
+  send_to_site(sites_.front(), call, request, terms);
+}
+
+/// Sends one part for each of the different sites in sites_.
+void Coordinator::send_apart(Call& call, const Request& request, const LevelOverride& wanted) {
+  std::vector<RedisPart> parts;
+  std::vector<route::RedisParts::Way> ways;  // Beside parts.
+  for (std::uint32_t at = 0; at < sites_.size(); ++at) {
+    const auto index = static_cast<std::size_t>(
+        std::ranges::find(parts, sites_[at], &RedisPart::site) - parts.begin());
+    if (index == parts.size()) {
+      parts.emplace_back(*this, sites_[at], wanted);
+      ways.emplace_back();
     }
-    way->keys.push_back(at);
+    ways[index].keys.push_back(at);
+  }
+  for (std::size_t index = 0; index < parts.size(); ++index) {
+    ways[index].target = &parts[index];
   }
   route::RedisParts::start(calls_, call, request, std::move(ways), true);
 }
 
-void Coordinator::send_to_group(std::uint32_t group, Call& call, const Request& request,
-                                const RequestPlan& plan) {
-  if (choose(group, plan.terms)) {
+void Coordinator::send_to_site(Site site, Call& call, const Request& request,
+                               const Quorum::Terms& terms) {
+  if (choose(site, terms)) {
     nodes_.target(replicas_.front().node, false).send(call, request);
   } else {
-    take_ring_call().start(call, request, plan.terms, replicas_);
+    take_ring_call().start(call, request, terms, replicas_);
   }
 }
 
-void Coordinator::send(Call& call, const memcache::Request& request) {
+void Coordinator::send(Call& call, const memcache::Request& request, const LevelOverride& wanted) {
   if (request.key_count == 0 || !request.has_complete_value) {
     call::answer(call, kKeylessLine, memcache::ReplyCode::Error);
     return;
   }
   if (request.key_count > 1) {
-    route::SplitGet::start(calls_, call, request, *this);
+    MemcachePart part(*this, wanted);
+    route::SplitGet::start(calls_, call, request, part);
     return;
   }
   if (counts_on_cas(request)) {
     call::answer(call, kCasLine, memcache::ReplyCode::ServerError);
     return;
   }
-  const Quorum::Terms terms = memcache_terms(request, levels_);
-  if (choose(view_.ring().group_of(request.key), terms)) {
+  const Site site = locate(request.key);
+  const Quorum::Terms terms = memcache_terms(request, levels_at(site).with(wanted));
+  if (choose(site, terms)) {
     nodes_.memcache_target(replicas_.front().node, false).send(call, request);
   } else {
     take_ring_call().start(call, request, terms, replicas_);
   }
 }
 
-bool Coordinator::choose(std::uint32_t group, const Quorum::Terms& terms) {
-  view_.list_replicas(group, nodes_.failures(terms.is_write), replicas_);
+bool Coordinator::choose(const Site& site, const Quorum::Terms& terms) {
+  view_.list_replicas(site.group, nodes_.failures(terms.is_write), replicas_);
+  if (site.copies_max() != 0 && site.copies_max() < replicas_.size()) {
+    limit_copies(site.copies_max(), replicas_);
+  }
   ++(terms.is_write ? counts_.writes : counts_.reads);
   // One copy that needs no stand-in: the request passes through.
   const bool is_alone = replicas_.size() == 1 ||

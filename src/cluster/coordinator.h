@@ -8,6 +8,9 @@
 //   SCRIPT LOAD, FLUSHALL ...     all nodes; the own store answers
 //   get of several keys           one request for each key
 //
+// The level of a request is the first one that is set of: its own, that of its client's connection,
+// that of the bucket type of its key, that of the node.
+//
 // It is made for one ring and one order of its nodes. When members change, a new one takes the next
 // requests, and the old one lives until is_idle().
 // Threads:   one worker.
@@ -16,10 +19,12 @@
 #include <cstdint>
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "call/call.h"
 #include "call/redis_target.h"
+#include "cluster/bucket_types.h"
 #include "cluster/client_levels.h"
 #include "cluster/request_plan.h"
 #include "cluster/ring_call.h"
@@ -38,6 +43,7 @@ struct RingCounts {
   std::uint64_t writes_not_agreed = 0;
   std::uint64_t divergent_replies = 0;  // Copies that had another value than the answer.
   std::uint64_t missed_writes = 0;      // Copies that do not have a write, as far as anybody knows.
+  std::uint64_t shadow_disagreements = 0;  // Keys that have other owners in the shadow ring.
 };
 
 class Coordinator final : public call::RedisTarget, public call::Target, private RingCallHome {
@@ -49,8 +55,18 @@ class Coordinator final : public call::RedisTarget, public call::Target, private
   Coordinator& operator=(const Coordinator&) = delete;
   ~Coordinator() override;
 
-  void send(call::Call& call, const redis::Request& request) override;
-  void send(call::Call& call, const memcache::Request& request) override;
+  void send(call::Call& call, const redis::Request& request) override { send(call, request, {}); }
+  void send(call::Call& call, const memcache::Request& request) override {
+    send(call, request, {});
+  }
+  /// The same with levels for this request alone.
+  void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
+  void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
+
+  /// Levels and numbers of copies by key prefix; set before the first request.
+  void set_bucket_types(BucketTypes types) noexcept { buckets_ = std::move(types); }
+  /// The same nodes under another distribution, to count the keys that it would move; null: none.
+  void set_shadow(std::shared_ptr<const Ring> ring) noexcept { shadow_ = std::move(ring); }
 
   /// What single clients want in the place of the levels of all; null: nothing. It outlives this.
   void set_client_levels(const ClientLevels* levels) noexcept { client_levels_ = levels; }
@@ -61,27 +77,30 @@ class Coordinator final : public call::RedisTarget, public call::Target, private
   bool is_idle() const noexcept { return live_ == 0; }
 
  private:
-  /// Where the keys of one group are.
-  class Group final : public call::RedisTarget {
-   public:
-    Group(Coordinator& home, std::uint32_t number) : home_(home), number_(number) {}
-    void send(call::Call& call, const redis::Request& request) override {
-      home_.send_to_group(number_, call, request, home_.plan(request));
-    }
+  /// Who owns a key, and what holds for it.
+  struct Site {
+    std::uint32_t group = 0;
+    const BucketType* bucket = nullptr;  // Null: it has no type.
 
-   private:
-    Coordinator& home_;
-    std::uint32_t number_;
+    std::uint32_t copies_max() const noexcept { return bucket == nullptr ? 0 : bucket->copies_max; }
+    friend bool operator==(const Site&, const Site&) = default;
   };
+  class RedisPart;
+  class MemcachePart;
 
-  RequestPlan plan(const redis::Request& request) const;
-  void send_by_keys(call::Call& call, const redis::Request& request, const RequestPlan& plan);
-  void send_apart(call::Call& call, const redis::Request& request);
-  void send_to_group(std::uint32_t group, call::Call& call, const redis::Request& request,
-                     const RequestPlan& plan);
+  /// Call it once for each key of a request: it counts.
+  Site locate(std::string_view key);
+  Levels levels_at(const Site& site) const;
+  RequestPlan plan(const redis::Request& request, const Site& site,
+                   const LevelOverride& wanted) const;
+  void send_by_keys(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
+  void send_together(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
+  void send_apart(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
+  void send_to_site(Site site, call::Call& call, const redis::Request& request,
+                    const Quorum::Terms& terms);
   void send_home(call::Call& call, const redis::Request& request);
-  /// Whom to ask of `group`, in replicas_. True: only the first one, who can be asked.
-  bool choose(std::uint32_t group, const Quorum::Terms& terms);
+  /// Whom to ask at `site`, in replicas_. True: only the first one, who can be asked.
+  bool choose(const Site& site, const Quorum::Terms& terms);
   /// One that is free, and counts as live from now on.
   RingCall& take_ring_call();
 
@@ -97,12 +116,14 @@ class Coordinator final : public call::RedisTarget, public call::Target, private
   Levels levels_;
   const ClientLevels* client_levels_ = nullptr;
   RingCounts counts_;
-  std::vector<Group> groups_;
+  BucketTypes buckets_;
+  std::shared_ptr<const Ring> shadow_;
   std::vector<std::unique_ptr<RingCall>> all_;  // As many as were ever at work at a time.
   std::vector<RingCall*> free_;
   std::size_t live_ = 0;
   // Of the request that is being sent.
   redis::KeyPlaces keys_;
+  std::vector<Site> sites_;  // Beside keys_.
   std::vector<Replica> replicas_;
 };
 

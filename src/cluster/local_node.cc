@@ -84,6 +84,8 @@ LocalNode::Era::Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Pe
       whole(node, plan->whole, peers, plan->levels),
       datacenter(node, plan->datacenter, peers, Levels()) {
   whole.coordinator.set_client_levels(&node.client_levels_);
+  whole.coordinator.set_bucket_types({plan->config.bucket_types, plan->config.default_bucket_type});
+  whole.coordinator.set_shadow(plan->shadow);
 }
 
 Coordinator& LocalNode::Door::coordinator() const {
@@ -235,6 +237,7 @@ void LocalNode::add_counts(const Era& era, RingCounts& counts) const {
   counts.reads_not_agreed += whole.reads_not_agreed;
   counts.writes_not_agreed += whole.writes_not_agreed;
   counts.divergent_replies += whole.divergent_replies;
+  counts.shadow_disagreements += whole.shadow_disagreements;
   counts.missed_writes += whole.missed_writes + era.datacenter.coordinator.counts().missed_writes;
 }
 
@@ -266,6 +269,7 @@ void LocalNode::keep_house(RingFigures& figures) {
   figures.set(WritesNotAgreed, counts.writes_not_agreed);
   figures.set(DivergentReplies, counts.divergent_replies);
   figures.set(MissedWrites, counts.missed_writes);
+  figures.set(ShadowDisagreements, counts.shadow_disagreements);
   figures.set(PeerConnects, stats_.connects.get());
   figures.set(PeerFailures, stats_.failures.get());
   figures.set(PeerRequests, stats_.requests.get());

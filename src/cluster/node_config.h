@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "cluster/bucket_types.h"
 #include "cluster/consistency.h"
 #include "cluster/ring.h"
 #include "cluster/seeds.h"
@@ -47,16 +48,6 @@ struct PeerTls {
   std::string ca{};
 
   friend bool operator==(const PeerTls&, const PeerTls&) = default;
-};
-
-/// Keys that begin with "name/" have levels of their own.
-struct BucketType {
-  std::string name{};
-  std::optional<Consistency> read{};
-  std::optional<Consistency> write{};
-  std::uint32_t copies_max = 0;  // 0: all.
-
-  friend bool operator==(const BucketType&, const BucketType&) = default;
 };
 
 struct NodeConfig {

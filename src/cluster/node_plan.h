@@ -45,6 +45,7 @@ struct NodePlan {
   Levels levels{};                      // Those of config, until an operator has changed them.
   RingPart whole{};
   RingPart datacenter{};  // That of this node, for writes that other datacenters pass on.
+  std::shared_ptr<const Ring> shadow{};  // `whole` under distribution_shadow; null: none.
   std::vector<PeerPlace> places{};
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: nothing is encrypted the old way.
   net::TlsContextPtr peer_tls{};                     // Towards other nodes; null: none.

@@ -29,6 +29,13 @@ struct Levels {
   Consistency write = Consistency::DcOne;
   bool fails_over = true;  // Reads at DC_ONE may be answered by another rack.
 
+  /// These, but for what `wanted` sets.
+  Levels with(const LevelOverride& wanted) const noexcept {
+    return {.read = wanted.read.value_or(read),
+            .write = wanted.write.value_or(write),
+            .fails_over = fails_over};
+  }
+
   friend bool operator==(const Levels&, const Levels&) = default;
 };
 

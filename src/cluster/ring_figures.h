@@ -20,6 +20,7 @@ enum class RingFigure : std::uint8_t {
   WritesNotAgreed,
   DivergentReplies,
   MissedWrites,
+  ShadowDisagreements,
   PeerConnects,
   PeerFailures,
   PeerRequests,
@@ -32,12 +33,13 @@ enum class RingFigure : std::uint8_t {
   PeerSessions,
 };
 
-inline constexpr std::array<std::string_view, 15> kRingFigureNames = {"reads",
+inline constexpr std::array<std::string_view, 16> kRingFigureNames = {"reads",
                                                                       "writes",
                                                                       "reads_not_agreed",
                                                                       "writes_not_agreed",
                                                                       "divergent_replies",
                                                                       "missed_writes",
+                                                                      "shadow_disagreements",
                                                                       "peer_connects",
                                                                       "peer_failures",
                                                                       "peer_requests",

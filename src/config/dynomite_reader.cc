@@ -395,9 +395,15 @@ void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft) {
                   "each entry of 'bucket_types' needs a name of its own");
       continue;
     }
+    if (name->text.find('/') != std::string::npos) {
+      reader.fail(*name, "E-range", "name", "no key has a bucket with '/' in its name",
+                  "write only what stands before the first '/' of the keys");
+      continue;
+    }
     cluster::BucketType type{.name = name->text};
-    type.read = read_level(value_of(*item, "read_consistency"), "read_consistency", reader);
-    type.write = read_level(value_of(*item, "write_consistency"), "write_consistency", reader);
+    type.levels.read = read_level(value_of(*item, "read_consistency"), "read_consistency", reader);
+    type.levels.write =
+        read_level(value_of(*item, "write_consistency"), "write_consistency", reader);
     if (const Node* const copies = value_of(*item, "n_val")) {
       const WholeNumber number = parse_whole(copies->text);
       if (number.state != WholeNumber::State::Good || number.value < 0 ||

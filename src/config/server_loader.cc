@@ -44,9 +44,6 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
     refuse("dyn_seed_provider", "only simple_provider is asked for members yet",
            "name all other nodes in dyn_seeds");
   }
-  if (!node.bucket_types.empty()) {
-    refuse("bucket_types", "levels for some keys only are not available yet");
-  }
   if (!node.peer_tls_profiles.empty()) {
     refuse("peer_tls_profiles", "one certificate for each datacenter is not available yet",
            "peer_tls_cert is for all");

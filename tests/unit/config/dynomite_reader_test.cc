@@ -165,6 +165,7 @@ TEST(DynomiteReader, SaysWhatIsWrongAndWhere) {
   EXPECT_EQ(problems(with("  dyn_seeds:\n  - 10.0.0.2:8101:localrack:localdc:7\n")), "E-dup:8");
   EXPECT_EQ(problems(with("  peer_tls_cert: a.pem\n")), "E-missing:1");
   EXPECT_EQ(problems(with("  default_bucket_type: a\n")), "E-range:7");
+  EXPECT_EQ(problems(with("  bucket_types: [{name: a/b}]\n")), "E-range:7");
   EXPECT_EQ(problems(with("  riak: {pbc_listen: 1}\n")), "E-unsupported:7");
   EXPECT_EQ(problems(with("  tockens: '1'\n")), "E-unknown:7");
 }
