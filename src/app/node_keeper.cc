@@ -179,6 +179,22 @@ void NodeKeeper::set_state(cluster::NodeState state) {
   context_.publish();
 }
 
+void NodeKeeper::reconfigure(const NodeConfig& wanted) {
+  if (wanted == config()) {
+    return;
+  }
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  if (wanted.read_consistency != config().read_consistency) {
+    plan->levels.read = wanted.read_consistency;
+  }
+  if (wanted.write_consistency != config().write_consistency) {
+    plan->levels.write = wanted.write_consistency;
+  }
+  plan->config = wanted;
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
 void NodeKeeper::set_levels(const cluster::Levels& levels) {
   auto plan = std::make_shared<NodePlan>(*plan_);
   plan->levels = levels;

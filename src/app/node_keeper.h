@@ -62,6 +62,9 @@ class NodeKeeper {
 
   // What operators change while the server runs.
 
+  /// Takes over a file that was read again (cluster::is_reloadable). A level that an operator has
+  /// set stays, unless the file has changed that one.
+  void reconfigure(const cluster::NodeConfig& wanted);
   /// Decides what this node does with requests.
   void set_state(cluster::NodeState state);
   /// For the requests that follow.

@@ -60,7 +60,9 @@ net::Io engine_of(config::IoEngine io) {
 }
 
 /// What clients of a ring get, other than those of the pool that is the store of this node.
-void adjust_to_ring(front::ServiceOptions& options) {
+void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& options) {
+  options.resp.pool = store.has_servers() ? store.name : std::string();
+  options.resp.has_servers = store.is_redis();
   options.resp.password.reset();  // It is for the store.
   // Several nodes get each value.
   options.resp.streams_values = false;
@@ -377,10 +379,11 @@ base::Result<void> Server::check_unchangeable(const config::Model& model) const 
                        "change them");
   }
   if (wanted_node_.has_value() != (node_ != nullptr) ||
-      (wanted_node_ && *wanted_node_ != node_->config())) {
-    return base::Error(
-        base::ErrorCode::Unsupported,
-        "a node of a ring cannot change while kvferry runs; restart it to change it");
+      (wanted_node_ && !cluster::is_reloadable(node_->config(), *wanted_node_))) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "of a node of a ring only levels, bucket types and the store can change "
+                       "while kvferry runs; "
+                       "something else differs: restart it to change it");
   }
   return {};
 }
@@ -440,7 +443,7 @@ base::Result<std::map<std::string, std::unique_ptr<PoolKeeper>>> Server::make_ke
   std::map<std::string, std::unique_ptr<PoolKeeper>> keepers;
   const PoolKeeper::Context context = keeper_context();
   for (const config::PoolConfig& pool : model.pools) {
-    if (pool.protocol == config::PoolProtocol::Store) {
+    if (!pool.has_servers()) {
       continue;
     }
     auto password = config::read_secret(pool.redis_auth);
@@ -510,6 +513,8 @@ base::Result<void> Server::apply(config::Model model) {
   if (node_ != nullptr && config_version_ == 1) {
     follow_ring();
     node_->start();
+  } else if (node_ != nullptr && wanted_node_) {
+    node_->reconfigure(*wanted_node_);
   }
   publish();
   for (auto& [name, keeper] : keepers_) {
@@ -546,10 +551,10 @@ void Server::follow_files() {
 void Server::follow_redis_pools() {
   std::erase_if(censuses_, [this](const auto& census) {
     const config::PoolConfig* const pool = model_.find_pool(census.first);
-    return pool == nullptr || !pool->is_redis();
+    return pool == nullptr || !pool->is_redis() || !pool->has_servers();
   });
   for (const config::PoolConfig& pool : model_.pools) {
-    if (!pool.is_redis()) {
+    if (!pool.is_redis() || !pool.has_servers()) {
       continue;
     }
     std::unique_ptr<RedisCensus>& census = censuses_[pool.name];
@@ -574,19 +579,17 @@ void Server::publish() {
   plan->routes = routes_;
   plan->listeners = listens_->plans();
   for (ListenerPlan& listener : plan->listeners) {
-    if (const auto census = censuses_.find(listener.pool); census != censuses_.end()) {
+    const bool is_ring = node_ != nullptr && listener.pool == node_->config().name;
+    const std::string& pool = is_ring ? node_->config().store_name() : listener.pool;
+    if (const auto census = censuses_.find(pool); census != censuses_.end()) {
       census->second->describe(listener.service.resp);
+    }
+    if (const config::PoolConfig* const store = is_ring ? model_.find_pool(pool) : nullptr) {
+      adjust_to_ring(*store, listener.service);
     }
   }
   if (options_.memcached) {
     adjust_listeners(*options_.memcached, credentials_, plan->listeners);
-  }
-  if (node_ != nullptr) {
-    for (ListenerPlan& listener : plan->listeners) {
-      if (listener.pool == node_->config().name) {  // Others keep their passwords.
-        adjust_to_ring(listener.service);
-      }
-    }
   }
   // Ready is said once all workers serve the new plan.
   auto left = std::make_shared<std::atomic<std::size_t>>(workers_.size());

@@ -73,6 +73,25 @@ struct Worker::Room {
         house_timer(net::Timer::Callback::to<&Worker::keep_house>(&worker)),
         drain_timer(net::Timer::Callback::to<&Worker::check_drained>(&worker)) {}
 
+  /// The pool `name`; one that no worker has is the embedded store.
+  call::Target& pool_or_store(const std::string& name) const {
+    call::Target* const pool = pools.find(name);
+    return pool == nullptr ? *store_target : *pool;
+  }
+  call::RedisTarget& redis_pool_or_store(const std::string& name) const {
+    call::RedisTarget* const pool = redis_pools.find(name);
+    return pool == nullptr ? *redis_store_target : *pool;
+  }
+  /// What listeners and routes mean by `name`: the same, or the ring.
+  call::Target& target(const std::string& name) {
+    call::Target* const ring = node.find_memcache(name);
+    return ring == nullptr ? pool_or_store(name) : *ring;
+  }
+  call::RedisTarget& redis_target(const std::string& name) {
+    call::RedisTarget* const ring = node.find(name);
+    return ring == nullptr ? redis_pool_or_store(name) : *ring;
+  }
+
   std::unique_ptr<net::Loop> loop;
   call::CallPool calls;
   base::SlabPool sessions;
@@ -214,14 +233,11 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
     return;
   }
   take_over_pools(plan);
-  // A pool that no worker has is the embedded store.
   const auto find_pool = [this](std::string_view name) -> call::Target& {
-    pool::Pool* const pool = room_->pools.find(std::string(name));
-    return pool == nullptr ? static_cast<call::Target&>(*room_->store_target) : *pool;
+    return room_->target(std::string(name));
   };
   const auto find_redis_pool = [this](std::string_view name) -> call::RedisTarget& {
-    pool::RedisPool* const pool = room_->redis_pools.find(std::string(name));
-    return pool == nullptr ? static_cast<call::RedisTarget&>(*room_->redis_store_target) : *pool;
+    return room_->redis_target(std::string(name));
   };
   room_->routes.apply(plan.routes, {.find = find_pool, .find_redis = find_redis_pool},
                       *room_->store_target);
@@ -268,10 +284,11 @@ void Worker::take_over_pools(const Plan& plan) {
                                                     .counts = pool.hub()->shared_counts()});
   });
   join_pools();
-  const std::string store = room_->node.store_name();
-  if (!store.empty()) {
-    room_->node.apply(
-        context, {.redis = room_->redis_pools.find(store), .memcache = room_->pools.find(store)});
+  if (const cluster::NodeConfig* const node = room_->node.config()) {
+    const std::string& store = node->store_name();
+    room_->node.apply(context, node->protocol == cluster::StoreProtocol::Redis
+                                   ? cluster::OwnStore{.redis = &room_->redis_pool_or_store(store)}
+                                   : cluster::OwnStore{.memcache = &room_->pool_or_store(store)});
   }
 }
 
@@ -339,15 +356,8 @@ call::Target& Worker::target_of(const ServiceSlot& slot) {
   if (!slot.routes.empty()) {
     return room_->routes.target(slot.routes);
   }
-  if (slot.pool.empty()) {
-    return *room_->store_target;
-  }
-  if (call::Target* const ring = room_->node.find_memcache(slot.pool)) {
-    return *ring;
-  }
   // Of a Redis pool no memcached client is served: whatever is named here is not asked.
-  pool::Pool* const pool = room_->pools.find(slot.pool);
-  return pool == nullptr ? static_cast<call::Target&>(*room_->store_target) : *pool;
+  return room_->target(slot.pool);
 }
 
 bool Worker::has_pool(const std::string& name) const {
@@ -360,12 +370,8 @@ void Worker::set_target(ServiceSlot& slot, const front::ServiceOptions& options)
     slot.service->set_redis_target(room_->scripts->hooks().redis_target(slot.tag));
   } else if (!slot.routes.empty()) {
     slot.service->set_redis_target(room_->routes.redis_target(slot.routes));
-  } else if (call::RedisTarget* const ring = room_->node.find(slot.pool); ring != nullptr) {
-    slot.service->set_redis_target(*ring);
-  } else if (pool::RedisPool* const pool = room_->redis_pools.find(slot.pool); pool != nullptr) {
-    slot.service->set_redis_target(*pool);
   } else if (room_->redis_store_target != nullptr) {
-    slot.service->set_redis_target(*room_->redis_store_target);
+    slot.service->set_redis_target(room_->redis_target(slot.pool));
   }
 }
 
@@ -571,7 +577,8 @@ void Worker::look_at_redis_pools(std::function<void(const WorkerPools<pool::Redi
 }
 
 call::RedisTarget* Worker::redis_pool(const std::string& name) {
-  return room_->redis_pools.find(name);
+  call::RedisTarget* const ring = room_->node.find(name);
+  return ring == nullptr ? room_->redis_pools.find(name) : ring;
 }
 
 void Worker::run_user_file_task(front::UserFileTask task,

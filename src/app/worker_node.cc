@@ -18,6 +18,7 @@ void WorkerNode::join(std::shared_ptr<const cluster::NodePlan> plan, int socket,
 
 void WorkerNode::apply(const pool::PoolContext& context, const cluster::OwnStore& store) {
   if (node_ != nullptr) {
+    node_->set_store(store);
     return;
   }
   node_ = std::make_unique<cluster::LocalNode>(static_cast<cluster::LocalNodeHost&>(*this), context,
@@ -38,12 +39,22 @@ void WorkerNode::apply(const pool::PoolContext& context, const cluster::OwnStore
   listener_ = std::move(listening).value();
 }
 
+WorkerNode::Door& WorkerNode::door(const cluster::LevelOverride& levels) {
+  return doors_.try_emplace(levels, *this, levels).first->second;
+}
+
+WorkerNode::Door* WorkerNode::find_door(const std::string& name, cluster::StoreProtocol protocol) {
+  const bool is_ring =
+      node_ != nullptr && name == plan_->config.name && protocol == plan_->config.protocol;
+  return is_ring ? &door({}) : nullptr;
+}
+
 call::RedisTarget* WorkerNode::find(const std::string& name) {
-  return node_ != nullptr && name == plan_->config.name ? &node_->target() : nullptr;
+  return find_door(name, cluster::StoreProtocol::Redis);
 }
 
 call::Target* WorkerNode::find_memcache(const std::string& name) {
-  return node_ != nullptr && name == plan_->config.name ? &node_->memcache_target() : nullptr;
+  return find_door(name, cluster::StoreProtocol::Memcache);
 }
 
 void WorkerNode::keep_house() {

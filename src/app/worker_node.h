@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -22,6 +23,22 @@ namespace kvferry::app {
 
 class WorkerNode final : private cluster::LocalNodeHost {
  public:
+  /// A way into the ring, for requests of the protocol of its stores.
+  class Door final : public call::RedisTarget, public call::Target {
+   public:
+    Door(WorkerNode& home, const cluster::LevelOverride& levels) : home_(home), levels_(levels) {}
+    void send(call::Call& call, const redis::Request& request) override {
+      home_.node_->send(call, request, levels_);
+    }
+    void send(call::Call& call, const memcache::Request& request) override {
+      home_.node_->send(call, request, levels_);
+    }
+
+   private:
+    WorkerNode& home_;
+    cluster::LevelOverride levels_;
+  };
+
   /// `is_speaker`: of all workers this one tells of connections to other nodes.
   WorkerNode(net::Loop& loop, base::Log& log, WorkerHost& control,
              const front::ClientRegistry& clients, bool is_speaker)
@@ -34,11 +51,15 @@ class WorkerNode final : private cluster::LocalNodeHost {
             std::shared_ptr<cluster::RingFigures> figures);
   /// Sends gossip to the node at `host`, if a connection leads there.
   void gossip(std::string_view host, std::string_view payload);
-  /// The name of the pool that is the store; empty: there is no ring.
-  std::string store_name() const { return plan_ == nullptr ? std::string() : plan_->config.name; }
-  /// The store is there. It outlives this.
+  /// What the file says of the node; null: there is no ring.
+  const cluster::NodeConfig* config() const { return plan_ == nullptr ? nullptr : &plan_->config; }
+  /// The store is there, or is another one. It lives until the next call, and while it owes
+  /// replies.
   void apply(const pool::PoolContext& context, const cluster::OwnStore& store);
 
+  /// The ring as a target whose requests have `levels`. It lives as long as this. Scripts ask for
+  /// it before apply(); nothing may be sent to it until then.
+  Door& door(const cluster::LevelOverride& levels);
   /// Who takes requests of clients of the pool `name` in its place; null: nobody.
   call::RedisTarget* find(const std::string& name);
   call::Target* find_memcache(const std::string& name);
@@ -52,6 +73,8 @@ class WorkerNode final : private cluster::LocalNodeHost {
   void keep_house();
 
  private:
+  Door* find_door(const std::string& name, cluster::StoreProtocol protocol);
+
   // cluster::LocalNodeHost
   void on_ring_link(const cluster::PeerPlace& peer, std::string_view reason) override;
   void on_ring_gossip(std::string_view payload) override {
@@ -69,6 +92,7 @@ class WorkerNode final : private cluster::LocalNodeHost {
   int socket_ = -1;
   std::shared_ptr<cluster::RingFigures> figures_;
   std::unique_ptr<cluster::LocalNode> node_;
+  std::map<cluster::LevelOverride, Door> doors_;
   std::unique_ptr<net::Listener> listener_;
   std::unordered_map<std::string, base::LogThrottle> throttles_;  // By node.
 };

@@ -88,12 +88,7 @@ LocalNode::Era::Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Pe
   whole.coordinator.set_shadow(plan->shadow);
 }
 
-Coordinator& LocalNode::Door::coordinator() const {
-  Era& era = *node_.eras_.back();
-  return is_for_clients_ ? era.whole.coordinator : era.datacenter.coordinator;
-}
-
-bool LocalNode::Door::take_level(call::Call& call, const redis::Request& request) {
+bool LocalNode::take_level(call::Call& call, const redis::Request& request) {
   if (!is_level_command(request.args.front())) [[likely]] {
     return false;
   }
@@ -105,26 +100,34 @@ bool LocalNode::Door::take_level(call::Call& call, const redis::Request& request
                  memcache::ReplyCode::ServerError);
     return true;
   }
-  node_.client_levels_.set(request.client_id, *level);
+  client_levels_.set(request.client_id, *level);
   call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
   return true;
 }
 
-void LocalNode::Door::send(call::Call& call, const redis::Request& request) {
-  if (is_for_clients_ && take_level(call, request)) {
+void LocalNode::send(call::Call& call, const redis::Request& request, const LevelOverride& wanted) {
+  if (take_level(call, request)) {
     return;
   }
+  // Clients of scripts may select others; nodes cannot tell each other of that.
+  if (request.database != 0) [[unlikely]] {
+    call::answer(call, "-ERR kvferry: a ring has database 0 alone\r\n",
+                 memcache::ReplyCode::ServerError);
+    return;
+  }
+  Coordinator& coordinator = eras_.back()->whole.coordinator;
   if (request.version == resp::Version::Two) {
-    coordinator().send(call, request);
+    coordinator.send(call, request, wanted);
     return;
   }
   redis::Request asked = request;
   asked.version = resp::Version::Two;
-  coordinator().send(pool::RedisLift::always(node_.context_, call, request), asked);
+  coordinator.send(pool::RedisLift::always(context_, call, request), asked, wanted);
 }
 
-void LocalNode::Door::send(call::Call& call, const memcache::Request& request) {
-  coordinator().send(call, request);
+void LocalNode::send(call::Call& call, const memcache::Request& request,
+                     const LevelOverride& wanted) {
+  eras_.back()->whole.coordinator.send(call, request, wanted);
 }
 
 LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,

@@ -1,6 +1,6 @@
 // LocalNode: this node of the ring, as one worker has it.
 //
-//   clients --target()--> Coordinator (all nodes) ----+--> own store
+//   clients ---send()---> Coordinator (all nodes) ----+--> own store
 //                                                     +--> PeerNode, one for each other node
 //   peers --peer_port()--> PeerService --> own store
 //                            \--> Coordinator (own datacenter): writes to be passed on
@@ -60,9 +60,12 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   /// Requests that come from now on go by `plan`; those on their way end by what held before.
   void follow(std::shared_ptr<const NodePlan> plan);
 
-  /// Who takes the requests of clients of Redis, and of memcached.
-  call::RedisTarget& target() { return client_door_; }
-  call::Target& memcache_target() { return client_door_; }
+  /// Requests that come from now on find their own copy in `store`.
+  void set_store(const OwnStore& store) { store_.set_store(store); }
+
+  /// Takes a request of a client, as a target does; `wanted` are levels for it alone.
+  void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
+  void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
   /// Who takes the connections of other nodes.
   PeerService& peer_port() { return service_; }
 
@@ -128,22 +131,23 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
     Council datacenter;
   };
 
-  /// Hands requests to the era that holds when they come.
+  /// Hands writes of other datacenters to the era that holds when they come.
   class Door final : public call::RedisTarget, public call::Target {
    public:
-    Door(LocalNode& node, bool is_for_clients) : node_(node), is_for_clients_(is_for_clients) {}
-    void send(call::Call& call, const redis::Request& request) override;
-    void send(call::Call& call, const memcache::Request& request) override;
+    explicit Door(LocalNode& node) : node_(node) {}
+    void send(call::Call& call, const redis::Request& request) override {
+      node_.eras_.back()->datacenter.coordinator.send(call, request);
+    }
+    void send(call::Call& call, const memcache::Request& request) override {
+      node_.eras_.back()->datacenter.coordinator.send(call, request);
+    }
 
    private:
-    Coordinator& coordinator() const;
-    /// Whether `request` is a word about the connection itself; then it is answered.
-    bool take_level(call::Call& call, const redis::Request& request);
-
     LocalNode& node_;
-    bool is_for_clients_;  // Else for writes of other datacenters.
   };
 
+  /// Whether `request` is a word about the connection itself; then it is answered.
+  bool take_level(call::Call& call, const redis::Request& request);
   Peers find_peers(const NodePlan& plan);
   std::shared_ptr<Peer> connect(const NodePlan& plan, std::uint32_t member);
   void add_counts(const Era& era, RingCounts& counts) const;
@@ -164,8 +168,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   std::vector<std::unique_ptr<Era>> eras_;  // The last one holds.
   RingCounts ended_{};                      // Of eras that are gone.
   std::uint64_t gossip_id_ = 0;
-  Door client_door_{*this, true};
-  Door datacenter_door_{*this, false};
+  Door datacenter_door_{*this};
   PeerService service_;
   bool is_shut_ = false;
 };

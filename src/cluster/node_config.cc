@@ -1,6 +1,7 @@
 #include "cluster/node_config.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace kvferry::cluster {
 namespace {
@@ -19,6 +20,17 @@ std::string NodeAddress::to_string() const {
 
 std::string NodeConfig::label() const {
   return (peer_listen.is_set() ? peer_listen : listen).to_string();
+}
+
+bool is_reloadable(const NodeConfig& running, NodeConfig wanted) {
+  const auto reloadable = [](auto& node) {
+    return std::tie(node.read_consistency, node.write_consistency, node.bucket_types,
+                    node.default_bucket_type, node.store, node.store_pool, node.store_connections,
+                    node.preconnect, node.ejects, node.retry_timeout, node.failure_limit,
+                    node.clients_max);
+  };
+  reloadable(wanted) = reloadable(running);
+  return wanted == running;
 }
 
 RingNode node_of(const Seed& seed) {

@@ -57,7 +57,8 @@ struct NodeConfig {
   NodeAddress listen{};       // For clients.
   NodeAddress peer_listen{};  // For peers; not set: none.
   NodeAddress admin_listen{};
-  NodeAddress store{};
+  NodeAddress store{};       // Not set: store_pool names it.
+  std::string store_pool{};  // A pool of the same file; empty: the one server at `store`.
   StoreProtocol protocol = StoreProtocol::Redis;
   std::uint32_t backlog = 512;
   std::uint32_t clients_max = 0;  // 0: no limit.
@@ -119,8 +120,15 @@ struct NodeConfig {
   /// "10.0.0.1:8101": what others know the node by; the address for clients when it has no other.
   std::string label() const;
 
+  /// The pool that has the keys of this node.
+  const std::string& store_name() const noexcept { return store_pool.empty() ? name : store_pool; }
+
   friend bool operator==(const NodeConfig&, const NodeConfig&) = default;
 };
+
+/// Whether a node that runs with `running` can go on with `wanted`: they differ only in levels,
+/// bucket types, the store and the limit of clients.
+bool is_reloadable(const NodeConfig& running, NodeConfig wanted);
 
 /// `seed` as the ring sees it.
 RingNode node_of(const Seed& seed);

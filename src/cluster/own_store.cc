@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/check.h"
 #include "cluster/memcache_plan.h"
 #include "protocol/redis_commands/request.h"
 #include "route/redis_ask.h"
@@ -84,15 +83,21 @@ void StoreDoor::send(call::Call& call, const memcache::Request& request) {
   }
 }
 
+/// A call has room for one who hears its reply first. Where a route has taken it, failures come in
+/// the words of the pool, which routes know as well.
+void StoreDoor::intercept(call::Call& call) {
+  if (call.outer_sink == nullptr) {
+    call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  }
+}
+
 void StoreDoor::forward(call::Call& call, const redis::Request& request) {
-  KVF_DCHECK(call.outer_sink == nullptr);
-  call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  intercept(call);
   store_.redis->send(call, request);
 }
 
 void StoreDoor::forward(call::Call& call, const memcache::Request& request) {
-  KVF_DCHECK(call.outer_sink == nullptr);
-  call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  intercept(call);
   store_.memcache->send(call, request);
 }
 

@@ -39,6 +39,8 @@ class StoreDoor final : public call::RedisTarget, public call::Target, public ca
   /// Both outlive it.
   StoreDoor(const OwnStore& store, const RequestPlanner& planner);
 
+  /// For the requests that follow; it speaks the same protocol as the one before.
+  void set_store(const OwnStore& store) noexcept { store_ = store; }
   void set_state(NodeState state);
   /// Whether the state of this node keeps reads, or writes, from it.
   bool is_refused(bool is_write) const noexcept {
@@ -66,10 +68,11 @@ class StoreDoor final : public call::RedisTarget, public call::Target, public ca
   /// Whether `request`, of so many bytes, was refused or has to wait.
   template <typename Request>
   bool hold(call::Call& call, const Request& request, std::size_t bytes);
+  void intercept(call::Call& call);
   void forward(call::Call& call, const redis::Request& request);
   void forward(call::Call& call, const memcache::Request& request);
 
-  const OwnStore store_;
+  OwnStore store_;
   const RequestPlanner& planner_;
   const std::string failure_line_;
   NodeState state_ = NodeState::Normal;

@@ -103,10 +103,14 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "servers",
       .type = ValueType::Servers,
       .doc = "The store of this node: one `host:port:weight [name]` or `/path:weight [name]`. The "
-             "weight means nothing. Required."},
+             "weight means nothing. Required unless `store` is given."},
      [](NodeDraft& draft, const Value& value, Reader& reader) {
        read_store(value, reader, draft);
      }},
+    {{.name = "store",
+      .type = ValueType::Text,
+      .doc = "In place of `servers`: the pool of this file that is the store of this node."},
+     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).store_pool = value.text; }},
     {{.name = "data_store",
       .type = ValueType::Enum,
       .default_text = "0",

@@ -99,15 +99,38 @@ const Node& place_of(const NodeDraft& draft, std::string_view key) {
   return value == nullptr ? *draft.name_node : *value;
 }
 
+/// The store is one server, with keys of the node for it, or a pool, which has its own.
+void check_node_store(const NodeDraft& draft, Reader& reader) {
+  const std::string& pool = draft.file.node.store_pool;
+  const bool has_servers = draft.node->find("servers") != nullptr;
+  if (pool.empty()) {
+    if (!has_servers) {
+      reader.fail(*draft.name_node, "E-missing", "servers", "'servers' is missing",
+                  "add the store of this node, such as \"- 127.0.0.1:6379:1\", or store: POOL");
+    }
+    return;
+  }
+  if (has_servers) {
+    reader.fail(place_of(draft, "store"), "E-dup", "store",
+                "'store' and 'servers' both name the store of this node", "remove one of them");
+  }
+  for (const std::string_view key :
+       {"redis_requirepass", "datastore_connections", "preconnect", "auto_eject_hosts",
+        "server_retry_timeout", "server_failure_limit"}) {
+    if (const Node::Entry* const entry = draft.node->find(key)) {
+      reader.note(Severity::Notice, *entry->key, "N04", key,
+                  fmt::format("'{}' has no effect beside 'store': the keys of pool '{}' hold", key,
+                              printable(pool, 80)));
+    }
+  }
+}
+
 void check_required(const NodeDraft& draft, Reader& reader) {
   if (draft.node->find("listen") == nullptr) {
     reader.fail(*draft.name_node, "E-missing", "listen", "'listen' is missing",
                 "add the address for clients, such as listen: 127.0.0.1:8102");
   }
-  if (draft.node->find("servers") == nullptr) {
-    reader.fail(*draft.name_node, "E-missing", "servers", "'servers' is missing",
-                "add the store of this node, such as \"- 127.0.0.1:6379:1\"");
-  }
+  check_node_store(draft, reader);
   const bool has_others = draft.node->find("dyn_seeds") != nullptr || draft.file.node.has_gossip;
   if (has_others && draft.node->find("dyn_listen") == nullptr) {
     reader.fail(*draft.name_node, "E-missing", "dyn_listen",
@@ -253,14 +276,12 @@ class NodesLoading {
 
  private:
   void read_pools(const Node& root, Reader& reader) {
-    std::vector<const Node*> others;
     for (const Node::Entry& entry : root.entries) {
       if (entry.key->text == kProcessKey || !entry.value->is_mapping()) {
         continue;
       }
       const DialectChoice choice = choose_dialect(*entry.value);
       if (choice.dialect != Dialect::Dynomite) {
-        others.push_back(entry.key);
         continue;
       }
       loaded_.has_ring = true;
@@ -271,16 +292,6 @@ class NodesLoading {
         continue;
       }
       read_node(entry, reader);
-    }
-    for (const Node* other : others) {
-      if (has_node_) {
-        reader.fail(
-            *other, "E-unsupported", "",
-            fmt::format("'{}' stands beside a node of a ring, which is the only pool of its "
-                        "file",
-                        printable(other->text, 80)),
-            "give this pool a file and a server of its own");
-      }
     }
   }
 
@@ -311,7 +322,8 @@ void read_store(const Value& value, Reader& reader, NodeDraft& draft) {
   const Node& list = *value.node;
   if (list.items.size() != 1) {
     reader.fail(list, "E-range", "servers",
-                fmt::format("a node of a ring has exactly one store; {} given", list.items.size()));
+                fmt::format("a node of a ring has exactly one store; {} given", list.items.size()),
+                "for several servers declare a pool beside the node, and write store: POOL");
     return;
   }
   const Node& item = *list.items.front();

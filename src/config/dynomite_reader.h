@@ -1,9 +1,8 @@
 // Reads the files of nodes of a ring: those of Netflix Dynomite, with the key `dyn_o_mite` by
 // custom.
 //
-// A file that has such a pool is about one node, and beside the pool only `kvferry` may stand in
-// it; several files are several nodes. They are read for `kvferry ring` and `kvferry explain`; a
-// server does not take them yet (loader.h).
+// A file that has such a pool is about one node; several files are several nodes. What else stands
+// in it is passed over here, and read for a server by server_loader.h.
 //
 // Errors:   as those of loader.h.
 // Threads:  any thread; load_nodes() reads files and so belongs to the control thread.

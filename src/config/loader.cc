@@ -26,8 +26,17 @@ namespace {
 /// Reads the files of one configuration one after the other into one model.
 class Loading {
  public:
-  /// `has_pools`: not only `kvferry` is read.
-  explicit Loading(bool has_pools = true) noexcept : has_pools_(has_pools) {}
+  Loading() = default;
+  /// `ring` takes the place of the node of a ring that a file has.
+  explicit Loading(PoolConfig ring) : has_ring_(true) {
+    taken_.pools.emplace(ring.name, ring.where);
+    for (const ListenerOptions& listener : ring.listeners) {
+      taken_.addresses.emplace(
+          listener.endpoint.to_string(),
+          TakenNames::Address{fmt::format("pool '{}'", ring.name), ring.where});
+    }
+    model_.pools.push_back(std::move(ring));
+  }
 
   void read(const NamedText& file) {
     if (state_.problems.is_full()) {
@@ -137,7 +146,9 @@ class Loading {
       if (entry.key->text == kProcessKey) {
         reader.leave_pool();
         read_process(entry, reader);
-      } else if (has_pools_) {
+      } else if (has_ring_ && choose_dialect(*entry.value).dialect == Dialect::Dynomite) {
+        refer_to_store(entry, reader);
+      } else {
         read_one_pool(entry, reader);
       }
     }
@@ -150,6 +161,13 @@ class Loading {
     problem.message = "no pools in this file";
     problem.source_line = source.line(1);
     state_.problems.add(std::move(problem));
+  }
+
+  void refer_to_store(const Node::Entry& ring, Reader& reader) const {
+    if (const Node::Entry* const store = ring.value->find("store")) {
+      reader.enter_pool(ring.key->text, Dialect::Dynomite, false);
+      reader.refer_to_pool(*store->value, model_.pools.front().is_redis(), "store");
+    }
   }
 
   void read_one_pool(const Node::Entry& entry, Reader& reader) {
@@ -253,6 +271,9 @@ class Loading {
   void check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
     Problem& problem = reference.problem;
     const bool is_gutter = problem.key == "gutter";
+    const bool is_store = problem.key == "store";
+    const bool is_foreign =
+        pool.protocol != PoolProtocol::Store && pool.is_redis() != reference.is_redis;
     const std::string_view wanted = reference.is_redis ? "redis" : "memcache";
     const std::string_view spoken = reference.is_redis ? "memcache" : "redis";
     if (pool.options.redis.auth_mode == pool::AuthMode::Passthrough) {
@@ -266,7 +287,14 @@ class Loading {
           "pool '{}' cannot stand in for others, since it needs one that does for itself",
           pool.name);
       problem.hint = "give it another on_down";
-    } else if (pool.protocol != PoolProtocol::Store && pool.is_redis() != reference.is_redis) {
+    } else if ((is_gutter || is_store) && pool.is_ring()) {
+      problem.message = fmt::format("'{}' is a ring, which cannot be a {}", pool.name, problem.key);
+      problem.hint = "name a pool of servers, or one with protocol: store";
+    } else if (is_store && is_foreign) {
+      problem.message =
+          fmt::format("pool '{}' speaks {}, and this ring {}", pool.name, spoken, wanted);
+      problem.hint = fmt::format("write data_store: {}, or name another pool", spoken);
+    } else if (is_foreign) {
       problem.message =
           fmt::format("pool '{}' speaks {}, and {} is for clients of {}", pool.name, spoken,
                       is_gutter ? "this one" : "this entry of routes", wanted);
@@ -290,7 +318,9 @@ class Loading {
     for (const auto& [name, pool] : pools) {
       names.push_back(name);
     }
-    reference.problem.hint = hint_for(reference.name, names);
+    reference.problem.hint = reference.problem.key == "store"
+                                 ? "declare it in this file, beside the node"
+                                 : hint_for(reference.name, names);
     state_.problems.add(std::move(reference.problem));
   }
 
@@ -306,7 +336,7 @@ class Loading {
   LoadState state_;
   TakenNames taken_;
   Model model_;
-  bool has_pools_;
+  bool has_ring_ = false;
 };
 
 /// The *.yml files of a directory, sorted; the path itself for anything else.
@@ -381,8 +411,8 @@ Loaded load(const std::vector<std::string>& paths) {
   return load_files(paths, Loading());
 }
 
-Loaded load_process(const std::vector<std::string>& paths) {
-  return load_files(paths, Loading(false));
+Loaded load_beside_ring(const std::vector<std::string>& paths, PoolConfig ring) {
+  return load_files(paths, Loading(std::move(ring)));
 }
 
 }  // namespace kvferry::config

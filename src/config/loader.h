@@ -39,7 +39,8 @@ Loaded load_text(std::string name, std::string text);
 /// Reads `paths` as one configuration; a directory stands for its *.yml files, sorted by name.
 Loaded load(const std::vector<std::string>& paths);
 
-/// The same, of `kvferry` only: for files whose pools others read (server_loader.h).
-Loaded load_process(const std::vector<std::string>& paths);
+/// The same for a file whose node of a ring has been read already (server_loader.h). `ring` stands
+/// for it, and is the first pool of the model.
+Loaded load_beside_ring(const std::vector<std::string>& paths, PoolConfig ring);
 
 }  // namespace kvferry::config

@@ -146,6 +146,12 @@ struct PoolConfig {
   std::vector<std::string> cluster_announce{};  // ... whose nodes are at these addresses.
 
   bool is_redis() const noexcept { return protocol == PoolProtocol::Redis; }
+  /// Not so the embedded store, and a node of a ring whose store is another pool.
+  bool has_servers() const noexcept {
+    return protocol != PoolProtocol::Store && !options.servers.empty();
+  }
+  /// It stands for a node of a ring: whoever names it reaches the whole ring.
+  bool is_ring() const noexcept { return dialect == Dialect::Dynomite; }
 
   /// Leaves positions out, those of servers included, and the dialect, which has done its work.
   friend bool operator==(const PoolConfig& left, const PoolConfig& right);

@@ -10,15 +10,23 @@
 namespace kvferry::config {
 namespace {
 
-constexpr std::array<std::string_view, 16> kDynomiteMarks = {
-    "dyn_listen",        "dyn_seeds",
-    "dyn_seed_provider", "dyn_port",
-    "dyn_connections",   "dyn_read_timeout",
-    "dyn_write_timeout", "tokens",
-    "datacenter",        "rack",
-    "data_store",        "gos_interval",
-    "enable_gossip",     "secure_server_option",
-    "read_consistency",  "write_consistency"};
+constexpr std::array<std::string_view, 17> kDynomiteMarks = {"dyn_listen",
+                                                             "dyn_seeds",
+                                                             "dyn_seed_provider",
+                                                             "dyn_port",
+                                                             "dyn_connections",
+                                                             "dyn_read_timeout",
+                                                             "dyn_write_timeout",
+                                                             "tokens",
+                                                             "datacenter",
+                                                             "rack",
+                                                             "data_store",
+                                                             "gos_interval",
+                                                             "enable_gossip",
+                                                             "secure_server_option",
+                                                             "read_consistency",
+                                                             "write_consistency",
+                                                             "store"};
 
 AddressRules rules_of(Dialect dialect) {
   const bool is_ours = dialect == Dialect::Kvferry;

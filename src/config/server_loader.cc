@@ -58,8 +58,8 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
   }
 }
 
-/// The store of a node, as a pool, with the listeners of the node.
-PoolConfig store_pool(const RingNodeFile& file) {
+/// A node as a pool: its listeners, and the server that is its store, if the node names one.
+PoolConfig ring_pool(const RingNodeFile& file) {
   const NodeConfig& node = file.node;
   PoolConfig pool;
   pool.name = node.name;
@@ -67,7 +67,7 @@ PoolConfig store_pool(const RingNodeFile& file) {
   pool.dialect = Dialect::Dynomite;
   const bool is_redis = node.protocol == cluster::StoreProtocol::Redis;
   pool.protocol = is_redis ? PoolProtocol::Redis : PoolProtocol::Memcache;
-  if (is_redis) {
+  if (is_redis && node.store_pool.empty()) {
     pool.redis_auth = file.store_password;
   }
   pool.listeners.push_back(ListenerOptions{.endpoint = {.host = node.listen.host,
@@ -81,6 +81,9 @@ PoolConfig store_pool(const RingNodeFile& file) {
   options.name = node.name;
   options.protocol = is_redis ? pool::Protocol::Redis : pool::Protocol::Memcached;
   options.redis.databases = 1;
+  if (!node.store_pool.empty()) {
+    return pool;
+  }
   pool::ServerOptions& server = options.servers.emplace_back();
   server.is_unix = !node.store.path.empty();
   server.host = server.is_unix ? node.store.path : node.store.host;
@@ -95,6 +98,16 @@ PoolConfig store_pool(const RingNodeFile& file) {
   return pool;
 }
 
+/// What a node decides of the rest of its file.
+void adjust_to_node(const RingNodeFile& file, Model& model) {
+  for (PoolConfig& pool : model.pools) {
+    if (pool.name == file.node.store_pool) {
+      // In twemproxy's words its failures could not be told from errors of its servers.
+      pool.options.error_style = pool::ErrorStyle::Kvferry;
+    }
+  }
+}
+
 }  // namespace
 
 LoadedServer load_server(const std::vector<std::string>& paths) {
@@ -107,7 +120,11 @@ LoadedServer load_server(const std::vector<std::string>& paths) {
   if (!nodes.has_ring) {
     return server;
   }
-  server.loaded = load_process(paths);
+  if (nodes.nodes.size() == 1) {
+    server.loaded = load_beside_ring(paths, ring_pool(nodes.nodes.front()));
+  } else {
+    server.loaded.problems.clear();  // They only say that this is a node of a ring.
+  }
   std::vector<Problem>& problems = server.loaded.problems;
   problems.insert(problems.end(), nodes.problems.begin(), nodes.problems.end());
   if (nodes.nodes.size() == 1) {
@@ -123,7 +140,7 @@ LoadedServer load_server(const std::vector<std::string>& paths) {
     }
   }
   if (server.loaded.model) {
-    server.loaded.model->pools.push_back(store_pool(nodes.nodes.front()));
+    adjust_to_node(nodes.nodes.front(), *server.loaded.model);
     server.node = std::move(nodes.nodes.front().node);
   }
   return server;

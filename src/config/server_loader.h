@@ -16,8 +16,7 @@ namespace kvferry::config {
 
 struct LoadedServer {
   Loaded loaded{};
-  /// The node of a ring that the server is. The only pool of the model is its store then, whose
-  /// listeners are those of the node.
+  /// The node of a ring that the server is. The first pool of the model stands for it then.
   std::optional<cluster::NodeConfig> node{};
 };
 

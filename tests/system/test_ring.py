@@ -118,7 +118,7 @@ def test_other_nodes_may_ask_a_node_directly(ring):
 
 def test_another_configuration_needs_a_restart(ring):
     server = ring.nodes[0].server
-    server.reload(ring.config(ring.nodes[0], read_consistency="DC_QUORUM"))
+    server.reload(ring.config(ring.nodes[0], hash="md5"))
     server.wait_log("reload failed.*restart it to change it")
     server.reload(ring.config(ring.nodes[0]))
     with ring.nodes[0].client() as client:

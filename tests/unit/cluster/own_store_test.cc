@@ -51,6 +51,16 @@ TEST_F(OwnStoreTest, TellsFailuresInTheWordsOfTheRing) {
   EXPECT_EQ(wrong.bytes, "-WRONGTYPE no\r\n");
 }
 
+TEST_F(OwnStoreTest, LeavesARouteItsPlaceInTheCall) {
+  const RingRequest asked({"SET", "a", "1"});
+  test::Outcome& outcome = client_.make();
+  outcome.call->outer_sink = &client_;
+  door_.send(*outcome.call, asked.request());
+  EXPECT_EQ(outcome.call->sink, &client_);
+  store_.answer("+OK\r\n");
+  EXPECT_EQ(outcome.bytes, "+OK\r\n");
+}
+
 TEST_F(OwnStoreTest, WritesWaitUntilTheNodeResumes) {
   door_.set_state(NodeState::WritesOnly);
   EXPECT_EQ(send({"GET", "a"}).bytes, kRefused);

@@ -68,12 +68,34 @@ TEST_F(ServerLoaderTest, TheProcessIsReadBesideTheNode) {
   EXPECT_EQ(server.loaded.model->process.workers, 3U);
 }
 
-TEST_F(ServerLoaderTest, ANodeIsTheOnlyPoolOfItsFile) {
-  const LoadedServer server =
-      load_server({write("a.yml", "alpha:\n  listen: 127.0.0.1:1\n  servers: [127.0.0.1:2:1]\n" +
-                                      std::string(kNode))});
-  EXPECT_FALSE(server.loaded.model);
-  EXPECT_THAT(server.loaded.text(), HasSubstr("'alpha' stands beside a node of a ring"));
+constexpr std::string_view kOverPool = "ring:\n  listen: 127.0.0.1:8102\n  store: own\n";
+
+TEST_F(ServerLoaderTest, TheStoreOfANodeMayBeAPoolOfItsFile) {
+  for (const char* pool :
+       {"own: {protocol: store}\n", "own: {protocol: redis, servers: ['a:1', 'b:1']}\n"}) {
+    const LoadedServer server = load_server({write("a.yml", std::string(pool).append(kOverPool))});
+    ASSERT_TRUE(server.loaded.model) << server.loaded.text();
+    ASSERT_EQ(server.loaded.model->pools.size(), 2U);
+    EXPECT_TRUE(server.loaded.model->pools.front().is_ring());
+    EXPECT_FALSE(server.loaded.model->pools.front().has_servers());
+    EXPECT_EQ(server.node->store_name(), "own");
+  }
+}
+
+TEST_F(ServerLoaderTest, SaysWhatDoesNotFitANode) {
+  const auto told = [&](std::string_view rest) {
+    return load_server({write("a.yml", std::string(kOverPool).append(rest))}).loaded.text();
+  };
+  EXPECT_THAT(told(""), HasSubstr("a.yml:3:10: error: pool 'ring': there is no pool 'own'"));
+  EXPECT_THAT(told("  servers: ['a:1:1']\n"), HasSubstr("remove one of them"));
+  EXPECT_THAT(told("own: {protocol: memcache, servers: ['a:1']}\n"),
+              HasSubstr("write data_store: memcache"));
+  EXPECT_THAT(told("own: {protocol: store, listen: '127.0.0.1:8102'}\n"),
+              HasSubstr("already used by pool 'ring'"));
+  EXPECT_THAT(told("  preconnect: true\nown: {protocol: store}\n"),
+              HasSubstr("'preconnect' has no effect beside 'store'"));
+  EXPECT_THAT(load_server({write("a.yml", "ring: {listen: 'a:1', store: ring}\n")}).loaded.text(),
+              HasSubstr("'ring' is a ring, which cannot be a store"));
 }
 
 TEST_F(ServerLoaderTest, AServerIsOneNode) {
