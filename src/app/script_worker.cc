@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <fmt/format.h>
 
+#include "app/worker_node.h"
 #include "pool/mcp_pool.h"
 
 namespace kvferry::app {
@@ -77,6 +78,11 @@ std::unique_ptr<call::Target> ScriptWorker::make_pool(const lua::ConfigValue::Po
 
 call::RedisTarget& ScriptWorker::find_redis_pool(const std::string& name) {
   return setup_.redis_pools.find(name);
+}
+
+route::RouteChild ScriptWorker::find_ring(bool is_redis, const cluster::LevelOverride& levels) {
+  WorkerNode::Door& door = setup_.node.door(levels);
+  return is_redis ? route::RouteChild{.redis = &door} : route::RouteChild{.target = &door};
 }
 
 bool ScriptWorker::find_text(std::uint64_t id, Text which, std::string& text) const {

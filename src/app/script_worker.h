@@ -32,6 +32,8 @@
 
 namespace kvferry::app {
 
+class WorkerNode;
+
 /// Counters of the scripts of one worker.
 struct ScriptFigures {
   lua::ScriptStats stats;
@@ -80,6 +82,7 @@ class ScriptWorker final : private lua::PoolMaker,
     call::RedisTarget& redis_local;
     PoolDoors& pools;  // Those of the configuration file.
     RedisPoolDoors& redis_pools;
+    WorkerNode& node;
     const front::ClientRegistry& clients;
     const WorkerRedis& redis_host;
     route::WriteGenerations& writes;
@@ -112,6 +115,7 @@ class ScriptWorker final : private lua::PoolMaker,
   std::unique_ptr<call::Target> make_pool(const lua::ConfigValue::Pool& pool) override;
   call::Target& find_pool(const std::string& name) override { return setup_.pools.find(name); }
   call::RedisTarget& find_redis_pool(const std::string& name) override;
+  route::RouteChild find_ring(bool is_redis, const cluster::LevelOverride& levels) override;
 
   // lua::RedisClients
   bool find_text(std::uint64_t id, Text which, std::string& text) const override;

@@ -272,7 +272,7 @@ void Server::open_scripts(const config::Model& model) {
       .tls_monitor = tls_watch_.get()});
 }
 
-/// What mcp.named_pool finds.
+/// What mcp.named_pool and mcp.ring find.
 lua::NamedPool::Kind Server::find_script_pool(const std::string& name) const {
   using Kind = lua::NamedPool::Kind;
   const config::PoolConfig* const pool =
@@ -280,6 +280,9 @@ lua::NamedPool::Kind Server::find_script_pool(const std::string& name) const {
                          : (first_model_ == nullptr ? model_ : *first_model_).find_pool(name);
   if (pool == nullptr) {
     return Kind::None;
+  }
+  if (pool->is_ring()) {
+    return pool->is_redis() ? Kind::RedisRing : Kind::MemcachedRing;
   }
   return pool->protocol == config::PoolProtocol::Store ? Kind::Store
          : pool->is_redis()                            ? Kind::Redis

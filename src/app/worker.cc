@@ -180,6 +180,7 @@ void Worker::run(const std::function<void(base::Result<void>)>& on_started) {
                             .redis_local = *room_->redis_store_target,
                             .pools = room_->doors,
                             .redis_pools = room_->redis_doors,
+                            .node = room_->node,
                             .clients = *setup_.clients,
                             .redis_host = room_->redis_host,
                             .writes = *setup_.writes,

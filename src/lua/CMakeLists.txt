@@ -29,6 +29,7 @@ kvferry_library(lua
     log_line.cc
     memory_profile.cc
     mutator_binding.cc
+    named_pools.cc
     native_hook.cc
     passed_gets.cc
     plain_function.cc
@@ -42,6 +43,7 @@ kvferry_library(lua
     redis_value.cc
     reply_binding.cc
     request_binding.cc
+    ring_levels.cc
     router.cc
     script_slot.cc
     script_slot_run.cc
@@ -68,6 +70,7 @@ kvferry_library(lua
     hooks.h
     log_line.h
     memory_profile.h
+    named_pools.h
     native_hook.h
     passed_gets.h
     routelib.h
@@ -76,6 +79,7 @@ kvferry_library(lua
     redis_hooks.h
     redis_objects.h
     redis_pools.h
+    ring_levels.h
     router.h
     script_slot.h
     script_stats.h
@@ -85,7 +89,7 @@ kvferry_library(lua
     vm.h
     watchdog.h
     worker_state.h
-  DEPS base net memcache call pool store redis redis_commands route
+  DEPS base net memcache call pool store redis redis_commands ring route
   TESTS
     allocation_failure_test.cc
     config_state_test.cc

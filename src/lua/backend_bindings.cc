@@ -6,6 +6,7 @@
 
 #include "lua/config_numbers.h"
 #include "lua/config_state.h"
+#include "lua/named_pools.h"
 #include "lua/redis_pools.h"
 #include "lua/stack.h"
 #include "pool/key_hash.h"
@@ -401,38 +402,11 @@ int make_pool(lua_State* lua) {
   return 1;
 }
 
-// Pools that the configuration file declares.
-
-int collect_named_pool(lua_State* lua) {
-  std::destroy_at(static_cast<ConfigValue::Named*>(lua_touserdata(lua, 1)));
-  return 0;
-}
-
-int find_named_pool(lua_State* lua) {
-  const std::string_view name = check_text(lua, 1);
-  void* memory = lua_newuserdatauv(lua, sizeof(ConfigValue::Named), 0);
-  auto* const pointer = std::construct_at(static_cast<ConfigValue::Named*>(memory));
-  luaL_setmetatable(lua, kConfigNamedPoolType);
-  {
-    auto found = std::make_shared<NamedPool>(NamedPool{.name = std::string(name)});
-    found->kind = config_state_of(lua).host().find_pool(found->name);
-    *pointer = std::move(found);
-  }
-  if ((*pointer)->kind == NamedPool::Kind::None) {
-    return raise_format(lua, "mcp.named_pool: there is no pool '%s' in the configuration file",
-                        lua_tostring(lua, 1));
-  }
-  return 1;
-}
-
-constexpr luaL_Reg kNamedPoolMeta[] = {{"__gc", &collect_named_pool}, {nullptr, nullptr}};
 constexpr luaL_Reg kBackendMeta[] = {{"__gc", &collect_backend}, {nullptr, nullptr}};
 constexpr luaL_Reg kConfigPoolMeta[] = {{"__gc", &collect_config_pool}, {nullptr, nullptr}};
 constexpr luaL_Reg kRedisPoolMeta[] = {{"__gc", &collect_redis_pool}, {nullptr, nullptr}};
-constexpr luaL_Reg kBackendFunctions[] = {{"backend", &make_backend},
-                                          {"named_pool", &find_named_pool},
-                                          {"pool", &make_pool},
-                                          {nullptr, nullptr}};
+constexpr luaL_Reg kBackendFunctions[] = {
+    {"backend", &make_backend}, {"pool", &make_pool}, {nullptr, nullptr}};
 
 /// Those of twemproxy, beside hash_xxhash.
 constexpr std::pair<const char*, pool::HashKind> kHashes[] = {
@@ -488,7 +462,7 @@ void define_backends(lua_State* lua) {
   define_type(lua, kConfigBackendType, kNoFunctions, kBackendMeta);
   define_type(lua, kConfigPoolType, kNoFunctions, kConfigPoolMeta);
   define_type(lua, kConfigRedisPoolType, kNoFunctions, kRedisPoolMeta);
-  define_type(lua, kConfigNamedPoolType, kNoFunctions, kNamedPoolMeta);
+  define_named_pools(lua);
   luaL_setfuncs(lua, kBackendFunctions, 0);
 }
 

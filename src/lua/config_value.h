@@ -14,6 +14,7 @@
 #include <lua.hpp>
 
 #include "base/result.h"
+#include "cluster/consistency.h"
 #include "pool/mcp_options.h"
 #include "route/token_bucket.h"
 
@@ -38,9 +39,12 @@ struct ScriptRedisPool {
 
 /// A pool that the configuration file of the process declares.
 struct NamedPool {
-  enum class Kind : std::uint8_t { None, Memcached, Redis, Store };
+  enum class Kind : std::uint8_t { None, Memcached, Redis, Store, MemcachedRing, RedisRing };
   std::string name;
-  Kind kind = Kind::None;  // None: there is no such pool.
+  Kind kind = Kind::None;           // None: there is no such pool.
+  cluster::LevelOverride levels{};  // Of a ring.
+
+  bool is_ring() const noexcept { return kind == Kind::MemcachedRing || kind == Kind::RedisRing; }
 };
 
 struct ConfigValue {

@@ -64,6 +64,7 @@ int new_handle(lua_State* lua) {
     luaL_checktype(lua, 3, LUA_TTABLE);
     lua_getfield(lua, 3, "mirror");
     target.is_mirror = lua_toboolean(lua, -1) != 0;
+    Vm::owner_of<WorkerState>(lua).take_ring_levels(lua, 2, 3, target.child);
   }
   generator.push_anchors(lua);
   lua_pushvalue(lua, 2);

@@ -7,6 +7,7 @@
 #include "lua/boxes.h"
 #include "lua/log_line.h"
 #include "lua/native_hook.h"
+#include "lua/ring_levels.h"
 #include "lua/router.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
@@ -30,6 +31,7 @@ struct PoolBox {
   route::RouteChild child;
   std::unique_ptr<call::Target> owned;
   ConfigValue::RedisPool redis;  // Which exists for as long as somebody holds this.
+  ConfigValue::Named ring;       // Null: it is none.
 };
 
 int collect_pool(lua_State* lua) {
@@ -342,6 +344,17 @@ const route::RouteChild* WorkerState::child_at(lua_State* lua, int index) {
   return box == nullptr ? nullptr : &static_cast<const PoolBox*>(box)->child;
 }
 
+void WorkerState::take_ring_levels(lua_State* lua, int index, int options,
+                                   route::RouteChild& child) {
+  const auto* const box = static_cast<const PoolBox*>(luaL_testudata(lua, index, kPoolType));
+  if (box != nullptr && box->ring != nullptr) {
+    child = setup_.pools.find_ring(box->ring->kind == NamedPool::Kind::RedisRing,
+                                   read_ring_levels(lua, options, box->ring->levels));
+  } else if (read_ring_levels(lua, options, {}) != cluster::LevelOverride()) {
+    raise(lua, "read and write are options for handles of a ring only");
+  }
+}
+
 void WorkerState::push_pool(const ConfigValue::Pool& pool) {
   std::unique_ptr<call::Target> target = setup_.pools.make_pool(pool);
   // A pool that was collected may have had the same address.
@@ -363,13 +376,19 @@ void WorkerState::push_redis_pool(const ConfigValue::RedisPool& pool) {
 }
 
 void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
-  route::RouteChild& child = push_pool_box(main()).child;
+  PoolBox& box = push_pool_box(main());
+  route::RouteChild& child = box.child;
   switch (pool->kind) {
     case NamedPool::Kind::Memcached:
       child.target = &setup_.pools.find_pool(pool->name);
       break;
     case NamedPool::Kind::Redis:
       child.redis = &setup_.pools.find_redis_pool(pool->name);
+      break;
+    case NamedPool::Kind::MemcachedRing:
+    case NamedPool::Kind::RedisRing:
+      child = setup_.pools.find_ring(pool->kind == NamedPool::Kind::RedisRing, pool->levels);
+      box.ring = pool;
       break;
     case NamedPool::Kind::Store:
     case NamedPool::Kind::None:

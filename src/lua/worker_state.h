@@ -106,6 +106,11 @@ class PoolMaker {
   /// the worker.
   virtual call::Target& find_pool(const std::string& name) = 0;
   virtual call::RedisTarget& find_redis_pool(const std::string& name) = 0;
+  /// The ring of the process, for requests of its protocol at `levels`; it lives as long as the
+  /// worker. Asked only where ConfigHost::find_pool() has told of one.
+  virtual route::RouteChild find_ring(bool /*is_redis*/, const cluster::LevelOverride& /*levels*/) {
+    return {};
+  }
 
  protected:
   ~PoolMaker() = default;
@@ -237,6 +242,9 @@ class WorkerState final : private ConfigObjects {
 
   /// The pool, the local cache or the native route at `index` as a target; null when it is none.
   const route::RouteChild* child_at(lua_State* lua, int index);
+  /// Makes `child` the ring at `index` with the levels of the table at `options`. Raises when that
+  /// has levels, and there is something else at `index`.
+  void take_ring_levels(lua_State* lua, int index, int options, route::RouteChild& child);
   static bool is_router(lua_State* lua, int index);
   /// Stages a hook whose target is at the top of the stack, and keeps it alive.
   void stage(lua_State* lua, StagedHook hook);

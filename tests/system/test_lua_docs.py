@@ -217,8 +217,8 @@ def names_of_section(title):
 
 def test_every_function_has_an_example():
     text = "\n".join(each.values[0] for each in blocks())
-    # named_pool needs a YAML file beside the script: test_redis_lua_yaml.py.
-    names = ["mcp." + name for name in names_of_section("21.") if name not in ("mcp", "await", "funcgenbare_new", "named_pool")]
+    # named_pool and ring need a YAML file beside the script: test_redis_lua_yaml.py, test_ring_lua.py.
+    names = ["mcp." + name for name in names_of_section("21.") if name not in ("mcp", "await", "funcgenbare_new", "named_pool", "ring")]
     assert len(names) > 45
     methods = re.findall(r"`(?:req|res|rctx|fgen):([a-z_]+)", DOCUMENT.read_text())
     assert len(set(methods)) > 35

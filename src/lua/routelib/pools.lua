@@ -76,7 +76,21 @@ do
         return made
     end
 
+    local function make_ring(name, where, spec)
+        if spec.backends ~= nil then
+            lib.fail(where, "pools: %s: a ring has no backends", name)
+        end
+        local done, made = pcall(mcp.ring, spec.ring, spec.options)
+        if not done then
+            lib.fail(where, "pools: %s: %s", name, made)
+        end
+        return made
+    end
+
     local function make_pool(name, where, spec)
+        if spec.ring ~= nil then
+            return make_ring(name, where, spec)
+        end
         local backends = {}
         for i, given in ipairs(lib.check_table(where, "pools: " .. name .. ": backends",
                                                spec.backends)) do
