@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "cluster/throttle.h"
 #include "net/tls_context.h"
 #include "protocol/dnode/session_key.h"
 
@@ -82,6 +83,9 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
   std::unique_ptr<NodeKeeper> keeper(new NodeKeeper(context));
   auto plan = std::make_shared<NodePlan>();
   plan->config = config;
+  if (config.remote_messages_per_second != 0) {
+    plan->remote_rate = std::make_shared<cluster::MessageRate>(config.remote_messages_per_second);
+  }
   plan->levels = {.read = config.read_consistency, .write = config.write_consistency};
   if (auto made = keeper->set_places(places_of(config), *plan); !made) {
     return std::move(made).error();

@@ -95,6 +95,7 @@ kvferry_library(peer
     peer_service.cc
     peer_session.cc
     peer_wire.cc
+    throttle.cc
   HEADERS
     message_meter.h
     peer_link.h
@@ -104,6 +105,7 @@ kvferry_library(peer
     peer_stats.h
     peer_wire.h
     slot_queue.h
+    throttle.h
   DEPS base net dnode resp memcache redis_commands call cluster pool
   TESTS
     message_meter_test.cc
@@ -111,7 +113,8 @@ kvferry_library(peer
     peer_service_test.cc
     peer_session_test.cc
     peer_wire_test.cc
-    slot_queue_test.cc)
+    slot_queue_test.cc
+    throttle_test.cc)
 
 # The ring as a target of requests.
 kvferry_library(coordinator

@@ -35,6 +35,12 @@ bool is_redis(const NodeConfig& config) {
   return config.protocol == StoreProtocol::Redis;
 }
 
+PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc) {
+  const PeerTimes usual = default_peer_times(config.timeout, is_same_dc);
+  return {.read = config.peer_read_timeout.value_or(usual.read),
+          .write = config.peer_write_timeout.value_or(usual.write)};
+}
+
 bool is_level_command(std::string_view name) {
   const auto upper = [](char byte) {
     return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
@@ -169,7 +175,10 @@ std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::u
   peer->node = std::make_unique<PeerNode>(
       static_cast<PeerNodeHost&>(*this), context_.loop, stats_, options,
       is_same_dc ? config.local_peer_connections : config.remote_peer_connections,
-      default_peer_times(config.timeout, is_same_dc), seed);
+      peer_times_of(config, is_same_dc), seed);
+  if (!is_same_dc && plan.remote_rate != nullptr) {
+    peer->node->throttle(context_.loop, plan.remote_rate);
+  }
   peers_.push_back(peer);
   peer->node->start();
   return peer;

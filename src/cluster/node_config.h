@@ -83,10 +83,10 @@ struct NodeConfig {
   Consistency write_consistency = Consistency::DcOne;
   std::vector<BucketType> bucket_types{};
   std::string default_bucket_type{};
-  base::Millis timeout{5000};  // Of the store; peers get more.
-  base::Millis peer_read_timeout{10'000};
-  base::Millis peer_write_timeout{10'000};
-  std::uint32_t remote_messages_per_second = 50'000;
+  base::Millis timeout{5000};                       // Of the store; peers get more.
+  std::optional<base::Millis> peer_read_timeout{};  // None: it follows from `timeout`.
+  std::optional<base::Millis> peer_write_timeout{};
+  std::uint32_t remote_messages_per_second = 0;  // 0: no limit.
 
   // Connections.
   std::uint32_t store_connections = 1;
@@ -100,8 +100,6 @@ struct NodeConfig {
   // Secrets between nodes.
   SecureOption secure = SecureOption::None;
   std::string pem_key_file = "conf/dynomite.pem";
-  std::string recon_key_file = "conf/recon_key.pem";
-  std::string recon_iv_file = "conf/recon_iv.pem";
   PeerTls peer_tls{};
   /// For peers of one datacenter each, in the order of the file.
   std::vector<std::pair<std::string, PeerTls>> peer_tls_profiles{};
@@ -110,12 +108,6 @@ struct NodeConfig {
   // What a copy has missed.
   bool repairs_reads = false;
   bool has_hints = false;
-  base::Seconds hint_ttl{86'400};
-  std::uint64_t hint_bytes_max = std::uint64_t{64} << 20;
-  base::Millis hint_interval{30'000};
-  base::Seconds repair_interval{300};
-
-  base::Millis stats_interval{30'000};
 
   /// "10.0.0.1:8101": what others know the node by; the address for clients when it has no other.
   std::string label() const;

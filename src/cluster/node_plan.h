@@ -22,6 +22,8 @@ class RingKey;
 
 namespace kvferry::cluster {
 
+class MessageRate;
+
 /// Where to reach a node of the ring.
 struct PeerPlace {
   std::string host{};  // As configured.
@@ -45,7 +47,8 @@ struct NodePlan {
   Levels levels{};                      // Those of config, until an operator has changed them.
   RingPart whole{};
   RingPart datacenter{};  // That of this node, for writes that other datacenters pass on.
-  std::shared_ptr<const Ring> shadow{};  // `whole` under distribution_shadow; null: none.
+  std::shared_ptr<const Ring> shadow{};        // `whole` under distribution_shadow; null: none.
+  std::shared_ptr<MessageRate> remote_rate{};  // To other datacenters; null: no limit.
   std::vector<PeerPlace> places{};
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: nothing is encrypted the old way.
   net::TlsContextPtr peer_tls{};                     // Towards other nodes; null: none.

@@ -1,5 +1,7 @@
 #include "cluster/peer_node.h"
 
+#include <utility>
+
 #include "base/check.h"
 #include "pool/request_bytes.h"
 #include "protocol/redis_commands/request.h"
@@ -31,6 +33,12 @@ PeerNode::PeerNode(PeerNodeHost& host, net::Loop& loop, PeerStats& stats,
   }
 }
 
+void PeerNode::throttle(net::Loop& loop, std::shared_ptr<MessageRate> rate) {
+  throttle_ = std::make_unique<Throttle>(loop, std::move(rate),
+                                         Throttle::Send::to<&PeerNode::transmit>(this),
+                                         Throttle::Refuse::to<&PeerNode::refuse_unsent>(this));
+}
+
 void PeerNode::start() {
   for (const auto& link : links_) {
     link->start();
@@ -40,6 +48,9 @@ void PeerNode::start() {
 void PeerNode::stop() {
   for (const auto& link : links_) {
     link->stop();
+  }
+  if (throttle_ != nullptr) {
+    throttle_->refuse_all();
   }
 }
 
@@ -96,12 +107,21 @@ void PeerNode::Door::send(call::Call& call, const memcache::Request& request) {
 
 void PeerNode::send(call::Call& call, std::string_view bytes, bool is_write,
                     dnode::FrameType type) {
+  const base::Millis time_max = is_write ? times_.write : times_.read;
+  if (throttle_ != nullptr && failure() == Failure::None) {
+    throttle_->send(call, bytes, type, time_max);
+  } else {
+    transmit(call, bytes, type, time_max);
+  }
+}
+
+void PeerNode::transmit(call::Call& call, std::string_view bytes, dnode::FrameType type,
+                        base::Millis time_max) {
   PeerLink* const link = is_down_ ? nullptr : find_link(call.lane);
   if (link == nullptr) {
     refuse(call, failure());
     return;
   }
-  const base::Millis time_max = is_write ? times_.write : times_.read;
   if (const auto refusal = link->send(call, type, bytes, time_max)) {
     refuse(call, *refusal);
   }

@@ -21,6 +21,7 @@
 #include "call/redis_target.h"
 #include "cluster/failure.h"
 #include "cluster/peer_link.h"
+#include "cluster/throttle.h"
 
 namespace kvferry::cluster {
 
@@ -52,6 +53,8 @@ class PeerNode final : public PeerLinkHost {
   /// No call may be outstanding.
   ~PeerNode() = default;
 
+  /// Requests keep to `rate`, which others may share. Before start().
+  void throttle(net::Loop& loop, std::shared_ptr<MessageRate> rate);
   void start();
   /// Fails what is outstanding, and rests until start().
   void stop();
@@ -87,13 +90,17 @@ class PeerNode final : public PeerLinkHost {
 
   /// `bytes` are those of the whole request.
   void send(call::Call& call, std::string_view bytes, bool is_write, dnode::FrameType type);
+  void transmit(call::Call& call, std::string_view bytes, dnode::FrameType type,
+                base::Millis time_max);
   void refuse(call::Call& call, Failure failure) const;
+  void refuse_unsent(call::Call& call) const { refuse(call, Failure::NotConnected); }
   /// The one for calls of `lane`, or another one that stands; null: none does.
   PeerLink* find_link(std::uint64_t lane) const;
 
   PeerNodeHost& host_;
   PeerTimes times_;
   std::vector<std::unique_ptr<PeerLink>> links_;
+  std::unique_ptr<Throttle> throttle_;  // Null: there is no limit.
   Door store_door_{*this, dnode::FrameType::Request};
   Door forward_door_{*this, dnode::FrameType::Forward};
   std::string scratch_;  // A request without the words that would keep the other node silent.

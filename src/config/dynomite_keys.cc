@@ -13,7 +13,6 @@ namespace kvferry::config {
 namespace {
 
 using base::Millis;
-using base::Seconds;
 using cluster::NodeConfig;
 
 constexpr std::int64_t kBytesMax = std::int64_t{1} << 40;
@@ -27,8 +26,8 @@ constexpr std::array<std::string_view, 14> kNodeHashWords = {
 constexpr std::array<std::string_view, 6> kNodeDistributionWords = {
     "vnode", "random_slicing", "random-slicing", "ketama", "modula", "random"};
 constexpr std::size_t kFirstLegacyWord = 3;
-constexpr std::array<std::string_view, 5> kDataStoreWords = {"0", "redis", "valkey", "1",
-                                                             "memcache"};
+constexpr std::array<std::string_view, 6> kDataStoreWords = {"0", "redis",    "valkey",
+                                                             "1", "memcache", "memcached"};
 constexpr std::size_t kFirstMemcacheWord = 3;
 constexpr std::array<std::string_view, 3> kLaterDataStoreWords = {"2", "noxu", "dyniak"};
 // In the order of cluster::SeedProvider.
@@ -39,6 +38,11 @@ constexpr std::array<std::string_view, 1> kLaterSeedProviderWords = {"etcd_provi
 constexpr std::array<std::string_view, 4> kSecureWords = {"none", "rack", "datacenter", "all"};
 constexpr std::array<std::string_view, 5> kNodeLogWords = {"default", "rfc5424", "rfc3164", "json",
                                                            "ndjson"};
+constexpr std::size_t kFirstJsonWord = 3;
+constexpr std::array<std::string_view, 1> kTransportWords = {"tcp"};
+constexpr std::array<std::string_view, 1> kLaterTransportWords = {"quic"};
+constexpr std::array<std::string_view, 1> kMembershipWords = {"gossip"};
+constexpr std::array<std::string_view, 1> kLaterMembershipWords = {"swim"};
 constexpr std::array<std::string_view, 1> kNodeDialectWords = {"dynomite"};
 
 NodeConfig& config(NodeDraft& draft) {
@@ -63,7 +67,7 @@ cluster::Distribution distribution_of(const Value& value, Reader& reader) {
   return value.choice == 0 ? cluster::Distribution::Vnode : cluster::Distribution::RandomSlicing;
 }
 
-void note_idle(const Value& value, Reader& reader) {
+void ignore_key(NodeDraft& /*draft*/, const Value& value, Reader& reader) {
   reader.note(Severity::Notice, *value.key_node, "N04", value.info->name,
               "'" + std::string(value.info->name) + "' has no effect");
 }
@@ -96,10 +100,8 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .least = 1,
       .most = kDayMillis,
       .default_text = "30s",
-      .doc = "How often figures are summed up."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).stats_interval = Millis(value.number);
-     }},
+      .doc = "No effect: figures are summed up when they are asked for."},
+     &ignore_key},
     {{.name = "servers",
       .type = ValueType::Servers,
       .doc = "The store of this node: one `host:port:weight [name]` or `/path:weight [name]`. The "
@@ -266,8 +268,8 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
-      .default_text = "10s",
-      .doc = "How long another node may take for a read."},
+      .doc = "How long another node may take for a read. Unless given: `timeout` and 200 ms more, "
+             "or 5 s more in another datacenter."},
      [](NodeDraft& draft, const Value& value, Reader&) {
        config(draft).peer_read_timeout = Millis(value.number);
      }},
@@ -275,8 +277,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
-      .default_text = "10s",
-      .doc = "How long another node may take for a write."},
+      .doc = "How long another node may take for a write. Unless given: 20 s more than that."},
      [](NodeDraft& draft, const Value& value, Reader&) {
        config(draft).peer_write_timeout = Millis(value.number);
      }},
@@ -284,8 +285,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
-      .default_text = "50000",
-      .doc = "Requests that go to other datacenters in a second."},
+      .doc = "Most requests that go to other datacenters in a second. Unless given: no limit."},
      [](NodeDraft& draft, const Value& value, Reader&) {
        config(draft).remote_messages_per_second = to_u32(value);
      }},
@@ -335,7 +335,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "preconnect",
       .type = ValueType::Bool,
       .default_text = "true",
-      .doc = "Connect to the store and to all nodes at start."},
+      .doc = "Connect to the store at start. Other nodes are always connected to."},
      [](NodeDraft& draft, const Value& value, Reader&) { config(draft).preconnect = value.flag; }},
     {{.name = "auto_eject_hosts",
       .type = ValueType::Bool,
@@ -382,18 +382,14 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .default_text = "conf/recon_key.pem",
-      .doc = "Key for repairs between nodes."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).recon_key_file = value.text;
-     }},
+      .doc = "No effect: nodes do not compare their copies."},
+     &ignore_key},
     {{.name = "recon_iv_file",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .default_text = "conf/recon_iv.pem",
-      .doc = "Start value for it."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).recon_iv_file = value.text;
-     }},
+      .doc = "No effect: the same."},
+     &ignore_key},
     {{.name = "peer_tls_cert",
       .type = ValueType::Text,
       .most = kPathBytesMax,
@@ -441,7 +437,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .most = kMillion,
       .default_text = "200000",
       .doc = "No effect: memory is limited by bytes here."},
-     [](NodeDraft&, const Value& value, Reader& reader) { note_idle(value, reader); }},
+     &ignore_key},
     {{.name = "read_repairs_enabled",
       .type = ValueType::Bool,
       .default_text = "false",
@@ -459,62 +455,72 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .least = 1,
       .most = kInt32Max,
       .default_text = "86400",
-      .doc = "How long they are kept."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).hint_ttl = Seconds(value.number);
-     }},
+      .doc = "No effect: no hints are kept."},
+     &ignore_key},
     {{.name = "hint_store_max_bytes",
       .type = ValueType::Int,
       .least = 1,
       .most = kBytesMax,
       .default_text = "67108864",
-      .doc = "How many bytes of them."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).hint_bytes_max = static_cast<std::uint64_t>(value.number);
-     }},
+      .doc = "No effect: the same."},
+     &ignore_key},
     {{.name = "hint_drain_interval_ms",
       .type = ValueType::Int,
       .least = 1,
       .most = kDayMillis,
       .default_text = "30000",
-      .doc = "How often it is tried to deliver them."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).hint_interval = Millis(value.number);
-     }},
+      .doc = "No effect: the same."},
+     &ignore_key},
     {{.name = "recon_interval_seconds",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .default_text = "300",
-      .doc = "How often nodes compare what they have."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).repair_interval = Seconds(value.number);
-     }},
+      .doc = "No effect: nodes do not compare their copies."},
+     &ignore_key},
     {{.name = "dyn_connections",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .default_text = "100",
-      .doc = "No effect, as in Dynomite."},
-     [](NodeDraft&, const Value&, Reader&) {}},
+      .doc = "No effect: Dynomite ignores it too."},
+     &ignore_key},
     {{.name = "server_connections",
       .type = ValueType::Int,
       .most = kInt32Max,
       .doc = "No effect; `datastore_connections` took its place."},
-     [](NodeDraft&, const Value& value, Reader& reader) { note_idle(value, reader); }},
+     &ignore_key},
     {{.name = "log_format",
       .type = ValueType::Enum,
       .default_text = "default",
-      .doc = "No effect; `kvferry: log:` has it.",
+      .doc = "json and ndjson: one JSON object a line. The formats of syslog have no effect.",
       .choices = kNodeLogWords},
-     [](NodeDraft&, const Value& value, Reader& reader) { note_idle(value, reader); }},
-    {{.name = "observability", .type = ValueType::Mapping, .doc = "No effect."},
-     [](NodeDraft&, const Value& value, Reader& reader) { note_idle(value, reader); }},
+     [](NodeDraft& draft, const Value& value, Reader& reader) {
+       draft.file.logs_json = value.choice >= kFirstJsonWord;
+       if (value.choice != 0 && !draft.file.logs_json) {
+         ignore_key(draft, value, reader);
+       }
+     }},
+    {{.name = "transport",
+      .type = ValueType::Enum,
+      .doc = "Between nodes.",
+      .choices = kTransportWords,
+      .later_choices = kLaterTransportWords},
+     [](NodeDraft&, const Value&, Reader&) {}},
+    {{.name = "membership",
+      .type = ValueType::Enum,
+      .doc = "How nodes learn of each other.",
+      .choices = kMembershipWords,
+      .later_choices = kLaterMembershipWords},
+     [](NodeDraft&, const Value&, Reader&) {}},
+    {{.name = "hint_dir", .type = ValueType::Text, .doc = "No effect."}, &ignore_key},
+    {{.name = "search_index_dir", .type = ValueType::Text, .doc = "No effect."}, &ignore_key},
+    {{.name = "observability", .type = ValueType::Mapping, .doc = "No effect."}, &ignore_key},
     {{.name = "noxu_path",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "No effect: the path of a store that is not here."},
-     [](NodeDraft&, const Value& value, Reader& reader) { note_idle(value, reader); }},
+     &ignore_key},
     {{.name = "riak",
       .type = ValueType::Mapping,
       .doc = "Only an empty mapping: its protocol is not here."},

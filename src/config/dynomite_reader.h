@@ -30,6 +30,7 @@ inline constexpr std::size_t kNodeSeedsMax = 4096;
 struct RingNodeFile {
   cluster::NodeConfig node{};
   Secret store_password{};
+  bool logs_json = false;
   Position where{};
 };
 

@@ -1,6 +1,7 @@
 #include "config/server_loader.h"
 
 #include <fmt/format.h>
+#include <limits>
 #include <string_view>
 #include <utility>
 
@@ -93,13 +94,17 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   options.server_connections = node.store_connections;
   options.preconnect = node.preconnect;
   options.timeout = node.timeout;
-  options.failure_limit = node.failure_limit;
+  options.failure_limit =
+      node.ejects ? node.failure_limit : std::numeric_limits<std::uint32_t>::max();
   options.retry_timeout = node.retry_timeout;
   return pool;
 }
 
 /// What a node decides of the rest of its file.
 void adjust_to_node(const RingNodeFile& file, Model& model) {
+  if (file.logs_json) {
+    model.process.log.format = base::LogFormat::Json;
+  }
   for (PoolConfig& pool : model.pools) {
     if (pool.name == file.node.store_pool) {
       // In twemproxy's words its failures could not be told from errors of its servers.

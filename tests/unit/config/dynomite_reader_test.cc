@@ -170,6 +170,17 @@ TEST(DynomiteReader, SaysWhatIsWrongAndWhere) {
   EXPECT_EQ(problems(with("  tockens: '1'\n")), "E-unknown:7");
 }
 
+TEST(DynomiteReader, NamesEachKeyThatHasNoEffect) {
+  for (const char* line :
+       {"  stats_interval: 5\n", "  dyn_connections: 1\n", "  recon_key_file: a\n",
+        "  hint_ttl_seconds: 1\n", "  hint_dir: a\n", "  log_format: rfc5424\n"}) {
+    EXPECT_EQ(problems(with(line)), "N04:7") << line;
+  }
+  EXPECT_EQ(problems(with("  transport: tcp\n  membership: gossip\n  data_store: memcached\n")),
+            "");
+  EXPECT_EQ(problems(with("  transport: quic\n")), "E-unsupported:7");
+}
+
 TEST(DynomiteReader, RefusesTokensThatDynomiteWouldReadAsSomethingElse) {
   for (const std::string_view tokens : {"4294967296", "-5", "abc", "1,,2", "1, 2", "00"}) {
     const LoadedNodes loaded = load("n:\n  listen: 127.0.0.1:1\n  tokens: '" + std::string(tokens) +

@@ -98,6 +98,14 @@ TEST_F(ServerLoaderTest, SaysWhatDoesNotFitANode) {
               HasSubstr("'ring' is a ring, which cannot be a store"));
 }
 
+TEST_F(ServerLoaderTest, KeysOfTheNodeReachItsStoreAndTheLog) {
+  const LoadedServer server = load_server({write(
+      "node.yml", std::string(kNode) + "  auto_eject_hosts: false\n  log_format: ndjson\n")});
+  ASSERT_TRUE(server.loaded.model) << server.loaded.text();
+  EXPECT_EQ(server.loaded.model->pools.front().options.failure_limit, UINT32_MAX);
+  EXPECT_EQ(server.loaded.model->process.log.format, base::LogFormat::Json);
+}
+
 TEST_F(ServerLoaderTest, AServerIsOneNode) {
   const LoadedServer server = load_server({write("a.yml", kNode), write("b.yml", kNode)});
   EXPECT_FALSE(server.loaded.model);
