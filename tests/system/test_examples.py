@@ -9,9 +9,9 @@ from support import kvferry as kvferry_support
 from support.certificates import Authority
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
-RING = EXAMPLES / "ring"  # Nodes of a ring; test_ring_command.py reads them.
+RING = EXAMPLES / "ring"  # Nodes of a ring; test_ring_command.py and test_ring_lua.py read them.
 FILES = sorted(file for file in EXAMPLES.rglob("*.yml") if file.parent != RING)
-SCRIPTS = sorted(EXAMPLES.rglob("*.lua"))
+SCRIPTS = sorted(file for file in EXAMPLES.rglob("*.lua") if file.parent != RING)
 START_ARGUMENTS = {"migrate_by_time.lua": "switch_1:done_2"}
 
 

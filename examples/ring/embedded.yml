@@ -1,0 +1,20 @@
+# A node that needs no server: its copies are in the embedded store. The other node of its ring is pooled.yml.
+# Port 8202 is the ring as it is; on port 8204 a script chooses the consistency level of each request.
+dyn_o_mite:
+  rack: a
+  datacenter: dc1
+  tokens: '0'
+  listen: 127.0.0.1:8202
+  dyn_listen: 127.0.0.1:8201
+  stats_listen: 127.0.0.1:8203
+  dyn_seeds:
+  - 127.0.0.1:8301:b:dc1:0
+  store: memory
+  bucket_types:
+  - {name: order, read_consistency: DC_SAFE_QUORUM, write_consistency: DC_SAFE_QUORUM}
+  - {name: scratch, n_val: 1}
+memory:
+  protocol: store
+kvferry:
+  store: {memory: 256mb}
+  lua: {file: examples/ring/levels.lua, listen: "127.0.0.1:8204"}

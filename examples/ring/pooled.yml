@@ -1,0 +1,17 @@
+# A node whose copies are spread over two Redis servers. The other node of its ring is embedded.yml.
+dyn_o_mite:
+  rack: b
+  datacenter: dc1
+  tokens: '0'
+  listen: 127.0.0.1:8302
+  dyn_listen: 127.0.0.1:8301
+  stats_listen: 127.0.0.1:8303
+  dyn_seeds:
+  - 127.0.0.1:8201:a:dc1:0
+  store: shards
+  bucket_types:
+  - {name: order, read_consistency: DC_SAFE_QUORUM, write_consistency: DC_SAFE_QUORUM}
+  - {name: scratch, n_val: 1}
+shards:
+  protocol: redis
+  servers: ["127.0.0.1:6311", "127.0.0.1:6312"]

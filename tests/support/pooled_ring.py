@@ -1,0 +1,41 @@
+"""A ring whose nodes have a pool of their file as their store."""
+
+import re
+
+from support.ports import free_port
+from support.ring import Ring
+
+
+class EmbeddedStore:
+    """In the place of a server: the embedded store of a node, with a port for a look at that one copy."""
+
+    def __init__(self, _folder):
+        self.port = free_port()
+        self.address = "127.0.0.1:%d" % self.port
+        self.pool = "{protocol: store, listen: '%s'}" % self.address
+
+    def stop(self):
+        """It ends with its node."""
+
+
+class PooledRing(Ring):
+    """The store of each node is what `node.store.pool` declares. `process` are lines below `kvferry:` for the first node."""
+
+    def __init__(self, folder, io, racks, process="", **keys):
+        self.process = process
+        super().__init__(folder, io, racks, store=EmbeddedStore, **keys)
+
+    def config(self, node, **more) -> str:
+        text = re.sub(r"  servers:\n.*\n", "  store: own\n", super().config(node, **more))
+        return text + (self.process if node is self.nodes[0] else "") + "own: %s\n" % node.store.pool
+
+    def reload(self, node, **more):
+        """Returns when all workers go by the new file."""
+        version = node.server.log().count("configuration applied") + 1
+        node.server.reload(self.config(node, **more))
+        node.server.wait_log(r"configuration applied.*version\W+%d\b" % version, 20)
+
+
+def ring_events(node, event: str) -> int:
+    """A counter of kvferry_ring_events_total; they are renewed once a second."""
+    return int(re.search(r'kvferry_ring_events_total{event="%s"} (\d+)' % event, node.console("/metrics"))[1])
