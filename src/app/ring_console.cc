@@ -275,7 +275,9 @@ std::string compose_ring_info(const cluster::NodeConfig& config, const admin::Me
                        {"peer_connections", value_of(model.ring_now, "peer_links")},
                        {"peer_requests", ring("peer_requests")},
                        {"peer_mismatch_requests", ring("peer_mismatches")}});
-  text += "," + in_quotes(config.store.to_string()) + ":{";
+  text += "," +
+          in_quotes(config.store_pool.empty() ? config.store.to_string() : config.store_pool) +
+          ":{";
   text += fields_text(kServerFields,
                       {{"in_queue", store.inflight}, {"in_queue_bytes", store.queue_bytes}});
   return text + "}}}\n";

@@ -17,10 +17,22 @@ void borrow(route::RouteRequest& kept, const memcache::Request& request) {
   kept.borrow(request);
 }
 
-/// Whether the pool itself has refused the request, since its server is known to be down.
+/// Whether the pool itself says that a server is down, or that one has failed its part of a
+/// divided request.
 bool is_word_of_pool(const call::ReplyPart& part) {
-  return part.bytes.starts_with("-UNAVAIL kvferry: ") ||
-         part.bytes.starts_with("SERVER_ERROR kvferry: ");
+  if (!memcache::is_error(part.code)) [[likely]] {
+    return false;
+  }
+  constexpr std::string_view kCause = "; first failure: ";
+  std::string_view text = part.bytes;
+  if (const std::size_t cause = text.find(kCause);
+      text.starts_with("-PARTIAL kvferry: ") && cause != std::string_view::npos) {
+    text.remove_prefix(cause + kCause.size());
+  } else if (text.starts_with('-')) {
+    text.remove_prefix(1);
+  }
+  return text.starts_with("UNAVAIL kvferry: ") || text.starts_with("TIMEOUT kvferry: ") ||
+         text.starts_with("SERVER_ERROR kvferry: ");
 }
 
 }  // namespace

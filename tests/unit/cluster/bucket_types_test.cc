@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster {
-namespace bucket_types_test {
+namespace kvferry::cluster::bucket_types_test {
+namespace {
 
 std::string type_of(std::string_view key, std::string_view default_name = {}) {
   const BucketTypes types({{.name = "user"}, {.name = "cart"}, {.name = "rest"}}, default_name);
@@ -25,5 +25,5 @@ TEST(BucketTypes, OtherKeysHaveTheDefaultTypeOrNone) {
   EXPECT_EQ(BucketTypes().find("user/1"), nullptr);
 }
 
-}  // namespace bucket_types_test
-}  // namespace kvferry::cluster
+}  // namespace
+}  // namespace kvferry::cluster::bucket_types_test

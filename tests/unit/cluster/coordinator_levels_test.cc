@@ -13,8 +13,8 @@
 #include "tests/unit/route/native_rig.h"
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::cluster {
-namespace coordinator_levels_test {
+namespace kvferry::cluster::coordinator_levels_test {
+namespace {
 
 constexpr std::string_view kRacks = "abcxy";  // Three in the own datacenter, two in another.
 
@@ -109,5 +109,5 @@ TEST_F(CoordinatorLevelsTest, CountsKeysThatTheShadowPlacesElsewhere) {
   EXPECT_EQ(coordinator_.counts().shadow_disagreements, 3U);
 }
 
-}  // namespace coordinator_levels_test
-}  // namespace kvferry::cluster
+}  // namespace
+}  // namespace kvferry::cluster::coordinator_levels_test

@@ -51,6 +51,16 @@ TEST_F(OwnStoreTest, TellsFailuresInTheWordsOfTheRing) {
   EXPECT_EQ(wrong.bytes, "-WRONGTYPE no\r\n");
 }
 
+TEST_F(OwnStoreTest, OneLostServerOfAPoolIsAFailureOfTheStore) {
+  const std::string partial = "-PARTIAL kvferry: DEL finished on 1 of 2 shards; first failure: ";
+  test::Outcome& lost = send({"DEL", "a", "b"});
+  store_.answer(partial + "TIMEOUT kvferry: no reply\r\n");
+  EXPECT_EQ(lost.bytes, "-ERR Storage: Datastore refused connection\r\n");
+  test::Outcome& refused = send({"DEL", "a", "b"});
+  store_.answer(partial + "READONLY no\r\n");
+  EXPECT_EQ(refused.bytes, partial + "READONLY no\r\n");
+}
+
 TEST_F(OwnStoreTest, LeavesARouteItsPlaceInTheCall) {
   const RingRequest asked({"SET", "a", "1"});
   test::Outcome& outcome = client_.make();

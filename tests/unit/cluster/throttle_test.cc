@@ -4,8 +4,8 @@
 
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::cluster {
-namespace throttle_test {
+namespace kvferry::cluster::throttle_test {
+namespace {
 
 TEST(MessageRate, AllowsABurstAndThenKeepsThePace) {
   MessageRate rate(1000);
@@ -73,5 +73,5 @@ TEST_F(ThrottleTest, RefusesBeyondItsLimitsAndAtTheEnd) {
   EXPECT_EQ(refused_, 3 + kThrottledRequestsMax);
 }
 
-}  // namespace throttle_test
-}  // namespace kvferry::cluster
+}  // namespace
+}  // namespace kvferry::cluster::throttle_test
