@@ -47,7 +47,7 @@ A pool stands in one file, and so does each setting of the process.
 
 A pool has a dialect, which sets its defaults. `dialect:` names it; without that key
 
-- a pool with a key that only Dynomite has is a node of a Dynomite ring ([rings](cluster.md)); it is the only pool of its file;
+- a pool with a key that only Dynomite has is a node of a Dynomite ring ([rings](cluster.md)); a file has at most one;
 - a pool with `protocol:` is in our own dialect;
 - every other pool is in nutcracker's.
 

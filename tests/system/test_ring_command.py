@@ -20,6 +20,8 @@ def documented_commands():
     """The commands of docs/cluster.md and what it shows of their output."""
     for block in (ROOT / "docs" / "cluster.md").read_text().split("```")[1::2]:
         command, _, output = block.strip().partition("\n")
+        if not block.startswith("\n"):  # It names its language: a file, and no command.
+            continue
         assert command.startswith("$ kvferry ")
         yield command.removeprefix("$ kvferry ").split(), output.removeprefix("...\n")
 
