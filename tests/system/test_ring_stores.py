@@ -129,3 +129,28 @@ def test_time_outs_between_nodes_are_those_of_the_file(tmp_path, io, redis_wire)
             client = redis_wire(node.client_port)
             assert "Peer Node refused connection" in str(client.value("MGET", *KEYS))
             assert "Peer Node refused connection" in str(client.value("MSET", *PAIRS))
+
+
+def test_requests_end_at_a_store_that_a_reload_has_replaced(tmp_path, io, memcached, wire):
+    with PooledRing(tmp_path, io, {"dc/a": 1}, data_store=1) as ring:
+        node, server = ring.nodes[0], memcached()
+        move_to_servers(ring, node, "memcache", [server])
+        client = wire(node.client_port)
+        client.ask(storage("set", "large", LARGE), b"STORED\r\n")
+        client.send(b"get large\r\n" * 4)
+        reply = (value_reply("large", LARGE) + b"END\r\n") * 4
+        client.expect(reply[:5])
+        node.store.pool = "{protocol: store}"
+        ring.reload(node)
+        client.expect(reply[5:])
+        client.ask(b"get large\r\n", b"END\r\n")
+
+
+def test_a_client_may_leave_in_the_middle_of_a_value_of_the_embedded_store(tmp_path, io, wire):
+    with PooledRing(tmp_path, io, {"dc/a": 1, "dc/b": 1}, played=[1], data_store=1) as ring:
+        port = ring.nodes[0].client_port
+        leaving = wire(port, receive_buffer=4096)
+        leaving.ask(storage("set", "large", LARGE), b"STORED\r\n")
+        leaving.ask(b"get large\r\n" * 40, b"VALUE")
+        leaving.reset()
+        wire(port).ask(b"get large\r\n", value_reply("large", LARGE) + b"END\r\n")
