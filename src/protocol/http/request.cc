@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/line_end.h"
+#include "protocol/http/field_text.h"
 
 namespace kvferry::http {
 
@@ -36,14 +37,6 @@ constexpr bool is_digit(char byte) noexcept {
   return byte >= '0' && byte <= '9';
 }
 
-constexpr char to_lower(char byte) noexcept {
-  return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte + ('a' - 'A')) : byte;
-}
-
-bool equals_any_case(std::string_view left, std::string_view right) noexcept {
-  return std::ranges::equal(left, right, {}, to_lower, to_lower);
-}
-
 /// RFC 9110 section 5.6.2.
 bool is_token(std::string_view text) noexcept {
   return !text.empty() && std::ranges::all_of(text, [](char byte) {
@@ -64,22 +57,6 @@ bool is_field_value(std::string_view text) noexcept {
     const auto code = static_cast<std::uint8_t>(byte);
     return (code >= 0x20 && code != 0x7F) || byte == '\t';
   });
-}
-
-std::string_view trim_blanks(std::string_view text) noexcept {
-  const std::size_t first = text.find_first_not_of(" \t");
-  if (first == std::string_view::npos) {
-    return {};
-  }
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
-
-/// Cuts the text up to `mark` from the front of `rest`; all of it when there is no mark.
-std::string_view take_until(std::string_view& rest, std::string_view mark) noexcept {
-  const std::size_t end = rest.find(mark);
-  const std::string_view taken = rest.substr(0, end);
-  rest.remove_prefix(end == std::string_view::npos ? rest.size() : end + mark.size());
-  return taken;
 }
 
 /// Fills what the request line says; `line` is without its line end.
