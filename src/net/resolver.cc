@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ares.h>
+#include <arpa/nameser.h>
 #include <map>
 #include <netinet/in.h>
 #include <poll.h>
@@ -32,6 +33,10 @@ ErrorCode code_of(int status) noexcept {
     default:
       return ErrorCode::System;
   }
+}
+
+Error lookup_error(const std::string& name, int status) {
+  return {code_of(status), "cannot resolve \"" + name + "\": " + ares_strerror(status)};
 }
 
 Address with_port(const ares_addrinfo_node& node, std::uint16_t port) {
@@ -65,6 +70,36 @@ Result<Resolution> resolution_of(const ares_addrinfo& info, std::uint16_t port) 
   return resolution;
 }
 
+struct TxtQuery {
+  std::string name;
+  Resolver::TxtCallback callback;
+};
+
+void on_txt_answer(void* query_pointer, int status, int /*timeouts*/, unsigned char* answer,
+                   int size) {
+  const std::unique_ptr<TxtQuery> query(static_cast<TxtQuery*>(query_pointer));
+  if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
+    return;
+  }
+  ares_txt_ext* parts = nullptr;
+  if (status == ARES_SUCCESS) {
+    status = ares_parse_txt_reply_ext(answer, size, &parts);
+  }
+  if (parts == nullptr) {
+    query->callback(lookup_error(query->name, status == ARES_SUCCESS ? ARES_ENODATA : status));
+    return;
+  }
+  TxtRecords records;
+  for (const ares_txt_ext* part = parts; part != nullptr; part = part->next) {
+    if (part->record_start != 0 || records.empty()) {
+      records.emplace_back();
+    }
+    records.back().emplace_back(reinterpret_cast<const char*>(part->txt), part->length);
+  }
+  ares_free_data(parts);
+  query->callback(std::move(records));
+}
+
 class AresResolver final : public Resolver {
  public:
   explicit AresResolver(Loop& loop)
@@ -80,6 +115,7 @@ class AresResolver final : public Resolver {
 
   Result<void> start(const ResolverOptions& options);
   void resolve(const std::string& host, std::uint16_t port, Callback callback) override;
+  void resolve_txt(const std::string& name, TxtCallback callback) override;
 
  private:
   /// A socket of c-ares that it wants to hear of.
@@ -149,6 +185,12 @@ void AresResolver::resolve(const std::string& host, std::uint16_t port, Callback
   arm_timer();
 }
 
+void AresResolver::resolve_txt(const std::string& name, TxtCallback callback) {
+  auto* query = std::make_unique<TxtQuery>(TxtQuery{name, std::move(callback)}).release();
+  ares_search(channel_, name.c_str(), ns_c_in, ns_t_txt, &on_txt_answer, query);
+  arm_timer();
+}
+
 void AresResolver::on_answer(void* query_pointer, int status, int, ares_addrinfo* info) {
   const std::unique_ptr<Query> query(static_cast<Query*>(query_pointer));
   const std::unique_ptr<ares_addrinfo, decltype(&ares_freeaddrinfo)> owned(info,
@@ -157,8 +199,7 @@ void AresResolver::on_answer(void* query_pointer, int status, int, ares_addrinfo
     return;
   }
   if (status != ARES_SUCCESS || info == nullptr) {
-    query->callback(
-        Error(code_of(status), "cannot resolve \"" + query->host + "\": " + ares_strerror(status)));
+    query->callback(lookup_error(query->host, status));
     return;
   }
   query->callback(resolution_of(*info, query->port));

@@ -20,6 +20,9 @@ struct Resolution {
   base::Seconds ttl{0};            // Smallest of the answer; 0 when unknown (hosts file).
 };
 
+/// TXT records, each with its strings.
+using TxtRecords = std::vector<std::vector<std::string>>;
+
 struct ResolverOptions {
   base::Millis timeout{2000};
   int tries = 3;
@@ -34,6 +37,7 @@ class Resolver {
   Resolver& operator=(const Resolver&) = delete;
 
   using Callback = std::function<void(base::Result<Resolution>)>;
+  using TxtCallback = std::function<void(base::Result<TxtRecords>)>;
 
   /// `loop` must outlive the resolver.
   static base::Result<std::unique_ptr<Resolver>> open(Loop& loop, const ResolverOptions& options);
@@ -43,6 +47,8 @@ class Resolver {
   /// that is destroyed, lookups on their way end without a callback.
   /// Errors: NotFound, TimedOut, Refused (the servers would not answer), System.
   virtual void resolve(const std::string& host, std::uint16_t port, Callback callback) = 0;
+  /// The same for the TXT records of `name`.
+  virtual void resolve_txt(const std::string& name, TxtCallback callback) = 0;
 };
 
 }  // namespace kvferry::net

@@ -15,6 +15,7 @@ class HeldResolver final : public net::Resolver {
     hosts.push_back(host + ":" + std::to_string(port));
     callbacks.push_back(std::move(callback));
   }
+  void resolve_txt(const std::string& /*name*/, TxtCallback /*callback*/) override {}
   void answer(std::size_t index, const std::vector<std::string>& addresses) {
     net::Resolution resolution;
     for (const std::string& address : addresses) {
