@@ -37,6 +37,7 @@ add_subdirectory(src/route)
 add_subdirectory(src/cluster)
 add_subdirectory(src/lua)
 add_subdirectory(src/config)
+add_subdirectory(src/discovery)
 add_subdirectory(src/admin)
 add_subdirectory(src/app)
 

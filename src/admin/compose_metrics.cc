@@ -215,6 +215,20 @@ void write_ring(MetricsWriter& out, const MetricsModel& model) {
   }
 }
 
+void write_seeds(MetricsWriter& out, const MetricsModel& model) {
+  if (model.seed_events.empty()) {
+    return;
+  }
+  out.family("kvferry_seed_events_total", "What the seed provider of a node has done.", Counter);
+  for (const NamedCount& event : model.seed_events) {
+    out.sample({{"event", event.name}}, event.value);
+  }
+  out.family("kvferry_seed_state", "Whether the seed provider answers, and what it says.", Gauge);
+  for (const NamedCount& count : model.seed_state) {
+    out.sample({{"kind", count.name}}, count.value);
+  }
+}
+
 void write_redis_pools(MetricsWriter& out, const std::vector<RedisPoolMetrics>& pools) {
   if (pools.empty()) {
     return;
@@ -300,6 +314,7 @@ std::string compose_metrics(const MetricsModel& model) {
   write_redis_pools(out, model.redis_pools);
   write_pubsubs(out, model.pubsubs);
   write_ring(out, model);
+  write_seeds(out, model);
   write_tls(out, model);
   out.family("kvferry_store_value", "Values of the embedded store, under the names of its stats.",
              Gauge);

@@ -117,6 +117,8 @@ struct MetricsModel {
   std::vector<FrontMetrics> fronts = {};
   std::vector<BackendMetrics> backends = {};
   std::vector<RedisPoolMetrics> redis_pools = {};
+  std::vector<NamedCount> seed_events = {};  // Of a seed provider; empty: there is none.
+  std::vector<NamedCount> seed_state = {};
   std::vector<PubsubMetrics> pubsubs = {};
   std::vector<NamedCount> ring = {};      // What a node of a ring counts; empty: there is none.
   std::vector<NamedCount> ring_now = {};  // The same that holds now.

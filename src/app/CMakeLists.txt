@@ -15,6 +15,7 @@ kvferry_library(app
     memcached_tls.cc
     metrics.cc
     node_keeper.cc
+    node_keeper_seeds.cc
     pool_doors.cc
     pool_keeper.cc
     redis_figures.cc
@@ -96,7 +97,7 @@ kvferry_library(app
     worker_pools.h
     worker_redis.h
     worker_routes.h
-  DEPS base net memcache http acl call watch front store pool route lua config node_reader local_node admin ring_command
+  DEPS base net memcache http acl call watch front store pool route lua config node_reader local_node discovery admin ring_command
   TESTS
     administration_test.cc
     command_line_test.cc

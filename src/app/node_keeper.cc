@@ -93,6 +93,9 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
   if (auto opened = keeper->open_secrets(*plan); !opened) {
     return std::move(opened).error();
   }
+  if (auto opened = keeper->open_provider(*plan); !opened) {
+    return std::move(opened).error();
+  }
   keeper->plan_ = std::move(plan);
   if (auto opened = keeper->open_port(workers); !opened) {
     return std::move(opened).error();
@@ -326,15 +329,18 @@ net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t por
   }
   names_.push_back(std::make_unique<Name>(*this, host, port));
   if (is_started_) {
-    look_up(*names_.back());
+    look_up(*names_.back());  // The hosts file answers at once.
   }
-  return {};
+  return names_.back()->address;
 }
 
 void NodeKeeper::start() {
   is_started_ = true;
   for (const std::unique_ptr<Name>& name : names_) {
     look_up(*name);
+  }
+  if (provider_ != nullptr) {
+    provider_->start();
   }
   if (talk_ != nullptr) {
     on_round();
@@ -423,8 +429,17 @@ void NodeKeeper::follow_members() {
         {{"node", config().label()}});
     return;
   }
+  change_places(places_of(*known));
+}
+
+void NodeKeeper::merge_seeds(const std::vector<cluster::Seed>& seeds) {
+  talk_->members.merge_seeds(seeds, now_of(context_.loop));
+  follow_members();
+}
+
+void NodeKeeper::change_places(const std::vector<Place>& places) {
   auto plan = std::make_shared<NodePlan>(*plan_);
-  if (auto made = set_places(places_of(*known), *plan); !made) {
+  if (auto made = set_places(places, *plan); !made) {
     context_.log.write(base::LogLevel::Error, "ring", "what others tell makes no ring",
                        {{"error", made.error().text()}});
     return;
@@ -437,6 +452,7 @@ void NodeKeeper::follow_members() {
   context_.log.write(base::LogLevel::Notice, "ring", "the ring has changed",
                      {{"nodes", std::to_string(plan->places.size())}});
   plan_ = std::move(plan);
+  forget_unused_names();
   context_.publish();
 }
 

@@ -3,6 +3,7 @@
 //
 //   file --> places --> rings --> NodePlan --> workers
 //   gossip --> Membership --^        ^-- answers of the resolver, operators
+//   seed provider --> places, or Membership where there is gossip
 //
 // Threads: control.
 #pragma once
@@ -16,12 +17,14 @@
 #include <utility>
 #include <vector>
 
+#include "admin/metrics_model.h"
 #include "base/log.h"
 #include "base/result.h"
 #include "cluster/gossip.h"
 #include "cluster/membership.h"
 #include "cluster/node_plan.h"
 #include "cluster/ring_figures.h"
+#include "discovery/provider.h"
 #include "net/loop.h"
 #include "net/resolver.h"
 #include "net/timer.h"
@@ -79,6 +82,8 @@ class NodeKeeper {
   }
   /// The sum over all workers.
   std::uint64_t sum(cluster::RingFigure figure) const;
+  /// Adds the figures of the seed provider, where there is one.
+  void collect_seeds(admin::MetricsModel& model) const;
   /// The listening socket of worker `index`, once; -1 when there is no peer port.
   int take_socket(std::size_t index);
 
@@ -131,11 +136,20 @@ class NodeKeeper {
   void renew_address(const Name& name);
   void on_round();
   void follow_members();
+  void merge_seeds(const std::vector<cluster::Seed>& seeds);
+  /// Publishes the rings of `places`, unless they are those of the plan.
+  void change_places(const std::vector<Place>& places);
+
+  // In node_keeper_seeds.cc.
+  base::Result<void> open_provider(cluster::NodePlan& plan);
+  void follow_provider(const discovery::Peers& peers);
+  void forget_unused_names();
 
   Context context_;
   std::shared_ptr<const cluster::NodePlan> plan_;
   std::vector<std::unique_ptr<Name>> names_;
-  std::unique_ptr<Talk> talk_;  // Null: members are those of the file.
+  std::unique_ptr<Talk> talk_;                     // Null: members are those of the file.
+  std::unique_ptr<discovery::Provider> provider_;  // Null: simple_provider.
   std::vector<int> sockets_;
   std::vector<std::shared_ptr<cluster::RingFigures>> figures_;  // By worker.
   std::shared_ptr<bool> alive_ =

@@ -142,6 +142,9 @@ void Server::collect_ring(admin::MetricsModel& model) const {
     auto& list = cluster::is_of_now(figure) ? model.ring_now : model.ring;
     list.push_back({std::string(cluster::kRingFigureNames.at(i)), node_->sum(figure)});
   }
+  if (node_ != nullptr) {
+    node_->collect_seeds(model);
+  }
 }
 
 admin::MetricsModel Server::collect() {

@@ -56,6 +56,7 @@ kvferry_library(node_config
   HEADERS
     node_config.h
     ring_survey.h
+    seed_options.h
   DEPS base ring membership
   TESTS
     node_config_test.cc

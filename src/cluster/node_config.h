@@ -17,6 +17,7 @@
 #include "cluster/bucket_types.h"
 #include "cluster/consistency.h"
 #include "cluster/ring.h"
+#include "cluster/seed_options.h"
 #include "cluster/seeds.h"
 #include "cluster/token.h"
 
@@ -72,6 +73,7 @@ struct NodeConfig {
 
   // The others.
   SeedProvider seed_provider = SeedProvider::Simple;
+  SeedOptions seed_options{};
   std::vector<Seed> seeds{};
   std::uint16_t peer_port = 0;  // Of peers that a provider names without one; 0: none.
   bool has_gossip = false;

@@ -186,35 +186,6 @@ Result<std::vector<Seed>> parse_seed_file(std::string_view text) {
   return seeds;
 }
 
-std::optional<SeedProvider> parse_seed_provider(std::string_view name) noexcept {
-  constexpr std::array<std::pair<std::string_view, SeedProvider>, 4> kProviders = {{
-      {"simple_provider", SeedProvider::Simple},
-      {"florida_provider", SeedProvider::Florida},
-      {"dns_provider", SeedProvider::Dns},
-      {"file_provider", SeedProvider::File},
-  }};
-  const auto* const found =
-      std::ranges::find(kProviders, name, [](const auto& row) { return row.first; });
-  return found == kProviders.end() ? std::nullopt : std::optional(found->second);
-}
-
-Result<std::string_view> find_florida_list(std::string_view answer) {
-  const std::string_view status = trim(answer.substr(0, answer.find('\n')));
-  if (!status.starts_with("HTTP/") || status.find(" 200") == std::string_view::npos) {
-    constexpr std::size_t kShownBytesMax = 80;
-    return Error(ErrorCode::Refused,
-                 fmt::format("the service for seeds did not answer 200 but '{}'",
-                             status.substr(0, kShownBytesMax)));
-  }
-  // Simple services end lines with LF alone.
-  const std::size_t crlf = answer.find("\r\n\r\n");
-  const std::size_t lf = answer.find("\n\n");
-  if (crlf == std::string_view::npos && lf == std::string_view::npos) {
-    return Error(ErrorCode::InvalidInput, "the answer of the service for seeds has no body");
-  }
-  return trim(crlf < lf ? answer.substr(crlf + 4) : answer.substr(lf + 2));
-}
-
 std::string join_txt_records(std::span<const std::vector<std::string>> records) {
   std::string list;
   for (const std::vector<std::string>& strings : records) {
@@ -226,27 +197,6 @@ std::string join_txt_records(std::span<const std::vector<std::string>> records) 
     }
   }
   return list;
-}
-
-Result<std::optional<std::vector<Seed>>> SeedFeed::take(std::string_view answer) {
-  if (provider_ == SeedProvider::Florida) {
-    Result<std::string_view> list = find_florida_list(answer);
-    if (!list) {
-      return std::move(list).error();
-    }
-    answer = *list;
-  }
-  if (has_last_ && answer == last_) {
-    return std::optional<std::vector<Seed>>();
-  }
-  Result<std::vector<Seed>> seeds =
-      provider_ == SeedProvider::File ? parse_seed_file(answer) : parse_seed_list(answer);
-  if (!seeds) {
-    return std::move(seeds).error();
-  }
-  last_ = answer;
-  has_last_ = true;
-  return std::optional(std::move(seeds).value());
 }
 
 }  // namespace kvferry::cluster

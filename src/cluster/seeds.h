@@ -4,20 +4,18 @@
 //   florida_provider   an HTTP service; the body of its answer is a seed list
 //   dns_provider       TXT records that make a seed list together
 //   file_provider      a file with a seed, or a seed list, a line
+//   etcd_provider      keys in etcd, a seed each
 //
-// A seed list is seeds with "|" between them. Fetching is the business of others: text comes in,
-// seeds come out. Source:    the providers of Netflix Dynomite. TXT answers of several strings or
-// records count whole
-//            here; there only the first string of the last record does.
-// Errors:    say which seed is wrong, and why. One bad seed refuses the whole text: the list before
-// it
-//            stays in force.
+// A seed list is seeds with "|" between them. Fetching is the business of the room `discovery`.
+//
+// Source:    the providers of Netflix Dynomite. TXT answers of several strings or records count
+//            whole here; there only the first string of the last record does.
+// Errors:    say which seed is wrong, and why. One bad seed refuses the whole text.
 // Threads:   values and pure functions.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -54,33 +52,9 @@ base::Result<std::vector<Seed>> parse_seed_list(std::string_view text);
 /// A seed list a line; "#" begins a comment. Errors name the line.
 base::Result<std::vector<Seed>> parse_seed_file(std::string_view text);
 
-enum class SeedProvider : std::uint8_t { Simple, Florida, Dns, File };
-
-/// "simple_provider" and so on; nothing for other names.
-std::optional<SeedProvider> parse_seed_provider(std::string_view name) noexcept;
-
-/// What a Florida service is asked unless DYNOMITE_FLORIDA_REQUEST says something else.
-inline constexpr std::string_view kFloridaRequest =
-    "GET /REST/v1/admin/get_seeds HTTP/1.0\r\nHost: florida\r\n\r\n";
-/// The seed list in the whole answer of a Florida service, from its status line to its end.
-base::Result<std::string_view> find_florida_list(std::string_view answer);
+enum class SeedProvider : std::uint8_t { Simple, Florida, Dns, File, Etcd };
 
 /// The seed list that TXT records make: the strings of a record are one text, records are items.
 std::string join_txt_records(std::span<const std::vector<std::string>> records);
-
-/// The answers of a provider that is asked again and again.
-class SeedFeed {
- public:
-  explicit SeedFeed(SeedProvider provider) noexcept : provider_(provider) {}
-
-  /// `answer` as it came: a whole HTTP answer for Florida, a file, or a seed list. Seeds when they
-  /// are others than last time, nothing when the text is the same.
-  base::Result<std::optional<std::vector<Seed>>> take(std::string_view answer);
-
- private:
-  SeedProvider provider_;
-  std::string last_;
-  bool has_last_ = false;
-};
 
 }  // namespace kvferry::cluster

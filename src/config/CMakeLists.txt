@@ -82,11 +82,14 @@ kvferry_library(node_reader
   SOURCES
     dynomite_keys.cc
     dynomite_reader.cc
+    seed_reader.cc
     server_loader.cc
   HEADERS
     dynomite_reader.h
+    seed_reader.h
     server_loader.h
   DEPS config node_config
   TESTS
     dynomite_reader_test.cc
+    seed_reader_test.cc
     server_loader_test.cc)

@@ -8,6 +8,7 @@
 #include "config/key_table.h"
 #include "config/pool_reader.h"
 #include "config/reader.h"
+#include "config/seed_reader.h"
 
 namespace kvferry::config {
 namespace {
@@ -31,9 +32,8 @@ constexpr std::array<std::string_view, 6> kDataStoreWords = {"0", "redis",    "v
 constexpr std::size_t kFirstMemcacheWord = 3;
 constexpr std::array<std::string_view, 3> kLaterDataStoreWords = {"2", "noxu", "dyniak"};
 // In the order of cluster::SeedProvider.
-constexpr std::array<std::string_view, 4> kSeedProviderWords = {
-    "simple_provider", "florida_provider", "dns_provider", "file_provider"};
-constexpr std::array<std::string_view, 1> kLaterSeedProviderWords = {"etcd_provider"};
+constexpr std::array<std::string_view, 5> kSeedProviderWords = {
+    "simple_provider", "florida_provider", "dns_provider", "file_provider", "etcd_provider"};
 // In the order of cluster::SecureOption.
 constexpr std::array<std::string_view, 4> kSecureWords = {"none", "rack", "datacenter", "all"};
 constexpr std::array<std::string_view, 5> kNodeLogWords = {"default", "rfc5424", "rfc3164", "json",
@@ -194,12 +194,15 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "dyn_seed_provider",
       .type = ValueType::Enum,
       .default_text = "simple_provider",
-      .doc = "Who tells of other nodes: `dyn_seeds` alone, an HTTP service, DNS, or a file.",
-      .choices = kSeedProviderWords,
-      .later_choices = kLaterSeedProviderWords},
+      .doc = "Who tells of other nodes: `dyn_seeds` alone, an HTTP service, DNS, a file, or etcd.",
+      .choices = kSeedProviderWords},
      [](NodeDraft& draft, const Value& value, Reader&) {
        config(draft).seed_provider = static_cast<cluster::SeedProvider>(value.choice);
      }},
+    {{.name = "dyn_seed_options",
+      .type = ValueType::Mapping,
+      .doc = "Where that provider is, and how it is asked."},
+     read_seed_options},
     {{.name = "dyn_port",
       .type = ValueType::Int,
       .least = 1,

@@ -12,6 +12,7 @@
 #include "config/key_table.h"
 #include "config/pool_reader.h"
 #include "config/scalar.h"
+#include "config/seed_reader.h"
 #include "config/source.h"
 #include "config/text_file.h"
 
@@ -131,7 +132,8 @@ void check_required(const NodeDraft& draft, Reader& reader) {
                 "add the address for clients, such as listen: 127.0.0.1:8102");
   }
   check_node_store(draft, reader);
-  const bool has_others = draft.node->find("dyn_seeds") != nullptr || draft.file.node.has_gossip;
+  const bool has_others = draft.node->find("dyn_seeds") != nullptr || draft.file.node.has_gossip ||
+                          draft.file.node.seed_provider != cluster::SeedProvider::Simple;
   if (has_others && draft.node->find("dyn_listen") == nullptr) {
     reader.fail(*draft.name_node, "E-missing", "dyn_listen",
                 "'dyn_listen' is missing; the other nodes could not reach this one",
@@ -215,7 +217,8 @@ void check_ring(const NodeDraft& draft, Reader& reader) {
   }
   const bool has_quorum =
       node.read_consistency != Consistency::DcOne || node.write_consistency != Consistency::DcOne;
-  if (has_quorum && racks.size() < 2 && !node.seeds.empty()) {
+  if (has_quorum && racks.size() < 2 && !node.seeds.empty() &&
+      node.seed_provider == cluster::SeedProvider::Simple) {
     reader.note(Severity::Warning, *draft.name_node, "W21", "rack",
                 fmt::format("datacenter '{}' has one rack, so there is one copy of each key, and "
                             "nothing to agree with",
@@ -462,6 +465,7 @@ void check_node(NodeDraft& draft, Reader& reader) {
   }
   check_tokens(draft, reader);
   check_ring(draft, reader);
+  complete_seed_options(draft, reader);
 }
 
 std::string LoadedNodes::errors_text() const {

@@ -41,10 +41,6 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
     refuse("enable_gossip", "gossip does not go together with secure_server_option yet",
            "name all other nodes in dyn_seeds and write enable_gossip: false");
   }
-  if (node.seed_provider != cluster::SeedProvider::Simple) {
-    refuse("dyn_seed_provider", "only simple_provider is asked for members yet",
-           "name all other nodes in dyn_seeds");
-  }
   if (!node.peer_tls_profiles.empty()) {
     refuse("peer_tls_profiles", "one certificate for each datacenter is not available yet",
            "peer_tls_cert is for all");

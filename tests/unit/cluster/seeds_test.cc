@@ -100,53 +100,10 @@ TEST(ParseSeedFile, TakesLinesWithCommentsAndNamesTheBadOne) {
   EXPECT_FALSE(parse_seed_file("a:1:r:d:1\nb:1:r:d:1\n"));
 }
 
-TEST(FindFloridaList, TakesTheBodyOfAGoodAnswer) {
-  EXPECT_EQ(*find_florida_list("HTTP/1.0 200 OK\r\nA: b\r\n\r\na:1:r:d:1|b:1:r:d:2\r\n"),
-            "a:1:r:d:1|b:1:r:d:2");
-  EXPECT_EQ(*find_florida_list("HTTP/1.1 200 OK\nA: b\n\na:1:r:d:1"), "a:1:r:d:1");
-  EXPECT_EQ(*find_florida_list("HTTP/1.0 200 OK\r\n\r\n"), "");
-}
-
-TEST(FindFloridaList, RefusesOtherAnswers) {
-  EXPECT_EQ(error_of(find_florida_list("HTTP/1.0 503 Busy\r\n\r\na:1:r:d:1")),
-            "the service for seeds did not answer 200 but 'HTTP/1.0 503 Busy'");
-  EXPECT_FALSE(find_florida_list("HTTP/1.0 200 OK\r\nA: b\r\n"));
-  EXPECT_FALSE(find_florida_list(""));
-  EXPECT_FALSE(find_florida_list("200 OK\r\n\r\na:1:r:d:1"));
-}
-
 TEST(JoinTxtRecords, MakesOneListOfAllStringsOfAllRecords) {
   const std::vector<std::vector<std::string>> records = {{"a:1:r:", "d:1"}, {"b:1:r:d:2"}};
   EXPECT_EQ(join_txt_records(records), "a:1:r:d:1|b:1:r:d:2");
   EXPECT_EQ(join_txt_records({}), "");
-}
-
-TEST(SeedFeed, GivesSeedsWhenTheyHaveChanged) {
-  SeedFeed feed(SeedProvider::Dns);
-  auto first = feed.take("a:1:r:d:1");
-  ASSERT_TRUE(first && first->has_value());
-  EXPECT_EQ((*first)->size(), 1U);
-  EXPECT_FALSE(feed.take("a:1:r:d:1")->has_value());
-  EXPECT_FALSE(feed.take("a:1"));  // An error, which changes nothing.
-  EXPECT_FALSE(feed.take("a:1:r:d:1")->has_value());
-  EXPECT_TRUE(feed.take("")->has_value());
-}
-
-TEST(SeedFeed, ReadsTheFormOfItsProvider) {
-  SeedFeed florida(SeedProvider::Florida);
-  EXPECT_TRUE(florida.take("HTTP/1.0 200 OK\r\nDate: 1\r\n\r\na:1:r:d:1")->has_value());
-  // Other headers, the same list.
-  EXPECT_FALSE(florida.take("HTTP/1.0 200 OK\r\nDate: 2\r\n\r\na:1:r:d:1")->has_value());
-  SeedFeed file(SeedProvider::File);
-  EXPECT_EQ((*file.take("a:1:r:d:1\nb:1:r:d:2\n"))->size(), 2U);
-}
-
-TEST(ParseSeedProvider, KnowsFourNames) {
-  EXPECT_EQ(parse_seed_provider("simple_provider"), SeedProvider::Simple);
-  EXPECT_EQ(parse_seed_provider("florida_provider"), SeedProvider::Florida);
-  EXPECT_EQ(parse_seed_provider("dns_provider"), SeedProvider::Dns);
-  EXPECT_EQ(parse_seed_provider("file_provider"), SeedProvider::File);
-  EXPECT_EQ(parse_seed_provider("Simple_provider"), std::nullopt);
 }
 
 }  // namespace

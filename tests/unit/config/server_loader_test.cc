@@ -112,13 +112,6 @@ TEST_F(ServerLoaderTest, AServerIsOneNode) {
   EXPECT_THAT(server.loaded.text(), HasSubstr("start one server for each file"));
 }
 
-TEST_F(ServerLoaderTest, WhatWouldMisplaceKeysIsRefused) {
-  const LoadedServer server =
-      load_server({write("node.yml", std::string(kNode) + "  dyn_seed_provider: dns_provider\n")});
-  EXPECT_FALSE(server.loaded.model);
-  EXPECT_THAT(server.loaded.text(), HasSubstr("name all other nodes in dyn_seeds"));
-}
-
 TEST_F(ServerLoaderTest, WhatIsMerelyMissingIsWarnedOf) {
   const LoadedServer server =
       load_server({write("node.yml", std::string(kNode) + "  read_repairs_enabled: true\n")});

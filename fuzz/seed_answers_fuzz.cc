@@ -1,0 +1,39 @@
+// Answers of seed providers: whatever etcd or a list of seeds says, no token has two nodes.
+#include <set>
+#include <string_view>
+#include <tuple>
+
+#include "discovery/claims.h"
+#include "discovery/seed_overlay.h"
+#include "fuzz/fuzz_support.h"
+
+namespace {
+
+namespace cluster = kvferry::cluster;
+namespace discovery = kvferry::discovery;
+
+void require_single_owners(const std::vector<cluster::Seed>& listed, const cluster::Seed& known) {
+  std::set<std::tuple<std::string, std::string, cluster::Token>> taken;
+  for (const cluster::Seed& seed : discovery::overlay(listed, {&known, 1})) {
+    for (const cluster::Token token : seed.tokens) {
+      kvferry::fuzz::require(taken.emplace(seed.datacenter, seed.rack, token).second);
+    }
+  }
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string_view text(reinterpret_cast<const char*>(data), size);
+  const cluster::Seed self = cluster::parse_seed("a:1:r:d:1").value();
+  if (const auto seeds = cluster::parse_seed_file(text)) {
+    require_single_owners(*seeds, self);
+  }
+  discovery::Claims claims("/", self, {});
+  if (const auto reply = discovery::etcd::parse_reply(text);
+      reply && claims.apply(reply->entries, {})) {
+    require_single_owners(claims.seeds(), self);
+    kvferry::fuzz::require(!claims.next_transaction(1, false) || claims.rival().empty());
+  }
+  return 0;
+}
