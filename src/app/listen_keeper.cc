@@ -141,7 +141,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.stall_timeout = pool.options.slow_client_timeout;
   options.body_timeout = pool.options.body_timeout;
   options.reply_buffer_bytes = pool.options.reply_buffer;
-  options.idle_timeout = std::chrono::duration_cast<base::Seconds>(pool.client_idle_timeout);
+  options.idle_timeout = std::chrono::ceil<base::Seconds>(pool.client_idle_timeout);
   return options;
 }
 
@@ -168,7 +168,7 @@ front::ServiceOptions service_options(const config::Model& model,
   // A route may send a value several times, so it needs the whole of it.
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
   options.parser.close_on_long_line = false;
-  options.idle_timeout = std::chrono::duration_cast<base::Seconds>(routes.client_idle_timeout);
+  options.idle_timeout = std::chrono::ceil<base::Seconds>(routes.client_idle_timeout);
   if (routes.is_redis) {
     options.serves_text = options.serves_binary = false;
     options.resp.is_served = options.resp.is_only = true;
