@@ -90,7 +90,7 @@ void AdminServer::add_route(std::string method, std::string path, Handler handle
 }
 
 void AdminServer::add_tree(std::string path, Handler handler, std::string help) {
-  KVF_CHECK(path.starts_with('/') && path.ends_with('/') && handler != nullptr);
+  KVF_CHECK(path.starts_with('/') && handler != nullptr);
   routes_.push_back({.method = "GET",
                      .path = std::move(path),
                      .handler = std::move(handler),
@@ -148,8 +148,9 @@ http::Response AdminServer::answer(const http::Request& request) const {
 http::Response AdminServer::answer_route(const http::Request& request) const {
   std::string allowed;
   for (const Route& route : routes_) {
-    if (route.is_tree && request.path.starts_with(route.path) &&
-        (request.method == "GET" || request.method == "POST")) {
+    const bool is_within = route.path.ends_with('/') ? request.path.starts_with(route.path)
+                                                     : request.path == route.path;
+    if (route.is_tree && is_within && (request.method == "GET" || request.method == "POST")) {
       return is_from_elsewhere(request) || is_fetched_from_elsewhere(request)
                  ? http::Response{.status = 403, .body = std::string(kElsewhereText)}
                  : route.handler(request);

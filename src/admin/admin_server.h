@@ -56,8 +56,9 @@ class AdminServer final : private net::AcceptHandler {
   /// list of "/".
   void add_route(std::string method, std::string path, Handler handler, std::string help = {});
 
-  /// Answers GET and POST on all paths that begin with `path`, which ends in '/'. For commands of
-  /// older tools, which change something by GET: pages of other sites are refused for both.
+  /// Answers GET and POST on all paths that begin with `path`, when that ends in '/', else on
+  /// `path` alone. For commands of older tools, which change something by GET: pages of other sites
+  /// are refused for both.
   void add_tree(std::string path, Handler handler, std::string help = {});
 
   /// /healthz answers 503 from now on, or 200 again.

@@ -198,6 +198,26 @@ void write_backends(MetricsWriter& out, const std::vector<BackendMetrics>& backe
   }
 }
 
+void write_missed_writes(MetricsWriter& out, const std::vector<MissedWriteMetrics>& nodes) {
+  out.family("kvferry_ring_missed_writes_total", "Writes that a node has not acknowledged.",
+             Counter);
+  for (const MissedWriteMetrics& missed : nodes) {
+    for (const MissedWriteMetrics::Count& count : missed.counts) {
+      out.sample({{"node", missed.node},
+                  {"command", count.command},
+                  {"reason", count.reason},
+                  {"scope", count.scope}},
+                 count.value);
+    }
+  }
+  out.family("kvferry_ring_missed_write_timestamp_seconds",
+             "When the first and the last write came that a node has missed.", Gauge);
+  for (const MissedWriteMetrics& missed : nodes) {
+    out.sample({{"node", missed.node}, {"which", "first"}}, missed.first_seconds);
+    out.sample({{"node", missed.node}, {"which", "last"}}, missed.last_seconds);
+  }
+}
+
 void write_ring(MetricsWriter& out, const MetricsModel& model) {
   if (model.ring.empty()) {
     return;
@@ -209,6 +229,11 @@ void write_ring(MetricsWriter& out, const MetricsModel& model) {
   for (const NamedCount& event : model.ring) {
     out.sample({{"event", event.name}}, event.value);
   }
+  write_missed_writes(out, model.ring_missed);
+  out.family("kvferry_ring_peer_duration_seconds", "From a request to another node to its reply.",
+             Histogram);
+  out.histogram({{"datacenter", "local"}}, model.ring_local_latency);
+  out.histogram({{"datacenter", "remote"}}, model.ring_remote_latency);
   out.family("kvferry_ring_connections", "Connections between nodes of the ring.", Gauge);
   for (const NamedCount& count : model.ring_now) {
     out.sample({{"kind", count.name}}, count.value);

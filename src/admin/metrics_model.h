@@ -112,6 +112,20 @@ struct RedisPoolMetrics {
   std::uint64_t script_bytes = 0;  // Of scripts that are kept.
 };
 
+/// The writes that one node of a ring has missed.
+struct MissedWriteMetrics {
+  struct Count {
+    std::string command = {};
+    std::string reason = {};
+    std::string scope = {};  // "node", or "datacenter" of writes that it was to pass on.
+    std::uint64_t value = 0;
+  };
+  std::string node = {};
+  std::uint64_t first_seconds = 0;  // Since 1970.
+  std::uint64_t last_seconds = 0;
+  std::vector<Count> counts = {};
+};
+
 struct MetricsModel {
   ProcessMetrics process{};
   std::vector<FrontMetrics> fronts = {};
@@ -122,7 +136,10 @@ struct MetricsModel {
   std::vector<PubsubMetrics> pubsubs = {};
   std::vector<NamedCount> ring = {};      // What a node of a ring counts; empty: there is none.
   std::vector<NamedCount> ring_now = {};  // The same that holds now.
-  std::vector<NamedCount> routes = {};    // What native routes count, by name.
+  std::vector<MissedWriteMetrics> ring_missed = {};
+  base::HistogramSum ring_local_latency{};   // Of requests to other nodes of the datacenter.
+  base::HistogramSum ring_remote_latency{};  // Of those to other datacenters.
+  std::vector<NamedCount> routes = {};       // What native routes count, by name.
   std::vector<NamedCount> near_caches =
       {};                            // What their copies take, by name; empty: there are none.
   std::vector<TlsMetrics> tls = {};  // Empty when nobody speaks TLS.

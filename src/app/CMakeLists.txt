@@ -16,6 +16,7 @@ kvferry_library(app
     metrics.cc
     node_keeper.cc
     node_keeper_seeds.cc
+    peer_tls.cc
     pool_doors.cc
     pool_keeper.cc
     redis_figures.cc
@@ -28,6 +29,7 @@ kvferry_library(app
     redis_operations.cc
     redis_settings.cc
     ring_console.cc
+    ring_info.cc
     route_plan.cc
     script_control.cc
     script_pools.cc
@@ -67,6 +69,7 @@ kvferry_library(app
     metrics.h
     node_keeper.h
     plan.h
+    peer_tls.h
     pool_doors.h
     pool_keeper.h
     rate_meter.h
@@ -78,6 +81,7 @@ kvferry_library(app
     redis_pool_doors.h
     redis_settings.h
     ring_console.h
+    ring_info.h
     route_plan.h
     script_control.h
     script_pools.h
@@ -112,7 +116,7 @@ kvferry_library(app
     redis_info_test.cc
     redis_settings_test.cc
     redis_census_test.cc
-    ring_console_test.cc
+    ring_info_test.cc
     route_plan_test.cc
     snapshot_file_test.cc
     stats_lists_test.cc

@@ -6,10 +6,9 @@
 #include <string>
 #include <unistd.h>
 #include <utility>
-#include <variant>
 
+#include "app/peer_tls.h"
 #include "cluster/throttle.h"
-#include "net/tls_context.h"
 #include "protocol/dnode/session_key.h"
 
 namespace kvferry::app {
@@ -54,22 +53,6 @@ cluster::Moment now_of(const net::Loop& loop) {
           .wall = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now())};
 }
 
-base::Result<net::TlsContextPtr> open_tls(const cluster::PeerTls& files, net::TlsRole role,
-                                          net::TlsMonitor* monitor) {
-  const bool has_authority = !files.ca.empty();
-  const net::TlsOptions options{
-      .role = role,
-      .cert = files.cert,
-      .key = files.key,
-      .ca = files.ca,
-      .verify = has_authority ? net::TlsVerify::Require : net::TlsVerify::None};
-  auto opened = net::TlsContext::open(options, "peers", monitor);
-  if (auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
-    return base::Error(base::ErrorCode::InvalidInput, "peer_tls_cert: " + problem->text);
-  }
-  return std::get<net::TlsContextPtr>(std::move(opened));
-}
-
 base::Result<net::Address> address_of(const cluster::NodeAddress& address) {
   return address.path.empty() ? net::Address::from_ip(address.host, address.port)
                               : net::Address::from_path(address.path);
@@ -86,7 +69,9 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
   if (config.remote_messages_per_second != 0) {
     plan->remote_rate = std::make_shared<cluster::MessageRate>(config.remote_messages_per_second);
   }
-  plan->levels = {.read = config.read_consistency, .write = config.write_consistency};
+  plan->levels = {.read = config.read_consistency,
+                  .write = config.write_consistency,
+                  .fails_over = config.has_read_failover};
   if (auto made = keeper->set_places(places_of(config), *plan); !made) {
     return std::move(made).error();
   }
@@ -134,16 +119,11 @@ base::Result<void> NodeKeeper::open_secrets(NodePlan& plan) const {
     }
     plan.ring_key = std::make_shared<const dnode::RingKey>(std::move(key).value());
   }
-  if (config.peer_tls.cert.empty()) {
-    return {};
+  auto tls = open_peer_tls(config, context_.tls_monitor);
+  if (!tls) {
+    return std::move(tls).error();
   }
-  auto client = open_tls(config.peer_tls, net::TlsRole::Client, context_.tls_monitor);
-  auto server = open_tls(config.peer_tls, net::TlsRole::Server, context_.tls_monitor);
-  if (!client || !server) {
-    return client ? std::move(server).error() : std::move(client).error();
-  }
-  plan.peer_tls = std::move(client).value();
-  plan.listener_tls = std::move(server).value();
+  plan.tls = std::move(tls).value();
   return {};
 }
 
@@ -207,6 +187,25 @@ void NodeKeeper::set_levels(const cluster::Levels& levels) {
   plan->levels = levels;
   plan_ = std::move(plan);
   context_.publish();
+}
+
+void NodeKeeper::set_tuning(cluster::PeerTuning tuning) {
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->tuning = std::move(tuning);
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+base::Result<void> NodeKeeper::reload_certificates() {
+  auto tls = open_peer_tls(config(), context_.tls_monitor);
+  if (!tls) {
+    return std::move(tls).error();
+  }
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->tls = std::move(tls).value();
+  plan_ = std::move(plan);
+  context_.publish();
+  return {};
 }
 
 bool NodeKeeper::hold_down(std::string_view host, bool is_down) {

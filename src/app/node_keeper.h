@@ -72,6 +72,9 @@ class NodeKeeper {
   void set_state(cluster::NodeState state);
   /// For the requests that follow.
   void set_levels(const cluster::Levels& levels);
+  void set_tuning(cluster::PeerTuning tuning);
+  /// Reads them again, for the connections that follow. After an error the old ones stay.
+  base::Result<void> reload_certificates();
   /// Nodes at `host`, or `all`, are asked nothing from now on, or may be asked again. False: there
   /// is no such node.
   bool hold_down(std::string_view host, bool is_down);

@@ -9,7 +9,6 @@
 
 #include <functional>
 #include <memory>
-#include <string>
 
 #include "admin/admin_server.h"
 #include "admin/metrics_model.h"
@@ -21,11 +20,7 @@ namespace kvferry::app {
 
 /// Listens where the file of `node` says, on `loop`. All outlive it.
 base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
-    net::Loop& loop, NodeKeeper& node, const std::function<admin::MetricsModel()>& collect);
-
-/// The body of /info.
-std::string compose_ring_info(const cluster::NodeConfig& config, const admin::MetricsModel& model);
-/// The body of /cluster_describe.
-std::string describe_ring(const cluster::NodePlan& plan);
+    net::Loop& loop, base::Log& log, NodeKeeper& node,
+    const std::function<admin::MetricsModel()>& collect);
 
 }  // namespace kvferry::app

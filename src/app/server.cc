@@ -392,7 +392,10 @@ base::Result<void> Server::check_unchangeable(const config::Model& model) const 
 }
 
 base::Result<void> Server::join_ring() {
-  if (!wanted_node_ || node_ != nullptr) {
+  if (node_ != nullptr) {
+    return node_->reload_certificates();
+  }
+  if (!wanted_node_) {
     return {};
   }
   auto made = NodeKeeper::make({.loop = *loop_,
@@ -409,7 +412,7 @@ base::Result<void> Server::join_ring() {
     return base::Error(made.error().code(),
                        "pool '" + wanted_node_->name + "': " + made.error().text());
   }
-  auto console = open_ring_console(*loop_, **made, [this] { return collect(); });
+  auto console = open_ring_console(*loop_, *log_, **made, [this] { return collect(); });
   if (!console) {
     return base::Error(console.error().code(),
                        "pool '" + wanted_node_->name + "': " + console.error().text());

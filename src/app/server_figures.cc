@@ -8,6 +8,7 @@
 
 #include "app/metrics.h"
 #include "app/node_keeper.h"
+#include "app/ring_info.h"
 #include "app/script_stats_text.h"
 #include "app/server.h"
 #include "app/stats_text.h"
@@ -137,7 +138,15 @@ void Server::collect_redis_pools(admin::MetricsModel& model) const {
 }
 
 void Server::collect_ring(admin::MetricsModel& model) const {
-  for (std::size_t i = 0; node_ != nullptr && i < cluster::kRingFigureNames.size(); ++i) {
+  if (node_ == nullptr) {
+    return;
+  }
+  cluster::RingDetails details;
+  for (std::size_t worker = 0; worker < workers_.size(); ++worker) {
+    node_->figures(worker)->add_details_to(details);
+  }
+  add_ring_details(details, model);
+  for (std::size_t i = 0; i < cluster::kRingFigureNames.size(); ++i) {
     const auto figure = static_cast<cluster::RingFigure>(i);
     auto& list = cluster::is_of_now(figure) ? model.ring_now : model.ring;
     list.push_back({std::string(cluster::kRingFigureNames.at(i)), node_->sum(figure)});

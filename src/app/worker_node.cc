@@ -104,8 +104,25 @@ void WorkerNode::on_ring_link(const cluster::PeerPlace& peer, std::string_view r
 }
 
 void WorkerNode::on_ring_session_lost(const net::Address& peer, std::string_view reason) {
+  if (!session_throttle_.allows(loop_.now())) {
+    return;
+  }
   log_.write(base::LogLevel::Warning, "ring", "the connection of a node has ended",
-             {{"node", peer.to_string()}, {"error", reason}});
+             {{"node", peer.to_string()},
+              {"error", reason},
+              {"suppressed", std::to_string(session_throttle_.suppressed())}});
+}
+
+void WorkerNode::on_ring_decision(const cluster::Decision& decision, const cluster::Ring& ring) {
+  const auto& answer = decision.quorum.answer();
+  log_.write(
+      base::LogLevel::Debug, "ring", "decision",
+      {{"session", std::to_string(decision.span.session)},
+       {"command", decision.span.command},
+       {"consistency", cluster::name_of(decision.quorum.terms().level)},
+       {"rule", answer ? cluster::name_of(answer->rule) : ""},
+       {"elapsed_us", std::to_string((loop_.now() - decision.span.started) / base::Micros(1))},
+       {"copies", cluster::describe_votes(decision, ring)}});
 }
 
 }  // namespace kvferry::app

@@ -77,6 +77,8 @@ class WorkerNode final : private cluster::LocalNodeHost {
 
   // cluster::LocalNodeHost
   void on_ring_link(const cluster::PeerPlace& peer, std::string_view reason) override;
+  bool wants_ring_decisions() const override { return log_.is_on(base::LogLevel::Debug); }
+  void on_ring_decision(const cluster::Decision& decision, const cluster::Ring& ring) override;
   void on_ring_gossip(std::string_view payload) override {
     control_.on_ring_gossip(std::string(payload));
   }
@@ -91,6 +93,7 @@ class WorkerNode final : private cluster::LocalNodeHost {
   std::shared_ptr<const cluster::NodePlan> plan_;  // Null: there is no ring.
   int socket_ = -1;
   std::shared_ptr<cluster::RingFigures> figures_;
+  base::LogThrottle session_throttle_;
   std::unique_ptr<cluster::LocalNode> node_;
   std::map<cluster::LevelOverride, Door> doors_;
   std::unique_ptr<net::Listener> listener_;

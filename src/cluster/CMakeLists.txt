@@ -65,6 +65,7 @@ kvferry_library(node_config
 # What becomes of requests.
 kvferry_library(cluster
   SOURCES
+    decision.cc
     failure.cc
     memcache_plan.cc
     quorum.cc
@@ -72,6 +73,7 @@ kvferry_library(cluster
     request_plan.cc
     ring_view.cc
   HEADERS
+    decision.h
     failure.h
     memcache_plan.h
     quorum.h
@@ -80,6 +82,7 @@ kvferry_library(cluster
     ring_view.h
   DEPS base ring pool memcache resp redis_commands
   TESTS
+    decision_test.cc
     memcache_plan_test.cc
     quorum_cases_test.cc
     quorum_test.cc
@@ -91,6 +94,7 @@ kvferry_library(cluster
 kvferry_library(peer
   SOURCES
     message_meter.cc
+    peer_gossip_link.cc
     peer_link.cc
     peer_node.cc
     peer_service.cc
@@ -99,6 +103,7 @@ kvferry_library(peer
     throttle.cc
   HEADERS
     message_meter.h
+    peer_gossip_link.h
     peer_link.h
     peer_node.h
     peer_service.h
@@ -120,9 +125,11 @@ kvferry_library(peer
 # The ring as a target of requests.
 kvferry_library(coordinator
   SOURCES
+    cas_queue.cc
     coordinator.cc
     ring_call.cc
   HEADERS
+    cas_queue.h
     client_levels.h
     coordinator.h
     ring_call.h

@@ -16,16 +16,17 @@ class ClientLevels {
  public:
   static constexpr std::string_view kCommand = "DYNO_CONFIG:CONN_CONSISTENCY";
 
-  void set(std::uint64_t client, Consistency level) {
-    levels_.insert_or_assign(client, Levels{.read = level, .write = level});
-  }
+  void set(std::uint64_t client, Consistency level) { levels_.insert_or_assign(client, level); }
   /// Those of `client`, or `others`.
   Levels of(std::uint64_t client, const Levels& others) const {
     if (levels_.empty()) [[likely]] {
       return others;
     }
     const auto found = levels_.find(client);
-    return found == levels_.end() ? others : found->second;
+    return found == levels_.end() ? others
+                                  : Levels{.read = found->second,
+                                           .write = found->second,
+                                           .fails_over = others.fails_over};
   }
   bool is_empty() const noexcept { return levels_.empty(); }
   /// Forgets clients that are gone; `is_there(client)` tells.
@@ -35,7 +36,7 @@ class ClientLevels {
   }
 
  private:
-  std::unordered_map<std::uint64_t, Levels> levels_;
+  std::unordered_map<std::uint64_t, Consistency> levels_;
 };
 
 }  // namespace kvferry::cluster

@@ -21,7 +21,7 @@ namespace {
 
 constexpr std::string_view kKeylessLine = "ERROR\r\n";
 constexpr std::string_view kCasLine =
-    "SERVER_ERROR kvferry: each copy has its own cas number; a ring cannot compare them\r\n";
+    "SERVER_ERROR kvferry: a ring compares by the command cas, not by the flag C\r\n";
 constexpr std::string_view kLargeError =
     "ERR kvferry: a ring takes no requests with an argument above 64 KiB yet";
 
@@ -222,13 +222,16 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
     route::SplitGet::start(calls_, call, request, part);
     return;
   }
-  if (counts_on_cas(request)) {
+  if (request.command != memcache::Command::Cas && counts_on_cas(request)) {
     call::answer(call, kCasLine, memcache::ReplyCode::ServerError);
     return;
   }
   const Site site = locate(request.key);
   const Quorum::Terms terms = memcache_terms(request, levels_at(site).with(wanted));
-  if (choose(site, terms)) {
+  const bool is_alone = choose(site, terms);
+  if (cas_queue_.wants(request)) [[unlikely]] {
+    cas_queue_.send(call, request, terms, replicas_);
+  } else if (is_alone) {
     nodes_.memcache_target(replicas_.front().node, false).send(call, request);
   } else {
     take_ring_call().start(call, request, terms, replicas_);

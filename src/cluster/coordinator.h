@@ -25,6 +25,7 @@
 #include "call/call.h"
 #include "call/redis_target.h"
 #include "cluster/bucket_types.h"
+#include "cluster/cas_queue.h"
 #include "cluster/client_levels.h"
 #include "cluster/request_plan.h"
 #include "cluster/ring_call.h"
@@ -121,6 +122,7 @@ class Coordinator final : public call::RedisTarget, public call::Target, private
   std::vector<std::unique_ptr<RingCall>> all_;  // As many as were ever at work at a time.
   std::vector<RingCall*> free_;
   std::size_t live_ = 0;
+  CasQueue cas_queue_{calls_, [this]() -> RingCall& { return take_ring_call(); }};
   // Of the request that is being sent.
   redis::KeyPlaces keys_;
   std::vector<Site> sites_;  // Beside keys_.

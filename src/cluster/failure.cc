@@ -24,6 +24,12 @@ std::string_view text_of(Failure failure) noexcept {
   return {};
 }
 
+std::string_view name_of(Failure failure) noexcept {
+  constexpr std::array<std::string_view, 7> kFailures = {
+      "none", "not_connected", "down", "lost", "no_store", "refused", "declined"};
+  return kFailures.at(static_cast<std::size_t>(failure));
+}
+
 std::string redis_error(std::string_view text) {
   return std::string("-ERR ").append(text).append("\r\n");
 }

@@ -30,6 +30,8 @@ constexpr bool may_have_run(Failure failure) noexcept {
 /// "Peer: Peer Node is not connected"; of Declined nothing, since the peer has said it in its own
 /// words.
 std::string_view text_of(Failure failure) noexcept;
+/// "not_connected": one word, for metrics and logs.
+std::string_view name_of(Failure failure) noexcept;
 
 inline constexpr std::string_view kNoQuorumText = "Dynomite: Failed to achieve Quorum";
 inline constexpr std::string_view kApartScriptText =

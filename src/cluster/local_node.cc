@@ -53,7 +53,8 @@ bool is_level_command(std::string_view name) {
 
 LocalNode::Council::Council(LocalNode& node, const RingPart& part, const Peers& peers,
                             const Levels& levels)
-    : store_(node.store_),
+    : node_(node),
+      store_(node.store_),
       part_(part),
       peers_(peers),
       for_reads_(part.members.size(), Failure::None),
@@ -71,6 +72,15 @@ call::Target& LocalNode::Council::memcache_target(std::uint32_t node, bool is_fo
   return node == part_.self ? store_ : peer(node).memcache_target(is_forward);
 }
 
+void LocalNode::Council::on_decided(const Decision& decision) {
+  if (!decision.quorum.missed().empty()) [[unlikely]] {
+    node_.missed_.add(decision, *part_.ring);
+  }
+  if (node_.is_logging_decisions_) [[unlikely]] {
+    node_.host_.on_ring_decision(decision, *part_.ring);
+  }
+}
+
 void LocalNode::Council::renew() {
   for (std::uint32_t node = 0; node < for_reads_.size(); ++node) {
     const std::shared_ptr<Peer>& peer = peers_[part_.members[node]];
@@ -78,8 +88,8 @@ void LocalNode::Council::renew() {
       for_reads_[node] = store_.is_refused(false) ? Failure::Refused : Failure::None;
       for_writes_[node] = store_.is_refused(true) ? Failure::Refused : Failure::None;
     } else {
-      for_reads_[node] = peer == nullptr ? Failure::NotConnected : peer->node->failure();
-      for_writes_[node] = for_reads_[node];
+      for_reads_[node] = peer == nullptr ? Failure::NotConnected : peer->node->read_failure();
+      for_writes_[node] = peer == nullptr ? Failure::NotConnected : peer->node->failure();
     }
   }
 }
@@ -149,7 +159,7 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
                PeerSessionOptions{.is_redis = is_redis(plan->config),
                                   .ring_key = plan->ring_key,
                                   .buffer_bytes = plan->config.buffer_bytes},
-               plan->listener_tls) {
+               plan->tls.listener) {
   follow(std::move(plan));
 }
 
@@ -164,7 +174,6 @@ std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::u
                                 .host = place.host,
                                 .is_same_dc = is_same_dc,
                                 .is_redis = is_redis(config),
-                                .tls = plan.peer_tls,
                                 .ring_key = is_secured(config, other) ? plan.ring_key : nullptr,
                                 .buffer_bytes = config.buffer_bytes,
                                 .backoff_min = kBackoffMin};
@@ -180,8 +189,23 @@ std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::u
     peer->node->throttle(context_.loop, plan.remote_rate);
   }
   peers_.push_back(peer);
-  peer->node->start();
   return peer;
+}
+
+/// Tells `peer` what may change while the node runs, and starts it unless it runs.
+void LocalNode::tune(Peer& peer, const NodePlan& plan, const RingNode& other) {
+  const NodeConfig& config = plan.config;
+  const PeerTimes times = peer_times_of(config, other.datacenter == config.datacenter);
+  const std::uint32_t factor = plan.tuning.timeout_factor;
+  peer.node->set_times({.read = times.read * factor, .write = times.write * factor});
+  peer.node->set_failure_limit(config.ejects ? config.failure_limit : 0);
+  peer.node->set_tls(plan.tls.towards(other.datacenter));
+  const auto resets = plan.tuning.resets.find(peer.place.host);
+  if (resets != plan.tuning.resets.end() && resets->second != peer.resets) {
+    peer.resets = resets->second;
+    peer.node->stop();
+  }
+  peer.node->start();
 }
 
 /// Those that are connected to already keep their connections.
@@ -196,6 +220,7 @@ LocalNode::Peers LocalNode::find_peers(const NodePlan& plan) {
       return peer->place.address == place.address;
     });
     found[member] = known == peers_.end() ? connect(plan, member) : *known;
+    tune(*found[member], plan, plan.whole.ring->nodes()[member]);
     found[member]->node->set_down(place.is_held_down);
   }
   return found;
@@ -206,6 +231,7 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
     return;
   }
   store_.set_state(plan->state);
+  service_.set_tls(plan->tls.listener);
   Peers peers = find_peers(*plan);
   eras_.push_back(std::make_unique<Era>(*this, std::move(plan), std::move(peers)));
 }
@@ -254,6 +280,7 @@ void LocalNode::add_counts(const Era& era, RingCounts& counts) const {
 }
 
 void LocalNode::keep_house(RingFigures& figures) {
+  is_logging_decisions_ = host_.wants_ring_decisions();
   client_levels_.sweep([this](std::uint64_t client) { return host_.is_client_there(client); });
   std::erase_if(eras_, [this, last = eras_.back().get()](const std::unique_ptr<Era>& era) {
     const bool is_past = era.get() != last && era->is_idle();
@@ -282,6 +309,15 @@ void LocalNode::keep_house(RingFigures& figures) {
   figures.set(DivergentReplies, counts.divergent_replies);
   figures.set(MissedWrites, counts.missed_writes);
   figures.set(ShadowDisagreements, counts.shadow_disagreements);
+  report_peers(figures);
+}
+
+void LocalNode::report_peers(RingFigures& figures) const {
+  RingDetails details{.missed = missed_};
+  details.local_latency.add(stats_.local_latency);
+  details.remote_latency.add(stats_.remote_latency);
+  figures.set_details(std::move(details));
+  using enum RingFigure;
   figures.set(PeerConnects, stats_.connects.get());
   figures.set(PeerFailures, stats_.failures.get());
   figures.set(PeerRequests, stats_.requests.get());
@@ -289,6 +325,11 @@ void LocalNode::keep_house(RingFigures& figures) {
   figures.set(PeerMismatches, stats_.mismatched.get());
   figures.set(PeerServed, stats_.served.get());
   figures.set(PeerGossip, stats_.gossip.get());
+  figures.set(PeerReplies, stats_.replies.get());
+  figures.set(PeerRequestBytes, stats_.request_bytes.get());
+  figures.set(PeerReplyBytes, stats_.reply_bytes.get());
+  figures.set(PeerResyncs, stats_.resyncs.get());
+  figures.set(PeerEjections, stats_.ejections.get());
   figures.set(PeerLinks, stats_.links_up.get());
   figures.set(PeerSessions, stats_.sessions.get());
 }

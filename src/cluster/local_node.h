@@ -42,6 +42,10 @@ class LocalNodeHost {
   virtual bool is_client_there(std::uint64_t client) = 0;
   /// A node that had connected to this one is gone, and not in peace.
   virtual void on_ring_session_lost(const net::Address& peer, std::string_view reason) = 0;
+  /// Whether on_ring_decision() is wanted; asked about once a second.
+  virtual bool wants_ring_decisions() const = 0;
+  /// For the decision log. The copies are nodes of `ring`.
+  virtual void on_ring_decision(const Decision& decision, const Ring& ring) = 0;
 
  protected:
   ~LocalNodeHost() = default;
@@ -90,6 +94,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   struct Peer {
     PeerPlace place;
     std::unique_ptr<PeerNode> node;
+    std::uint32_t resets = 0;  // Those of PeerTuning that were carried out.
   };
   using Peers = std::vector<std::shared_ptr<Peer>>;
 
@@ -103,12 +108,14 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
     }
     call::RedisTarget& target(std::uint32_t node, bool is_forward) override;
     call::Target& memcache_target(std::uint32_t node, bool is_forward) override;
+    void on_decided(const Decision& decision) override;
     /// A connection was made or lost.
     void renew();
 
    private:
     PeerNode& peer(std::uint32_t node) const { return *peers_[part_.members[node]]->node; }
 
+    LocalNode& node_;
     StoreDoor& store_;
     const RingPart& part_;
     const Peers& peers_;
@@ -150,6 +157,8 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   bool take_level(call::Call& call, const redis::Request& request);
   Peers find_peers(const NodePlan& plan);
   std::shared_ptr<Peer> connect(const NodePlan& plan, std::uint32_t member);
+  static void tune(Peer& peer, const NodePlan& plan, const RingNode& other);
+  void report_peers(RingFigures& figures) const;
   void add_counts(const Era& era, RingCounts& counts) const;
 
   // PeerNodeHost
@@ -167,6 +176,8 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   Peers peers_;                             // All that are connected to, or were a moment ago.
   std::vector<std::unique_ptr<Era>> eras_;  // The last one holds.
   RingCounts ended_{};                      // Of eras that are gone.
+  MissedWrites missed_;
+  bool is_logging_decisions_ = false;
   std::uint64_t gossip_id_ = 0;
   Door datacenter_door_{*this};
   PeerService service_;

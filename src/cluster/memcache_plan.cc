@@ -46,7 +46,9 @@ Quorum::Terms memcache_terms(const memcache::Request& request, const Levels& lev
   return {.level = is_write ? levels.write : levels.read,
           .is_write = is_write,
           .fails_over = levels.fails_over && levels.read == Consistency::DcOne,
-          .match = ReplyMatch::ButForCas};
+          .match = ReplyMatch::ButForCas,
+          .prefers_own_rack = request.command == memcache::Command::Gets ||
+                              request.command == memcache::Command::Gats};
 }
 
 }  // namespace kvferry::cluster

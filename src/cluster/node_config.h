@@ -89,6 +89,8 @@ struct NodeConfig {
   std::optional<base::Millis> peer_read_timeout{};  // None: it follows from `timeout`.
   std::optional<base::Millis> peer_write_timeout{};
   std::uint32_t remote_messages_per_second = 0;  // 0: no limit.
+  base::Millis client_idle_timeout{0};           // 0: never.
+  bool has_read_failover = true;
 
   // Connections.
   std::uint32_t store_connections = 1;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -41,6 +42,24 @@ struct RingPart {
   std::vector<std::uint32_t> members{};  // Of each node its place in NodePlan::places.
 };
 
+/// TLS between nodes; null: none.
+struct PeerTlsContexts {
+  net::TlsContextPtr listener{};                         // For the connections of other nodes.
+  std::map<std::string, net::TlsContextPtr> profiles{};  // Towards the nodes of a datacenter.
+  net::TlsContextPtr others{};                           // Towards all other nodes.
+
+  const net::TlsContextPtr& towards(const std::string& datacenter) const {
+    const auto profile = profiles.find(datacenter);
+    return profile == profiles.end() ? others : profile->second;
+  }
+};
+
+/// What operators have said of the connections to other nodes.
+struct PeerTuning {
+  std::uint32_t timeout_factor = 1;
+  std::map<std::string, std::uint32_t> resets{};  // How often those to a host were to be made anew.
+};
+
 struct NodePlan {
   NodeConfig config{};
   NodeState state = NodeState::Normal;  // As an operator has it.
@@ -51,8 +70,8 @@ struct NodePlan {
   std::shared_ptr<MessageRate> remote_rate{};  // To other datacenters; null: no limit.
   std::vector<PeerPlace> places{};
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: nothing is encrypted the old way.
-  net::TlsContextPtr peer_tls{};                     // Towards other nodes; null: none.
-  net::TlsContextPtr listener_tls{};                 // For their connections; null: none.
+  PeerTlsContexts tls{};
+  PeerTuning tuning{};
 };
 
 }  // namespace kvferry::cluster

@@ -15,6 +15,11 @@ namespace {
 /// A connection that stood for so long is replaced at once.
 constexpr base::Millis kProvenTime{1'000};
 
+/// Nodes ask each other in that version, and its clients can read no other.
+constexpr bool is_version_two(char type) noexcept {
+  return type == '$' || type == '+' || type == ':' || type == '*' || type == '-';
+}
+
 }  // namespace
 
 PeerLink::PeerLink(PeerLinkHost& host, net::Loop& loop, PeerStats& stats, PeerLinkOptions options,
@@ -80,6 +85,7 @@ void PeerLink::connect() {
 void PeerLink::on_connected() {
   phase_ = Phase::Up;
   connected_at_ = loop_.now();
+  timeouts_in_row_ = 0;
   silent_since_.reset();
   timer_.cancel();
   stats_.connects.add(1);
@@ -137,11 +143,13 @@ std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
     return Failure::NotConnected;
   }
   const base::SteadyTime deadline = loop_.now() + time_max;
-  const std::uint64_t id = waiting_.push_back({.call = &call, .deadline = deadline});
+  const std::uint64_t id =
+      waiting_.push_back({.call = &call, .sent_at = loop_.now(), .deadline = deadline});
   wire_->write({.id = id, .type = type, .is_same_dc = options_.is_same_dc}, request, loop_.blocks(),
                stream_->output());
   stream_->mark_dirty();
   stats_.requests.add(1);
+  stats_.request_bytes.add(request.size());
   if (!timer_.is_armed() || deadline < wakes_at_) {
     wake_at(deadline);
   }
@@ -149,7 +157,8 @@ std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
 }
 
 bool PeerLink::gossip(std::uint64_t id, std::string_view payload) {
-  if (phase_ != Phase::Up || payload.empty()) {
+  if (phase_ != Phase::Up || payload.empty() ||
+      stream_->output_bytes() >= options_.output_bytes_max) {
     return false;
   }
   wire_->write({.id = id, .type = dnode::FrameType::GossipSyn, .is_same_dc = options_.is_same_dc},
@@ -160,6 +169,7 @@ bool PeerLink::gossip(std::uint64_t id, std::string_view payload) {
 
 void PeerLink::on_data(std::string_view bytes) {
   silent_since_.reset();
+  set_timeouts_in_row(0);
   is_delivering_ = true;
   carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
   is_delivering_ = false;
@@ -181,6 +191,10 @@ std::size_t PeerLink::deliver(std::string_view bytes) {
     if (step.found == PeerWire::Found::More) {
       break;
     }
+    if (options_.is_redis && !is_version_two(step.message.front())) [[unlikely]] {
+      lose("a reply is not of version 2 of the Redis protocol");
+      return bytes.size();
+    }
     answer(wire_->header().id, step.message);
     if (is_cut_) {
       return bytes.size();
@@ -198,8 +212,11 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
     stats_.mismatched.add(1);
     return;
   }
+  (options_.is_same_dc ? stats_.local_latency : stats_.remote_latency)
+      .record(loop_.now() - waiting->sent_at);
   drop_answered();
   stats_.replies.add(1);
+  stats_.reply_bytes.add(reply.size());
   backoff_.on_success();
   call->sink->on_reply(
       *call,
@@ -248,6 +265,15 @@ void PeerLink::on_timer() {
   }
 }
 
+void PeerLink::set_timeouts_in_row(std::uint32_t count) {
+  const bool was_ejected = is_ejected();
+  timeouts_in_row_ = count;
+  if (is_ejected() != was_ejected) {
+    stats_.ejections.add(was_ejected ? 0 : 1);
+    host_.on_peer_ejection(*this);
+  }
+}
+
 /// Fails requests whose time is over, and finds out when to look again.
 void PeerLink::check_deadlines() {
   const base::SteadyTime now = loop_.now();
@@ -266,6 +292,7 @@ void PeerLink::check_deadlines() {
     call::Call& call = *std::exchange(waiting->call, nullptr);
     silent_since_ = silent_since_.value_or(now);
     stats_.timed_out.add(1);
+    set_timeouts_in_row(timeouts_in_row_ + 1);
     call.sink->on_reply(call, call::ReplyPart{.bytes = lost_line_,
                                               .code = memcache::ReplyCode::ServerError,
                                               .is_first = true,

@@ -12,13 +12,14 @@
 // Replies are handed over whole. What asks several nodes has to keep them anyway, and nobody who
 // reads slowly can hold up the others that share the connection.
 //
-// Nodes of the C implementation do not understand encrypted gossip, and die of it. Where requests
-// are encrypted, gossip to such nodes takes a link of its own without a ring key.
+// After `failure_limit` time-outs without a byte between them it is ejected, until something comes
+// or the connection is made anew: reads should go elsewhere at once. Writes still should go here,
+// since a node that was only slow then has them all.
 //
 // Source:    protocol/dnode; docs/cluster.md.
 // Lifetime:  calls are pointed to until they are answered. The host outlives it, and does not
-// destroy
-//            it from within a callback. Threads:   one worker.
+//            destroy it from within a callback.
+// Threads:   one worker.
 #pragma once
 
 #include <cstddef>
@@ -27,6 +28,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/carry_buffer.h"
 #include "base/clock.h"
@@ -57,7 +59,8 @@ struct PeerLinkOptions {
   base::Millis backoff_max{10'000};
   /// A connection that owes a reply that is late, and has said nothing for so long, is given up.
   base::Millis silence_max{10'000};
-  std::size_t waiting_max = 20'000;                              // Requests without a reply.
+  std::uint32_t failure_limit = 0;   // Time-outs in a row that eject it; 0: none do.
+  std::size_t waiting_max = 20'000;  // Requests without a reply.
   std::size_t output_bytes_max = std::size_t{64} * 1024 * 1024;  // Not yet taken by the system.
 };
 
@@ -69,6 +72,8 @@ class PeerLinkHost {
   /// It is not connected any more, or could not be; `reason` is for the log. It tries again by
   /// itself. Calls are answered after this.
   virtual void on_peer_lost(PeerLink& link, std::string_view reason) = 0;
+  /// PeerLink::is_ejected() has changed.
+  virtual void on_peer_ejection(PeerLink& /*link*/) {}
 
  protected:
   ~PeerLinkHost() = default;
@@ -87,6 +92,9 @@ class PeerLink final : public net::StreamHandler {
   void start();
   /// Closes, fails what is outstanding, and rests until start().
   void stop();
+  void set_failure_limit(std::uint32_t limit) noexcept { options_.failure_limit = limit; }
+  /// For the connections that follow.
+  void set_tls(net::TlsContextPtr tls) { options_.tls = std::move(tls); }
 
   /// Sends one whole request, as it goes to a store. It must ask for an answer: "noreply" is the
   /// business of whoever has the client. `type` is Request or Forward. The call gets the whole
@@ -95,10 +103,13 @@ class PeerLink final : public net::StreamHandler {
   std::optional<Failure> send(call::Call& call, dnode::FrameType type, std::string_view request,
                               base::Millis time_max);
   /// Sends a payload that dnode::compose_gossip() has made. `id` counts the gossip of this node.
-  /// False: there is no connection.
+  /// False: there is no connection, or it is full.
   bool gossip(std::uint64_t id, std::string_view payload);
 
   bool is_up() const noexcept { return phase_ == Phase::Up; }
+  bool is_ejected() const noexcept {
+    return options_.failure_limit != 0 && timeouts_in_row_ >= options_.failure_limit;
+  }
   std::size_t waiting_count() const noexcept { return waiting_.size(); }
   const PeerLinkOptions& options() const noexcept { return options_; }
 
@@ -114,6 +125,7 @@ class PeerLink final : public net::StreamHandler {
   /// A request that was sent.
   struct Waiting {
     call::Call* call = nullptr;  // Null: answered.
+    base::SteadyTime sent_at{};
     base::SteadyTime deadline{};
   };
 
@@ -126,6 +138,7 @@ class PeerLink final : public net::StreamHandler {
   void drop_answered();
   void on_timer();
   void check_deadlines();
+  void set_timeouts_in_row(std::uint32_t count);
   void wake_at(base::SteadyTime time);
   memcache::ReplyCode code_of(std::string_view reply) const noexcept;
 
@@ -149,6 +162,7 @@ class PeerLink final : public net::StreamHandler {
   pool::Backoff backoff_;
   std::uint64_t random_state_;
   std::uint64_t resyncs_ = 0;  // Of the connection, as far as counted.
+  std::uint32_t timeouts_in_row_ = 0;
   Phase phase_ = Phase::Rests;
   bool is_delivering_ = false;
   bool is_cut_ = false;  // The connection was closed while it was delivering.

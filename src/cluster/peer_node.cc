@@ -1,5 +1,6 @@
 #include "cluster/peer_node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -25,7 +26,7 @@ PeerTimes default_peer_times(base::Millis timeout, bool is_same_dc) noexcept {
 PeerNode::PeerNode(PeerNodeHost& host, net::Loop& loop, PeerStats& stats,
                    const PeerLinkOptions& options, std::size_t link_count, const PeerTimes& times,
                    std::uint64_t random_seed)
-    : host_(host), times_(times) {
+    : host_(host), loop_(loop), times_(times) {
   KVF_CHECK(link_count > 0);
   for (std::size_t index = 0; index < link_count; ++index) {
     links_.push_back(
@@ -46,6 +47,7 @@ void PeerNode::start() {
 }
 
 void PeerNode::stop() {
+  gossip_link_.reset();
   for (const auto& link : links_) {
     link->stop();
   }
@@ -58,6 +60,22 @@ void PeerNode::set_down(bool is_down) {
   if (is_down != is_down_) {
     is_down_ = is_down;
     host_.on_peer_changed(*this, is_down ? "it is said to be down" : "");
+  }
+}
+
+void PeerNode::set_failure_limit(std::uint32_t limit) {
+  for (const auto& link : links_) {
+    link->set_failure_limit(limit);
+  }
+}
+
+void PeerNode::set_tls(const net::TlsContextPtr& tls) {
+  if (tls == links_.front()->options().tls) {
+    return;
+  }
+  gossip_link_.reset();
+  for (const auto& link : links_) {
+    link->set_tls(tls);
   }
 }
 
@@ -76,6 +94,12 @@ Failure PeerNode::failure() const {
     return Failure::Down;
   }
   return find_link(0) == nullptr ? Failure::NotConnected : Failure::None;
+}
+
+Failure PeerNode::read_failure() const {
+  const bool is_heard = std::ranges::any_of(
+      links_, [](const auto& link) { return link->is_up() && !link->is_ejected(); });
+  return is_heard || failure() != Failure::None ? failure() : Failure::Down;
 }
 
 void PeerNode::refuse(call::Call& call, Failure failure) const {
@@ -129,7 +153,16 @@ void PeerNode::transmit(call::Call& call, std::string_view bytes, dnode::FrameTy
 
 bool PeerNode::gossip(std::uint64_t id, std::string_view payload) {
   PeerLink* const link = find_link(0);
-  return link != nullptr && link->gossip(id, payload);
+  if (link == nullptr) {
+    return false;
+  }
+  if (link->options().ring_key == nullptr) {
+    return link->gossip(id, payload);
+  }
+  if (gossip_link_ == nullptr) {
+    gossip_link_ = std::make_unique<PeerGossipLink>(loop_, link->options(), id);
+  }
+  return gossip_link_->send(id, payload);
 }
 
 void PeerNode::on_peer_up(PeerLink& /*link*/) {
@@ -138,6 +171,10 @@ void PeerNode::on_peer_up(PeerLink& /*link*/) {
 
 void PeerNode::on_peer_lost(PeerLink& /*link*/, std::string_view reason) {
   host_.on_peer_changed(*this, reason);
+}
+
+void PeerNode::on_peer_ejection(PeerLink& link) {
+  host_.on_peer_changed(*this, link.is_ejected() ? "it does not answer; reads go elsewhere" : "");
 }
 
 }  // namespace kvferry::cluster

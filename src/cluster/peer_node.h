@@ -6,8 +6,10 @@
 // the one that the client gets into its version.
 //
 // A client keeps to one connection while that stands, so its requests reach the node in their
-// order. Lifetime:  the host outlives it, and does not destroy it from within a callback. Threads:
-// one worker.
+// order.
+//
+// Lifetime:  the host outlives it, and does not destroy it from within a callback.
+// Threads:   one worker.
 #pragma once
 
 #include <cstddef>
@@ -20,6 +22,7 @@
 #include "base/clock.h"
 #include "call/redis_target.h"
 #include "cluster/failure.h"
+#include "cluster/peer_gossip_link.h"
 #include "cluster/peer_link.h"
 #include "cluster/throttle.h"
 
@@ -60,21 +63,30 @@ class PeerNode final : public PeerLinkHost {
   void stop();
   /// An operator, or gossip, says whether it is to be asked at all.
   void set_down(bool is_down);
+  /// For the requests that follow.
+  void set_times(const PeerTimes& times) noexcept { times_ = times; }
+  /// See PeerLinkOptions::failure_limit.
+  void set_failure_limit(std::uint32_t limit);
+  /// For the connections that follow.
+  void set_tls(const net::TlsContextPtr& tls);
 
   /// Why it cannot be asked now, or None.
   Failure failure() const;
+  /// The same for a read, which an ejected node is spared.
+  Failure read_failure() const;
   /// Takes requests for its own store, or writes that it passes on to all racks of its datacenter.
   call::RedisTarget& target(bool is_forward) { return is_forward ? forward_door_ : store_door_; }
   /// The same where the stores are memcached.
   call::Target& memcache_target(bool is_forward) {
     return is_forward ? forward_door_ : store_door_;
   }
-  /// PeerLink::gossip()
+  /// PeerLink::gossip(), never encrypted with the ring key.
   bool gossip(std::uint64_t id, std::string_view payload);
 
   // PeerLinkHost
   void on_peer_up(PeerLink& link) override;
   void on_peer_lost(PeerLink& link, std::string_view reason) override;
+  void on_peer_ejection(PeerLink& link) override;
 
  private:
   class Door final : public call::RedisTarget, public call::Target {
@@ -98,9 +110,11 @@ class PeerNode final : public PeerLinkHost {
   PeerLink* find_link(std::uint64_t lane) const;
 
   PeerNodeHost& host_;
+  net::Loop& loop_;
   PeerTimes times_;
   std::vector<std::unique_ptr<PeerLink>> links_;
-  std::unique_ptr<Throttle> throttle_;  // Null: there is no limit.
+  std::unique_ptr<Throttle> throttle_;           // Null: there is no limit.
+  std::unique_ptr<PeerGossipLink> gossip_link_;  // Made when it is needed: few workers gossip.
   Door store_door_{*this, dnode::FrameType::Request};
   Door forward_door_{*this, dnode::FrameType::Forward};
   std::string scratch_;  // A request without the words that would keep the other node silent.

@@ -6,8 +6,10 @@
 //   Forward    all racks of the own datacenter: a coordinator that asks nobody outside of it
 //
 // PING, ECHO and QUIT are answered here: a store's connection belongs to all clients, and QUIT
-// would end it for them. What would change a connection, or wait at it, is refused. Lifetime:  host
-// and targets outlive it. Threads:   one worker.
+// would end it for them. What would change a connection, or wait at it, is refused.
+//
+// Lifetime:  host and targets outlive it.
+// Threads:   one worker.
 #pragma once
 
 #include <cstddef>
@@ -58,6 +60,8 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   void drain();
   /// They are closed now, and are over once their calls are answered.
   void shut();
+  /// For the connections that follow.
+  void set_tls(const net::TlsContextPtr& tls) { tls_ = tls; }
   std::size_t session_count() const noexcept { return seats_.size(); }
 
   // net::AcceptHandler

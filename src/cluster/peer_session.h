@@ -12,8 +12,8 @@
 //
 // Source:    protocol/dnode; docs/cluster.md.
 // Lifetime:  calls are the session's own; it lives until the last of them is answered, even when
-// the
-//            peer is gone. Threads:   one worker.
+//            the peer is gone.
+// Threads:   one worker.
 #pragma once
 
 #include <cstddef>

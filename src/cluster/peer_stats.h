@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/counter.h"
+#include "base/histogram.h"
 
 namespace kvferry::cluster {
 
@@ -19,6 +20,11 @@ struct PeerStats {
   base::Counter sessions;    // Connections of peers, now.
   base::Counter served;      // Requests of peers.
   base::Counter gossip;      // Gossip frames of peers.
+  base::Counter ejections;   // Of connections, from reads.
+  base::Counter request_bytes;
+  base::Counter reply_bytes;
+  base::Histogram local_latency;   // From request to reply, within the datacenter.
+  base::Histogram remote_latency;  // The same to other datacenters.
 };
 
 }  // namespace kvferry::cluster

@@ -41,7 +41,8 @@ base::Result<void> PeerWire::start_encrypting() {
 
 bool PeerWire::is_wanted(FrameType type) const noexcept {
   if (terms_.role == Role::Dials) {
-    return type == FrameType::Reply;
+    // Nodes of the C implementation take a frame without a type for a reply as well.
+    return type == FrameType::Reply || type == FrameType::Unknown;
   }
   return type == FrameType::Request || type == FrameType::Forward || type == FrameType::GossipSyn;
 }

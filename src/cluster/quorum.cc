@@ -201,6 +201,11 @@ void Quorum::decide_one(Council& council) {
 }
 
 void Quorum::decide_by_votes(Council& council) {
+  const Vote& nearest = votes_[council.first];
+  const bool is_preferred = terms_.prefers_own_rack && council.first == 0;
+  if (is_preferred && !nearest.is_known()) {
+    return;
+  }
   const std::uint32_t need = council.count / 2 + 1;
   std::uint32_t values = 0;
   std::uint32_t open = 0;
@@ -214,7 +219,8 @@ void Quorum::decide_by_votes(Council& council) {
   // Elements may agree where whole replies do not, so those are waited for.
   const bool may_agree = most + open >= need || terms_.match == ReplyMatch::ByElement;
   if (most >= need) {
-    council.answer = answer_of(leader, Rule::Agreed);
+    const bool is_nearest = is_preferred && nearest.is_value() && nearest.leader == leader;
+    council.answer = answer_of(is_nearest ? council.first : leader, Rule::Agreed);
   } else if (values + open < need) {
     council.answer = answer_of(told_error(council), Rule::FirstError);
   } else if (open == 0 || (values >= need && !may_agree)) {
@@ -276,7 +282,14 @@ std::uint32_t Quorum::told_error(const Council& council) const {
       return at;
     }
   }
-  return first_known(council, false).value_or(council.first);
+  const std::uint32_t first = first_known(council, false).value_or(council.first);
+  // What a store says of the request is worth more than that a peer, however fast, has no store.
+  const std::span<const Vote> votes = votes_of(council);
+  const auto of_store = std::ranges::find(votes, Word::Error, &Vote::word);
+  if (votes_[first].word == Word::Declined && of_store != votes.end()) {
+    return council.first + static_cast<std::uint32_t>(of_store - votes.begin());
+  }
+  return first;
 }
 
 /// Answers the client when enough datacenters have decided.
@@ -319,6 +332,26 @@ std::size_t Quorum::divergent_count() const {
     return vote.is_value() && !vote.is_forward &&
            !are_alike(terms_.match, vote.bytes, answer_->reply);
   }));
+}
+
+std::string_view Quorum::outcome_of(std::uint32_t replica) const {
+  const Vote& vote = votes_[replica];
+  if (!vote.is_known() || !answer_) {
+    return {};
+  }
+  if (!vote.is_value()) {
+    return vote.failure == Failure::None ? "error" : name_of(vote.failure);
+  }
+  if (vote.is_forward) {
+    return "forwarded";
+  }
+  if (answer_->replica == replica) {
+    return "winner";
+  }
+  if (answer_->reply.empty()) {
+    return "answered";
+  }
+  return are_alike(terms_.match, vote.bytes, answer_->reply) ? "agrees" : "divergent";
 }
 
 }  // namespace kvferry::cluster

@@ -47,6 +47,7 @@ struct Replica {
   std::uint32_t datacenter = 0;
   Failure failure = Failure::None;  // Why it cannot be asked at all.
   bool is_own = false;              // Whoever asks has it in its own store.
+  bool has_stored = false;          // It has this write of memcached already (cas_queue.h).
 };
 
 class Quorum {
@@ -56,6 +57,7 @@ class Quorum {
     bool is_write = false;
     bool fails_over = true;  // A read at DC_ONE may be answered by another rack.
     ReplyMatch match = ReplyMatch::Exact;
+    bool prefers_own_rack = false;  // Its reply is waited for, and told where most agree with it.
   };
 
   /// Someone who is to be asked now.
@@ -121,6 +123,9 @@ class Quorum {
   std::span<const Missed> missed() const noexcept { return missed_; }
   /// Copies whose value was not that of the answer.
   std::size_t divergent_count() const;
+  /// One word for what `replica` has done, once is_over(); empty when it was not needed.
+  std::string_view outcome_of(std::uint32_t replica) const;
+  const Terms& terms() const noexcept { return terms_; }
 
  private:
   enum class Phase : std::uint8_t { Idle, Chosen, Asked, Answered, Failed };

@@ -74,6 +74,7 @@ RequestPlanner::Trait RequestPlanner::trait_of(const Command& command) {
         changes_all(command) ? RequestPlan::Reach::AllNodes : RequestPlan::Reach::OwnStore;
   }
   trait.is_own_rack = trait.writes == Writes::No && is_own_matter(command);
+  trait.takes_stricter_level = command.name == "ttl";
   if (command.merge == redis::Merge::KeyedArray) {
     trait.match = ReplyMatch::ByElement;
   } else if (has_word(redis::facts(command).tips, "nondeterministic_output_order")) {
@@ -94,6 +95,8 @@ RequestPlan RequestPlanner::plan(const redis::Request& request, const Levels& le
   plan.terms.level = plan.terms.is_write ? levels.write : levels.read;
   if (trait.is_own_rack) {
     plan.terms.level = Consistency::DcOne;
+  } else if (trait.takes_stricter_level) {
+    plan.terms.level = std::max(levels.read, levels.write);
   }
   plan.terms.fails_over = levels.fails_over && levels.read == Consistency::DcOne;
   return plan;

@@ -9,7 +9,8 @@
 //
 // Which is which follows from the command table (protocol/redis_commands). A request writes when it
 // may change something, so SUNIONSTORE and SORT with STORE do, and TTL does not; the original has
-// it the other way round, and loses what SUNIONSTORE has written in other racks.
+// it the other way round, and loses what SUNIONSTORE has written in other racks. TTL has the
+// stricter one of the two levels, so that it promises no less than there.
 //
 // Threads:   constant once made.
 #pragma once
@@ -60,6 +61,7 @@ class RequestPlanner {
     RequestPlan::Reach reach = RequestPlan::Reach::Owners;
     Writes writes = Writes::Yes;
     bool is_own_rack = false;
+    bool takes_stricter_level = false;
     ReplyMatch match = ReplyMatch::Exact;
   };
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "pool/request_bytes.h"
+#include "protocol/redis_commands/command_table.h"
 #include "route/redis_ask.h"
 
 namespace kvferry::cluster {
@@ -37,11 +38,16 @@ Failure failure_of(const Replica& replica, std::string_view text) {
 void RingCall::start(Call& parent, const redis::Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
   request_.borrow(route::RedisAsk(request));
+  // The names of commands that only a server knows do not last.
+  span_.command = request.command.id < redis::command_count()
+                      ? redis::command(request.command.id).name
+                      : "other";
   begin(parent, terms, replicas);
 }
 
 void RingCall::start(Call& parent, const memcache::Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
+  span_.command = memcache::command_name(request.command);
   if (pool::must_unmute(request)) {
     // A route's way to make servers answer is not for nodes of the C implementation: they want to
     // know each word.
@@ -59,6 +65,8 @@ void RingCall::start(Call& parent, const memcache::Request& request, const Quoru
 
 void RingCall::begin(Call& parent, const Quorum::Terms& terms, std::span<const Replica> replicas) {
   parent_ = &parent;
+  span_.session = parent.lane;
+  span_.started = parent.started;
   replicas_.assign(replicas.begin(), replicas.end());
   replies_.resize(std::max(replies_.size(), replicas.size()));
   kept_bytes_ = 0;
@@ -99,6 +107,7 @@ void RingCall::proceed() {
   // What the parent's sink does may not end this one: it is nobody's before on_over().
   if (is_over) {
     divergent_count_ = is_single_ ? 0 : quorum_.divergent_count();
+    home_.nodes().on_decided({.span = span_, .quorum = quorum_, .replicas = replicas_});
     request_.reset();
     for (std::string& reply : replies_) {
       reply.clear();
@@ -123,6 +132,10 @@ void RingCall::send(const Quorum::Ask& ask) {
   if (const route::RouteCommand* const command = request_.redis(); command != nullptr) {
     call.redis_command = command->command().id;
     command->ask().send(call, home_.nodes().target(node, ask.is_forward));
+    return;
+  }
+  if (replicas_[ask.replica].has_stored) {
+    call::answer(call, kStoredLine, memcache::find_reply_code(kStoredLine));
     return;
   }
   call.command = request_.command();

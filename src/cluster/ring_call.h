@@ -30,6 +30,9 @@ class RingCall;
 /// Most bytes of all replies to one request together; beyond, a reply counts as lost.
 inline constexpr std::size_t kRingReplyBytesMax = std::size_t{64} << 20;
 
+/// What a copy is taken to say when Replica::has_stored.
+inline constexpr std::string_view kStoredLine = "STORED\r\n";
+
 /// Whoever lends what ring calls need, and takes them back.
 class RingCallHome {
  public:
@@ -76,6 +79,7 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
 
   RingCallHome& home_;
   call::Call* parent_ = nullptr;  // Null once it was answered.
+  RequestSpan span_;
   Quorum quorum_;
   std::vector<Replica> replicas_;
   std::vector<std::string> replies_;  // Beside replicas_.

@@ -7,9 +7,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <mutex>
 #include <string_view>
+#include <utility>
 
 #include "base/counter.h"
+#include "base/histogram.h"
+#include "cluster/decision.h"
 
 namespace kvferry::cluster {
 
@@ -28,31 +32,50 @@ enum class RingFigure : std::uint8_t {
   PeerMismatches,
   PeerServed,
   PeerGossip,
+  PeerReplies,
+  PeerRequestBytes,
+  PeerReplyBytes,
+  PeerResyncs,
+  PeerEjections,
   // Those that hold now, not since the start.
   PeerLinks,
   PeerSessions,
 };
 
-inline constexpr std::array<std::string_view, 16> kRingFigureNames = {"reads",
-                                                                      "writes",
-                                                                      "reads_not_agreed",
-                                                                      "writes_not_agreed",
-                                                                      "divergent_replies",
-                                                                      "missed_writes",
-                                                                      "shadow_disagreements",
-                                                                      "peer_connects",
-                                                                      "peer_failures",
-                                                                      "peer_requests",
-                                                                      "peer_timeouts",
-                                                                      "peer_mismatches",
-                                                                      "peer_served",
-                                                                      "peer_gossip",
-                                                                      "peer_links",
-                                                                      "peer_sessions"};
+inline constexpr std::array<std::string_view, 21> kRingFigureNames = {
+    "reads",
+    "writes",
+    "reads_not_agreed",
+    "writes_not_agreed",
+    "divergent_replies",
+    "missed_writes",
+    "shadow_disagreements",
+    "peer_connects",
+    "peer_failures",
+    "peer_requests",
+    "peer_timeouts",
+    "peer_mismatches",
+    "peer_served",
+    "peer_gossip",
+    "peer_replies",
+    "peer_request_bytes",
+    "peer_reply_bytes",
+    "peer_resyncs",
+    "peer_ejections",
+    "peer_links",
+    "peer_sessions",
+};
 
 constexpr bool is_of_now(RingFigure figure) noexcept {
   return figure >= RingFigure::PeerLinks;
 }
+
+/// What is more than a number.
+struct RingDetails {
+  MissedWrites missed{};
+  base::HistogramSum local_latency{};  // As in PeerStats.
+  base::HistogramSum remote_latency{};
+};
 
 class RingFigures {
  public:
@@ -63,7 +86,20 @@ class RingFigures {
     return values_.at(static_cast<std::size_t>(figure)).get();
   }
 
+  void set_details(RingDetails details) {
+    const std::scoped_lock lock(mutex_);
+    details_ = std::move(details);
+  }
+  void add_details_to(RingDetails& sum) const {
+    const std::scoped_lock lock(mutex_);
+    sum.missed.add(details_.missed);
+    sum.local_latency.add(details_.local_latency);
+    sum.remote_latency.add(details_.remote_latency);
+  }
+
  private:
+  mutable std::mutex mutex_;  // Guards details_; requests never take it.
+  RingDetails details_;
   std::array<base::Counter, kRingFigureNames.size()> values_;
 };
 

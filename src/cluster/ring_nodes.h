@@ -11,6 +11,7 @@
 #include <span>
 
 #include "call/redis_target.h"
+#include "cluster/decision.h"
 #include "cluster/failure.h"
 
 namespace kvferry::cluster {
@@ -28,6 +29,9 @@ class RingNodes {
   virtual call::RedisTarget& target(std::uint32_t node, bool is_forward) = 0;
   /// The same in a ring of memcached stores, where it is asked in place of the other.
   virtual call::Target& memcache_target(std::uint32_t node, bool is_forward) = 0;
+
+  /// All who were asked for a request have answered or failed.
+  virtual void on_decided(const Decision& /*decision*/) {}
 
  protected:
   ~RingNodes() = default;

@@ -43,6 +43,7 @@ constexpr std::array<std::string_view, 1> kTransportWords = {"tcp"};
 constexpr std::array<std::string_view, 1> kLaterTransportWords = {"quic"};
 constexpr std::array<std::string_view, 1> kMembershipWords = {"gossip"};
 constexpr std::array<std::string_view, 1> kLaterMembershipWords = {"swim"};
+constexpr std::array<std::string_view, 2> kReadFailoverWords = {"local_dc", "off"};
 constexpr std::array<std::string_view, 1> kNodeDialectWords = {"dynomite"};
 
 NodeConfig& config(NodeDraft& draft) {
@@ -335,6 +336,22 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
      [](NodeDraft& draft, const Value& value, Reader&) {
        config(draft).remote_peer_connections = to_u32(value);
      }},
+    {{.name = "read_failover",
+      .type = ValueType::Enum,
+      .default_text = "local_dc",
+      .doc = "Whether other racks answer a read at DC_ONE that the own one cannot.",
+      .choices = kReadFailoverWords},
+     [](NodeDraft& draft, const Value& value, Reader&) {
+       config(draft).has_read_failover = value.choice == 0;
+     }},
+    {{.name = "client_idle_timeout",
+      .type = ValueType::Duration,
+      .most = kDayMillis,
+      .default_text = "0s",
+      .doc = "As the key of a pool."},
+     [](NodeDraft& draft, const Value& value, Reader&) {
+       config(draft).client_idle_timeout = Millis(value.number);
+     }},
     {{.name = "preconnect",
       .type = ValueType::Bool,
       .default_text = "true",
@@ -343,14 +360,15 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "auto_eject_hosts",
       .type = ValueType::Bool,
       .default_text = "true",
-      .doc = "A store that fails again and again is left alone for a while."},
+      .doc = "A store that fails again and again is left alone for a while; such a node gets no "
+             "reads."},
      [](NodeDraft& draft, const Value& value, Reader&) { config(draft).ejects = value.flag; }},
     {{.name = "server_retry_timeout",
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
       .default_text = "10s",
-      .doc = "How long that is."},
+      .doc = "How long a store that fails again and again is left alone."},
      [](NodeDraft& draft, const Value& value, Reader&) {
        config(draft).retry_timeout = Millis(value.number);
      }},

@@ -37,13 +37,10 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
     refuse("enable_gossip", "'dyn_listen' does not say where other nodes reach this one",
            "write the address of this machine there, or enable_gossip: false");
   }
-  if (node.has_gossip && node.secure != cluster::SecureOption::None) {
-    refuse("enable_gossip", "gossip does not go together with secure_server_option yet",
-           "name all other nodes in dyn_seeds and write enable_gossip: false");
-  }
-  if (!node.peer_tls_profiles.empty()) {
-    refuse("peer_tls_profiles", "one certificate for each datacenter is not available yet",
-           "peer_tls_cert is for all");
+  if (!node.peer_tls.cert.empty() && node.peer_tls.ca.empty()) {
+    complain(loaded, file, Severity::Warning, "peer_tls_cert",
+             "the certificates of other nodes are not checked, so anybody may connect",
+             "name their authority in peer_tls_ca");
   }
   if (node.has_hints) {
     complain(loaded, file, Severity::Warning, "enable_hinted_handoff",
@@ -62,6 +59,7 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   pool.name = node.name;
   pool.where = file.where;
   pool.dialect = Dialect::Dynomite;
+  pool.client_idle_timeout = node.client_idle_timeout;
   const bool is_redis = node.protocol == cluster::StoreProtocol::Redis;
   pool.protocol = is_redis ? PoolProtocol::Redis : PoolProtocol::Memcache;
   if (is_redis && node.store_pool.empty()) {

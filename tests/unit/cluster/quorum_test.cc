@@ -86,6 +86,14 @@ TEST_F(QuorumTest, TellsOfTheOwnStoreBeforeItTellsOfPeers) {
   reply(2, "+a");
 }
 
+TEST_F(QuorumTest, TellsTheErrorOfAStoreRatherThanThatOfAFasterPeer) {
+  begin(terms(Consistency::DcSafeQuorum, true), {3});
+  EXPECT_EQ(asked(), "0 1 2");
+  quorum_.on_reply(1, Word::Declined, "-ERR Storage: Datastore refused connection");
+  reply(0, "-WRONGTYPE");
+  EXPECT_EQ(answer(), "-WRONGTYPE");
+}
+
 TEST_F(QuorumTest, ReadsFallOverToTheOtherRacksOfTheDatacenter) {
   begin(kRead, {4, 2}, {0, 2});
   EXPECT_EQ(asked(), "1");

@@ -29,11 +29,16 @@ TEST_F(RequestPlanTest, GoesByWhatARequestMayChange) {
     EXPECT_TRUE(plan(write).terms.is_write) << write;
     EXPECT_EQ(level(write), Consistency::DcSafeQuorum) << write;
   }
-  for (const std::string_view read : {"GET k", "TTL k", "PFCOUNT k", "SORT k", "EXISTS k",
+  for (const std::string_view read : {"GET k", "PFCOUNT k", "SORT k", "EXISTS k",
                                       "EVAL_RO return 1 k", "BITFIELD k GET u8 0", "SUNION a b"}) {
     EXPECT_FALSE(plan(read).terms.is_write) << read;
     EXPECT_EQ(level(read), Consistency::DcQuorum) << read;
   }
+}
+
+TEST_F(RequestPlanTest, ReadsTheTimeToLiveAtTheStricterLevel) {
+  EXPECT_FALSE(plan("TTL k").terms.is_write);
+  EXPECT_EQ(level("TTL k"), Consistency::DcSafeQuorum);
 }
 
 TEST_F(RequestPlanTest, AsksTheOwnRackForWhatNoTwoCopiesSayAlike) {

@@ -1,11 +1,11 @@
-#include "app/ring_console.h"
+#include "app/ring_info.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "cluster/ring.h"
 
-namespace kvferry::app::ring_console_test {
+namespace kvferry::app::ring_info_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -52,4 +52,4 @@ TEST(RingConsole, TellsWhatIsCountedAndZeroForTheRest) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::ring_console_test
+}  // namespace kvferry::app::ring_info_test
