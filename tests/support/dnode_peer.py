@@ -78,8 +78,14 @@ class Store:
         self._stream = self._socket.makefile("rb")
 
     def ask(self, payload: bytes) -> bytes:
+        self.send(payload)
+        return self.read()
+
+    def send(self, payload: bytes):
         self._socket.sendall(payload)
-        return self._read_resp() if self._is_redis else self._read_memcached(payload.split(None, 1)[0])
+
+    def read(self) -> bytes:
+        return self._read_resp() if self._is_redis else self._read_memcached()
 
     def _line(self) -> bytes:
         line = self._stream.readline()
@@ -95,9 +101,9 @@ class Store:
             return line + b"".join(self._read_resp() for _ in range(int(line[1:])))
         return line
 
-    def _read_memcached(self, command: bytes) -> bytes:
+    def _read_memcached(self) -> bytes:
         reply = line = self._line()
-        while command in (b"get", b"gets") and line.startswith(b"VALUE "):
+        while line.startswith(b"VALUE "):
             reply += exact_reader(self._stream)(int(line.split()[3]) + 2)
             line = self._line()
             reply += line

@@ -2,10 +2,11 @@
 
 import contextlib
 import json
+import os
 import urllib.request
 from pathlib import Path
 
-from support.kvferry import Kvferry
+from support.kvferry import Kvferry, uring_refusal
 from support.memcached import Memcached
 from support.ports import free_port
 from support.process import wait_for
@@ -13,6 +14,12 @@ from support.redis import RedisServer, RedisWire
 
 RING_TOKENS = 1 << 32
 WORKERS = 2
+
+
+def engine_in_turn(number: int) -> str:
+    """One of the I/O engines under test, for what would take too long on each of them."""
+    engines = [name for name in os.environ.get("KVFERRY_IO", "epoll,uring").split(",") if name != "uring" or not uring_refusal()]
+    return engines[number % len(engines)] if engines else "epoll"
 
 
 class RingNode:
@@ -36,6 +43,11 @@ class RingNode:
         """What the node answers where Dynomite's tools ask."""
         with urllib.request.urlopen("http://127.0.0.1:%d%s" % (self.console_port, path), timeout=5) as answer:
             return answer.read().decode()
+
+    def metrics(self) -> dict:
+        """The samples of /metrics, by their names with labels."""
+        samples = (line.rpartition(" ") for line in self.console("/metrics").splitlines() if not line.startswith("#"))
+        return {name: float(value) for name, _, value in samples}
 
     def figures(self) -> dict:
         """Of the pool, as /info has them; they are renewed once a second."""

@@ -2,37 +2,17 @@
 
 import hashlib
 import io
-import re
-from pathlib import Path
 
 import pytest
 
 from support.dnode_peer import PeerConnection, PeerNode, Store, resp_end, words_of
+from support.dnode_recordings import DATA, bytes_of, write_ring_key
 from support.dnode_wire import FORWARD, GOSSIP, REPLY, REQUEST, Codec, Frame, GossipRecord, RingKey, Session, WireError, compose_gossip, header, parse_gossip
 from support.memcached import Memcached
 from support.redis import RedisServer
 
-DATA = Path(__file__).resolve().parents[1] / "data" / "dnode"
 GET = b"*2\r\n$3\r\nGET\r\n$1\r\na\r\n"
 SET = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n"
-
-
-def generated(seed: int, size: int) -> bytes:
-    made = bytearray()
-    for _ in range(size):
-        seed = (seed * 1103515245 + 12345) & 0x7FFFFFFF
-        made.append(97 + (seed >> 16) % 26)
-    return bytes(made)
-
-
-def bytes_of(text: str) -> bytes:
-    def replace(match):
-        kind = match[1]
-        if kind[0] == "g":
-            return generated(*(int(number) for number in kind[1:-1].split(":"))).decode()
-        return chr(int(kind[1:], 16)) if kind[0] == "x" else {"r": "\r", "n": "\n", "t": "\t", "\\": "\\"}[kind]
-
-    return re.sub(r"\\(x..|g\d+:\d+;|.)", replace, text).encode("latin-1")
 
 
 def recordings(kind: str):
@@ -65,11 +45,7 @@ def read(data: bytes, **options) -> Frame:
 
 @pytest.fixture(scope="module")
 def ring_key(tmp_path_factory):
-    label = " ".join(["RSA", "PRIVATE", "KEY"])
-    path = tmp_path_factory.mktemp("ring") / "ring.pem"
-    body = (DATA / "throwaway-key.b64").read_text(encoding="ascii")
-    path.write_text("-----BEGIN %s-----\n%s-----END %s-----\n" % (label, body, label), encoding="ascii")
-    return RingKey(path)
+    return RingKey(write_ring_key(tmp_path_factory.mktemp("ring")))
 
 
 def test_plain_recordings_are_read_and_written_alike():
