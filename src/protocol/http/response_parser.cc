@@ -15,9 +15,8 @@ base::Error bad_response(std::string_view problem) {
 }
 
 bool parse_unsigned(std::string_view text, int radix, std::size_t& number) noexcept {
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, number, radix);
-  return read.ec == std::errc() && read.ptr == end;
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), number, radix);
+  return read.ec == std::errc() && read.ptr == text.data() + text.size();
 }
 
 }  // namespace
