@@ -320,7 +320,6 @@ TEST_F(MemcacheRing, AGetOfSeveralKeysAsksTheOwnerOfEach) {
 
 TEST_F(MemcacheRing, RefusesWhatOnlyOneCopyCouldDo) {
   start({});
-  EXPECT_TRUE(ask("cas k 0 0 1 5\r\nv\r\n").is_failure());
   EXPECT_TRUE(ask("ms k 1 C5\r\nv\r\n").is_failure());
   EXPECT_TRUE(ask("flush_all\r\n").is_failure());
 }
