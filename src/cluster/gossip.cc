@@ -33,33 +33,41 @@ int gossip_rounds_max(std::size_t nodes) noexcept {
   return static_cast<int>(std::ceil(2.0 * (std::log2(size) + std::log(size)))) + 8;
 }
 
+int takeover_rounds_max(std::size_t nodes) noexcept {
+  return 3 * gossip_rounds_max(nodes) + kSilentRounds;
+}
+
 std::size_t Gossip::on_payload(std::string_view payload, const Moment& now) {
   const dnode::GossipNews news = dnode::parse_gossip(payload);
   if (!news.heartbeat_from.empty()) {
     members_.on_contact(news.heartbeat_from.substr(0, news.heartbeat_from.rfind(':')), now);
   }
-  members_.merge(news.records, now);
   if (!news.records.empty()) {
     greet(news.records.front());
   }
+  members_.merge(news.records, now);
   return news.faults;
 }
 
-/// A sender begins with itself. While it joins it knows nobody; and where another node has its
-/// token nobody would ever tell it so, since it is in no table.
+/// A sender begins with itself. While it joins it knows nobody. Where its token is known as that of
+/// another node, one of the two is about to be in no table, and nobody would ever tell it so.
 void Gossip::greet(const dnode::GossipRecord& sender) {
-  const auto known = members_.snapshot();
-  const auto member = std::ranges::find(known->members, sender.host, &Member::host);
-  const bool is_known = member != known->members.end();
-  if ((is_known && sender.state != NodeState::Joining) || sender.host == members_.self().host ||
-      newcomers_.size() >= kNewcomersMax) {
-    return;
+  const Seat* const seat = members_.seat_of(sender);
+  const auto answer = [&](std::string_view host) {
+    GossipAddress address{.host = std::string(host),
+                          .port = seat != nullptr ? seat->port : members_.self().port,
+                          .is_same_datacenter = sender.dc == members_.self().datacenter};
+    if (host != members_.self().host && newcomers_.size() < kNewcomersMax &&
+        std::ranges::find(newcomers_, address) == newcomers_.end()) {
+      newcomers_.push_back(std::move(address));
+    }
+  };
+  if (sender.state == NodeState::Joining) {
+    answer(sender.host);
   }
-  GossipAddress address{.host = std::string(sender.host),
-                        .port = is_known ? member->port : members_.self().port,
-                        .is_same_datacenter = sender.dc == members_.self().datacenter};
-  if (std::ranges::find(newcomers_, address) == newcomers_.end()) {
-    newcomers_.push_back(std::move(address));
+  if (seat != nullptr && seat->host != sender.host) {
+    const bool takes_over = !seat->is_own && rank_of(sender) > rank_of(*seat);
+    answer(takes_over ? std::string_view(seat->host) : sender.host);
   }
 }
 
@@ -113,7 +121,11 @@ void Gossip::choose_one(const MembershipSnapshot& known, std::uint64_t random, G
   if (!newcomers_.empty()) {
     add(std::move(newcomers_.front()));
     newcomers_.erase(newcomers_.begin());
-  } else if (!alive.empty()) {
+  } else if (!members_.rival().empty()) {
+    // Others pass on only the later of two claims, so the rival might never hear of this one.
+    add({.host = std::string(members_.rival()), .port = members_.self().port});
+  }
+  if (!alive.empty()) {
     add(address_of(*alive[pick(static_cast<std::uint32_t>(random), alive.size())],
                    members_.self()));
   } else {

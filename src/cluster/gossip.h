@@ -2,11 +2,11 @@
 //
 //   JOINING   its own records, to every node that it knows of
 //   DOWN      its own records, to three nodes: the last thing that it says
-//   others    everything it knows, to one node: one that waits for an answer, or one that is alive,
-//             by chance. Now and then also to one that seems down, so that parts of a ring that
-//             were cut off find each other again.
+//   others    everything it knows, to one node that is alive, by chance. Also to one that waits for
+//             an answer or claims the same token, if there is one; and now and then to one that
+//             seems down, so that parts of a ring that were cut off find each other again.
 //
-// Costs: a node sends at most two tables a round and gets as many on average, so its share grows
+// Costs: a node sends one table a round, at most three, and gets as many, so its share grows
 // with the number of nodes, not with its square. News reaches all n of them in about
 // log2(n) + ln(n) rounds; gossip_rounds_max() is what the simulation holds us to.
 //
@@ -42,6 +42,8 @@ struct GossipRound {
 /// Rounds after which all of `nodes` nodes that reach each other know the same, whatever happened
 /// before.
 int gossip_rounds_max(std::size_t nodes) noexcept;
+/// The same where several nodes have claimed one token: by then one that runs has it, if any does.
+int takeover_rounds_max(std::size_t nodes) noexcept;
 
 class Gossip {
  public:

@@ -33,19 +33,41 @@ std::chrono::seconds Membership::silence_max() const noexcept {
                                   std::chrono::seconds(1));
 }
 
+bool Membership::is_silent(const Seat& seat, const Moment& now) const noexcept {
+  return options_.is_gossiping && !seat.is_own && now.steady - seat.pulse.last() > silence_max();
+}
+
 void Membership::take_seats(const Moment& now) {
   for (OwnSeat& own : own_) {
-    Seat& seat = own.seat->second;
+    const Seat& seat = own.seat->second;
     if (!seat.is_own && seat.host != self_.host) {
       clock_.pass(seat.as_of + silence_max());
     }
-    seat.host = self_.host;
-    seat.port = self_.port;
-    seat.is_own = true;
-    own.rival.clear();
+    take_seat(own);
+    own.may_claim_again = true;
   }
-  is_changed_ = true;
   date_own_seats(now);
+}
+
+void Membership::take_seat(OwnSeat& own) {
+  Seat& seat = own.seat->second;
+  seat.host = self_.host;
+  seat.port = self_.port;
+  seat.is_own = true;
+  own.rival.clear();
+  is_changed_ = true;
+}
+
+/// Only once: nobody talks to a node without a token, so the winner always seems silent to it, and
+/// nodes of the C implementation follow each claim, however old.
+void Membership::claim_deserted_seats(const Moment& now) {
+  for (OwnSeat& own : own_) {
+    if (own.may_claim_again && is_silent(own.seat->second, now)) {
+      clock_.pass(own.seat->second.as_of);
+      take_seat(own);
+      own.may_claim_again = false;
+    }
+  }
 }
 
 void Membership::date_own_seats(const Moment& now) {
@@ -64,10 +86,13 @@ void Membership::date_own_seats(const Moment& now) {
 void Membership::on_round(const Moment& now, bool has_contacts) {
   rounds_ = std::min(rounds_ + 1, kJoiningRoundsMax);
   settle_rivals(now);
+  claim_deserted_seats(now);
   settle_joining(has_contacts);
   date_own_seats(now);
   for (auto& [name, seat] : seats_) {
-    if (options_.is_gossiping && !seat.is_own && seat.is_alive && seat.pulse.is_down(now.steady)) {
+    // After a time of rare heartbeats phi alone would wait for minutes.
+    if (options_.is_gossiping && !seat.is_own && seat.is_alive &&
+        (seat.pulse.is_down(now.steady) || is_silent(seat, now))) {
       seat.is_alive = false;
       is_changed_ = true;
     }
@@ -190,14 +215,26 @@ std::vector<Member> Membership::list_members() {
 dnode::GossipRecord Membership::record_of(const SeatMap::value_type& entry,
                                           const Moment& now) const {
   const auto& [name, seat] = entry;
-  const bool is_silent =
-      options_.is_gossiping && !seat.is_own && now.steady - seat.pulse.last() > silence_max();
   return {.dc = name.datacenter,
           .rack = name.rack,
           .token = name.token,
           .as_of = seat.as_of,
-          .state = is_silent ? NodeState::Down : seat.state,
+          .state = is_silent(seat, now) ? NodeState::Down : seat.state,
           .host = seat.host};
+}
+
+const Seat* Membership::seat_of(const dnode::GossipRecord& record) const {
+  const auto seat = seats_.find(SeatView{record.dc, record.rack, record.token});
+  return seat == seats_.end() ? nullptr : &seat->second;
+}
+
+std::string_view Membership::rival() const noexcept {
+  for (const OwnSeat& own : own_) {
+    if (!own.rival.empty()) {
+      return own.rival;
+    }
+  }
+  return {};
 }
 
 std::vector<dnode::GossipRecord> Membership::own_records() const {

@@ -11,6 +11,9 @@
 // Two nodes may claim one token. Whoever joins last takes it over, as a replacement does for a node
 // that died; the other one notices, gives the seat up, and says so in counts(). Nobody has to
 // compare clocks for that: the one that joins dates itself far enough ahead.
+// Records outlive their nodes, so the winner may be dead already. Whoever gave way therefore claims
+// the token once more when it has not heard of the winner for kSilentRounds, dated just past the
+// winner's last record: a winner that lives is far ahead by then, and keeps the token for good.
 //
 // Source:    the gossip of Netflix Dynomite, of which the records are. Unlike there a node that is
 //            in state STANDBY goes on with gossip, or nobody would hear of it.
@@ -113,6 +116,10 @@ class Membership {
   const MembershipOptions& options() const noexcept { return options_; }
   const MembershipCounts& counts() const noexcept { return counts_; }
   std::shared_ptr<const MembershipSnapshot> snapshot();
+  /// What is known of the token of `record`, or null. Lives as long as this does.
+  const Seat* seat_of(const dnode::GossipRecord& record) const;
+  /// A host that has lately claimed a token of this node, while that is not settled; or empty.
+  std::string_view rival() const noexcept;
   /// Views of what is known: they live until the next call that changes something.
   std::vector<dnode::GossipRecord> own_records() const;
   /// Own ones first, then all others by datacenter and rack.
@@ -125,9 +132,12 @@ class Membership {
     std::string rival;
     std::chrono::sys_seconds rival_as_of{};
     base::SteadyTime rival_heard{};
+    bool may_claim_again = true;
   };
 
   void take_seats(const Moment& now);
+  void take_seat(OwnSeat& own);
+  void claim_deserted_seats(const Moment& now);
   void date_own_seats(const Moment& now);
   void settle_rivals(const Moment& now);
   void settle_joining(bool has_contacts);
@@ -144,6 +154,7 @@ class Membership {
 
   /// kSilentRounds intervals, in which times of whole seconds can tell something.
   std::chrono::seconds silence_max() const noexcept;
+  bool is_silent(const Seat& seat, const Moment& now) const noexcept;
   dnode::GossipRecord record_of(const SeatMap::value_type& entry, const Moment& now) const;
   std::vector<Member> list_members();
 

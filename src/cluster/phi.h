@@ -5,8 +5,7 @@
 // ten, 8 one in a hundred million. Unlike a fixed time-out it follows the size of the ring and the
 // quality of the network.
 // Source:    N. Hayashibara and others, "The phi accrual failure detector" (2004), with
-// exponentially
-//            distributed distances.
+//            exponentially distributed distances.
 // Threads:   values; time is handed in.
 #pragma once
 

@@ -66,6 +66,25 @@ TEST(Gossip, AnswersANodeThatHasJustJoined) {
   EXPECT_NE(gossip.on_round(at(3), 12345).targets.at(0).host, "new");
 }
 
+TEST(Gossip, TellsANodeThatAnotherHasTakenItsToken) {
+  Membership members(node("a", {token(0)}), {}, at(0));
+  hear_of(members, 1, 1);
+  Gossip gossip(members, kPayloadBytesMax);
+  gossip.on_payload("d1$r1$1,1800000002,4,new", at(2));
+  EXPECT_EQ(gossip.on_round(at(2), 0).targets,
+            (std::vector<GossipAddress>{{"h1", 8101, true}, {"new", 8101, true}}));
+}
+
+TEST(Gossip, TalksToANodeThatClaimsTheSameToken) {
+  Membership members(node("a", {token(0)}), {}, at(0));
+  Gossip gossip(members, kPayloadBytesMax);
+  for (int second = 1; second <= kJoiningRoundsMax; ++second) {
+    gossip.on_round(at(second), 0);
+  }
+  hear(members, {record(0, 10, NodeState::Normal, "rival")}, 10);
+  EXPECT_EQ(gossip.on_round(at(11), 0).targets.at(0).host, "rival");
+}
+
 TEST(Gossip, TalksToNodesThatSeemDownNowAndThen) {
   Membership members(node("a", {token(0)}), {}, at(0));
   Gossip gossip(members, kPayloadBytesMax);

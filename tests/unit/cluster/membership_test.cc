@@ -258,6 +258,34 @@ TEST(Membership, SettlesWhoKeepsATokenThatTwoHadApartFromEachOther) {
             }()});
 }
 
+TEST(Membership, TakesItsTokenBackFromAWinnerThatWasDeadAlready) {
+  Membership members(node("m", {token(1)}), {}, at(0));
+  pass_time(members, 0, 100);
+  hear(members, {record(1, 400, NodeState::Normal, "z"), record(1, 401, NodeState::Normal, "z")},
+       100);
+  pass_time(members, 100, 100 + kSilentRounds);
+  EXPECT_EQ(members.snapshot()->self(), nullptr);
+  members.on_round(at(101 + kSilentRounds));
+  EXPECT_EQ(members.own_records(), std::vector{record(1, 402, NodeState::Normal, "m")});
+
+  // It lives after all, and now keeps the token.
+  hear(members, {record(1, 442, NodeState::Normal, "z"), record(1, 443, NodeState::Normal, "z")},
+       142);
+  pass_time(members, 142, 1000);
+  EXPECT_EQ(members.snapshot()->self(), nullptr);
+}
+
+TEST(Membership, NoticesSilenceInTimeAfterRareHeartbeats) {
+  Membership members(node("a", {token(1)}), {}, at(0));
+  for (int second = 10; second <= 100; second += 10) {
+    hear(members, {record(2, second, NodeState::Normal, "b")}, second);
+  }
+  members.on_round(at(100 + kSilentRounds));
+  EXPECT_TRUE(member_at(*members.snapshot(), "b").is_alive);
+  members.on_round(at(101 + kSilentRounds));
+  EXPECT_FALSE(member_at(*members.snapshot(), "b").is_alive);
+}
+
 TEST(Membership, KeepsItsTokenAgainstRecordsOfNodesThatAreGone) {
   Membership members(node("m", {token(1)}), {}, at(0));
   pass_time(members, 0, 100);
