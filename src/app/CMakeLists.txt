@@ -15,6 +15,7 @@ kvferry_library(app
     memcached_tls.cc
     metrics.cc
     node_keeper.cc
+    node_keeper_gossip.cc
     node_keeper_seeds.cc
     peer_tls.cc
     pool_doors.cc

@@ -388,13 +388,7 @@ void NodeKeeper::on_round() {
   const cluster::Moment now = now_of(context_.loop);
   std::random_device device;
   const std::uint64_t random = (std::uint64_t{device()} << 32U) | device();
-  talk_->members.on_round(now);
-  const cluster::GossipRound round = talk_->gossip.on_round(now, random);
-  for (const cluster::GossipAddress& target : round.targets) {
-    for (const std::string& payload : round.payloads) {
-      context_.gossip(target.host, payload);
-    }
-  }
+  send_round(talk_->gossip.on_round(now, random), random);
   follow_members();
   context_.loop.timers().arm(talk_->timer, context_.loop.now() + config().gossip_interval);
 }

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -23,6 +24,7 @@
 #include "cluster/gossip.h"
 #include "cluster/membership.h"
 #include "cluster/node_plan.h"
+#include "cluster/peer_gossip_link.h"
 #include "cluster/ring_figures.h"
 #include "discovery/provider.h"
 #include "net/loop.h"
@@ -115,13 +117,21 @@ class NodeKeeper {
     net::Timer timer;
   };
 
+  /// A node whose token another one has. Workers are not connected to it, yet it has to be told.
+  struct Outsider {
+    std::unique_ptr<cluster::PeerGossipLink> link;
+    std::uint64_t payloads = 0;
+    int idle_rounds = 0;
+  };
+
   /// What nodes tell each other; there where the file wants gossip.
   struct Talk {
     Talk(NodeKeeper& keeper, const cluster::NodeConfig& config);
 
     cluster::Membership members;
     cluster::Gossip gossip;
-    std::uint64_t version = 0;  // Of the members that the plan has.
+    std::map<std::string, Outsider> outsiders;  // By host.
+    std::uint64_t version = 0;                  // Of the members that the plan has.
     net::Timer timer;
   };
 
@@ -142,6 +152,11 @@ class NodeKeeper {
   void merge_seeds(const std::vector<cluster::Seed>& seeds);
   /// Publishes the rings of `places`, unless they are those of the plan.
   void change_places(const std::vector<Place>& places);
+
+  // In node_keeper_gossip.cc.
+  void send_round(const cluster::GossipRound& round, std::uint64_t random);
+  void tell_outsider(const cluster::GossipAddress& target, std::string_view payload,
+                     std::uint64_t random);
 
   // In node_keeper_seeds.cc.
   base::Result<void> open_provider(cluster::NodePlan& plan);

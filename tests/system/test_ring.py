@@ -225,6 +225,22 @@ def test_nodes_learn_of_each_other(tmp_path, io):
             assert all('"%s"' % other.peer_host in described for other in ring_.nodes)
 
 
+def test_a_node_hears_that_another_has_taken_its_token(tmp_path, io):
+    """The old one is frozen until the others have closed their connections to it."""
+    with Ring(tmp_path, io, {"dc/a": 1, "dc/b": 2}, played=[2], gossips=True, gos_interval=100) as ring_:
+        first, old, new = ring_.nodes
+        wait_for(lambda: first.metrics()['kvferry_ring_events_total{event="peer_gossip"}'] > 10, 30, "the old node has settled")
+        old.server.process.freeze()
+        try:
+            new.token = old.token
+            ring_.start(new)
+            wait_for(lambda: new.metrics()['kvferry_ring_events_total{event="peer_gossip"}'] > 20, 30, "the new node has settled")
+        finally:
+            old.server.process.thaw()
+        old.server.wait_log("another node has taken the tokens of this one", 30)
+        assert '"%s"' % new.peer_host in first.console("/cluster_describe")
+
+
 @pytest.fixture(scope="module")
 def memcached_ring(tmp_path_factory, io):
     with Ring(tmp_path_factory.mktemp("memcached"), io, RACKS, store=Memcached, timeout=2000) as made:
