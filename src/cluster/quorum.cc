@@ -15,7 +15,7 @@ void Quorum::begin(const Terms& terms, std::span<const Replica> replicas) {
   missed_.clear();
   answer_.reset();
   known_ = chosen_ = waiting_ = 0;
-  is_timed_out_ = false;
+  is_timed_out_ = has_errors_ = false;
   find_councils();
   choose_first();
   // All are chosen by now, so that a write goes to everybody whose turn it is, whatever is decided.
@@ -139,6 +139,11 @@ void Quorum::on_reply(std::uint32_t replica, Word word, std::string_view bytes) 
   }
   if (word == Word::Value) {
     join_alike(replica);
+  } else {
+    has_errors_ = true;
+  }
+  if (has_errors_ && terms_.is_write) [[unlikely]] {
+    note_refused_write();
   }
   decide(replica);
 }
@@ -149,6 +154,20 @@ void Quorum::on_timeout() {
     const Phase phase = votes_[replica].phase;
     if (phase == Phase::Chosen || phase == Phase::Asked) {
       on_failure(replica, replicas_[replica].is_own ? Failure::NoStore : Failure::Lost);
+    }
+  }
+}
+
+/// A store that refuses a write which another one takes, for want of memory say, has missed it.
+void Quorum::note_refused_write() {
+  if (std::ranges::none_of(votes_, &Vote::is_value)) {
+    return;
+  }
+  for (std::uint32_t replica = 0; replica < votes_.size(); ++replica) {
+    const Vote& vote = votes_[replica];
+    if (vote.word == Word::Error && std::ranges::count(missed_, replica, &Missed::replica) == 0) {
+      missed_.push_back(
+          {.replica = replica, .failure = Failure::Declined, .is_forward = vote.is_forward});
     }
   }
 }

@@ -164,6 +164,7 @@ class Quorum {
   void learn(std::uint32_t replica, Phase phase);
   void fail(std::uint32_t replica, Failure failure);
   void replace(std::uint32_t replica);
+  void note_refused_write();
   void join_alike(std::uint32_t replica);
   void decide(std::uint32_t replica);
   void decide_one(Council& council);
@@ -186,6 +187,7 @@ class Quorum {
   std::uint32_t chosen_ = 0;   // Those that next_ask() has not given yet.
   std::uint32_t waiting_ = 0;  // Chosen or asked, and not known.
   bool is_timed_out_ = false;
+  bool has_errors_ = false;  // Some store has answered with one.
 };
 
 }  // namespace kvferry::cluster

@@ -135,6 +135,17 @@ TEST_F(QuorumTest, WritesReachAllRacksAndOneOfEachOtherDatacenter) {
   EXPECT_EQ(missed(), "");
 }
 
+TEST_F(QuorumTest, AStoreThatRefusesWhatAnotherTakesHasMissedIt) {
+  begin(kWrite, {4});
+  asked();
+  reply(1, "-OOM");
+  EXPECT_EQ(missed(), "");  // The request may be wrong for all.
+  reply(0, "+OK");
+  reply(2, "-OOM");
+  reply(3, "+OK");
+  EXPECT_EQ(missed(), "1 2");
+}
+
 TEST_F(QuorumTest, AnotherRackPassesAWriteOnWhenTheFirstIsGone) {
   begin(kWrite, {1, 3}, {1});
   EXPECT_EQ(asked(), "0 2+");
