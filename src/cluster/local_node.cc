@@ -176,6 +176,7 @@ std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::u
                                 .is_redis = is_redis(config),
                                 .ring_key = is_secured(config, other) ? plan.ring_key : nullptr,
                                 .buffer_bytes = config.buffer_bytes,
+                                .confirm_max = default_peer_times(config.timeout, is_same_dc).read,
                                 .backoff_min = kBackoffMin};
   const std::uint64_t seed =
       static_cast<std::uint64_t>(context_.loop.now().time_since_epoch().count()) + member;

@@ -69,7 +69,9 @@ void PeerLink::connect() {
       return;
     }
   }
-  auto opened = loop_.connect(options_.address, net::ConnectOptions{.keepalive = true}, *this);
+  const net::ConnectOptions socket{
+      .keepalive = true, .confirm_max = std::max(options_.confirm_max, options_.connect_timeout)};
+  auto opened = loop_.connect(options_.address, socket, *this);
   if (!opened) {
     lose(opened.error().text());
     return;

@@ -55,6 +55,10 @@ struct PeerLinkOptions {
   std::shared_ptr<const dnode::RingKey> ring_key{};       // Null: nothing is encrypted their way.
   std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
   base::Millis connect_timeout{2'000};
+  /// A connection whose bytes the other machine has not taken for so long, and for connect_timeout,
+  /// is cut. The kernel then drops them; else it would deliver old writes after newer ones once the
+  /// network is whole again.
+  base::Millis confirm_max{5'200};
   base::Millis backoff_min{1'000};
   base::Millis backoff_max{10'000};
   /// A connection that owes a reply that is late, and has said nothing for so long, is given up.

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/result.h"
 #include "cluster/failure.h"
+#include "net/socket.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::cluster {
@@ -35,6 +36,8 @@ PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool&
       closing_timer_(net::Timer::Callback::to<&PeerSession::on_closing_late>(this)) {
   stream_->set_handler(*this);
   stream_->set_drain_notice(kPeerOutputBytesMax);
+  // A node that gives up while the network is cut cannot say so.
+  net::set_keepalive(stream_->fd());
   stats_.sessions.add(1);
 }
 

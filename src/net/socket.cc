@@ -79,13 +79,6 @@ int bind_tcp(int fd, const Address& address, bool reuse_port) noexcept {
   return ::bind(fd, address.get(), address.size()) == 0 ? 0 : errno;
 }
 
-void set_keepalive(int fd) noexcept {
-  set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, kKeepaliveIdleSeconds);
-  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, kKeepaliveIntervalSeconds);
-  set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, kKeepaliveProbes);
-}
-
 Address local_address(int fd) noexcept {
   sockaddr_storage storage{};
   socklen_t size = sizeof(storage);
@@ -192,6 +185,13 @@ base::Result<ConnectAttempt> start_connect(const Address& address, const Connect
     attempt.error = errno == EINTR ? EINPROGRESS : errno;
   }
   return attempt;
+}
+
+void set_keepalive(int fd) noexcept {
+  set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, kKeepaliveIdleSeconds);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, kKeepaliveIntervalSeconds);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, kKeepaliveProbes);
 }
 
 int take_socket_error(int fd) noexcept {

@@ -79,6 +79,8 @@ struct ConnectAttempt {
 /// could be made.
 base::Result<ConnectAttempt> start_connect(const Address& address, const ConnectOptions& options);
 
+/// As ConnectOptions::keepalive, for a connection that was accepted.
+void set_keepalive(int fd) noexcept;
 /// What getsockopt(SO_ERROR) says; 0 when nothing is wrong.
 int take_socket_error(int fd) noexcept;
 /// Whether bytes of the peer wait in the kernel.
