@@ -1,15 +1,30 @@
-# Deterministic simulations of whole rings; see docs/testing.md. What works most in them is compiled into the program once more,
-# since thousands of runs take too long without any optimization.
+# Deterministic simulations of whole rings; see docs/testing.md.
 add_executable(sim_test
-  ${PROJECT_SOURCE_DIR}/src/cluster/gossip.cc
-  ${PROJECT_SOURCE_DIR}/src/cluster/membership.cc
-  ${PROJECT_SOURCE_DIR}/src/cluster/membership_merge.cc
-  ${PROJECT_SOURCE_DIR}/src/protocol/dnode/gossip.cc
+  cluster.cc
+  cluster_sim_test.cc
   gossip_cost_test.cc
-  gossip_sim_test.cc
-  quorum_sim_test.cc
-  store_ring.cc)
-target_compile_options(sim_test PRIVATE $<$<CONFIG:Debug>:-O1>)
+  gossip_sim_test.cc)
+kvferry_batched(sim_test)
+target_compile_definitions(sim_test PRIVATE "KVF_SIM_SANITIZED=$<BOOL:${KVFERRY_SANITIZE}>")
+target_compile_options(sim_test PRIVATE ${KVFERRY_TEST_OPTIONS})
 target_include_directories(sim_test PRIVATE "${PROJECT_SOURCE_DIR}")
-target_link_libraries(sim_test PRIVATE kvf_cluster kvf_membership kvf_ring GTest::gtest GTest::gtest_main Threads::Threads)
+target_link_libraries(sim_test PRIVATE kvf_coordinator kvf_membership kvf_tests_folder GTest::gtest GTest::gtest_main Threads::Threads)
 gtest_discover_tests(sim_test TEST_PREFIX "sim." DISCOVERY_TIMEOUT 60)
+
+# Thousands of runs take too long without optimization, so the libraries that work most are compiled into the program once more,
+# checks included. The linker takes these copies, since it meets them first.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KVFERRY_SANITIZE)
+  add_library(sim_optimized OBJECT "${PROJECT_SOURCE_DIR}/src/protocol/dnode/gossip.cc")
+  foreach(library kvf_membership kvf_ring kvf_cluster kvf_coordinator)
+    get_target_property(sources ${library} SOURCES)
+    list(FILTER sources INCLUDE REGEX "[.]cc$")
+    list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/src/cluster/")
+    target_sources(sim_optimized PRIVATE ${sources})
+  endforeach()
+  kvferry_batched(sim_optimized)
+  target_compile_options(sim_optimized PRIVATE -O2 -g1)
+  target_link_libraries(sim_optimized PRIVATE kvf_flags)
+  target_compile_options(sim_test PRIVATE -O1 -g1)
+  target_link_libraries(sim_test PRIVATE sim_optimized)
+  target_link_options(sim_test PRIVATE LINKER:--allow-multiple-definition)
+endif()

@@ -1,6 +1,5 @@
 // What gossip costs a node, and how fast it is, by the size of the ring (docs/cluster.md).
 #include <cstdio>
-#include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -9,66 +8,82 @@
 #include "tests/sim/seed_runs.h"
 
 namespace kvferry::sim {
-namespace {
+namespace gossip_cost_test {
 
-/// A ring of `size` nodes that know each other, where nothing happens.
-void start_ring(GossipRing& ring) {
-  std::vector<cluster::Seed> seeds;
+struct Cost {
+  double bytes = 0;    // That a node sends in a round.
+  double records = 0;  // That it merges.
+  int rounds = 0;      // Until all know of a change.
+};
+
+std::uint64_t records_merged(GossipRing& ring) {
+  std::uint64_t records = 0;
   for (std::size_t i = 0; i < ring.size(); ++i) {
-    cluster::SelfNode& self = ring.machine(i).self;
-    self = {.datacenter = "dc" + std::to_string(i % 2),
-            .rack = "rack" + std::to_string(i % 3),
-            .host = host_of(i),
-            .port = 8101,
-            .tokens = {{.magnitude = static_cast<std::uint32_t>(i * 4'000'000)}}};
-    seeds.push_back({self.host, self.port, self.rack, self.datacenter, self.tokens, {}});
+    records += ring.machine(i).members->counts().records;
   }
-  for (std::size_t i = 0; i < ring.size(); ++i) {
-    ring.machine(i).seeds = seeds;
-    ring.start(i);
-  }
+  return records;
 }
 
-bool all_know(GossipRing& ring, std::string_view host, cluster::NodeState state) {
+bool all_know_of_standby(GossipRing& ring) {
   for (std::size_t i = 0; i < ring.size(); ++i) {
-    for (const cluster::Member& member : ring.machine(i).members->snapshot()->members) {
-      if (member.host == host && member.state != state) {
-        return false;
-      }
+    const auto records = ring.machine(i).members->all_records(ring.now_at(i));
+    if (std::ranges::count(records, cluster::NodeState::Standby, &dnode::GossipRecord::state) ==
+        0) {
+      return false;
     }
   }
   return true;
 }
 
-TEST(GossipCost, OfANodeGrowsNoFasterThanTheRing) {
-  constexpr int kRounds = 5;
-  // 1,000 nodes hold a million records, which takes a while in builds for debugging.
-  const std::size_t largest = number_from_environment("KVFERRY_SIM_NODES", 300);
-  std::printf("| nodes | bytes a node sends a round | rounds until all know | stated |\n");
-  for (const std::size_t size : {10U, 30U, 100U, 300U, 1000U}) {
-    if (size > largest) {
-      break;
-    }
-    World world(size);
-    GossipRing ring(world, size);
-    start_ring(ring);
-    world.run_for(std::chrono::seconds(5));  // All have joined.
-    const std::uint64_t before = ring.bytes_sent();
-    world.run_for(std::chrono::seconds(kRounds));
-    const std::uint64_t bytes = (ring.bytes_sent() - before) / kRounds / size;
-
-    ring.machine(0).members->set_state(cluster::NodeState::Standby, ring.now_at(0));
-    int rounds = 0;
-    for (; !all_know(ring, "h0", cluster::NodeState::Standby) && rounds < 100; ++rounds) {
-      world.run_for(std::chrono::seconds(1));
-    }
-    std::printf("| %zu | %llu | %d | %d |\n", size, static_cast<unsigned long long>(bytes), rounds,
-                cluster::gossip_rounds_max(size));
-    // A record of these names has 37 bytes or so; two tables a round are the most.
-    EXPECT_LE(bytes, 2 * 45 * size);
-    EXPECT_LE(rounds, cluster::gossip_rounds_max(size));
+/// Spares the rounds in which nodes that have just started hear of each other.
+void introduce_all(GossipRing& ring) {
+  std::vector<dnode::GossipRecord> records;
+  for (std::size_t i = 0; i < ring.size(); ++i) {
+    ring.machine(i).members->set_state(cluster::NodeState::Normal, ring.now_at(i));
+    records.push_back(ring.machine(i).members->own_records().front());
+  }
+  for (std::size_t i = 0; i < ring.size(); ++i) {
+    ring.machine(i).members->merge(records, ring.now_at(i));
   }
 }
 
-}  // namespace
+/// In a settled ring of `size` nodes one changes its state.
+Cost measure(std::size_t size) {
+  World world(size);
+  GossipRing ring(world, size);
+  for (std::size_t i = 0; i < size; ++i) {
+    ring.place(i, i % 2, i % 3);
+    ring.start(i);
+  }
+  introduce_all(ring);
+  const std::uint64_t before = records_merged(ring);
+  ring.machine(0).members->set_state(cluster::NodeState::Standby, ring.now_at(0));
+  int rounds = 0;
+  for (; !all_know_of_standby(ring) && rounds <= cluster::gossip_rounds_max(size); ++rounds) {
+    world.run_for(kInterval);
+  }
+  const double turns = static_cast<double>(size) * rounds;
+  return {.bytes = static_cast<double>(ring.bytes_sent()) / turns,
+          .records = static_cast<double>(records_merged(ring) - before) / turns,
+          .rounds = rounds};
+}
+
+TEST(GossipCost, OfANodeGrowsNoFasterThanTheRing) {
+  constexpr double kRecordBytesMax = 40;  // With the names that machines have here.
+  const std::size_t largest = kIsSanitized ? 100 : 1000;
+  std::printf("| nodes | bytes sent | records merged | rounds until all know | stated |\n");
+  for (const std::size_t size : {10U, 30U, 60U, 100U, 300U, 1000U}) {
+    if (size > largest) {
+      break;
+    }
+    const Cost cost = measure(size);
+    std::printf("| %zu | %.0f | %.0f | %d | %d |\n", size, cost.bytes, cost.records, cost.rounds,
+                cluster::gossip_rounds_max(size));
+    EXPECT_LE(cost.bytes, kRecordBytesMax * static_cast<double>(size));
+    EXPECT_LE(cost.records, static_cast<double>(size));
+    EXPECT_LE(cost.rounds, cluster::gossip_rounds_max(size));
+  }
+}
+
+}  // namespace gossip_cost_test
 }  // namespace kvferry::sim

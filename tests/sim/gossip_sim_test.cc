@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <iostream>
 #include <string>
 #include <vector>
 
@@ -11,7 +12,7 @@
 #include "tests/sim/seed_runs.h"
 
 namespace kvferry::sim {
-namespace {
+namespace gossip_sim_test {
 
 using cluster::NodeState;
 
@@ -47,7 +48,6 @@ class GossipStory {
   void calm_down() {
     ring_.network().heal();
     ring_.network().set_weather({});
-    world_.run_for(std::chrono::seconds(1));
     while (!returning_.empty()) {
       bring_one_back();
     }
@@ -105,57 +105,34 @@ class GossipStory {
   void expect_that_all_see_who_lives() {
     for (const std::size_t machine : seated()) {
       for (const cluster::Member& member : ring_.machine(machine).members->snapshot()->members) {
-        const std::size_t other = std::stoul(member.host.substr(1));
-        EXPECT_EQ(member.is_alive && member.state != NodeState::Down, ring_.network().is_up(other))
+        ASSERT_EQ(member.is_alive && member.state != NodeState::Down, lives(member))
             << "h" << machine << " of " << member.host;
       }
     }
   }
 
  private:
-  static constexpr std::size_t kNodesMax = 60;
+  static constexpr base::Millis kDelayMax{8000};
 
   /// 2 to 60, small ones more often: they are quick, and have most of the odd cases.
   std::size_t draw_size() {
-    const double share = static_cast<double>(world_.below(1000)) / 999;
-    return static_cast<std::size_t>(std::lround(2 * std::pow(kNodesMax / 2.0, share)));
+    const double share = static_cast<double>(world_.below(101)) / 100;
+    return static_cast<std::size_t>(
+        std::lround(2 * std::pow(kNodesMax / 2.0, share * share * share)));
   }
-
-  std::uint32_t draw_token() { return static_cast<std::uint32_t>(world_.random()); }
 
   void configure(std::size_t number) {
     GossipRing::Machine& machine = ring_.machine(number);
-    machine.clock_error = draw_clock_error();
-    machine.self = {.datacenter = "dc" + std::to_string(number % 2),
-                    .rack = "rack" + std::to_string(number % 3),
-                    .host = host_of(number),
-                    .port = 8101,
-                    .tokens = {{.magnitude = draw_token()}}};
+    ring_.place(number, number % 2, number % 3);
+    ring_.skew_clock(number);
     if (world_.chance(0.1)) {
-      machine.self.tokens.push_back({.magnitude = draw_token()});
+      machine.self.tokens.push_back(ring_.draw_token());
     }
     // The first machine is the one that all know; it is never taken away for good.
-    machine.seeds.push_back(seed_of(0));
+    machine.seeds.push_back(ring_.seed_of(0));
     if (number > 1 && world_.chance(0.5)) {
-      machine.seeds.push_back(seed_of(1 + world_.below(number - 1)));
+      machine.seeds.push_back(ring_.seed_of(1 + world_.below(number - 1)));
     }
-  }
-
-  cluster::Seed seed_of(std::size_t number) {
-    const cluster::SelfNode& self = ring_.machine(number).self;
-    return {.host = self.host,
-            .port = self.port,
-            .rack = self.rack,
-            .datacenter = self.datacenter,
-            .tokens = self.tokens,
-            .name = {}};
-  }
-
-  std::chrono::seconds draw_clock_error() {
-    constexpr std::array<std::size_t, 4> kErrors = {1, 3, 60, 3600};
-    const std::size_t most = kErrors.at(world_.below(kErrors.size()));
-    return std::chrono::seconds(static_cast<std::int64_t>(world_.below(2 * most + 1)) -
-                                static_cast<std::int64_t>(most));
   }
 
   bool is_seated(std::size_t machine) {
@@ -163,19 +140,26 @@ class GossipStory {
            ring_.machine(machine).members->snapshot()->self() != nullptr;
   }
 
+  /// A machine may run without a token, or in another rack than a list of seeds says.
+  bool lives(const cluster::Member& member) {
+    const std::size_t machine = machine_of(member.host);
+    const cluster::SelfNode& self = ring_.machine(machine).self;
+    return is_seated(machine) && self.rack == member.rack && self.datacenter == member.datacenter;
+  }
+
   void expect_that_another_one_sits_there(std::size_t loser, std::size_t witness) {
     const std::uint32_t token = ring_.machine(loser).self.tokens.front().magnitude;
     for (const dnode::GossipRecord& record :
          ring_.machine(witness).members->all_records(ring_.now_at(witness))) {
       if (record.token == token) {
-        EXPECT_TRUE(is_seated(std::stoul(std::string(record.host.substr(1)))))
+        EXPECT_TRUE(is_seated(machine_of(record.host)))
             << "h" << loser << " has lost its token to " << record.host << ", which is not there";
       }
     }
   }
 
   bool is_claimed(const dnode::GossipRecord& record) {
-    const std::size_t holder = std::stoul(std::string(record.host.substr(1)));
+    const std::size_t holder = machine_of(record.host);
     const auto& tokens = ring_.machine(holder).self.tokens;
     return ring_.network().is_up(holder) &&
            std::ranges::count(tokens, record.token, &cluster::Token::magnitude) != 0;
@@ -183,22 +167,19 @@ class GossipStory {
 
   void cause_trouble() {
     const std::size_t machine = world_.below(nodes_);
-    switch (world_.below(11)) {
+    switch (world_.below(12)) {
       case 0:
-        for (std::size_t i = 0; i < ring_.size(); ++i) {
-          ring_.network().put_on_side(i, static_cast<std::uint32_t>(world_.below(3)));
-        }
+        ring_.network().split([&](std::size_t) { return world_.below(3); });
         break;
       case 1:
         ring_.network().heal();
         break;
       case 2:
-        ring_.network().set_weather(
-            {.delay_max = world_.between(base::Millis(1), base::Millis(8000)),
-             .loss = static_cast<double>(world_.below(6)) / 10});
+        ring_.network().set_weather({.delay_max = world_.between(base::Millis(1), kDelayMax),
+                                     .loss = static_cast<double>(world_.below(6)) / 10});
         break;
       case 3:
-        ring_.machine(machine).clock_error = draw_clock_error();
+        ring_.skew_clock(machine);
         break;
       case 4:
         stop_for_a_while(machine, false);
@@ -216,6 +197,9 @@ class GossipStory {
       case 9:
         bring_one_back();
         break;
+      case 10:
+        ring_.network().deafen(machine);
+        break;
       default:
         change_state(machine);
     }
@@ -228,7 +212,7 @@ class GossipStory {
     ring_.stop(machine);
     returning_.push_back(machine);
     if (changes_token) {
-      ring_.machine(machine).self.tokens = {{.magnitude = draw_token()}};
+      ring_.machine(machine).self.tokens = {ring_.draw_token()};
     }
   }
 
@@ -248,14 +232,11 @@ class GossipStory {
   }
 
   /// A spare machine takes over the tokens of another one, which may still run.
-  /// TODO(#6): always do so. Nodes do not settle yet in each case who keeps the token: a dead one
-  /// whose clock was ahead may win. KVFERRY_SIM_RIVALS=1 shows it.
   void replace(std::size_t machine) {
     const std::size_t spare = nodes_ + spares_used_;
     const bool is_there =
         ring_.network().is_up(machine) || std::ranges::count(returning_, machine) != 0;
-    if (number_from_environment("KVFERRY_SIM_RIVALS", 0) == 0 || machine == 0 ||
-        spare == ring_.size() || !is_there) {
+    if (machine == 0 || spare == ring_.size() || !is_there) {
       return;
     }
     ++spares_used_;
@@ -288,30 +269,29 @@ class GossipStory {
   bool has_rivals_ = false;
 };
 
-/// A replacement may have to wait until it can tell that its predecessor is gone.
-int rounds_max(const GossipStory& story) {
-  return cluster::gossip_rounds_max(story.nodes()) * (story.has_rivals() ? 3 : 1);
-}
-
 class GossipSim : public ::testing::TestWithParam<std::uint64_t> {};
 
 TEST_P(GossipSim, ConvergesWithinTheStatedNumberOfRounds) {
-  run_seeds(GetParam(), [](std::uint64_t seed) {
+  std::size_t nodes_max = 0;
+  const std::uint64_t seeds = run_seeds(GetParam(), [&](std::uint64_t seed) {
     GossipStory story(seed);
+    nodes_max = std::max(nodes_max, story.nodes());
     story.live_through_trouble();
     story.calm_down();
-    story.run_rounds(rounds_max(story));
-    story.expect_that_all_know_the_same();
-    // TODO(#6): always. Some ring takes longer than this to see who lives.
-    if (number_from_environment("KVFERRY_SIM_LIVENESS", 0) != 0) {
-      story.run_rounds(2 * cluster::kSilentRounds);
+    if (story.has_rivals()) {
+      story.run_rounds(cluster::takeover_rounds_max(story.nodes()));
+    } else {
+      story.run_rounds(cluster::gossip_rounds_max(story.nodes()));
       story.expect_that_all_know_the_same();
-      story.expect_that_all_see_who_lives();
+      story.run_rounds(cluster::kSilentRounds);
     }
+    story.expect_that_all_know_the_same();
+    story.expect_that_all_see_who_lives();
   });
+  std::cout << seeds << " seeds, up to " << nodes_max << " nodes\n";
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, GossipSim, ::testing::Range(std::uint64_t{0}, kShards));
 
-}  // namespace
+}  // namespace gossip_sim_test
 }  // namespace kvferry::sim

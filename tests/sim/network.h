@@ -7,6 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -17,20 +19,17 @@ namespace kvferry::sim {
 struct Weather {
   base::Micros delay_min{200};
   base::Micros delay_max{2000};
-  double loss = 0;           // Part of the messages that never arrive.
-  bool keeps_order = false;  // Messages from one machine to another do not overtake each other.
+  double loss = 0;  // Part of the messages that never arrive.
 };
+
+/// Whether a message stays behind those sent before it, as on one connection, or may overtake them.
+enum class Order : std::uint8_t { Kept, Any };
 
 class Network {
  public:
   Network(World& world, std::size_t machines) : world_(world), machines_(machines) {}
 
-  void set_weather(const Weather& weather) {
-    weather_ = weather;
-    if (weather.keeps_order && last_arrival_.empty()) {
-      last_arrival_.resize(machines_.size() * machines_.size());
-    }
-  }
+  void set_weather(const Weather& weather) { weather_ = weather; }
 
   void start(std::size_t machine) { machines_[machine].is_up = true; }
   void stop(std::size_t machine) {
@@ -42,51 +41,61 @@ class Network {
   std::uint32_t life(std::size_t machine) const { return machines_[machine].life; }
 
   /// Machines of different sides do not reach each other. All begin on side 0.
-  void put_on_side(std::size_t machine, std::uint32_t side) { machines_[machine].side = side; }
+  void split(const std::function<std::size_t(std::size_t machine)>& side_of) {
+    for (std::size_t machine = 0; machine < machines_.size(); ++machine) {
+      machines_[machine].side = side_of(machine);
+    }
+  }
+  /// A cut in one direction: `machine` is heard, and hears nobody.
+  void deafen(std::size_t machine) { machines_[machine].is_deaf = true; }
   void heal() {
     for (Machine& machine : machines_) {
       machine.side = 0;
+      machine.is_deaf = false;
     }
   }
   /// Both run, and nothing is between them.
   bool reaches(std::size_t from, std::size_t to) const {
-    return machines_[from].is_up && machines_[to].is_up &&
-           machines_[from].side == machines_[to].side;
+    return machines_[from].is_up && machines_[to].is_up && !is_cut(from, to);
   }
 
-  void send(std::size_t from, std::size_t to, World::Event arrive) {
-    ++sent_;
-    base::SteadyTime time = world_.now() + world_.between(weather_.delay_min, weather_.delay_max);
-    const bool is_lost = world_.chance(weather_.loss);
-    if (is_lost || !reaches(from, to)) {
-      return;
+  /// Returns when it arrives, if it does. Within a machine there is no weather.
+  base::SteadyTime send(std::size_t from, std::size_t to, Order order, World::Event arrive) {
+    const Weather weather = from == to ? Weather() : weather_;
+    if (world_.chance(weather.loss) || !reaches(from, to)) {
+      return world_.now();
     }
-    if (weather_.keeps_order) {
-      base::SteadyTime& last = last_arrival_[from * machines_.size() + to];
+    base::SteadyTime time = world_.now() + world_.between(weather.delay_min, weather.delay_max);
+    if (order == Order::Kept) {
+      base::SteadyTime& last = last_arrival_[{from, to}];
       time = std::max(time, last);
       last = time;
     }
     world_.after(std::chrono::duration_cast<base::Micros>(time - world_.now()),
                  [this, from, to, life = life(to), arrive = std::move(arrive)] {
-                   if (machines_[to].life == life && machines_[from].side == machines_[to].side) {
+                   if (machines_[to].life == life && !is_cut(from, to)) {
                      arrive();
                    }
                  });
+    return time;
   }
-  std::uint64_t sent() const noexcept { return sent_; }
 
  private:
   struct Machine {
-    std::uint32_t side = 0;
+    std::size_t side = 0;
     std::uint32_t life = 0;
     bool is_up = false;
+    bool is_deaf = false;
   };
+
+  bool is_cut(std::size_t from, std::size_t to) const {
+    return from != to && (machines_[from].side != machines_[to].side || machines_[to].is_deaf);
+  }
 
   World& world_;
   std::vector<Machine> machines_;
   Weather weather_;
-  std::vector<base::SteadyTime> last_arrival_;  // From each to each, when order is kept.
-  std::uint64_t sent_ = 0;
+  std::map<std::pair<std::size_t, std::size_t>, base::SteadyTime> last_arrival_;  // Order::Kept.
 };
 
 }  // namespace kvferry::sim
