@@ -24,10 +24,11 @@ class StampClock {
   explicit StampClock(const Moment& start) noexcept
       : origin_(start.steady), at_origin_(start.wall) {}
 
-  /// At least the time of the calendar, and never less than before.
+  /// At least the time of the calendar while it follows that, and never less than before.
   std::chrono::sys_seconds read(const Moment& now) noexcept {
     const auto went = at_origin_ + std::chrono::floor<std::chrono::seconds>(now.steady - origin_);
-    if (const auto least = std::max(now.wall, least_); least > went) {
+    const auto least = follows_calendar_ ? std::max(now.wall, least_) : least_;
+    if (least > went) {
       origin_ = now.steady;
       at_origin_ = least;
       return least;
@@ -38,11 +39,14 @@ class StampClock {
   void pass(std::chrono::sys_seconds time) noexcept {
     least_ = std::max(least_, time + std::chrono::seconds(1));
   }
+  /// From now on it keeps its pace, also when the clock of the machine is set ahead.
+  void ignore_calendar() noexcept { follows_calendar_ = false; }
 
  private:
   base::SteadyTime origin_;
   std::chrono::sys_seconds at_origin_;
   std::chrono::sys_seconds least_{};
+  bool follows_calendar_ = true;
 };
 
 }  // namespace kvferry::cluster

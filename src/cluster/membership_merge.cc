@@ -148,6 +148,7 @@ void Membership::lose_seat(OwnSeat& own, const dnode::GossipRecord& record, cons
   Seat& seat = own.seat->second;
   seat.is_own = false;
   ++counts_.seats_lost;
+  clock_.ignore_calendar();  // A leap of it must not let the second claim beat a living winner.
   own.rival.clear();
   renew_seat(seat, record, now);
 }

@@ -265,7 +265,8 @@ TEST(Membership, TakesItsTokenBackFromAWinnerThatWasDeadAlready) {
        100);
   pass_time(members, 100, 100 + kSilentRounds);
   EXPECT_EQ(members.snapshot()->self(), nullptr);
-  members.on_round(at(101 + kSilentRounds));
+  // The clock of the machine has been set ahead meanwhile.
+  members.on_round({.steady = at(101 + kSilentRounds).steady, .wall = at(4000).wall});
   EXPECT_EQ(members.own_records(), std::vector{record(1, 402, NodeState::Normal, "m")});
 
   // It lives after all, and now keeps the token.
