@@ -35,6 +35,8 @@ target_link_libraries(kvf_flags INTERFACE fmt::fmt)
 target_compile_options(kvf_flags INTERFACE
   -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wold-style-cast -Wnon-virtual-dtor
   -Woverloaded-virtual $<$<CXX_COMPILER_ID:Clang>:-Wnull-dereference> -Wimplicit-fallthrough
+  # std::stable_sort of libstdc++ 12 calls what it has deprecated itself, and clang 19 blames the caller.
+  $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>
   $<$<BOOL:${KVFERRY_WERROR}>:-Werror>)
 
 if(KVFERRY_SANITIZE)
