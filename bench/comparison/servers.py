@@ -149,17 +149,17 @@ class Field:
             argv = ["memcached", "-l", "127.0.0.1", "-p", port, "-U", "0", "-t", "1", "-m", megabytes, "-c", "4096", *user, *more]
             self.backends.append(self._start("memcached%d" % number, argv, self.options.load_core, port))
 
-    def start_proxies(self):
+    def start_proxies(self, more_keys=""):
         """Nutcracker where it is installed, and kvferry with each engine asked for."""
         if self.options.nutcracker and shutil.which("nutcracker"):
             port = free_port()
-            argv = ["nutcracker", "-c", self._pool_file("nutcracker", port), "-a", "127.0.0.1", "-s", free_port(), "-v", "4"]
+            argv = ["nutcracker", "-c", self._pool_file("nutcracker", port, "", more_keys), "-a", "127.0.0.1", "-s", free_port(), "-v", "4"]
             self.proxies.append(self._start("nutcracker", argv, self.options.proxy_core, port))
         elif self.options.nutcracker:
             print("nutcracker is not installed; kvferry is measured alone", file=sys.stderr)
         for engine in self.options.io.split(","):
             name, port = "kvferry-" + engine, free_port()
-            file = self._pool_file(name, port, "kvferry:\n  workers: 1\n")
+            file = self._pool_file(name, port, "kvferry:\n  workers: 1\n", more_keys)
             argv = [self.options.binary, "-c", file, "--io", engine]
             self.proxies.append(self._start(name, argv, self.options.proxy_core, port))
 
@@ -198,9 +198,9 @@ class Field:
         file.write_text(text % port)
         return self._start(name, [self.options.binary, "-c", file, "--io", engine], self.options.proxy_core, port)
 
-    def _pool_file(self, name, port, head="") -> Path:
+    def _pool_file(self, name, port, head, more_keys) -> Path:
         file = self.folder / (name + ".yml")
-        file.write_text(head + POOL.format(port=port, first=self.backends[0].port, second=self.backends[1].port))
+        file.write_text(head + POOL.format(port=port, first=self.backends[0].port, second=self.backends[1].port) + more_keys)
         return file
 
 

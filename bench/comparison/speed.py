@@ -26,14 +26,14 @@ def busy_seconds() -> float:
 
 
 class Speed:
-    def __init__(self, field: Field, options):
-        self.field, self.options = field, options
+    def __init__(self, field: Field, options, *load_words):
+        self.field, self.options, self.load_words = field, options, load_words
         self.generator = load_generator(options.load)
 
     def load_argv(self, port, operation, connections, depth, seed):
         return [str(self.generator), "--port", str(port), "--op", operation, "--connections", str(connections), "--depth", str(depth),
                 "--seconds", str(self.options.seconds), "--keys", str(KEYS), "--value-bytes", str(VALUE_BYTES),
-                "--keys-per-get", str(KEYS_PER_GET), "--seed", str(seed), "--marks"]
+                "--keys-per-get", str(KEYS_PER_GET), "--seed", str(seed), "--marks", *self.load_words]
 
     def fill(self, proxy=None):
         argv = self.load_argv((proxy or self.field.proxies[0]).port, "fill", 4, 16, 1)
@@ -148,6 +148,11 @@ def compare_speed(options):
         speed = Speed(field, options)
         speed.fill()
         rows = speed.run_all()
+    return conclude(rows, options)
+
+
+def conclude(rows, options):
+    """Writes and shows what was measured; gives the exit status."""
     write_csv(rows, options.out)
     report(rows, options.reference)
     print("\nRuns: %s. Medians of %d; one worker on core %d, load and backends on core %d."
