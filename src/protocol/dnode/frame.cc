@@ -1,7 +1,7 @@
 #include "protocol/dnode/frame.h"
 
+#include <algorithm>
 #include <charconv>
-#include <cstring>
 
 #include "base/check.h"
 
@@ -10,24 +10,33 @@ namespace kvferry::dnode {
 // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): bytes_ is read up to size_ only
 HeaderText::HeaderText(const FrameHeader& header) noexcept {
   KVF_CHECK(!header.data.empty() && header.data.size() <= kDataBytesMax);
-  const auto add = [&](std::string_view text) {
-    std::memcpy(bytes_.data() + size_, text.data(), text.size());
-    size_ += text.size();
-  };
-  const auto add_number = [&](std::uint64_t number, std::string_view behind) {
-    const char* const end =
-        std::to_chars(bytes_.data() + size_, bytes_.data() + bytes_.size(), number).ptr;
-    size_ = static_cast<std::size_t>(end - bytes_.data());
-    add(behind);
+  char* at = bytes_.data();
+  const auto add = [&at](std::string_view text) { at = std::copy(text.begin(), text.end(), at); };
+  const auto add_number = [&at, end = at + bytes_.size()](std::uint64_t number) {
+    if (number < 10) {
+      *at++ = static_cast<char>('0' + number);
+    } else {
+      at = std::to_chars(at, end, number).ptr;
+    }
   };
   add("   $2014$ ");
-  add_number(header.id, " ");
-  add_number(static_cast<std::uint64_t>(header.type), header.is_encrypted ? " 1 " : " 0 ");
-  add_number(header.version, header.is_same_dc ? " 1 *" : " 0 *");
-  add_number(header.data.size(), " ");
+  add_number(header.id);
+  add(" ");
+  add_number(static_cast<std::uint64_t>(header.type));
+  add(" ");
+  add_number(header.is_encrypted ? 1 : 0);
+  add(" ");
+  add_number(header.version);
+  add(" ");
+  add_number(header.is_same_dc ? 1 : 0);
+  add(" *");
+  add_number(header.data.size());
+  add(" ");
   add(header.data);
   add(" *");
-  add_number(header.payload_bytes, "\r\n");
+  add_number(header.payload_bytes);
+  add("\r\n");
+  size_ = static_cast<std::size_t>(at - bytes_.data());
 }
 
 }  // namespace kvferry::dnode

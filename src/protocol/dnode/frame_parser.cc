@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <limits>
 
 #include "base/check.h"
@@ -27,6 +28,29 @@ constexpr std::array<std::string_view, 7> kErrors = {
 };
 static_assert(static_cast<std::size_t>(FrameError::PayloadTooLarge) + 1 == kErrors.size());
 
+/// Takes `text` from the front of `rest`, if it is there.
+inline bool take_literal(std::string_view& rest, std::string_view text) noexcept {
+  if (rest.size() < text.size() || std::memcmp(rest.data(), text.data(), text.size()) != 0) {
+    return false;
+  }
+  rest.remove_prefix(text.size());
+  return true;
+}
+
+/// Takes one to `digits_max` digits, too few to overflow, from the front of `rest`.
+inline bool take_digits(std::string_view& rest, std::size_t digits_max,
+                        std::uint64_t& number) noexcept {
+  const std::size_t end = std::min(rest.size(), digits_max);
+  std::size_t at = 0;
+  std::uint64_t sum = 0;
+  for (; at < end && rest[at] >= '0' && rest[at] <= '9'; ++at) {
+    sum = sum * 10 + static_cast<std::uint64_t>(rest[at] - '0');
+  }
+  number = sum;
+  rest.remove_prefix(at);
+  return at != 0;
+}
+
 }  // namespace
 
 std::string_view text_of(FrameError error) noexcept {
@@ -44,6 +68,11 @@ FrameParser::Step FrameParser::parse(std::string_view bytes) noexcept {
             .taken_bytes = piece.size(),
             .payload = piece};
   }
+  if (phase_ == Phase::Magic && searched_bytes_ == 0) {
+    if (const std::size_t size = take_usual_header(bytes); size != 0) [[likely]] {
+      return {.found = Found::Header, .taken_bytes = size};
+    }
+  }
   for (std::size_t at = 0; at < bytes.size(); ++at) {
     if (!take_header_byte(bytes[at])) {
       return {.found = Found::Bad, .taken_bytes = at};
@@ -56,6 +85,30 @@ FrameParser::Step FrameParser::parse(std::string_view bytes) noexcept {
     }
   }
   return {.found = Found::More, .taken_bytes = bytes.size()};
+}
+
+std::size_t FrameParser::take_usual_header(std::string_view bytes) noexcept {
+  constexpr std::size_t kLengthDigitsMax = 9;  // Below kPayloadBytesMax.
+  std::string_view rest = bytes;
+  std::uint64_t id = 0;
+  std::uint64_t type = 0;
+  std::uint64_t same_dc = 0;
+  std::uint64_t length = 0;
+  const bool is_usual =
+      take_literal(rest, "   $2014$ ") && take_digits(rest, kDigitsMax - 1, id) &&
+      take_literal(rest, " ") && take_digits(rest, 1, type) && take_literal(rest, " 0 1 ") &&
+      take_digits(rest, 1, same_dc) && take_literal(rest, " *1 d *") &&
+      take_digits(rest, kLengthDigitsMax, length) && take_literal(rest, "\r\n") && length != 0;
+  if (!is_usual) {
+    return 0;
+  }
+  header_ = {.id = id,
+             .type = static_cast<FrameType>(type),
+             .is_same_dc = same_dc != 0,
+             .payload_bytes = length};
+  payload_left_ = length;
+  phase_ = Phase::Payload;
+  return bytes.size() - rest.size();
 }
 
 bool FrameParser::take_header_byte(char byte) noexcept {

@@ -89,6 +89,9 @@ class FrameParser {
     Bad,
   };
 
+  /// Reads the header of a plain request or reply that is there whole, in one go, and gives its
+  /// size. 0: it is left to take_header_byte(), which agrees wherever this finds one.
+  std::size_t take_usual_header(std::string_view bytes) noexcept;
   bool take_header_byte(char byte) noexcept;
   bool take_magic(char byte) noexcept;
   bool take_number(char byte) noexcept;

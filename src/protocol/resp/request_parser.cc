@@ -20,9 +20,62 @@ bool is_of_browser(std::string_view word) {
   return is_word(word, "post") || is_word(word, "host:");
 }
 
+/// Reads `mark`, a number from 1 to 9999 and a line end at `at`, which then lies behind them. Gives
+/// 0 for anything else.
+inline std::size_t take_short_head(std::string_view bytes, char mark, std::size_t& at) {
+  constexpr std::size_t kHeadBytesMax = std::string_view("$9999\r\n").size();
+  // The shortest argument with its head is as long, so nothing that is whole is turned away here.
+  if (bytes.size() - at < kHeadBytesMax || bytes[at] != mark || bytes[at + 1] == '0') {
+    return 0;
+  }
+  const std::size_t digits_end = at + kHeadBytesMax - base::kLineEndBytes;
+  std::size_t number = 0;
+  for (++at; at < digits_end && bytes[at] >= '0' && bytes[at] <= '9'; ++at) {
+    number = number * 10 + static_cast<std::size_t>(bytes[at] - '0');
+  }
+  const bool is_ended = bytes[at] == '\r' && bytes[at + 1] == '\n';
+  at += base::kLineEndBytes;
+  return is_ended ? number : 0;
+}
+
 }  // namespace
 
 RequestParser::Outcome RequestParser::parse(std::string_view bytes) {
+  const bool is_first_look = phase_ == Phase::Begin && searched_bytes_ == 0;
+  if (is_first_look && !is_skipping_ && !is_gathering_ && limits_.is_client_known &&
+      args_.capacity() <= kArgsKept && inline_bytes_.capacity() <= kInlineBytesKept) [[likely]] {
+    if (const std::size_t size_bytes = read_short(bytes); size_bytes != 0) [[likely]] {
+      return Outcome::done(RequestRun{.args = args_,
+                                      .first_index = 0,
+                                      .arg_count = static_cast<std::uint32_t>(args_.size()),
+                                      .streamed_bytes = 0,
+                                      .size_bytes = size_bytes});
+    }
+  }
+  return parse_in_steps(bytes);
+}
+
+std::size_t RequestParser::read_short(std::string_view bytes) {
+  std::size_t at = 0;
+  const std::size_t count = take_short_head(bytes, '*', at);
+  if (count == 0 || count > std::min<std::size_t>(limits_.args_max, kArgsKept / 2)) {
+    return 0;
+  }
+  const std::uint64_t too_long = std::min(limits_.bulk_bytes_max, limits_.stream_bytes_min);
+  args_.resize(count);
+  for (std::string_view& arg : args_) {
+    const std::size_t size = take_short_head(bytes, '$', at);
+    if (size == 0 || size >= too_long || bytes.size() - at < size + base::kLineEndBytes ||
+        bytes[at + size] != '\r' || bytes[at + size + 1] != '\n') {
+      return 0;
+    }
+    arg = std::string_view(bytes.data() + at, size);
+    at += size + base::kLineEndBytes;
+  }
+  return at;
+}
+
+RequestParser::Outcome RequestParser::parse_in_steps(std::string_view bytes) {
   if (phase_ == Phase::Begin) {
     if (bytes.empty()) {
       return Outcome::need_more();

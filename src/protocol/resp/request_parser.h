@@ -63,6 +63,11 @@ class RequestParser {
   };
   enum class Step : std::uint8_t { Go, NeedMore, Stream, Failed };
 
+  /// Most requests are short and there whole: reads such a one into args_ in one pass, and gives
+  /// its size. 0 leaves all else to parse_in_steps(), which agrees wherever this finds one. It is
+  /// tried once a request.
+  std::size_t read_short(std::string_view bytes);
+  Outcome parse_in_steps(std::string_view bytes);
   Outcome parse_inline(std::string_view bytes);
   Step read_count(std::string_view bytes);
   Step read_elements(std::string_view bytes);

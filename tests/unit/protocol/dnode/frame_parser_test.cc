@@ -75,6 +75,17 @@ TEST(FrameParser, ReadsTheExamplesOfAllKinds) {
                  "id 18446744073709551615 type 5 far v1 d 28: " + get + "."});
 }
 
+TEST(FrameParser, ReadsInOneGoWhatItReadsByteByByte) {
+  const std::string_view header = "   $2014$ 17 3 0 1 1 *1 d *28\r\n";
+  for (std::size_t at = 0; at < header.size(); ++at) {
+    for (const char byte : "019*$\r\n a"sv) {
+      std::string bytes = frame(header) + frame(header);
+      bytes[at] = byte;
+      ASSERT_EQ(read({bytes}), read(kvferry::test::cut_to_bytes(bytes))) << bytes;
+    }
+  }
+}
+
 TEST(FrameParser, TakesOddHeadersAsTheOriginalDoes) {
   const std::string rest = " d 28: " + std::string(kGet) + ".";
   struct Case {

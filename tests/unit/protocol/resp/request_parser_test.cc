@@ -73,6 +73,21 @@ TEST(RespRequestParser, RefusesWhatHasNoFrame) {
   }
 }
 
+TEST(RespRequestParser, ReadsInOnePassWhatItReadsInSteps) {
+  const std::string sound = "*2\r\n$3\r\nGET\r\n$10\r\n0123456789\r\n*1\r\n$1\r\nx\r\n";
+  for (std::size_t at = 0; at < sound.size(); ++at) {
+    for (const char byte : std::string_view("019-*$\r\n x")) {
+      std::string bytes = sound;
+      bytes[at] = byte;
+      ASSERT_EQ(tell({bytes}), tell(test::cut_to_bytes(bytes))) << testing::PrintToString(bytes);
+    }
+  }
+  for (const std::size_t size : {9'999U, 10'000U}) {
+    const std::string word(size, 'x');
+    EXPECT_EQ(tell({"*1\r\n$" + std::to_string(size) + "\r\n" + word + "\r\n"}), std::vector{word});
+  }
+}
+
 TEST(RespRequestParser, BoundsLines) {
   const std::string error = "-ERR Protocol error: ";
   const auto last_told = [](const std::string& bytes) {
