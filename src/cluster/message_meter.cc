@@ -2,6 +2,8 @@
 
 #include <limits>
 
+#include "protocol/resp/short_reply.h"
+
 namespace kvferry::cluster {
 
 namespace {
@@ -19,6 +21,11 @@ constexpr bool is_letter(char byte) noexcept {
 }  // namespace
 
 Measure RedisReplyMeter::measure(std::string_view bytes) {
+  if (seen_bytes_ == 0 && !bytes.empty()) {
+    if (const std::size_t size = resp::short_reply_size(bytes); size != 0) [[likely]] {
+      return {.state = State::Complete, .size_bytes = size};
+    }
+  }
   const resp::ReplyScanner::Scan scan = scanner_.scan(bytes.substr(seen_bytes_));
   seen_bytes_ += scan.taken_bytes;
   if (scan.state == resp::ReplyScanner::State::More) {

@@ -184,6 +184,12 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
     const std::string line = is_redis_ ? redis_error(text_of(Failure::NoStore))
                                        : memcache_error(text_of(Failure::NoStore));
     answer->reply.append(loop_.blocks(), part.bytes.empty() ? std::string_view(line) : part.bytes);
+  } else if (is_kept && number == first && part.is_first && part.is_last) [[likely]] {
+    wire_.write(
+        {.id = answer->id, .type = dnode::FrameType::Reply, .is_same_dc = answer->is_same_dc},
+        part.bytes, loop_.blocks(), stream_->output());
+    stream_->mark_dirty();
+    answer->is_hidden = true;  // Nothing of it is left to write.
   } else if (is_kept) {
     answer->reply.append(loop_.blocks(), part.bytes);
   }
