@@ -12,6 +12,9 @@ inline constexpr std::size_t kCacheLineBytes = 64;
 
 /// The first `bytes` from `at` on.
 inline void prefetch(const void* at, std::size_t bytes = kCacheLineBytes) noexcept {
+  if (at == nullptr) {
+    return;
+  }
   const char* const first = static_cast<const char*>(at);
   for (std::size_t offset = 0; offset < bytes; offset += kCacheLineBytes) {
     __builtin_prefetch(first + offset);

@@ -85,6 +85,12 @@ class SlabPool {
   /// with `all_empty`, every empty slab.
   void trim(bool all_empty = false) noexcept;
 
+  /// Where the next piece will lie, to fetch it ahead; null when that is not known.
+  const void* next_free() noexcept {
+    const Slab* const slab = partial_.front();
+    return slab == nullptr ? nullptr : slab->free;
+  }
+
   std::size_t piece_bytes() const noexcept { return piece_bytes_; }
   std::size_t live_pieces() const noexcept { return live_pieces_; }
   std::size_t slab_count() const noexcept { return slab_count_; }

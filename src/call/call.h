@@ -21,6 +21,7 @@
 
 #include "base/byte_chain.h"
 #include "base/clock.h"
+#include "base/prefetch.h"
 #include "base/slab_pool.h"
 #include "protocol/memcache/reply.h"
 #include "protocol/memcache/request.h"
@@ -141,16 +142,15 @@ enum class Quiet : std::uint8_t {
 /// Whether a reply with `code` stays hidden.
 bool is_hidden(Quiet quiet, memcache::ReplyCode code) noexcept;
 
-/// The begin of a request's bytes, for logs of what became of it: whoever answers has long
-/// forgotten them.
+/// The begin of a request or of a reply, kept within its call.
 // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): bytes_ is read up to size_ only
-class RequestBrief {
+class Brief {
  public:
   static constexpr std::size_t kBytesMax = 119;
 
-  void keep(std::string_view request) noexcept {
-    size_ = static_cast<std::uint8_t>(std::min(request.size(), kBytesMax));
-    std::memcpy(bytes_.data(), request.data(), size_);
+  void keep(std::string_view bytes) noexcept {
+    size_ = static_cast<std::uint8_t>(std::min(bytes.size(), kBytesMax));
+    std::memcpy(bytes_.data(), bytes.data(), size_);
   }
   /// Empty when nothing was kept.
   std::string_view text() const noexcept { return {bytes_.data(), size_}; }
@@ -204,7 +204,10 @@ struct Call {
   bool is_paused = false;         // The source was told to pause.
   bool is_passed = false;         // Some of the reply has left and cannot be taken back.
   bool is_hidden = false;         // Decided at the first part.
-  RequestBrief brief;             // Of clients of Redis, while slow requests are logged.
+  bool has_brief_reply = false;   // The whole reply waits in `brief`, and needs no block for that.
+  /// Until the reply comes: of a request of Redis, while slow ones are logged. Whoever answers has
+  /// long forgotten its bytes.
+  Brief brief;
 };
 
 /// Anything that takes a call: a pool, a route, the embedded store, later a ring.
@@ -227,7 +230,11 @@ inline Flow answer(Call& call, std::string_view bytes, memcache::ReplyCode code)
 class CallPool {
  public:
   explicit CallPool(base::MemoryBudget& budget) : pool_(sizeof(Call), budget) {}
-  Call& acquire() noexcept { return *new (pool_.acquire()) Call; }
+  Call& acquire() noexcept {
+    Call& call = *new (pool_.acquire()) Call;
+    base::prefetch(pool_.next_free(), sizeof(Call));  // Requests come in rows.
+    return call;
+  }
   void release(Call& call) noexcept {
     call.~Call();
     pool_.release(&call);

@@ -75,8 +75,12 @@ Flow Session::on_early_reply(Call& call, const ReplyPart& part) {
   if (part.is_broken) {
     call.stash.clear();
   }
-  if (is_shown) {
-    keep(call, part.is_broken && part.bytes.empty() ? cut_line() : part.bytes);
+  const std::string_view bytes = part.is_broken && part.bytes.empty() ? cut_line() : part.bytes;
+  if (is_shown && part.is_last && call.stash.empty() && bytes.size() - 1 < call::Brief::kBytesMax) {
+    call.brief.keep(bytes);
+    call.has_brief_reply = true;
+  } else if (is_shown) {
+    keep(call, bytes);
   }
   if (part.is_last) {
     call.is_done = true;
@@ -146,6 +150,8 @@ void Session::pass_stashes() {
   while (Call* call = queue_.front()) {
     if (phase_ == Phase::Dead) {
       call->stash.clear();
+    } else if (call->has_brief_reply) {
+      write(call->brief.text());
     } else {
       pass_stash(*call);
     }

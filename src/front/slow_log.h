@@ -1,6 +1,6 @@
 // SlowLog: requests of Redis clients that took long, over all workers: what SLOWLOG shows.
 //
-//   request --RequestBrief of its call--> answered late --> words_of_brief() --> add()
+//   request --Brief of its call--> answered late --> words_of_brief() --> add()
 //
 // Source:    redis-server 7.0: SLOWLOG; how many and how long arguments are shown.
 // Threads:   any. is_on() and the threshold are one load each; a lock is taken for slow requests

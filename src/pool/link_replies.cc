@@ -147,7 +147,7 @@ void Link::hand_over(Call& call, const ReplyChunk& chunk, std::string_view bytes
   // is being answered.
   if (const Call* next = call.next_at_target; next != nullptr) {
     base::prefetch(next->sink, 2 * base::kCacheLineBytes);
-    base::prefetch(next->next_at_target);
+    base::prefetch(next->next_at_target, sizeof(Call));
   }
   const bool is_first = !std::exchange(is_passed_on_, true);
   if (!chunk.is_last) [[unlikely]] {

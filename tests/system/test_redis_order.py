@@ -152,3 +152,13 @@ def test_each_key_is_served_in_order(kvferry, redis_server):
         with server.client() as direct:
             survivors |= set(direct.value("KEYS", "*"))
     assert not failed & survivors, "errors for keys of servers that lived: %r" % list(failed & survivors)[:5]
+
+
+def test_early_replies_of_any_length_wait_for_their_turn(kvferry, redis_server, redis_wire):
+    """Short ones wait within their call, longer ones in blocks."""
+    proxy = kvferry(pool("main", [redis_server().port, redis_server().port], protocol="redis", timeout="20s"))
+    client = redis_wire(proxy.port())
+    values = {b"%d:%d" % (copy, size): b"%d" % copy * size for size in range(105, 118) for copy in range(10)}
+    assert client.value("MSET", *(word for pair in values.items() for word in pair)) == b"OK"
+    client.send(b"".join(b"GET %s\r\n" % key for key in values))
+    client.expect(b"".join(b"$%d\r\n%s\r\n" % (len(value), value) for value in values.values()))
