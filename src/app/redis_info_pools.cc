@@ -26,7 +26,7 @@ std::map<std::pair<std::string, std::string>, Sum> sum_backends(const RedisInfoS
   for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
     Sum& sum = sums[{entry.pool, entry.label}];
     sum.address = entry.address;
-    sum.state = StatsRegistry::state_of(entry);
+    sum.state = StatsRegistry::state_of(entry, sum.state);
     sum.links += entry.stats->links_up.get();
     sum.inflight += entry.stats->inflight.get();
     sum.queue_bytes += entry.stats->queue_bytes.get();

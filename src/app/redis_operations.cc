@@ -179,7 +179,7 @@ void RedisOperations::backends(const Words& words, ReplyWriter& reply) const {
     }
     Sum& sum = sums[entry.pool + "/" + entry.label];
     sum.address = entry.address;
-    sum.state = StatsRegistry::state_of(entry);
+    sum.state = StatsRegistry::state_of(entry, sum.state);
     sum.connections += entry.stats->links_up.get();
     sum.inflight += entry.stats->inflight.get();
     sum.requests += entry.stats->requests.get();

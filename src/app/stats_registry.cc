@@ -4,7 +4,8 @@
 
 namespace kvferry::app {
 
-std::string_view StatsRegistry::state_of(const BackendEntry& entry) noexcept {
+std::string_view StatsRegistry::state_of(const BackendEntry& entry,
+                                         std::string_view so_far) noexcept {
   using Order = pool::BackendHealth::Order;
   switch (entry.health->order()) {
     case Order::Drain:
@@ -14,7 +15,10 @@ std::string_view StatsRegistry::state_of(const BackendEntry& entry) noexcept {
     case Order::None:
       break;
   }
-  return !entry.health->is_down() ? "up" : entry.is_ejecting ? "ejected" : "down";
+  if (entry.health->is_down()) {
+    return entry.is_ejecting ? "ejected" : "down";
+  }
+  return entry.stats->is_spared.get() != 0 || so_far == "suspect" ? "suspect" : "up";
 }
 
 void StatsRegistry::add(const ServiceEntry& entry) {

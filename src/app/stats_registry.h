@@ -41,7 +41,9 @@ class StatsRegistry {
   };
 
   /// up, down, ejected (its keys are elsewhere), draining, forced_down: as operators read it.
-  static std::string_view state_of(const BackendEntry& entry) noexcept;
+  /// "suspect" when the breaker of any worker spares it: `so_far` is what other workers' entries
+  /// gave.
+  static std::string_view state_of(const BackendEntry& entry, std::string_view so_far) noexcept;
   /// Messages of one pool on one worker; who hears them is known for all workers together.
   struct PubsubEntry {
     std::string pool;  // Empty for the embedded store.

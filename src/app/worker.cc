@@ -628,6 +628,11 @@ void Worker::set_verbosity(unsigned level) {
                                      : base::LogLevel::Debug);
 }
 
+const call::Answerer* Worker::answerer_of(const pool::ServerOptions& server) {
+  return &answerers_.keep(
+      {.place = server.host + ":" + std::to_string(server.port), .label = server.label});
+}
+
 void Worker::on_backend_down(const pool::PoolOptions& pool, const pool::ServerOptions& server) {
   setup_.host->on_backend_down(pool.name, server.label);
 }

@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
+#include "call/answerer.h"
 #include "call/call.h"
 #include "front/client_registry.h"
 #include "front/service.h"
@@ -154,6 +155,7 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
   void on_backend_down(const pool::PoolOptions& pool, const pool::ServerOptions& server) override;
   void on_backend_failure(const pool::PoolOptions& pool, const pool::ServerOptions& server,
                           const pool::Failure& failure) override;
+  const call::Answerer* answerer_of(const pool::ServerOptions& server) override;
 
   void run(const std::function<void(base::Result<void>)>& on_started);
   void take_over(const Plan& plan, const std::vector<int>& sockets);
@@ -183,6 +185,7 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
   std::string fallback_reason_;
 
   // The worker's own; made and destroyed on its thread.
+  call::Answerers answerers_;
   struct Room;
   std::unique_ptr<Room> room_;
   net::Loop* loop_ = nullptr;

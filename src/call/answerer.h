@@ -3,8 +3,11 @@
 // Lifetime:  as long as the worker that asked.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <list>
 #include <string>
+#include <utility>
 
 #include "base/clock.h"
 
@@ -23,7 +26,24 @@ struct ReplyLogging {
 
 struct Answerer {
   std::string place;  // "host:port", as configured.
-  ReplyLogging logging;
+  ReplyLogging logging{};
+  std::string label{};  // What statistics call it.
+
+  friend bool operator==(const Answerer&, const Answerer&) = default;
+};
+
+/// Keeps answerers for the calls and replies that point to them. Few differ, and they stay: the
+/// number of places, labels and tags that were ever configured bounds them.
+class Answerers {
+ public:
+  /// The one that equals `wanted`.
+  const Answerer& keep(Answerer wanted) {
+    const auto found = std::find(kept_.begin(), kept_.end(), wanted);
+    return found != kept_.end() ? *found : kept_.emplace_back(std::move(wanted));
+  }
+
+ private:
+  std::list<Answerer> kept_;
 };
 
 }  // namespace kvferry::call

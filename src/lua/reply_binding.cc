@@ -1,5 +1,6 @@
 #include <memory>
 
+#include "call/answerer.h"
 #include "lua/box_type.h"
 #include "lua/boxes.h"
 #include "lua/redis_objects.h"
@@ -128,6 +129,11 @@ int flag_blank(lua_State* lua) {
   return 1;
 }
 
+int backend_label(lua_State* lua) {
+  const call::Answerer* const answerer = check_reply(lua, 1).answerer;
+  return push_text_or_nil(lua, answerer == nullptr ? std::string_view() : answerer->label);
+}
+
 int elapsed(lua_State* lua) {
   lua_pushinteger(lua, check_reply(lua, 1).elapsed.count());
   return 1;
@@ -161,7 +167,8 @@ constexpr luaL_Reg kReplyMethods[] = {
     {"close", close},     {"type", type},
     {"null", null},       {"value", value},
     {"at", element},      {"len", length},
-    {"err", error},       {nullptr, nullptr},
+    {"err", error},       {"backend", backend_label},
+    {nullptr, nullptr},
 };
 constexpr luaL_Reg kShownReplyMetamethods[] = {
     {"__close", close},

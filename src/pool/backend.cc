@@ -22,6 +22,7 @@ Backend::Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t
       loop_(loop),
       events_(events),
       stats_(setup_.stats != nullptr ? setup_.stats : std::make_shared<BackendStats>()),
+      answerer_(events.answerer_of(setup_.server)),
       wait_timer_(net::Timer::Callback::to<&Backend::on_wait_timer>(this)),
       reap_task_(net::Task::Callback::to<&Backend::reap>(this)),
       random_state_(random_seed | 1) {
@@ -63,6 +64,7 @@ Link* Backend::admit(const Call& call, Failure& why) {
 }
 
 void Backend::forward(Call& call, std::string_view bytes) {
+  call.answerer = answerer_;
   Failure why;
   Link* link = admit(call, why);
   if (link == nullptr) {
@@ -198,6 +200,7 @@ bool Backend::has_moved(const Setup& before, const Setup& now) {
 void Backend::configure(Setup setup) {
   const bool is_elsewhere = has_moved(setup_, setup);
   setup_ = std::move(setup);
+  answerer_ = events_.answerer_of(setup_.server);
   if (is_elsewhere) {
     for (auto& link : links_) {
       set_aside(link);
@@ -301,6 +304,7 @@ void Backend::watch_failures() {
     breaker_ = Breaker();
   }
   if (!was_closed || !breaker_.is_closed()) {
+    stats_->is_spared.set(breaker_.is_closed() ? 0 : 1);
     for (const auto& link : links_) {
       link->spare(!breaker_.is_closed());
     }

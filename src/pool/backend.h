@@ -41,6 +41,8 @@ class PoolEvents {
   virtual void on_backend_down(const PoolOptions& pool, const ServerOptions& server) = 0;
   virtual void on_backend_failure(const PoolOptions& pool, const ServerOptions& server,
                                   const Failure& failure) = 0;
+  /// What calls that go to `server` name as their answerer; null: nobody.
+  virtual const call::Answerer* answerer_of(const ServerOptions& /*server*/) { return nullptr; }
 
  protected:
   ~PoolEvents() = default;
@@ -101,6 +103,7 @@ class Backend final : public LinkHost, public call::BodySink {
   };
   Load load() const;
 
+  const call::Answerer* answerer() const { return answerer_; }
   const ServerOptions& server() const { return setup_.server; }
   const std::shared_ptr<BackendHealth>& shared_health() const { return setup_.health; }
 
@@ -167,6 +170,7 @@ class Backend final : public LinkHost, public call::BodySink {
   net::Loop& loop_;
   PoolEvents& events_;
   std::shared_ptr<BackendStats> stats_;
+  const call::Answerer* answerer_;
   Links links_;
   Links uploads_;
   Links aside_;       // Stalled or retired: drain, then go.

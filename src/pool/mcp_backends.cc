@@ -44,7 +44,9 @@ std::shared_ptr<McpServer> McpBackends::acquire(
 std::unique_ptr<McpServer> McpBackends::make(
     const std::string& prefix, const std::shared_ptr<const McpBackendOptions>& options,
     bool is_process_wide) {
-  const call::Answerer& answerer = answerer_of(*options);
+  const call::Answerer& answerer = answerers_.keep({.place = options->host + ":" + options->port,
+                                                    .logging = options->logging,
+                                                    .label = options->label});
   if (is_process_wide && !context_.is_process_owner) {
     return std::make_unique<McpRemote>(McpRemote::Setup{.loop = context_.loop,
                                                         .home = door_,
@@ -54,19 +56,6 @@ std::unique_ptr<McpServer> McpBackends::make(
                                                         .answerer = answerer});
   }
   return std::make_unique<McpBackend>(context_, options, answerer);
-}
-
-/// Few differ, and they stay: the number of places and tags that were ever configured bounds them.
-const call::Answerer& McpBackends::answerer_of(const McpBackendOptions& options) {
-  const std::string place = options.host + ":" + options.port;
-  for (const auto& answerer : answerers_) {
-    if (answerer->place == place && answerer->logging == options.logging) {
-      return *answerer;
-    }
-  }
-  answerers_.push_back(
-      std::make_unique<call::Answerer>(call::Answerer{.place = place, .logging = options.logging}));
-  return *answerers_.back();
 }
 
 void McpBackends::release(McpServer* server) {

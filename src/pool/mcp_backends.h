@@ -68,7 +68,6 @@ class McpBackends {
   std::unique_ptr<McpServer> make(const std::string& prefix,
                                   const std::shared_ptr<const McpBackendOptions>& options,
                                   bool is_process_wide);
-  const call::Answerer& answerer_of(const McpBackendOptions& options);
   void release(McpServer* server);
   void on_drained() { context_.loop.defer(reap_task_); }
   void reap();
@@ -79,8 +78,7 @@ class McpBackends {
   std::vector<McpServer*> live_;                   // Held by some pool.
   std::vector<std::unique_ptr<McpServer>> aside_;  // Held by none.
   std::map<std::uint64_t, std::unique_ptr<McpFarEnd>> far_ends_;
-  std::vector<std::unique_ptr<call::Answerer>>
-      answerers_;  // Calls that are answered point to them.
+  call::Answerers answerers_;
   net::Task reap_task_;
 };
 

@@ -407,6 +407,7 @@ void RedisPool::send_to(std::uint32_t index, Call& call, const Request& request)
     return;
   }
   Backend& lane = backends()[index]->lane(request.version, request.database);
+  call.answerer = lane.answerer();  // Another call may travel in its place.
   if (!request.is_complete() || request.bytes.size() >= call::kApartBytesMin) [[unlikely]] {
     upload(lane, call, request);
     return;

@@ -44,6 +44,7 @@ struct BackendStats {
   base::Counter pins;          // Gauge: connections that belong to one client of Redis each.
   base::Counter waiting;       // Gauge: those of them on which the client waits for something.
   base::Counter watch_lost;    // Watched keys that came to nothing since their connection was lost.
+  base::Counter is_spared;     // Gauge: 1 while the breaker holds calls back.
   std::array<base::Counter, kFailureKinds> failures;  // Calls, by cause.
   base::Histogram latency;                            // Queued to answered.
 };

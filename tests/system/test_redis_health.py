@@ -62,3 +62,20 @@ def test_a_server_is_emptied_before_it_is_used_again(kvferry, three, redis_wire)
         assert direct.value("SELECT", 1) == b"OK" and direct.value("DBSIZE") == 0
         assert direct.value("SELECT", 2) == b"OK" and direct.value("DBSIZE") == 1
     assert b"old" in client.value("MGET", *NAMES), "the other servers have been emptied too"
+
+
+def test_a_server_that_the_breaker_spares_is_suspect(kvferry, redis_server, redis_wire):
+    server = redis_server()
+    proxy = kvferry(pool("main", [server.port], protocol="redis", breaker=True, timeout="20ms", stall_timeout="60s",
+                         check_interval="1h", server_failure_limit=100_000))
+    client = redis_wire(proxy.port())
+
+    def has_state(state):
+        client.value("GET", "key")
+        return "state=" + state in client.value("INFO", "backends").decode()
+
+    assert has_state("up")
+    server.freeze()
+    wait_for(lambda: has_state("suspect"), 30, "it is spared")
+    server.thaw()
+    wait_for(lambda: has_state("up"), 30, "it is used again")
