@@ -13,6 +13,10 @@ endif()
 # Debug checks (KVF_DCHECK) follow NDEBUG, so Release leaves them out.
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
 set(CMAKE_C_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  # g++ would copy and clear a hundred bytes with `rep movs` and `rep stos`, which take longer to start than libc to finish.
+  string(APPEND CMAKE_CXX_FLAGS_RELEASE " -mstringop-strategy=libcall")
+endif()
 
 find_program(KVFERRY_CCACHE ccache)
 if(KVFERRY_CCACHE)
