@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "base/result.h"
 #include "call/redis_target.h"
 
@@ -207,7 +208,23 @@ std::size_t PeerLink::deliver(std::string_view bytes) {
   return taken;
 }
 
+/// Replies come in the order of their ids. Each step needs what the one before has fetched.
+void PeerLink::prefetch_behind(std::uint64_t id) {
+  const auto call_at = [&](std::uint64_t ahead) {
+    const Waiting* const waiting = waiting_.find(id + ahead);
+    return waiting == nullptr ? nullptr : waiting->call;
+  };
+  base::prefetch(call_at(6), offsetof(call::Call, brief));
+  if (const call::Call* const call = call_at(4)) {
+    base::prefetch(call->sink, 5 * base::kCacheLineBytes);
+  }
+  if (const call::Call* const call = call_at(2)) {
+    call->sink->prefetch(*call);
+  }
+}
+
 void PeerLink::answer(std::uint64_t id, std::string_view reply) {
+  prefetch_behind(id);
   Waiting* const waiting = waiting_.find(id);
   call::Call* const call = waiting == nullptr ? nullptr : std::exchange(waiting->call, nullptr);
   if (call == nullptr) {

@@ -139,6 +139,7 @@ class PeerLink final : public net::StreamHandler {
   void fail_waiting();
   std::size_t deliver(std::string_view bytes);
   void answer(std::uint64_t id, std::string_view reply);
+  void prefetch_behind(std::uint64_t id);
   void drop_answered();
   void on_timer();
   void check_deadlines();

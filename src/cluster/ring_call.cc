@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "pool/request_bytes.h"
 #include "protocol/redis_commands/command_table.h"
 #include "route/redis_ask.h"
@@ -215,6 +216,12 @@ void RingCall::answer_parent() {
                                           .is_first = true,
                                           .is_last = true,
                                           .origin = ReplyOrigin::Failure});
+}
+
+void RingCall::prefetch(const Call& /*call*/) const {
+  quorum_.prefetch();
+  base::prefetch(replies_.data(), replies_.size() * sizeof(std::string));
+  base::prefetch(parent_, offsetof(Call, brief));
 }
 
 void RingCall::resume(Call& /*call*/) {

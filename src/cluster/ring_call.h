@@ -63,6 +63,7 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void prefetch(const call::Call& call) const override;
   // call::ReplySource, of a read that is passed on.
   void resume(call::Call& call) override;
   void discard(call::Call& call) override;
