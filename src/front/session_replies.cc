@@ -181,6 +181,9 @@ void Session::resume_front() {
 }
 
 void Session::on_answered() {
+  if (stream_ != nullptr) {
+    stream_->set_corked(!queue_.empty());
+  }
   if ((holds_ & kInflight) != 0 && inflight_ <= service_.options_.inflight_max / 2) {
     unhold(kInflight);
   }

@@ -72,8 +72,7 @@ void Loop::run() {
   submit();
 }
 
-void Loop::keep_pace() {
-  const base::Micros pace = pace_();
+void Loop::keep_pace(base::Micros pace) {
   if (pace.count() == 0) {
     return;
   }
@@ -91,10 +90,12 @@ void Loop::linger(base::Micros length) {
 }
 
 void Loop::run_turn(bool wait) {
-  if (wait && pace_ && !has_work()) {
-    keep_pace();
+  const base::Micros pace = pace_ ? pace_() : base::Micros(0);
+  if (wait && !has_work()) {
+    keep_pace(pace);
   }
-  take_events(wait && !has_work() ? timers_.sleep_max(now_) : base::Millis(0));
+  const bool may_sleep = wait && !has_work() && first_corked_ == nullptr;
+  take_events(may_sleep ? timers_.sleep_max(now_) : base::Millis(0));
   timers_.advance(now_);
   if (is_woken_) {
     run_messages();
@@ -102,7 +103,7 @@ void Loop::run_turn(bool wait) {
   if (!tasks_[tasks_open_].empty()) {
     run_tasks();
   }
-  flush_all();
+  flush_all(pace >= kCorkPaceMin);
 }
 
 void Loop::stop() noexcept {
@@ -115,7 +116,7 @@ void Loop::post(std::function<void()> message) {
 }
 
 bool Loop::has_work() const noexcept {
-  return flush_queue_.head != nullptr || !tasks_[tasks_open_].empty();
+  return flush_queue_.head != first_corked_ || !tasks_[tasks_open_].empty();
 }
 
 void Loop::run_messages() {
@@ -133,18 +134,34 @@ void Loop::run_tasks() {
   }
 }
 
-void Loop::flush_all() {
+bool Loop::stays_corked(Stream& stream) noexcept {
+  return stream.is_corked_ && stream.phase_ == Stream::Phase::Open && !stream.output_.empty() &&
+         stream.output_.size() < kCorkBytesMax && stream.corked_turns_++ < kCorkTurnsMax;
+}
+
+void Loop::flush_all(bool heeds_corks) {
+  Stream* corked = nullptr;
   for (int round = 0; round < kFlushRoundsMax && flush_queue_.head != nullptr; ++round) {
     Stream* stream = std::exchange(flush_queue_.head, nullptr);
     while (stream != nullptr) {
       // A hull is freed only when it is taken from the queue, so `next` stays valid whatever the
       // handlers do.
       Stream* next = stream->next_dirty_;
-      stream->is_dirty_ = false;
-      flush_stream(*stream);
+      if (heeds_corks && stays_corked(*stream)) {
+        stream->next_dirty_ = std::exchange(corked, stream);
+      } else {
+        stream->is_dirty_ = false;
+        stream->corked_turns_ = 0;
+        flush_stream(*stream);
+      }
       stream = next;
     }
   }
+  Stream** end = &flush_queue_.head;
+  while (*end != nullptr) {
+    end = &(*end)->next_dirty_;
+  }
+  first_corked_ = *end = corked;
 }
 
 Stream& Loop::make_stream(int fd, Stream::Phase phase) {

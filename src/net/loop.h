@@ -32,6 +32,11 @@
 
 namespace kvferry::net {
 
+/// Stream::set_corked() counts from this pace on, for so many turns, and below so much output.
+inline constexpr base::Micros kCorkPaceMin{250};
+inline constexpr std::uint8_t kCorkTurnsMax = 2;
+inline constexpr std::size_t kCorkBytesMax = std::size_t{16} * 1024;
+
 enum class Io : std::uint8_t { Auto, Uring, Epoll };
 
 /// Parts of io_uring that newer kernels have, to be left out: a test of an older kernel's path.
@@ -246,7 +251,7 @@ class Loop {
   }
   /// Closes all hulls, for the end of an engine.
   void abandon_all() noexcept;
-  void flush_all();
+  void flush_all(bool heeds_corks = false);
   /// Frees hulls that the kernel will never be done with.
   void free_all_hulls() noexcept;
 
@@ -267,7 +272,9 @@ class Loop {
   void on_trim_due();
   void on_linger_due();
 
-  void keep_pace();
+  void keep_pace(base::Micros pace);
+  /// Whether the output of `stream` waits for another turn, which is counted.
+  static bool stays_corked(Stream& stream) noexcept;
   /// For handshakes of clients, which have a share of each turn (kTlsHandshakesPerTurn).
   bool may_shake() const noexcept;
   void note_shaken() noexcept;
@@ -280,7 +287,8 @@ class Loop {
   base::BlockPool blocks_;
   base::SlabPool hulls_;
   FlushQueue flush_queue_;
-  std::array<TaskList, 2> tasks_;  // The open one takes new tasks while the other runs.
+  const Stream* first_corked_ = nullptr;  // From it on flush_queue_ holds those that wait.
+  std::array<TaskList, 2> tasks_;         // The open one takes new tasks while the other runs.
   std::size_t tasks_open_ = 0;
   StreamList streams_;
   std::array<StreamList, 2> lingering_;  // The younger and the older half.

@@ -104,6 +104,11 @@ class Stream : private base::ListHook<StreamTag> {
     }
   }
 
+  /// Whether more output is about to follow. A loop under heavy load then lets what there is wait
+  /// for it, up to kCorkTurnsMax turns: a send costs the kernel as much as dozens of requests cost
+  /// us.
+  void set_corked(bool is_corked) noexcept { is_corked_ = is_corked; }
+
   void pause_reading() noexcept {
     is_paused_ = true;
     mark_dirty();
@@ -189,7 +194,9 @@ class Stream : private base::ListHook<StreamTag> {
   int error_ = 0;              // A connect that failed at once; reported by the flush.
   std::uint32_t watched_ = 0;  // epoll: the events that the kernel was asked for.
   Phase phase_;
-  std::uint8_t ops_ = 0;  // io_uring: operations in flight, one bit each.
+  std::uint8_t ops_ = 0;           // io_uring: operations in flight, one bit each.
+  std::uint8_t corked_turns_ = 0;  // That its output has waited.
+  bool is_corked_ = false;
   bool has_owner_ = true;
   bool is_dirty_ = false;
   bool closes_after_output_ = false;  // Asked for while connecting, or in a handshake.

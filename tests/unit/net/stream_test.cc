@@ -38,6 +38,37 @@ TEST_P(StreamTest, EchoesWhatIsWritten) {
   EXPECT_EQ(client_.stream->output_bytes(), 0U);
 }
 
+struct FixedPace {
+  base::Micros length = kCorkPaceMin;
+  base::Micros tell() {
+    return length;
+  }  // NOLINT(readability-make-member-function-const): a delegate
+};
+
+TEST_P(StreamTest, CorkedOutputWaitsSomeTurnsAndOnlyUnderLoad) {
+  FixedPace pace;
+  loop_->set_pace(Loop::Pace::to<&FixedPace::tell>(&pace));
+  const auto turns_to_send = [&](std::size_t size) {
+    server().data.clear();
+    client_.stream->write(pattern(size));
+    int turns = 0;
+    for (; !client_.stream->output().empty() && turns < 10; ++turns) {
+      loop_->run_turn(true);
+    }
+    EXPECT_TRUE(run_until(
+        [&] { return server().data.size() == size && client_.stream->output_bytes() == 0; }));
+    return turns;
+  };
+  EXPECT_EQ(turns_to_send(1), 1);
+  client_.stream->set_corked(true);
+  EXPECT_EQ(turns_to_send(1), kCorkTurnsMax + 1);
+  EXPECT_EQ(turns_to_send(kCorkBytesMax - 1), kCorkTurnsMax + 1);
+  EXPECT_EQ(turns_to_send(kCorkBytesMax), 1);
+  --pace.length;
+  EXPECT_EQ(turns_to_send(1), 1);
+  loop_->set_pace({});
+}
+
 TEST_P(StreamTest, SendsWhatWasWrittenBeforeTheConnect) {
   Recorder early;
   connect(early, listener_->address());
