@@ -160,8 +160,8 @@ bool merge_replies(Merge merge, std::span<const std::string> replies, std::strin
       return std::all_of(replies.begin(), replies.end(),
                          [](const std::string& reply) { return reply == "+OK\r\n"; });
     case Merge::Minimum:
-      return replies.front().starts_with('*') ? merge_places(merge, replies, out)
-                                              : merge_numbers(merge, replies, out);
+      return replies.front().starts_with(':') ? merge_numbers(merge, replies, out)
+                                              : merge_places(merge, replies, out);
     case Merge::Sum:
       return merge_numbers(merge, replies, out);
     case Merge::Concatenated:

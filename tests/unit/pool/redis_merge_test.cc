@@ -28,6 +28,7 @@ TEST(RedisMerge, MergesWhatBackendsSay) {
       {Merge::Sum, {":1\r\n", ":-3\r\n", ":5000000000\r\n"}, ":4999999998\r\n"},
       {Merge::Minimum, {":7\r\n", ":3\r\n", ":9\r\n"}, ":3\r\n"},
       {Merge::Minimum, {"*2\r\n:1\r\n:5\r\n", "*2\r\n:0\r\n:7\r\n"}, "*2\r\n:0\r\n:5\r\n"},
+      {Merge::Minimum, {"~1\r\n:1\r\n", "*1\r\n:2\r\n"}, "*1\r\n:1\r\n"},
       {Merge::FirstOfAll, {"$1\r\na\r\n", "$1\r\nb\r\n"}, "$1\r\na\r\n"},
       {Merge::Concatenated,
        {"*2\r\n$1\r\na\r\n$1\r\nb\r\n", "*0\r\n", "*1\r\n$1\r\na\r\n"},
