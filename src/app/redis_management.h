@@ -60,7 +60,7 @@ class RedisManagement {
   void reset_statistics() { figures_.reset(); }
   std::vector<front::RedisHost::CommandLatency> latencies() const;
   void operate(std::span<const std::string_view> args, resp::Version version,
-               const std::shared_ptr<front::LaterReply>& reply) {
+               const std::shared_ptr<front::LaterReply>& reply) const {
     setup_.operate({.words = std::vector<std::string>(args.begin(), args.end()),
                     .version = version,
                     .reply = reply});

@@ -73,6 +73,7 @@ class RedisHost {
   /// Tells `done` the lines of INFO keyspace of the servers behind a listener with
   /// RespOptions::sums_keyspace. False: there are none, and it is told nothing.
   virtual bool count_keys(const RespOptions& /*asker*/,
+                          // NOLINTNEXTLINE(performance-unnecessary-value-param): others keep it
                           std::function<void(std::string_view lines)> /*done*/) {
     return false;
   }

@@ -300,16 +300,17 @@ std::string RedisHub::failure_line(const SubscriberFeed* feed, const Failure& fa
 }
 
 void RedisHub::arm_timer() {
-  if (options().timeout && !requests_.empty() && !timer_.is_armed()) {
-    context_.loop.timers().arm(timer_, requests_.front().since + *options().timeout);
+  const auto timeout = options().timeout;
+  if (timeout && !requests_.empty() && !timer_.is_armed()) {
+    context_.loop.timers().arm(timer_, requests_.front().since + *timeout);
   }
 }
 
 void RedisHub::on_timer() {
   const base::SteadyTime now = context_.loop.now();
   const Failure failure{.kind = FailureKind::Timeout, .may_have_run = true};
-  while (!requests_.empty() && options().timeout &&
-         requests_.front().since + *options().timeout <= now) {
+  const auto timeout = options().timeout;
+  while (!requests_.empty() && timeout && requests_.front().since + *timeout <= now) {
     fail(requests_.front(), failure_line(nullptr, failure));
   }
   arm_timer();

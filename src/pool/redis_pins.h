@@ -40,6 +40,7 @@ class RedisPins {
   /// Takes those from their clients that have a key for which `is_here(key)` is false.
   template <typename IsHere>
   void drop_moved(IsHere is_here) {
+    // NOLINTNEXTLINE(modernize-loop-convert): whoever is told may acquire another
     for (std::size_t i = 0; i < pins_.size(); ++i) {
       if (pins_[i]->phase() == RedisPin::Phase::Held && !pins_[i]->has_all_keys(is_here)) {
         pins_[i]->drop("its keys are on another backend now");

@@ -45,7 +45,7 @@ inline constexpr std::size_t kTapsPerCommand = 512;
 /// A server that has sent nothing for so long is asked with PING, and has as long to answer.
 inline constexpr base::Millis kFeedSilenceMax{10'000};
 /// Messages are passed to so many sessions in one turn; then others get theirs.
-inline constexpr std::size_t kDeliveriesPerTurn = 32 * 1024;
+inline constexpr std::size_t kDeliveriesPerTurn = std::size_t{32} * 1024;
 
 struct TapTag;
 struct TapWorkTag;

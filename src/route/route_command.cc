@@ -10,6 +10,7 @@
 #include "protocol/resp/request_parser.h"
 #include "protocol/resp/request_writer.h"
 
+// NOLINTBEGIN(bugprone-unchecked-optional-access): a command in use has a request or a block
 namespace kvferry::route {
 
 using redis::KeyPlaces;
@@ -302,3 +303,4 @@ bool RouteCommand::rename_keys_of_block(std::string_view from, std::string_view 
 }
 
 }  // namespace kvferry::route
+// NOLINTEND(bugprone-unchecked-optional-access)

@@ -83,6 +83,7 @@ class RouteCommand {
   /// Whose request it is from now on.
   void set_session(const RedisSession& session);
   /// Valid as long as this is not changed.
+  // NOLINTNEXTLINE(bugprone-unchecked-optional-access): it has one of the two
   RedisAsk ask() const { return block_ ? RedisAsk(*block_) : RedisAsk(*request_); }
 
  private:
