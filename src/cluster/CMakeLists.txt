@@ -65,17 +65,21 @@ kvferry_library(node_config
 # What becomes of requests.
 kvferry_library(cluster
   SOURCES
+    c_compat.cc
     decision.cc
     failure.cc
     memcache_plan.cc
+    nondeterministic.cc
     quorum.cc
     reply_match.cc
     request_plan.cc
     ring_view.cc
   HEADERS
+    c_compat.h
     decision.h
     failure.h
     memcache_plan.h
+    nondeterministic.h
     quorum.h
     reply_match.h
     request_plan.h
@@ -127,11 +131,13 @@ kvferry_library(coordinator
   SOURCES
     cas_queue.cc
     coordinator.cc
+    pop_queue.cc
     ring_call.cc
   HEADERS
     cas_queue.h
     client_levels.h
     coordinator.h
+    pop_queue.h
     ring_call.h
     ring_nodes.h
   DEPS base call cluster route

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "cluster/failure.h"
 #include "cluster/memcache_plan.h"
+#include "cluster/nondeterministic.h"
 #include "route/redis_answers.h"
 #include "route/redis_parts.h"
 #include "route/split_get.h"
@@ -22,8 +23,8 @@ namespace {
 constexpr std::string_view kKeylessLine = "ERROR\r\n";
 constexpr std::string_view kCasLine =
     "SERVER_ERROR kvferry: a ring compares by the command cas, not by the flag C\r\n";
-constexpr std::string_view kLargeError =
-    "ERR kvferry: a ring takes no requests with an argument above 64 KiB yet";
+/// Listeners in front of a ring gather requests whole, so no client should ever see this.
+constexpr std::string_view kStreamedError = "ERR kvferry: a ring takes only whole requests";
 
 void answer_ring_error(Call& call, std::string_view text) {
   call::answer(call, redis_error(text), memcache::ReplyCode::ServerError);
@@ -92,9 +93,15 @@ Coordinator::~Coordinator() {
 
 void Coordinator::send(Call& call, const Request& request, const LevelOverride& wanted) {
   if (!request.is_complete()) [[unlikely]] {
-    route::answer_redis_error(call, kLargeError);
-    return;
+    route::answer_redis_error(call, kStreamedError);
+  } else if (pop_queue_.must_hold(call)) [[unlikely]] {
+    pop_queue_.hold(call, request, wanted);
+  } else {
+    dispatch(call, request, wanted);
   }
+}
+
+void Coordinator::dispatch(Call& call, const Request& request, const LevelOverride& wanted) {
   const std::size_t sole_key = request.command.sole_key;
   if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
     const Site site = locate(request.args[sole_key]);
@@ -207,6 +214,19 @@ void Coordinator::send_to_site(Site site, Call& call, const Request& request,
                                const Quorum::Terms& terms) {
   if (choose(site, terms)) {
     nodes_.target(replicas_.front().node, false).send(call, request);
+  } else if (terms.is_nondeterministic && replicas_.size() > 1) [[unlikely]] {
+    send_nondeterministic(call, request, terms);
+  } else {
+    take_ring_call().start(call, request, terms, replicas_);
+  }
+}
+
+void Coordinator::send_nondeterministic(Call& call, const Request& request,
+                                        const Quorum::Terms& terms) {
+  if (const std::string_view refusal = divergence_refusal(request); !refusal.empty()) {
+    route::answer_redis_error(call, refusal);
+  } else if (request.command.name == "spop") {
+    pop_queue_.pop(call, request, terms, replicas_);
   } else {
     take_ring_call().start(call, request, terms, replicas_);
   }

@@ -27,6 +27,7 @@
 #include "cluster/bucket_types.h"
 #include "cluster/cas_queue.h"
 #include "cluster/client_levels.h"
+#include "cluster/pop_queue.h"
 #include "cluster/request_plan.h"
 #include "cluster/ring_call.h"
 #include "cluster/ring_nodes.h"
@@ -47,7 +48,10 @@ struct RingCounts {
   std::uint64_t shadow_disagreements = 0;  // Keys that have other owners in the shadow ring.
 };
 
-class Coordinator final : public call::RedisTarget, public call::Target, private RingCallHome {
+class Coordinator final : public call::RedisTarget,
+                          public call::Target,
+                          private RingCallHome,
+                          private PopQueueHome {
  public:
   /// `planner` and `nodes` outlive this.
   Coordinator(call::CallPool& calls, RingView view, const RequestPlanner& planner, RingNodes& nodes,
@@ -102,8 +106,15 @@ class Coordinator final : public call::RedisTarget, public call::Target, private
   void send_home(call::Call& call, const redis::Request& request);
   /// Whom to ask at `site`, in replicas_. True: only the first one, who can be asked.
   bool choose(const Site& site, const Quorum::Terms& terms);
+  /// Sends a write whose effect the store chooses to replicas_, which are several.
+  void send_nondeterministic(call::Call& call, const redis::Request& request,
+                             const Quorum::Terms& terms);
+
+  // PopQueueHome
   /// One that is free, and counts as live from now on.
-  RingCall& take_ring_call();
+  RingCall& take_ring_call() override;
+  void dispatch(call::Call& call, const redis::Request& request,
+                const LevelOverride& wanted) override;
 
   // RingCallHome
   call::CallPool& calls() override { return calls_; }
@@ -123,6 +134,7 @@ class Coordinator final : public call::RedisTarget, public call::Target, private
   std::vector<RingCall*> free_;
   std::size_t live_ = 0;
   CasQueue cas_queue_{calls_, [this]() -> RingCall& { return take_ring_call(); }};
+  PopQueue pop_queue_{*this, calls_};
   // Of the request that is being sent.
   redis::KeyPlaces keys_;
   std::vector<Site> sites_;  // Beside keys_.

@@ -59,6 +59,8 @@ class Quorum {
     bool fails_over = true;  // A read at DC_ONE may be answered by another rack.
     ReplyMatch match = ReplyMatch::Exact;
     bool prefers_own_rack = false;  // Its reply is waited for, and told where most agree with it.
+    bool is_nondeterministic = false;  // A write whose effect each store may choose.
+    bool ignores_values = false;       // RingCall counts all replies but errors as the same.
   };
 
   /// Someone who is to be asked now.

@@ -74,6 +74,8 @@ RequestPlanner::Trait RequestPlanner::trait_of(const Command& command) {
         changes_all(command) ? RequestPlan::Reach::AllNodes : RequestPlan::Reach::OwnStore;
   }
   trait.is_own_rack = trait.writes == Writes::No && is_own_matter(command);
+  trait.is_nondeterministic =
+      command.is_write() && has_word(redis::facts(command).tips, "nondeterministic_output");
   trait.takes_stricter_level = command.name == "ttl";
   if (command.merge == redis::Merge::KeyedArray) {
     trait.match = ReplyMatch::ByElement;
@@ -91,6 +93,7 @@ RequestPlan RequestPlanner::plan(const redis::Request& request, const Levels& le
   plan.reach = trait.reach;
   plan.terms.is_write = trait.writes == Writes::Yes ||
                         (trait.writes == Writes::ByArguments && writes_to_a_key(request));
+  plan.terms.is_nondeterministic = trait.is_nondeterministic;
   plan.terms.match = trait.match;
   plan.terms.level = plan.terms.is_write ? levels.write : levels.read;
   if (trait.is_own_rack) {

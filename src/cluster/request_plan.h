@@ -61,6 +61,7 @@ class RequestPlanner {
     RequestPlan::Reach reach = RequestPlan::Reach::Owners;
     Writes writes = Writes::Yes;
     bool is_own_rack = false;
+    bool is_nondeterministic = false;
     bool takes_stricter_level = false;
     ReplyMatch match = ReplyMatch::Exact;
   };

@@ -124,9 +124,10 @@ void RingCall::send(const Quorum::Ask& ask) {
   Call& call = home_.calls().acquire();
   call.sink = this;
   call.owner_index = ask.replica;
+  // A stand-in may be asked when the parent is gone.
+  call.started = span_.started;
+  call.lane = span_.session;
   if (parent_ != nullptr) {
-    call.started = parent_->started;
-    call.lane = parent_->lane;
     call.client_fd = parent_->client_fd;
   }
   const std::uint32_t node = replicas_[ask.replica].node;
@@ -195,6 +196,8 @@ void RingCall::learn(std::uint32_t replica, const ReplyPart& part, std::string_v
   if (memcache::is_error(part.code)) {
     word = !replicas_[replica].is_own && is_word_of_ring(bytes) ? Quorum::Word::Declined
                                                                 : Quorum::Word::Error;
+  } else if (quorum_.terms().ignores_values) {
+    bytes = "+OK\r\n";
   }
   quorum_.on_reply(replica, word, bytes);
 }

@@ -1,5 +1,6 @@
 #include "cluster/coordinator.h"
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <string>
@@ -118,6 +119,45 @@ TEST_F(CoordinatorTest, WritesToAllRacksAndOnceToTheOtherDatacenter) {
   nodes_.forwards[kX1].answer("+OK\r\n");
   EXPECT_TRUE(coordinator_->is_idle());
   EXPECT_EQ(coordinator_->counts().missed_writes, 0U);
+}
+
+TEST_F(CoordinatorTest, KeepsTheLaneForAStandInThatIsAskedAfterTheAnswer) {
+  start({});
+  route::Asked asked("SET " + key_at(kA1) + " v");
+  test::Outcome& write = client_.make();
+  write.call->lane = 7;
+  coordinator_->send(*write.call, asked.request());
+  nodes_.stores[kA1].answer("+OK\r\n");
+  nodes_.stores[2].answer("+OK\r\n");
+  EXPECT_EQ(write.bytes, "+OK\r\n");
+  nodes_.forwards[kX1].fail(redis_error(text_of(Failure::NotConnected)));
+  EXPECT_EQ(nodes_.forwards[kY1].last_lane, 7U);
+  nodes_.forwards[kY1].answer("+OK\r\n");
+}
+
+TEST_F(CoordinatorTest, CopiesSpopAsSremBeforeLaterRequests) {
+  start({.write = Consistency::DcSafeQuorum});
+  const std::string key = key_at(kA1);
+  nodes_.stores[2].answer_at_once = nodes_.forwards[kX1].answer_at_once = ":1\r\n";
+  test::Outcome& pop = send("SPOP " + key);
+  send("SADD " + key + " m");
+  EXPECT_TRUE(nodes_.stores[2].take().empty());
+  nodes_.stores[kA1].answer("$1\r\nm\r\n");
+  EXPECT_EQ(nodes_.stores[2].take(), (Texts{"SREM " + key + " m", "SADD " + key + " m"}));
+  nodes_.stores[kA1].answer(":0\r\n");
+  EXPECT_EQ(pop.bytes, "$1\r\nm\r\n");
+  nodes_.stores[kA1].answer(":1\r\n");
+  EXPECT_TRUE(coordinator_->is_idle());
+}
+
+TEST_F(CoordinatorTest, FailsSpopWithoutTheCopyThatPicksOrWithoutAQuorum) {
+  start({.write = Consistency::DcSafeQuorum});
+  nodes_.stores[kA1].answer_at_once = "$1\r\nm\r\n";
+  std::ranges::fill(nodes_.down, Failure::NotConnected);
+  nodes_.down[kA1] = Failure::None;
+  EXPECT_TRUE(send("SPOP " + key_at(kA1)).bytes.starts_with("-ERR"));
+  EXPECT_TRUE(send("SPOP " + key_at(kA2)).bytes.starts_with("-ERR"));
+  EXPECT_TRUE(coordinator_->is_idle());
 }
 
 TEST_F(CoordinatorTest, CountsWhatACopyHasMissed) {

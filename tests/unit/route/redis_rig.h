@@ -138,11 +138,11 @@ class FakeRedis final : public call::RedisTarget {
     std::fill(copy.begin(), copy.end(), '#');
   }
   /// The oldest call fails, as when its server is gone.
-  void fail() {
+  void fail(std::string_view line = "-UNAVAIL gone\r\n") {
     ASSERT_FALSE(waiting_.empty());
     call::Call& call = *waiting_.front();
     waiting_.pop_front();
-    call.sink->on_reply(call, call::ReplyPart{.bytes = "-UNAVAIL gone\r\n",
+    call.sink->on_reply(call, call::ReplyPart{.bytes = line,
                                               .code = memcache::ReplyCode::ServerError,
                                               .is_first = true,
                                               .is_last = true,
@@ -155,10 +155,12 @@ class FakeRedis final : public call::RedisTarget {
   std::vector<std::string> received;
   std::vector<std::string> joined;
   IdleHub messages;
+  std::uint64_t last_lane = 0;
 
  private:
   void take(call::Call& call, std::string text) {
     received.push_back(std::move(text));
+    last_lane = call.lane;
     waiting_.push_back(&call);
     if (!answer_at_once.empty()) {
       answer(answer_at_once);
