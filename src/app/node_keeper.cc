@@ -229,8 +229,8 @@ int NodeKeeper::take_socket(std::size_t index) {
 NodeKeeper::Talk::Talk(NodeKeeper& keeper, const NodeConfig& config)
     : members({.datacenter = config.datacenter,
                .rack = config.rack,
-               .host = config.peer_listen.host,
-               .port = config.peer_listen.port,
+               .host = config.peer_address().host,
+               .port = config.peer_address().port,
                .tokens = config.tokens},
               // As nodes of the C implementation can bear it, who may be in the ring.
               {.interval = config.gossip_interval,
@@ -244,7 +244,7 @@ NodeKeeper::Talk::Talk(NodeKeeper& keeper, const NodeConfig& config)
 
 /// Those of nodes_of(): this node, then its seeds.
 std::vector<NodeKeeper::Place> NodeKeeper::places_of(const NodeConfig& config) {
-  const cluster::NodeAddress& own = config.peer_listen;
+  const cluster::NodeAddress& own = config.peer_address();
   std::vector<Place> places;
   places.push_back({.node = cluster::nodes_of(config).front(),
                     .host = own.path.empty() ? own.host : own.path,

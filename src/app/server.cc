@@ -384,8 +384,8 @@ base::Result<void> Server::check_unchangeable(const config::Model& model) const 
   if (wanted_node_.has_value() != (node_ != nullptr) ||
       (wanted_node_ && !cluster::is_reloadable(node_->config(), *wanted_node_))) {
     return base::Error(base::ErrorCode::Unsupported,
-                       "of a node of a ring only levels, bucket types and the store can change "
-                       "while kvferry runs; "
+                       "of a node of a ring only levels, bucket types, gossip_compat and the "
+                       "store can change while kvferry runs; "
                        "something else differs: restart it to change it");
   }
   return {};

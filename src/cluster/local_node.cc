@@ -4,9 +4,11 @@
 #include <optional>
 #include <utility>
 
+#include "cluster/c_compat.h"
 #include "pool/backoff.h"
 #include "pool/redis_lift.h"
 #include "protocol/redis_commands/request.h"
+#include "route/redis_answers.h"
 
 namespace kvferry::cluster {
 
@@ -131,6 +133,13 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
                  memcache::ReplyCode::ServerError);
     return;
   }
+  const NodeConfig& config = eras_.back()->plan->config;
+  if (config.has_c_nodes && planner_.plan(request, {}).reach != RequestPlan::Reach::OwnStore) {
+    if (const auto refusal = c_node_refusal(request, config.buffer_bytes); !refusal.empty()) {
+      route::answer_redis_error(call, refusal);
+      return;
+    }
+  }
   Coordinator& coordinator = eras_.back()->whole.coordinator;
   if (request.version == resp::Version::Two) {
     coordinator.send(call, request, wanted);
@@ -143,6 +152,12 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
 
 void LocalNode::send(call::Call& call, const memcache::Request& request,
                      const LevelOverride& wanted) {
+  if (eras_.back()->plan->config.has_c_nodes && request.key_count != 0) {
+    if (const auto refusal = c_node_refusal(request); !refusal.empty()) {
+      call::answer(call, refusal, memcache::ReplyCode::ServerError);
+      return;
+    }
+  }
   eras_.back()->whole.coordinator.send(call, request, wanted);
 }
 
@@ -158,7 +173,8 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
                            .memcache_datacenter = &datacenter_door_},
                PeerSessionOptions{.is_redis = is_redis(plan->config),
                                   .ring_key = plan->ring_key,
-                                  .buffer_bytes = plan->config.buffer_bytes},
+                                  .buffer_bytes = plan->config.buffer_bytes,
+                                  .refuses_plain_frames = plan->config.refuses_plain_frames()},
                plan->tls.listener) {
   follow(std::move(plan));
 }

@@ -19,7 +19,14 @@ std::string NodeAddress::to_string() const {
 }
 
 std::string NodeConfig::label() const {
-  return (peer_listen.is_set() ? peer_listen : listen).to_string();
+  return (peer_listen.is_set() ? peer_address() : listen).to_string();
+}
+
+bool NodeConfig::refuses_plain_frames() const {
+  const auto own =
+      std::ranges::find(peer_tls_profiles, datacenter, &std::pair<std::string, PeerTls>::first);
+  const bool has_profile = own != peer_tls_profiles.end() && !own->second.cert.empty();
+  return has_strict_peer_auth && (has_profile ? own->second : peer_tls).ca.empty();
 }
 
 bool is_reloadable(const NodeConfig& running, NodeConfig wanted) {
@@ -27,7 +34,7 @@ bool is_reloadable(const NodeConfig& running, NodeConfig wanted) {
     return std::tie(node.read_consistency, node.write_consistency, node.bucket_types,
                     node.default_bucket_type, node.store, node.store_pool, node.store_connections,
                     node.preconnect, node.ejects, node.retry_timeout, node.failure_limit,
-                    node.clients_max);
+                    node.clients_max, node.has_c_nodes);
   };
   reloadable(wanted) = reloadable(running);
   return wanted == running;

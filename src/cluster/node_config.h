@@ -30,6 +30,8 @@ struct NodeAddress {
   std::string path{};  // Not empty: a Unix socket.
 
   bool is_set() const noexcept { return !host.empty() || !path.empty(); }
+  /// Whether it is that of one machine: neither a wildcard nor a path.
+  bool names_host() const noexcept { return !host.empty() && host != "0.0.0.0" && host != "::"; }
   std::string to_string() const;
 
   friend bool operator==(const NodeAddress&, const NodeAddress&) = default;
@@ -57,6 +59,7 @@ struct NodeConfig {
   // Addresses.
   NodeAddress listen{};       // For clients.
   NodeAddress peer_listen{};  // For peers; not set: none.
+  NodeAddress advertised{};   // Where peers reach that; not set: at peer_listen.
   NodeAddress admin_listen{};
   NodeAddress store{};       // Not set: store_pool names it.
   std::string store_pool{};  // A pool of the same file; empty: the one server at `store`.
@@ -77,6 +80,7 @@ struct NodeConfig {
   std::vector<Seed> seeds{};
   std::uint16_t peer_port = 0;  // Of peers that a provider names without one; 0: none.
   bool has_gossip = false;
+  bool has_c_nodes = false;  // Requests are limited to what those accept.
   base::Millis gossip_interval{30'000};
   std::string environment = "aws";
 
@@ -102,6 +106,7 @@ struct NodeConfig {
   std::uint32_t failure_limit = 3;
 
   // Secrets between nodes.
+  bool has_strict_peer_auth = false;
   SecureOption secure = SecureOption::None;
   std::string pem_key_file = "conf/dynomite.pem";
   PeerTls peer_tls{};
@@ -113,6 +118,14 @@ struct NodeConfig {
   bool repairs_reads = false;
   bool has_hints = false;
 
+  /// Where other nodes reach this one.
+  const NodeAddress& peer_address() const noexcept {
+    return advertised.is_set() ? advertised : peer_listen;
+  }
+
+  /// Whether peers have to encrypt with the key of the ring, for want of certificates.
+  bool refuses_plain_frames() const;
+
   /// "10.0.0.1:8101": what others know the node by; the address for clients when it has no other.
   std::string label() const;
 
@@ -123,7 +136,7 @@ struct NodeConfig {
 };
 
 /// Whether a node that runs with `running` can go on with `wanted`: they differ only in levels,
-/// bucket types, the store and the limit of clients.
+/// bucket types, the store, gossip_compat and the limit of clients.
 bool is_reloadable(const NodeConfig& running, NodeConfig wanted);
 
 /// `seed` as the ring sees it.

@@ -73,6 +73,7 @@ struct PeerSessionOptions {
   bool is_redis = true;  // What the stores of the ring speak; memcached's text otherwise.
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: encrypted frames end the connection.
   std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
+  bool refuses_plain_frames = false;                      // They end the connection.
 };
 
 class PeerSession final : public net::StreamHandler, public call::ReplySink {

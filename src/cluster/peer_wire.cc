@@ -93,6 +93,10 @@ bool PeerWire::on_header() {
     payload_ = Payload::Skipped;
     return true;
   }
+  if (terms_.refuses_plain_frames && !header.is_encrypted) {
+    fail("it does not encrypt, and peer_auth is strict");
+    return false;
+  }
   if (!header.is_encrypted && header.type != FrameType::GossipSyn) {
     // The length is not to be trusted; without one the message follows all the same.
     payload_ = Payload::Measured;

@@ -37,6 +37,7 @@ class PeerWire {
     Role role = Role::Dials;
     const dnode::RingKey* ring_key = nullptr;  // Null: encrypted frames are not understood.
     std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
+    bool refuses_plain_frames = false;                      // They end the connection.
   };
 
   PeerWire(const Terms& terms, MessageMeter& meter) : terms_(terms), meter_(&meter) {}

@@ -82,10 +82,12 @@ kvferry_library(node_reader
   SOURCES
     dynomite_keys.cc
     dynomite_reader.cc
+    peer_reader.cc
     seed_reader.cc
     server_loader.cc
   HEADERS
     dynomite_reader.h
+    peer_reader.h
     seed_reader.h
     server_loader.h
   DEPS config node_config

@@ -44,6 +44,8 @@ constexpr std::array<std::string_view, 1> kLaterTransportWords = {"quic"};
 constexpr std::array<std::string_view, 1> kMembershipWords = {"gossip"};
 constexpr std::array<std::string_view, 1> kLaterMembershipWords = {"swim"};
 constexpr std::array<std::string_view, 2> kReadFailoverWords = {"local_dc", "off"};
+constexpr std::array<std::string_view, 2> kGossipCompatWords = {"none", "c"};
+constexpr std::array<std::string_view, 2> kPeerAuthWords = {"none", "strict"};
 constexpr std::array<std::string_view, 1> kNodeDialectWords = {"dynomite"};
 
 NodeConfig& config(NodeDraft& draft) {
@@ -88,6 +90,26 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .doc = "Where the other nodes connect. Required as soon as there are any."},
      [](NodeDraft& draft, const Value& value, Reader& reader) {
        set_address(value, reader, config(draft).peer_listen);
+     }},
+    {{.name = "advertise",
+      .type = ValueType::Text,
+      .doc = "Where the other nodes reach `dyn_listen`: `host` or `host:port`."},
+     [](NodeDraft&, const Value&, Reader&) {}},  // See complete_advertised().
+    {{.name = "gossip_compat",
+      .type = ValueType::Enum,
+      .default_text = "none",
+      .doc = "`c` refuses what nodes of Dynomite's C implementation do not accept.",
+      .choices = kGossipCompatWords},
+     [](NodeDraft& draft, const Value& value, Reader&) {
+       config(draft).has_c_nodes = value.choice == 1;
+     }},
+    {{.name = "peer_auth",
+      .type = ValueType::Enum,
+      .default_text = "none",
+      .doc = "`strict` serves only nodes that have a certificate, or the key of the ring.",
+      .choices = kPeerAuthWords},
+     [](NodeDraft& draft, const Value& value, Reader&) {
+       config(draft).has_strict_peer_auth = value.choice == 1;
      }},
     {{.name = "stats_listen",
       .type = ValueType::Endpoint,

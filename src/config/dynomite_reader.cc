@@ -10,6 +10,7 @@
 
 #include "config/address_text.h"
 #include "config/key_table.h"
+#include "config/peer_reader.h"
 #include "config/pool_reader.h"
 #include "config/scalar.h"
 #include "config/seed_reader.h"
@@ -92,12 +93,6 @@ void check_pair(const cluster::PeerTls& tls, const Node& node, std::string_view 
   } else if (!tls.ca.empty() && tls.cert.empty()) {
     reader.fail(node, "E-missing", key, "an authority needs a certificate and its key beside it");
   }
-}
-
-/// The node that stands for `key` in messages: its value, or the name of the pool.
-const Node& place_of(const NodeDraft& draft, std::string_view key) {
-  const Node* const value = value_of(*draft.node, key);
-  return value == nullptr ? *draft.name_node : *value;
 }
 
 /// The store is one server, with keys of the node for it, or a pool, which has its own.
@@ -450,6 +445,11 @@ void read_peer_profiles(const Value& value, Reader& reader, NodeDraft& draft) {
   }
 }
 
+const Node& place_of(const NodeDraft& draft, std::string_view key) {
+  const Node* const value = value_of(*draft.node, key);
+  return value == nullptr ? *draft.name_node : *value;
+}
+
 void check_node(NodeDraft& draft, Reader& reader) {
   NodeConfig& node = draft.file.node;
   if (node.datacenter.empty() || node.rack.empty()) {
@@ -463,6 +463,8 @@ void check_node(NodeDraft& draft, Reader& reader) {
   if (!draft.has_tokens) {
     node.tokens = {Token{.sign = Token::Sign::Zero}};  // Alone it has all keys.
   }
+  complete_advertised(draft, reader);
+  check_peer_options(draft, reader);
   check_tokens(draft, reader);
   check_ring(draft, reader);
   complete_seed_options(draft, reader);

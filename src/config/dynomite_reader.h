@@ -46,6 +46,9 @@ struct NodeDraft {
 /// The keys of such a pool: all of the C implementation, and those of its rewrite.
 std::span<const Key<NodeDraft>> node_keys();
 
+/// The node that stands for `key` in messages: its value, or the name of the pool.
+const Node& place_of(const NodeDraft& draft, std::string_view key);
+
 /// Setters that need more than a line.
 void read_store(const Value& value, Reader& reader, NodeDraft& draft);
 void read_tokens(const Value& value, Reader& reader, NodeDraft& draft);

@@ -167,10 +167,9 @@ class SeedCompletion {
     require(node_.tokens.size() <= cluster::kEtcdTokensMax, "E-range",
             fmt::format("a node may claim {} tokens in etcd", cluster::kEtcdTokensMax),
             "give it fewer");
-    const std::string& host = node_.peer_listen.host;
-    require(!host.empty() && host != "0.0.0.0" && host != "::", "E-addr",
+    require(node_.peer_address().names_host(), "E-addr",
             "etcd has to be told where other nodes reach this one",
-            "write the address of this machine in dyn_listen");
+            "write the address of this machine in dyn_listen or advertise");
   }
 
   const cluster::NodeConfig& node_;

@@ -32,10 +32,9 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
   const auto refuse = [&](std::string_view key, std::string message, std::string_view hint = {}) {
     complain(loaded, file, Severity::Error, key, std::move(message), hint);
   };
-  const std::string& host = node.peer_listen.host;
-  if (node.has_gossip && (host.empty() || host == "0.0.0.0" || host == "::")) {
+  if (node.has_gossip && !node.peer_address().names_host()) {
     refuse("enable_gossip", "'dyn_listen' does not say where other nodes reach this one",
-           "write the address of this machine there, or enable_gossip: false");
+           "write the address of this machine there or in advertise, or enable_gossip: false");
   }
   if (!node.peer_tls.cert.empty() && node.peer_tls.ca.empty()) {
     complain(loaded, file, Severity::Warning, "peer_tls_cert",

@@ -9,8 +9,8 @@ namespace kvferry::config {
 namespace {
 
 // Keys of every dialect, so that a file of a later version does not print its secrets either.
-constexpr std::array<std::string_view, 7> kSecretKeys = {
-    "redis_auth", "redis_requirepass", "password", "token", "sentinel_auth", "peer_auth", "users"};
+constexpr std::array<std::string_view, 6> kSecretKeys = {
+    "redis_auth", "redis_requirepass", "password", "token", "sentinel_auth", "users"};
 
 bool is_word(char byte) {
   return std::isalnum(static_cast<unsigned char>(byte)) != 0 || byte == '_';

@@ -18,8 +18,8 @@ constexpr base::Millis kRetryMin{100};
 constexpr int kLookupTries = 2;
 
 cluster::Seed own_seed(const cluster::NodeConfig& config) {
-  return {.host = config.peer_listen.host,
-          .port = config.peer_listen.port,
+  return {.host = config.peer_address().host,
+          .port = config.peer_address().port,
           .rack = config.rack,
           .datacenter = config.datacenter,
           .tokens = config.tokens,

@@ -4,9 +4,11 @@ PeerNode listens: it runs requests on a real store, passes forwards on to the ot
 PeerConnection dials: it sends requests, forwards and gossip, and gets the replies.
 """
 
+import contextlib
 import socket
 import threading
 
+from support.c_vocabulary import accepts_memcached, accepts_redis
 from support.dnode_wire import FORWARD, GOSSIP, MBUF_SIZE, REPLY, REQUEST, Codec, Frame, WireError, compose_gossip, parse_gossip
 
 TIMEOUT_S = 10
@@ -191,6 +193,8 @@ class PeerNode:
         words = words_of(frame.payload, self._is_redis)
         if words[0].lower() == b"quit":
             raise WireError("QUIT ends the store's connection that all clients share")
+        if not (accepts_redis(words) if self._is_redis else accepts_memcached(frame.payload)):
+            raise WireError("a C node does not accept %r" % frame.payload[:80])
         if self.answer:
             return self.answer(frame)
         if frame.type == FORWARD and words[0].lower() not in READS:
@@ -227,6 +231,14 @@ class PeerNode:
 
     def __exit__(self, *_):
         self.stop()
+
+
+@contextlib.contextmanager
+def playing(node, **options):
+    """A C node in the place of `node`. Nothing that it gets may be such that a real one would suffer."""
+    with PeerNode(store_port=node.store.port, host=node.peer_host, port=node.peer_port, **options) as played:
+        yield played
+        assert played.complaints == []
 
 
 class PeerConnection:

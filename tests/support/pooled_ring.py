@@ -29,12 +29,6 @@ class PooledRing(Ring):
         text = re.sub(r"  servers:\n.*\n", "  store: own\n", super().config(node, **more))
         return text + (self.process if node is self.nodes[0] else "") + "own: %s\n" % node.store.pool
 
-    def reload(self, node, **more):
-        """Returns when all workers go by the new file."""
-        version = node.server.log().count("configuration applied") + 1
-        node.server.reload(self.config(node, **more))
-        node.server.wait_log(r"configuration applied.*version\W+%d\b" % version, 20)
-
 
 def ring_events(node, event: str) -> int:
     """A counter of kvferry_ring_events_total; they are renewed once a second."""

@@ -93,10 +93,16 @@ class Ring:
         seeds = ["  - " + other.seed for other in known if other is not node]
         return "\n".join(lines + (["  dyn_seeds:"] + seeds if seeds else [])) + "\nkvferry:\n  workers: %d\n" % WORKERS
 
-    def start(self, node: RingNode):
+    def start(self, node: RingNode, **more):
         folder = self.folder / ("node%d" % node.client_port)
         folder.mkdir(exist_ok=True)
-        node.server = Kvferry(folder, self.config(node), self.io, ports=[node.client_port])
+        node.server = Kvferry(folder, self.config(node, **more), self.io, ports=[node.client_port])
+
+    def reload(self, node, **more):
+        """Returns when all workers go by the new file."""
+        version = node.server.log().count("configuration applied") + 1
+        node.server.reload(self.config(node, **more))
+        node.server.wait_log(r"configuration applied.*version\W+%d\b" % version, 20)
 
     def wait_connected(self, others=None):
         """Until each worker of each node has reached `others`, or all that run."""

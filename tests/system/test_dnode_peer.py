@@ -6,7 +6,7 @@ import io
 import pytest
 
 from support.dnode_peer import PeerConnection, PeerNode, Store, resp_end, words_of
-from support.dnode_recordings import DATA, bytes_of, write_ring_key
+from support.dnode_recordings import DATA, bytes_of, generated, write_ring_key
 from support.dnode_wire import FORWARD, GOSSIP, REPLY, REQUEST, Codec, Frame, GossipRecord, RingKey, Session, WireError, compose_gossip, header, parse_gossip
 from support.memcached import Memcached
 from support.redis import RedisServer
@@ -174,6 +174,7 @@ def test_a_store_that_is_gone_is_an_error_reply(redis):
 
 @pytest.mark.parametrize("data, complaint", [
     (b"   $2014$ 1 3 0 1 1 *1 d *14\r\n*1\r\n$4\r\nQUIT\r\n", "QUIT ends"),
+    (b"   $2014$ 1 3 0 1 1 *1 d *14\r\n*1\r\n$4\r\nTIME\r\n", "does not accept"),
     (b"   $2014$ 1 5 0 1 1 *1 d *5\r\n+OK\r\n", "type 5"),
     (b"   $2014$ 0 7 0 1 1 *1 a *0\r\n", "empty gossip"),
     (b"   $2014$ 1 3 0 1 1 *1 d *40\r\n" + GET + GET, "one request"),

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from support.certificates import Authority, client_context
-from support.dnode_peer import PeerConnection, PeerNode
+from support.dnode_peer import PeerConnection, playing
 from support.dnode_recordings import write_ring_key
 from support.dnode_wire import FORWARD, GOSSIP, REQUEST, Frame, GossipRecord, RingKey, header
 from support.memcached import Memcached
@@ -26,14 +26,6 @@ NORMAL = 4
 
 def address_of(node):
     return node.peer_host, node.peer_port
-
-
-@contextlib.contextmanager
-def playing(node, **options):
-    """A C node in the place of `node`. Nothing that it gets may be such that a real one would suffer."""
-    with PeerNode(store_port=node.store.port, host=node.peer_host, port=node.peer_port, **options) as played:
-        yield played
-        assert played.complaints == []
 
 
 def wait_stored(nodes, key: str, value: bytes):

@@ -163,3 +163,13 @@ def test_both_sides_show_certificates_and_the_name_is_verified(tmp_path, etcd, s
     a = started(1, endpoints=["https://%s:%d" % (host, port)], tls_ca=authority.cert, tls_cert=client.cert, tls_key=client.key).nodes[0]
     a.server.wait_log(outcome, PATIENCE_SECONDS)
     assert figure(a, "joined") == (host == "127.0.0.1")
+
+
+def test_nodes_on_a_wildcard_address_claim_with_the_advertised_one(etcd, started):
+    etcd.start()
+    ring = started(0)
+    a, b, _ = ring.nodes
+    for node in (a, b):
+        ring.start(node, dyn_listen="0.0.0.0:%d" % node.peer_port, advertise=node.peer_host)
+    wait_ring(a, b)
+    wait_replicated(a, b)
