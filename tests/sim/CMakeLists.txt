@@ -5,7 +5,8 @@ add_executable(sim_test
   gossip_cost_test.cc
   gossip_sim_test.cc)
 kvferry_batched(sim_test)
-target_compile_definitions(sim_test PRIVATE "KVF_SIM_SANITIZED=$<BOOL:${KVFERRY_SANITIZE}>")
+string(COMPARE NOTEQUAL "${KVFERRY_SANITIZE}" "" is_sanitized)
+target_compile_definitions(sim_test PRIVATE KVF_SIM_SANITIZED=${is_sanitized})
 target_compile_options(sim_test PRIVATE ${KVFERRY_TEST_OPTIONS})
 target_include_directories(sim_test PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(sim_test PRIVATE kvf_coordinator kvf_membership kvf_tests_folder GTest::gtest GTest::gtest_main Threads::Threads)
