@@ -93,12 +93,19 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   return pool;
 }
 
+constexpr std::uint64_t kLargeWriteRoomBytes = std::uint64_t{512} << 20;
+
 /// What a node decides of the rest of its file.
 void adjust_to_node(const RingNodeFile& file, Model& model) {
   if (file.logs_json) {
     model.process.log.format = base::LogFormat::Json;
   }
   for (PoolConfig& pool : model.pools) {
+    if (pool.name == file.node.store_name()) {
+      pool.options.sends_large_apart = false;
+      // What follows a large write must find room behind it. The memory limit still holds.
+      pool.options.max_queue_bytes += kLargeWriteRoomBytes;
+    }
     if (pool.name == file.node.store_pool) {
       // In twemproxy's words its failures could not be told from errors of its servers.
       pool.options.error_style = pool::ErrorStyle::Kvferry;

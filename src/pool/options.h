@@ -198,6 +198,9 @@ struct PoolOptions {
   std::uint32_t max_inflight = 1024 * 16;                   // Calls per link.
   std::uint64_t max_queue_bytes = std::uint64_t{32} << 20;  // Unsent bytes per link.
   std::uint32_t bulk_lanes = kUploadLinksMax;  // Links for large requests, per backend and worker.
+  /// Whether large requests that came whole use them too (call::kApartBytesMin). Not of the store
+  /// of a node: nobody waits for each copy of a write, so the next one would overtake it.
+  bool sends_large_apart = true;
   std::uint64_t reply_buffer = std::uint64_t{1} << 20;  // Of a reply that has to wait for its turn.
 
   OnDown on_down = OnDown::Keep;

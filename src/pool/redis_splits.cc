@@ -150,7 +150,7 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
   }
   Call& call = *split.parts_[index].call;
   Backend& lane = kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
-  if (request.bytes.size() >= call::kApartBytesMin) [[unlikely]] {
+  if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart) [[unlikely]] {
     base::ByteChain bytes;
     write_part(split, index, request,
                [&](std::string_view piece) { bytes.append(loop_.blocks(), piece); });
