@@ -62,6 +62,7 @@ void PeerSession::shut(std::string_view reason) {
     stream_.reset();
     go_on_task_.cancel();
     closing_timer_.cancel();
+    resume_paused();
     settle();
   }
 }
@@ -196,6 +197,7 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
   }
   if (part.is_last) {
     answer->is_done = true;
+    std::erase(paused_, &call);
     calls_.release(call);
     if (number == first) {
       write_ready();
@@ -203,8 +205,28 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
     if (!is_consuming_) {
       settle();
     }
+  } else if (is_kept && !is_spilling_ && call.source != nullptr && !call.is_half_done &&
+             stream_->output_bytes() > kPeerOutputBytesMax) {
+    std::erase(paused_, &call);
+    paused_.push_back(&call);
+    return call::Flow::Pause;
   }
   return call::Flow::Continue;
+}
+
+/// Others must not wait for a slow peer.
+void PeerSession::on_blocked(call::Call& /*call*/) {
+  is_spilling_ = true;
+  resume_paused();
+}
+
+void PeerSession::resume_paused() {
+  // Each may be answered, or paused again, before resume() returns.
+  for (std::size_t left = paused_.size(); left > 0 && !paused_.empty(); --left) {
+    call::Call& call = *paused_.front();
+    paused_.erase(paused_.begin());
+    call.source->resume(call);
+  }
 }
 
 /// Replies whose turn has come.
@@ -226,6 +248,8 @@ void PeerSession::write_ready() {
 }
 
 void PeerSession::on_drained() {
+  is_spilling_ = false;
+  resume_paused();
   if (is_waiting_ && phase_ == Phase::Open) {
     loop_.defer(go_on_task_);
   }

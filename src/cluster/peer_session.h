@@ -22,6 +22,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/byte_chain.h"
 #include "base/carry_buffer.h"
@@ -99,6 +100,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void on_blocked(call::Call& call) override;
 
  private:
   enum class Phase : std::uint8_t { Open, Ending, Closing, Dead, Over };
@@ -120,6 +122,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   void end(std::string_view reason);
   void write_ready();
   void go_on();
+  void resume_paused();
   void settle();
   void tell_over();
   void on_closing_late();
@@ -137,14 +140,16 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   PeerWire wire_;
   base::CarryBuffer carry_;
   SlotQueue<Answer> answers_{0};
-  std::string rewritten_;  // A request that came as a line of words.
+  std::vector<call::Call*> paused_;  // Their replies wait at the store until the peer reads.
+  std::string rewritten_;            // A request that came as a line of words.
   std::string reason_;
   net::Task go_on_task_;
   net::Task over_task_;
   net::Timer closing_timer_;
   std::uint64_t resyncs_ = 0;  // As far as counted.
   Phase phase_ = Phase::Open;
-  bool is_waiting_ = false;  // Not read from, until replies have left.
+  bool is_waiting_ = false;   // Not read from, until replies have left.
+  bool is_spilling_ = false;  // Nothing is paused until the output has left.
   bool is_consuming_ = false;
 };
 

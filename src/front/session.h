@@ -154,6 +154,7 @@ class Session final : public net::StreamHandler,
   }
   void pop_front();
   void pass_stashes();
+  bool hoards_memory() const;
   void on_answered();
   void resume_front();
   void pause(call::Call& call);

@@ -34,6 +34,17 @@ std::string_view Session::cut_line() const {
   return wire_ == Wire::Resp ? RespClient::kCutLine : service_.options_.cut_line;
 }
 
+/// Replies that come whole, as those of other nodes do, cannot be paused. A client may leave half
+/// of the memory limit of them unread, and no more.
+bool Session::hoards_memory() const {
+  const std::size_t unread = stream_->output_bytes();
+  if (unread <= 2 * call::kSpillBytesMax) [[likely]] {
+    return false;
+  }
+  const std::size_t limit = service_.context_.budget.limit_bytes();
+  return limit != 0 && unread > limit / 2;
+}
+
 Flow Session::on_front_reply(Call& call, const ReplyPart& part) {
   const bool is_shown = phase_ != Phase::Dead && !call.is_hidden;
   if (!part.is_last) {
@@ -54,6 +65,11 @@ Flow Session::on_front_reply(Call& call, const ReplyPart& part) {
     pop_front();
     // The client was promised more bytes than there are. It gets the replies before.
     die("error", Farewell::SendOutput);
+    return Flow::Continue;
+  }
+  if (is_shown && hoards_memory()) [[unlikely]] {
+    pop_front();
+    on_stalled();
     return Flow::Continue;
   }
   if (is_shown) {

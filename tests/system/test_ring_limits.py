@@ -27,3 +27,24 @@ def test_no_write_overtakes_a_large_one_at_another_copy(tmp_path, io, command):
             ring.nodes[1].store.thaw()
             wait_for(lambda: b"set:calls=2" in copy.value("INFO", "commandstats"), SECONDS, "both have run")
             assert copy.value("STRLEN", "k") == len("last")
+
+
+class SmallRing(Ring):
+    def config(self, node, **more):
+        return super().config(node, **more) + "  memory_limit: 64mb\n"
+
+
+def test_a_client_that_does_not_read_fills_no_node(tmp_path, io):
+    value = b"x" * 500_000
+    with SmallRing(tmp_path, io, {"dc/a": 2}, timeout=60_000) as ring:
+        ring.wait_connected()
+        with ring.nodes[0].client() as client, ring.nodes[0].store.client() as store:
+            client.ask(request("SET", "big", value), OK)
+            asked = ring.nodes[store.value("EXISTS", "big")]
+        with asked.client() as deaf:
+            deaf.send(request("GET", "big") * 400)
+            wait_for(lambda: any("stalled" in name and count for name, count in asked.metrics().items()), SECONDS, "it is closed")
+        with asked.client(seconds=SECONDS) as client:
+            wait_for(lambda: client.command("GET", "big") == bulk(value), SECONDS, "others are served")
+        if os.environ.get("KVFERRY_BUILD") not in ("asan", "tsan"):  # They have memory of their own.
+            assert max(node.server.process.peak_rss_kb() for node in ring.nodes) < 100 * 1024
