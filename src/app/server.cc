@@ -67,7 +67,6 @@ void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& opti
   // Several nodes get each value.
   options.resp.streams_values = false;
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
-  options.resp.transactions.mode = front::TransactionMode::Off;
 }
 
 }  // namespace

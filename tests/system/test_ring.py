@@ -102,12 +102,6 @@ def test_redis_py_works_with_its_defaults(ring):
     client.close()
 
 
-def test_transactions_are_refused_at_once(ring):
-    with ring.nodes[0].client() as client:
-        assert isinstance(client.value("MULTI"), ReplyError)
-        client.expect_in_step()
-
-
 def test_other_nodes_may_ask_a_node_directly(ring):
     first = ring.nodes[0]
     with PeerConnection(("127.0.0.1", first.peer_port)) as peer:

@@ -48,3 +48,10 @@ def test_a_client_that_does_not_read_fills_no_node(tmp_path, io):
             wait_for(lambda: client.command("GET", "big") == bulk(value), SECONDS, "others are served")
         if os.environ.get("KVFERRY_BUILD") not in ("asan", "tsan"):  # They have memory of their own.
             assert max(node.server.process.peak_rss_kb() for node in ring.nodes) < 100 * 1024
+
+
+def test_nothing_of_a_refused_transaction_runs(tmp_path, io):
+    with Ring(tmp_path, io, {"dc/a": 1}) as ring, redis.Redis(port=ring.nodes[0].client_port) as client:
+        with pytest.raises(redis.ResponseError, match="transactions are not available"):
+            client.pipeline().incr("n").execute()
+        assert client.get("n") is None
