@@ -16,7 +16,7 @@ constexpr std::size_t kGatheredBytesKept = std::size_t{64} * 1024;
 
 void empty_out(std::string& bytes) {
   if (bytes.capacity() > kGatheredBytesKept) {
-    bytes = std::string();
+    std::string().swap(bytes);
   } else {
     bytes.clear();
   }

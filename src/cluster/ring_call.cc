@@ -21,6 +21,9 @@ namespace {
 /// Replies that have grown beyond this are given back.
 constexpr std::size_t kReplyBytesKept = std::size_t{4} * 1024;
 
+constexpr std::string_view kTooLargeText =
+    "kvferry: copies of a reply above 64 MiB are not compared; read it at DC_ONE";
+
 /// Why `replica` has not answered; `text` is what is said instead.
 Failure failure_of(const Replica& replica, std::string_view text) {
   if (replica.is_own) {
@@ -70,7 +73,6 @@ void RingCall::begin(Call& parent, const Quorum::Terms& terms, std::span<const R
   span_.started = parent.started;
   replicas_.assign(replicas.begin(), replicas.end());
   replies_.resize(std::max(replies_.size(), replicas.size()));
-  kept_bytes_ = 0;
   is_redis_ = request_.is_redis();
   is_write_ = terms.is_write;
   is_single_ = terms.level == Consistency::DcOne && !terms.is_write;
@@ -113,7 +115,7 @@ void RingCall::proceed() {
     for (std::string& reply : replies_) {
       reply.clear();
       if (reply.capacity() > kReplyBytesKept) {
-        reply = std::string();
+        std::string().swap(reply);
       }
     }
     home_.on_over(*this);
@@ -175,8 +177,7 @@ Flow RingCall::on_reply(Call& call, const ReplyPart& part) {
   }
   const std::uint32_t replica = call.owner_index;
   std::string& reply = replies_[replica];
-  kept_bytes_ += part.bytes.size();
-  if (kept_bytes_ <= kRingReplyBytesMax) {
+  if (reply.size() <= kRingReplyBytesMax || is_single_) {
     reply += part.bytes;
   }
   if (part.is_last) {
@@ -188,12 +189,16 @@ Flow RingCall::on_reply(Call& call, const ReplyPart& part) {
 }
 
 void RingCall::learn(std::uint32_t replica, const ReplyPart& part, std::string_view bytes) {
-  if (part.origin == ReplyOrigin::Failure || part.is_broken || kept_bytes_ > kRingReplyBytesMax) {
+  if (part.origin == ReplyOrigin::Failure || part.is_broken) {
     quorum_.on_failure(replica, failure_of(replicas_[replica], bytes));
     return;
   }
   Quorum::Word word = Quorum::Word::Value;
-  if (memcache::is_error(part.code)) {
+  if (bytes.size() > kRingReplyBytesMax && !is_single_) [[unlikely]] {
+    word = Quorum::Word::Error;
+    bytes = replies_[replica] =
+        is_redis_ ? redis_error(kTooLargeText) : memcache_error(kTooLargeText);
+  } else if (memcache::is_error(part.code)) {
     word = !replicas_[replica].is_own && is_word_of_ring(bytes) ? Quorum::Word::Declined
                                                                 : Quorum::Word::Error;
   } else if (quorum_.terms().ignores_values) {

@@ -27,7 +27,7 @@ namespace kvferry::cluster {
 
 class RingCall;
 
-/// Most bytes of all replies to one request together; beyond, a reply counts as lost.
+/// Most bytes of a reply that is compared with others; beyond, it counts as an error.
 inline constexpr std::size_t kRingReplyBytesMax = std::size_t{64} << 20;
 
 /// What a copy is taken to say when Replica::has_stored.
@@ -85,7 +85,6 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
   std::vector<Replica> replicas_;
   std::vector<std::string> replies_;  // Beside replicas_.
   route::RouteRequest request_;       // For those who are asked later.
-  std::size_t kept_bytes_ = 0;
   std::size_t divergent_count_ = 0;
   call::Call* passing_ = nullptr;  // Its reply goes to the parent while it comes.
   bool is_write_ = false;

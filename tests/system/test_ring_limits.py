@@ -55,3 +55,11 @@ def test_nothing_of_a_refused_transaction_runs(tmp_path, io):
         with pytest.raises(redis.ResponseError, match="transactions are not available"):
             client.pipeline().incr("n").execute()
         assert client.get("n") is None
+
+
+def test_a_reply_too_large_to_compare_is_called_so(tmp_path):
+    with Ring(tmp_path, engine_in_turn(0), {"dc/a": 1, "dc/b": 1}, timeout=60_000, read_consistency="DC_SAFE_QUORUM") as ring:
+        ring.wait_connected()
+        with ring.nodes[0].client(seconds=SECONDS) as client:
+            client.value("SETRANGE", "big", 64 << 20, "x")
+            assert "read it at DC_ONE" in str(client.value("GET", "big"))
