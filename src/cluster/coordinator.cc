@@ -1,6 +1,7 @@
 #include "cluster/coordinator.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "cluster/failure.h"
 #include "cluster/memcache_plan.h"
 #include "cluster/nondeterministic.h"
+#include "protocol/memcache/base64.h"
 #include "route/redis_answers.h"
 #include "route/redis_parts.h"
 #include "route/split_get.h"
@@ -246,7 +248,12 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
     call::answer(call, kCasLine, memcache::ReplyCode::ServerError);
     return;
   }
-  const Site site = locate(request.key);
+  // Both forms of a key name one item.
+  std::array<char, memcache::kDecodedKeyBytesMax>
+      plain;  // NOLINT(cppcoreguidelines-pro-type-member-init): room
+  const Site site = locate(
+      request.base64_key ? memcache::decode_base64_key(request.key, plain).value_or(request.key)
+                         : request.key);
   const Quorum::Terms terms = memcache_terms(request, levels_at(site).with(wanted));
   const bool is_alone = choose(site, terms);
   if (cas_queue_.wants(request)) [[unlikely]] {

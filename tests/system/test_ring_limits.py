@@ -63,3 +63,11 @@ def test_a_reply_too_large_to_compare_is_called_so(tmp_path):
         with ring.nodes[0].client(seconds=SECONDS) as client:
             client.value("SETRANGE", "big", 64 << 20, "x")
             assert "read it at DC_ONE" in str(client.value("GET", "big"))
+
+
+def test_a_key_in_base64_has_the_owner_of_its_plain_form(tmp_path):
+    with Ring(tmp_path, engine_in_turn(1), {"dc/a": 2}, store=Memcached) as ring, Wire(ring.nodes[0].client_port) as client:
+        ring.wait_connected()
+        for key in ["user:%d" % number for number in range(20)]:
+            client.ask(b"ms %s 1 b\r\nx\r\n" % base64.b64encode(key.encode()), b"HD\r\n")
+            client.ask(b"get %s\r\n" % key.encode(), value_reply(key, b"x") + b"END\r\n")
