@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <fmt/format.h>
+#include <map>
 #include <system_error>
 #include <tuple>
 #include <utility>
@@ -88,6 +89,19 @@ Result<void> check_tokens(const std::vector<Seed>& seeds) {
                            token.magnitude, rack, datacenter));
 }
 
+/// A node that stood in two racks would get each write twice, and have two votes.
+Result<void> check_list(const std::vector<Seed>& seeds) {
+  std::map<std::pair<std::string_view, std::uint16_t>, const Seed*> known;
+  for (const Seed& seed : seeds) {
+    const Seed& first = *known.try_emplace({seed.host, seed.port}, &seed).first->second;
+    if (first.datacenter != seed.datacenter || first.rack != seed.rack) {
+      return Error(ErrorCode::InvalidInput,
+                   fmt::format("{}:{} is named in two racks", seed.host, seed.port));
+    }
+  }
+  return check_tokens(seeds);
+}
+
 /// Appends the seeds of `text`, without a look at the others in `seeds`.
 Result<void> append_seeds(std::string_view text, std::vector<Seed>& seeds) {
   while (!text.empty()) {
@@ -161,7 +175,7 @@ Result<std::vector<Seed>> parse_seed_list(std::string_view text) {
   if (Result<void> result = append_seeds(text, seeds); !result) {
     return std::move(result).error();
   }
-  if (Result<void> result = check_tokens(seeds); !result) {
+  if (Result<void> result = check_list(seeds); !result) {
     return std::move(result).error();
   }
   return seeds;
@@ -180,7 +194,7 @@ Result<std::vector<Seed>> parse_seed_file(std::string_view text) {
                    fmt::format("line {}: {}", number, result.error().text()));
     }
   }
-  if (Result<void> result = check_tokens(seeds); !result) {
+  if (Result<void> result = check_list(seeds); !result) {
     return std::move(result).error();
   }
   return seeds;

@@ -171,9 +171,16 @@ void check_tokens(const NodeDraft& draft, Reader& reader) {
                   fmt::format("token {} is given twice", token.magnitude));
     }
   }
+  using Rack = std::pair<std::string_view, std::string_view>;
+  std::map<std::string, Rack> racks{{own, {node.datacenter, node.rack}}};
   for (std::size_t at = 0; at < node.seeds.size(); ++at) {
     const cluster::Seed& seed = node.seeds[at];
     const std::string name = cluster::NodeAddress{.host = seed.host, .port = seed.port}.to_string();
+    if (const Rack rack(seed.datacenter, seed.rack);
+        racks.try_emplace(name, rack).first->second != rack) {
+      reader.fail(*draft.seed_nodes[at], "E-dup", "dyn_seeds", name + " is named in two racks",
+                  "it would get each write twice; remove one of the lines");
+    }
     for (const Token& token : seed.tokens) {
       const auto [owner, is_new] = owners.try_emplace({seed.datacenter, seed.rack, token}, name);
       if (!is_new && owner->second != name) {

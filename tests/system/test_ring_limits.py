@@ -6,6 +6,7 @@ import os
 import pytest
 import redis
 
+from support.kvferry import run
 from support.memcached import Memcached
 from support.process import wait_for
 from support.redis import bulk, request
@@ -71,3 +72,11 @@ def test_a_key_in_base64_has_the_owner_of_its_plain_form(tmp_path):
         for key in ["user:%d" % number for number in range(20)]:
             client.ask(b"ms %s 1 b\r\nx\r\n" % base64.b64encode(key.encode()), b"HD\r\n")
             client.ask(b"get %s\r\n" % key.encode(), value_reply(key, b"x") + b"END\r\n")
+
+
+def test_a_file_that_names_a_node_in_two_racks_is_refused(tmp_path):
+    file = tmp_path / "node.yml"
+    file.write_text("dyn_o_mite:\n  listen: 127.0.0.1:1\n  dyn_listen: 127.0.0.1:2\n  tokens: '0'\n  servers: ['127.0.0.1:3:1']\n"
+                    "  dyn_seeds: ['127.0.0.1:4:a:dc:0', '127.0.0.1:4:b:dc:0']\n")
+    result = run("check", file)
+    assert result.returncode == 1 and "127.0.0.1:4 is named in two racks" in result.stderr

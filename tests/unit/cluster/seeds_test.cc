@@ -77,6 +77,10 @@ TEST(ParseSeedList, RefusesOneTokenForTwoSeedsOfARack) {
             "token 6 of rack 'r' in datacenter 'd' is given to two seeds");
 }
 
+TEST(ParseSeedList, RefusesOneNodeInTwoRacks) {
+  EXPECT_EQ(error_of(parse_seed_list("a:1:r1:d:5|a:1:r2:d:5")), "a:1 is named in two racks");
+}
+
 TEST(ParseSeedList, HasLimits) {
   std::string text;
   for (std::size_t i = 0; i < kSeedsMax; ++i) {
