@@ -1,4 +1,4 @@
-# A node of a ring, as Netflix Dynomite has it: rack a of datacenter dc1. Start one server for each file of this folder.
+# A node of a ring, as Netflix Dynomite has it: rack a of datacenter dc1. Start one server for each of a1.yml, a2.yml and b1.yml.
 dyn_o_mite:
   datacenter: dc1
   rack: a
