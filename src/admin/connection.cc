@@ -102,7 +102,7 @@ void AdminServer::Connection::send(const http::Response& response,
 void AdminServer::Connection::close_after_answers() {
   KVF_DCHECK(phase_ != Phase::Closing);
   phase_ = Phase::Closing;
-  input_ = std::string();
+  std::string().swap(input_);
   push_deadline();
   stream_->close_after_output();
 }

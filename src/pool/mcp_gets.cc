@@ -84,7 +84,7 @@ void McpGets::send_part(const MultiGet& multiget, std::uint16_t index, std::stri
   }
   servers_[index]->forward(call, bytes_);
   if (bytes_.capacity() > kBytesKeptMax) [[unlikely]] {
-    bytes_ = std::string();
+    std::string().swap(bytes_);
   }
 }
 

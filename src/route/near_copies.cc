@@ -48,7 +48,7 @@ bool parse(std::string_view bytes, base::SteadyTime now, NearItem& item) {
 
 void trim(std::string& buffer) {
   if (buffer.capacity() > kNearBufferBytesKept) {
-    buffer = std::string();
+    std::string().swap(buffer);
   }
 }
 

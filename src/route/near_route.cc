@@ -149,7 +149,7 @@ bool NearRoute::compose(const Request& request, const MetaFlags& flags, const Ne
     return false;
   }
   if (reply_.capacity() > kNearBufferBytesKept) {
-    reply_ = std::string();
+    std::string().swap(reply_);
   }
   reply_.clear();
   if (is_meta) {
