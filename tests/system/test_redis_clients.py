@@ -82,7 +82,7 @@ def use_redis_py(kind, port):
         assert client.zadd("py:z", {"m": 1.5}) == 1 and client.zrange("py:z", 0, -1, withscores=True) in ([(b"m", 1.5)], [[b"m", 1.5]])
         assert client.rpush("py:l", 1, 2, 3) == 3 and client.lrange("py:l", 0, -1) == [b"1", b"2", b"3"]
         assert client.sadd("py:s", 1, 2) == 2 and client.smembers("py:s") == {b"1", b"2"}
-        assert client.xadd("py:x", {"f": "v"}) and len(client.xrange("py:x")) == 1
+        assert client.xadd("py:x", {"f": "v"}, id="1-*") and len(client.xrange("py:x")) == 1
         assert client.eval("return redis.call('get', KEYS[1])", 1, "py:n") == b"4.5"
     client.close()
 
