@@ -80,6 +80,17 @@ bool is_address(const std::string& host) {
          inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;
 }
 
+/// OpenSSL reads the extensions of a certificate at its first use, which several workers may make
+/// at once. Done here, they only read what they share.
+void cache_extensions(X509_STORE* store) {
+  auto* const objects = X509_STORE_get0_objects(store);
+  for (int at = 0; at < sk_X509_OBJECT_num(objects); ++at) {
+    if (X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, at))) {
+      X509_check_purpose(certificate, -1, 0);
+    }
+  }
+}
+
 }  // namespace
 
 std::string_view tls_failure_name(TlsFailureKind kind) noexcept {
@@ -240,6 +251,7 @@ TlsContext::Outcome TlsContext::load_authorities() {
     return TlsProblem{TlsField::Ca, "cannot use the authorities in '" + options_.ca +
                                         "', which must be in PEM form: " + reason_text()};
   }
+  cache_extensions(SSL_CTX_get_cert_store(context_));
   if (is_server) {
     // Tells clients whose certificates are welcome.
     SSL_CTX_set_client_CA_list(context_, SSL_load_client_CA_file(options_.ca.c_str()));
