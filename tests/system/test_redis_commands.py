@@ -223,7 +223,7 @@ def test_a_large_request_stops_nobody(kvferry, two, redis_wire):
     asking = threading.Thread(target=ask)
     asking.start()
     try:
-        for _ in range(3):
+        while len(taken) < 3 or (len(waits) <= 10 and len(taken) < 10):
             begin = time.monotonic()
             client.ask(large, b"+OK\r\n")
             taken.append(time.monotonic() - begin)
