@@ -41,45 +41,56 @@ Failure failure_of(const Replica& replica, std::string_view text) {
 
 void RingCall::start(Call& parent, const redis::Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
-  request_.borrow(route::RedisAsk(request));
+  is_redis_ = true;
   // The names of commands that only a server knows do not last.
   span_.command = request.command.id < redis::command_count()
                       ? redis::command(request.command.id).name
                       : "other";
-  begin(parent, terms, replicas);
+  begin(parent, route::RedisAsk(request), terms, replicas);
 }
 
 void RingCall::start(Call& parent, const memcache::Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
   span_.command = memcache::command_name(request.command);
-  if (pool::must_unmute(request)) {
-    // A route's way to make servers answer is not for nodes of the C implementation: they want to
-    // know each word.
-    std::string scratch;
-    const std::string_view bytes = pool::unmute(request, scratch);
-    const std::size_t line_bytes = bytes.find('\n') + 1;
-    if (!request_.assign(bytes.substr(0, line_bytes), bytes.substr(line_bytes))) {
-      request_.borrow(request);  // Whatever a client has written must not end the node.
-    }
-  } else {
-    request_.borrow(request);
+  is_redis_ = false;
+  if (!pool::must_unmute(request)) [[likely]] {
+    begin(parent, request, terms, replicas);
+    return;
   }
-  begin(parent, terms, replicas);
+  // A route's way to make servers answer is not for nodes of the C implementation: they want to
+  // know each word.
+  std::string scratch;
+  const std::string_view bytes = pool::unmute(request, scratch);
+  const std::size_t line_bytes = bytes.find('\n') + 1;
+  if (!held_request().assign(bytes.substr(0, line_bytes), bytes.substr(line_bytes))) {
+    request_->borrow(request);  // Whatever a client has written must not end the node.
+  }
+  begin(parent, request_->wire(), terms, replicas);
 }
 
-void RingCall::begin(Call& parent, const Quorum::Terms& terms, std::span<const Replica> replicas) {
+/// Most requests need none, so it lies apart.
+route::RouteRequest& RingCall::held_request() {
+  if (request_ == nullptr) {
+    request_ = std::make_unique<route::RouteRequest>();
+  }
+  holds_request_ = true;
+  return *request_;
+}
+
+template <typename Request>
+void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& terms,
+                     std::span<const Replica> replicas) {
   parent_ = &parent;
   span_.session = parent.lane;
   span_.started = parent.started;
   replicas_.assign(replicas.begin(), replicas.end());
   replies_.resize(std::max(replies_.size(), replicas.size()));
-  is_redis_ = request_.is_redis();
   is_write_ = terms.is_write;
   is_single_ = terms.level == Consistency::DcOne && !terms.is_write;
   quorum_.begin(terms, replicas_);
   is_asking_ = true;
   while (const std::optional<Quorum::Ask> ask = quorum_.next_ask()) {
-    send(*ask);
+    send(*ask, replicas_[ask->replica], request);
   }
   is_asking_ = false;
   // Somebody may have to be asked in the place of another.
@@ -87,7 +98,10 @@ void RingCall::begin(Call& parent, const Quorum::Terms& terms, std::span<const R
       is_single_ ? terms.fails_over
                  : is_write_ && replicas_.front().datacenter != replicas_.back().datacenter;
   if (may_ask_again && !quorum_.is_over()) {
-    request_.keep();
+    if (!holds_request_) {
+      held_request().borrow(request);
+    }
+    request_->keep();
   }
   proceed();
 }
@@ -98,11 +112,7 @@ void RingCall::proceed() {
   if (is_asking_) {
     return;
   }
-  is_asking_ = true;
-  while (const std::optional<Quorum::Ask> ask = quorum_.next_ask()) {
-    send(*ask);
-  }
-  is_asking_ = false;
+  ask_stand_ins();
   const bool is_over = quorum_.is_over();
   if (parent_ != nullptr && quorum_.answer() && passing_ == nullptr) {
     answer_parent();
@@ -111,7 +121,9 @@ void RingCall::proceed() {
   if (is_over) {
     divergent_count_ = is_single_ ? 0 : quorum_.divergent_count();
     home_.nodes().on_decided({.span = span_, .quorum = quorum_, .replicas = replicas_});
-    request_.reset();
+    if (std::exchange(holds_request_, false)) {
+      (*request_).reset();
+    }
     for (std::string& reply : replies_) {
       reply.clear();
       if (reply.capacity() > kReplyBytesKept) {
@@ -122,29 +134,49 @@ void RingCall::proceed() {
   }
 }
 
-void RingCall::send(const Quorum::Ask& ask) {
+void RingCall::ask_stand_ins() {
+  is_asking_ = true;
+  while (const std::optional<Quorum::Ask> ask = quorum_.next_ask()) {
+    KVF_DCHECK(holds_request_);
+    if (is_redis_) {
+      send(*ask, replicas_[ask->replica], request_->redis()->ask());
+    } else {
+      send(*ask, replicas_[ask->replica], request_->wire());
+    }
+  }
+  is_asking_ = false;
+}
+
+Call& RingCall::make_call(std::uint32_t replica) {
   Call& call = home_.calls().acquire();
   call.sink = this;
-  call.owner_index = ask.replica;
+  call.owner_index = replica;
   // A stand-in may be asked when the parent is gone.
   call.started = span_.started;
   call.lane = span_.session;
   if (parent_ != nullptr) {
     call.client_fd = parent_->client_fd;
   }
-  const std::uint32_t node = replicas_[ask.replica].node;
-  if (const route::RouteCommand* const command = request_.redis(); command != nullptr) {
-    call.redis_command = command->command().id;
-    command->ask().send(call, home_.nodes().target(node, ask.is_forward));
-    return;
-  }
-  if (replicas_[ask.replica].has_stored) {
+  return call;
+}
+
+void RingCall::send(const Quorum::Ask& ask, const Replica& replica,
+                    const route::RedisAsk& request) {
+  Call& call = make_call(ask.replica);
+  call.redis_command = request.command().id;
+  request.send(call, home_.nodes().target(replica.node, ask.is_forward));
+}
+
+void RingCall::send(const Quorum::Ask& ask, const Replica& replica,
+                    const memcache::Request& request) {
+  Call& call = make_call(ask.replica);
+  if (replica.has_stored) {
     call::answer(call, kStoredLine, memcache::find_reply_code(kStoredLine));
     return;
   }
-  call.command = request_.command();
+  call.command = request.command;
   call.reply_kind = memcache::reply_kind_of(call.command);
-  home_.nodes().memcache_target(node, ask.is_forward).send(call, request_.wire());
+  home_.nodes().memcache_target(replica.node, ask.is_forward).send(call, request);
 }
 
 /// Whether the reply that begins with `part` is the answer, whatever follows.

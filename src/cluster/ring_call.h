@@ -13,6 +13,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -69,10 +70,16 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
   void discard(call::Call& call) override;
 
  private:
-  /// The rest of start(): `request_` shows what is asked.
-  void begin(call::Call& parent, const Quorum::Terms& terms, std::span<const Replica> replicas);
+  /// The rest of start(): `request` is as servers get it.
+  template <typename Request>
+  void begin(call::Call& parent, const Request& request, const Quorum::Terms& terms,
+             std::span<const Replica> replicas);
   void proceed();
-  void send(const Quorum::Ask& ask);
+  call::Call& make_call(std::uint32_t replica);
+  void send(const Quorum::Ask& ask, const Replica& replica, const route::RedisAsk& request);
+  void send(const Quorum::Ask& ask, const Replica& replica, const memcache::Request& request);
+  route::RouteRequest& held_request();
+  void ask_stand_ins();
   bool may_pass(const call::ReplyPart& part) const;
   call::Flow pass(call::Call& call, const call::ReplyPart& part);
   void learn(std::uint32_t replica, const call::ReplyPart& part, std::string_view bytes);
@@ -83,10 +90,11 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
   RequestSpan span_;
   Quorum quorum_;
   std::vector<Replica> replicas_;
-  std::vector<std::string> replies_;  // Beside replicas_.
-  route::RouteRequest request_;       // For those who are asked later.
+  std::vector<std::string> replies_;              // Beside replicas_.
+  std::unique_ptr<route::RouteRequest> request_;  // For those who are asked later.
   std::size_t divergent_count_ = 0;
   call::Call* passing_ = nullptr;  // Its reply goes to the parent while it comes.
+  bool holds_request_ = false;
   bool is_write_ = false;
   bool is_redis_ = true;    // What the parent has asked was a request of Redis.
   bool is_single_ = false;  // One copy answers: a read at DC_ONE.
