@@ -74,6 +74,7 @@ kvferry_library(cluster
     reply_match.cc
     request_plan.cc
     ring_view.cc
+    unanimity.cc
   HEADERS
     c_compat.h
     decision.h
@@ -84,6 +85,7 @@ kvferry_library(cluster
     reply_match.h
     request_plan.h
     ring_view.h
+    unanimity.h
   DEPS base ring pool memcache resp redis_commands
   TESTS
     decision_test.cc
@@ -92,7 +94,8 @@ kvferry_library(cluster
     quorum_test.cc
     reply_match_test.cc
     request_plan_test.cc
-    ring_fanout_test.cc)
+    ring_fanout_test.cc
+    unanimity_test.cc)
 
 # Connections between nodes.
 kvferry_library(peer

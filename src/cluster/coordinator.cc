@@ -288,14 +288,15 @@ RingCall& Coordinator::take_ring_call() {
   return ring_call;
 }
 
-void Coordinator::on_over(RingCall& call) {
-  const Quorum& quorum = call.quorum();
-  // NOLINTNEXTLINE(bugprone-unchecked-optional-access): a call is over once it has its answer
-  if (lacks_quorum(quorum.answer()->rule)) {
-    ++(call.is_write() ? counts_.writes_not_agreed : counts_.reads_not_agreed);
+void Coordinator::on_over(RingCall& call, const Quorum* quorum) {
+  if (quorum != nullptr) [[unlikely]] {
+    // NOLINTNEXTLINE(bugprone-unchecked-optional-access): a call is over once it has its answer
+    if (lacks_quorum(quorum->answer()->rule)) {
+      ++(quorum->terms().is_write ? counts_.writes_not_agreed : counts_.reads_not_agreed);
+    }
+    counts_.missed_writes += quorum->missed().size();
+    counts_.divergent_replies += quorum->divergent_count();
   }
-  counts_.missed_writes += quorum.missed().size();
-  counts_.divergent_replies += call.divergent_count();
   free_.push_back(&call);
   --live_;
 }

@@ -119,7 +119,7 @@ class Coordinator final : public call::RedisTarget,
   // RingCallHome
   call::CallPool& calls() override { return calls_; }
   RingNodes& nodes() override { return nodes_; }
-  void on_over(RingCall& call) override;
+  void on_over(RingCall& call, const Quorum* quorum) override;
 
   call::CallPool& calls_;
   RingView view_;

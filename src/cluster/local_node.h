@@ -108,6 +108,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
     }
     call::RedisTarget& target(std::uint32_t node, bool is_forward) override;
     call::Target& memcache_target(std::uint32_t node, bool is_forward) override;
+    bool wants_each_decision() const override { return node_.is_logging_decisions_; }
     void on_decided(const Decision& decision) override;
     /// A connection was made or lost.
     void renew();

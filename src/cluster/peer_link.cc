@@ -216,7 +216,7 @@ void PeerLink::prefetch_behind(std::uint64_t id) {
   };
   base::prefetch(call_at(6), offsetof(call::Call, brief));
   if (const call::Call* const call = call_at(4)) {
-    base::prefetch(call->sink, 5 * base::kCacheLineBytes);
+    base::prefetch(call->sink, 3 * base::kCacheLineBytes);
   }
   if (const call::Call* const call = call_at(2)) {
     call->sink->prefetch(*call);

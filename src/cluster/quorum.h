@@ -35,7 +35,6 @@
 #include <string_view>
 #include <vector>
 
-#include "base/prefetch.h"
 #include "cluster/consistency.h"
 #include "cluster/failure.h"
 #include "cluster/reply_match.h"
@@ -116,11 +115,6 @@ class Quorum {
   void on_reply(std::uint32_t replica, Word word, std::string_view bytes);
   /// `replica` was asked, and will not answer.
   void on_failure(std::uint32_t replica, Failure failure);
-  /// An event is near: fetches what it needs into the cache.
-  void prefetch() const noexcept {
-    base::prefetch(votes_.data(), votes_.size() * sizeof(Vote));
-    base::prefetch(councils_.data());
-  }
   /// Nobody who has not answered yet will.
   void on_timeout();
 

@@ -37,6 +37,11 @@ Failure failure_of(const Replica& replica, std::string_view text) {
   return Failure::Lost;
 }
 
+bool is_whole_value(const ReplyPart& part) {
+  return part.is_first && part.is_last && !part.is_broken && part.origin != ReplyOrigin::Failure &&
+         !memcache::is_error(part.code);
+}
+
 }  // namespace
 
 void RingCall::start(Call& parent, const redis::Request& request, const Quorum::Terms& terms,
@@ -68,7 +73,6 @@ void RingCall::start(Call& parent, const memcache::Request& request, const Quoru
   begin(parent, request_->wire(), terms, replicas);
 }
 
-/// Most requests need none, so it lies apart.
 route::RouteRequest& RingCall::held_request() {
   if (request_ == nullptr) {
     request_ = std::make_unique<route::RouteRequest>();
@@ -83,21 +87,30 @@ void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& 
   parent_ = &parent;
   span_.session = parent.lane;
   span_.started = parent.started;
-  replicas_.assign(replicas.begin(), replicas.end());
-  replies_.resize(std::max(replies_.size(), replicas.size()));
-  is_write_ = terms.is_write;
   is_single_ = terms.level == Consistency::DcOne && !terms.is_write;
-  quorum_.begin(terms, replicas_);
-  is_asking_ = true;
-  while (const std::optional<Quorum::Ask> ask = quorum_.next_ask()) {
-    send(*ask, replicas_[ask->replica], request);
-  }
-  is_asking_ = false;
   // Somebody may have to be asked in the place of another.
   const bool may_ask_again =
       is_single_ ? terms.fails_over
-                 : is_write_ && replicas_.front().datacenter != replicas_.back().datacenter;
-  if (may_ask_again && !quorum_.is_over()) {
+                 : terms.is_write && replicas.front().datacenter != replicas.back().datacenter;
+  is_asking_ = true;
+  is_unanimous_ = !home_.nodes().wants_each_decision() && unanimity_.begin(terms, replicas);
+  if (is_unanimous_) [[likely]] {
+    for (std::uint32_t replica = 0; replica < replicas.size(); ++replica) {
+      if (unanimity_.is_asked(replica)) {
+        send({.replica = replica, .is_forward = unanimity_.is_forward(replica)},
+             unanimity_.replicas()[replica], request);
+      }
+    }
+  } else {
+    open_ballot(replicas).begin(terms, replicas);
+  }
+  if (!is_unanimous_) {
+    while (const std::optional<Quorum::Ask> ask = ballot_->quorum.next_ask()) {
+      send(*ask, ballot_->replicas[ask->replica], request);
+    }
+  }
+  is_asking_ = false;
+  if (may_ask_again && !(is_unanimous_ ? unanimity_.is_over() : ballot_->quorum.is_over())) {
     if (!holds_request_) {
       held_request().borrow(request);
     }
@@ -106,42 +119,72 @@ void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& 
   proceed();
 }
 
-/// Asks whom the quorum wants asked by now, answers when it has decided. This may be in use for
+/// Returns the quorum, which is yet to begin.
+Quorum& RingCall::open_ballot(std::span<const Replica> replicas) {
+  if (ballot_ == nullptr) {
+    ballot_ = std::make_unique<Ballot>();
+  }
+  is_unanimous_ = false;
+  ballot_->replicas.assign(replicas.begin(), replicas.end());
+  ballot_->replies.resize(std::max(ballot_->replies.size(), replicas.size()));
+  return ballot_->quorum;
+}
+
+/// Asks who is to be asked by now, answers when it is decided. This may be in use for
 /// another request when it returns.
 void RingCall::proceed() {
   if (is_asking_) {
     return;
   }
+  if (!is_unanimous_) [[unlikely]] {
+    proceed_by_ballot();
+    return;
+  }
+  const bool is_over = unanimity_.is_over();
+  if (parent_ != nullptr && unanimity_.is_decided()) {
+    tell(unanimity_.reply());
+  }
+  if (is_over) {
+    finish(nullptr);
+  }
+}
+
+void RingCall::proceed_by_ballot() {
   ask_stand_ins();
-  const bool is_over = quorum_.is_over();
-  if (parent_ != nullptr && quorum_.answer() && passing_ == nullptr) {
+  const Quorum& quorum = ballot_->quorum;
+  const bool is_over = quorum.is_over();
+  if (parent_ != nullptr && quorum.answer() && passing_ == nullptr) {
     answer_parent();
   }
   // What the parent's sink does may not end this one: it is nobody's before on_over().
   if (is_over) {
-    divergent_count_ = is_single_ ? 0 : quorum_.divergent_count();
-    home_.nodes().on_decided({.span = span_, .quorum = quorum_, .replicas = replicas_});
-    if (std::exchange(holds_request_, false)) {
-      (*request_).reset();
-    }
-    for (std::string& reply : replies_) {
+    home_.nodes().on_decided({.span = span_, .quorum = quorum, .replicas = ballot_->replicas});
+    finish(&quorum);
+    // Not before: the quorum views them.
+    for (std::string& reply : ballot_->replies) {
       reply.clear();
       if (reply.capacity() > kReplyBytesKept) {
         std::string().swap(reply);
       }
     }
-    home_.on_over(*this);
   }
+}
+
+void RingCall::finish(const Quorum* quorum) {
+  if (std::exchange(holds_request_, false)) {
+    (*request_).reset();
+  }
+  home_.on_over(*this, quorum);
 }
 
 void RingCall::ask_stand_ins() {
   is_asking_ = true;
-  while (const std::optional<Quorum::Ask> ask = quorum_.next_ask()) {
+  while (const std::optional<Quorum::Ask> ask = ballot_->quorum.next_ask()) {
     KVF_DCHECK(holds_request_);
     if (is_redis_) {
-      send(*ask, replicas_[ask->replica], request_->redis()->ask());
+      send(*ask, ballot_->replicas[ask->replica], request_->redis()->ask());
     } else {
-      send(*ask, replicas_[ask->replica], request_->wire());
+      send(*ask, ballot_->replicas[ask->replica], request_->wire());
     }
   }
   is_asking_ = false;
@@ -192,13 +235,21 @@ Flow RingCall::pass(Call& call, const ReplyPart& part) {
     parent_ = nullptr;
     passing_ = nullptr;
     home_.calls().release(call);
-    quorum_.on_reply(replica, Quorum::Word::Value, "+");
+    ballot_->quorum.on_reply(replica, Quorum::Word::Value, "+");
     proceed();
   }
   return flow;
 }
 
 Flow RingCall::on_reply(Call& call, const ReplyPart& part) {
+  if (is_unanimous_) [[likely]] {
+    if (is_whole_value(part) && unanimity_.agrees(call.owner_index, part.bytes)) [[likely]] {
+      home_.calls().release(call);
+      proceed();
+      return Flow::Continue;
+    }
+    unanimity_.hand_over(open_ballot(unanimity_.replicas()));
+  }
   if (passing_ == &call) {
     return pass(call, part);
   }
@@ -208,7 +259,7 @@ Flow RingCall::on_reply(Call& call, const ReplyPart& part) {
     return pass(call, part);
   }
   const std::uint32_t replica = call.owner_index;
-  std::string& reply = replies_[replica];
+  std::string& reply = ballot_->replies[replica];
   if (reply.size() <= kRingReplyBytesMax || is_single_) {
     reply += part.bytes;
   }
@@ -222,33 +273,37 @@ Flow RingCall::on_reply(Call& call, const ReplyPart& part) {
 
 void RingCall::learn(std::uint32_t replica, const ReplyPart& part, std::string_view bytes) {
   if (part.origin == ReplyOrigin::Failure || part.is_broken) {
-    quorum_.on_failure(replica, failure_of(replicas_[replica], bytes));
+    ballot_->quorum.on_failure(replica, failure_of(ballot_->replicas[replica], bytes));
     return;
   }
   Quorum::Word word = Quorum::Word::Value;
   if (bytes.size() > kRingReplyBytesMax && !is_single_) [[unlikely]] {
     word = Quorum::Word::Error;
-    bytes = replies_[replica] =
+    bytes = ballot_->replies[replica] =
         is_redis_ ? redis_error(kTooLargeText) : memcache_error(kTooLargeText);
   } else if (memcache::is_error(part.code)) {
-    word = !replicas_[replica].is_own && is_word_of_ring(bytes) ? Quorum::Word::Declined
-                                                                : Quorum::Word::Error;
-  } else if (quorum_.terms().ignores_values) {
+    word = !ballot_->replicas[replica].is_own && is_word_of_ring(bytes) ? Quorum::Word::Declined
+                                                                        : Quorum::Word::Error;
+  } else if (ballot_->quorum.terms().ignores_values) {
     bytes = "+OK\r\n";
   }
-  quorum_.on_reply(replica, word, bytes);
+  ballot_->quorum.on_reply(replica, word, bytes);
+}
+
+void RingCall::tell(std::string_view reply) {
+  call::answer(
+      *std::exchange(parent_, nullptr), reply,
+      is_redis_ ? call::redis_reply_code(reply[0], reply[1]) : memcache::find_reply_code(reply));
 }
 
 void RingCall::answer_parent() {
-  Call& parent = *std::exchange(parent_, nullptr);
   // NOLINTNEXTLINE(bugprone-unchecked-optional-access): see proceed()
-  const Quorum::Answer& answer = *quorum_.answer();
+  const Quorum::Answer& answer = *ballot_->quorum.answer();
   if (!answer.reply.empty()) {
-    call::answer(parent, answer.reply,
-                 is_redis_ ? call::redis_reply_code(answer.reply[0], answer.reply[1])
-                           : memcache::find_reply_code(answer.reply));
+    tell(answer.reply);
     return;
   }
+  Call& parent = *std::exchange(parent_, nullptr);
   const std::string line =
       is_redis_ ? redis_error(answer.error_text()) : memcache_error(answer.error_text());
   parent.sink->on_reply(parent, ReplyPart{.bytes = line,
@@ -259,8 +314,6 @@ void RingCall::answer_parent() {
 }
 
 void RingCall::prefetch(const Call& /*call*/) const {
-  quorum_.prefetch();
-  base::prefetch(replies_.data(), replies_.size() * sizeof(std::string));
   base::prefetch(parent_, offsetof(Call, brief));
 }
 

@@ -4,6 +4,7 @@
 //   parent --> RingCall +--> Call --> peer          each reply is kept until the quorum is decided;
 //                       +--> Call --> peer          then one of them answers the parent
 //
+// While all say the same, a Unanimity stands in for the Quorum.
 // A read that one copy answers is passed on while it comes, so it may have any size.
 //
 // Lifetime:  belongs to its home, which uses it again. It lives until all who were asked have
@@ -22,6 +23,7 @@
 #include "call/redis_target.h"
 #include "cluster/quorum.h"
 #include "cluster/ring_nodes.h"
+#include "cluster/unanimity.h"
 #include "route/route_request.h"
 
 namespace kvferry::cluster {
@@ -39,8 +41,9 @@ class RingCallHome {
  public:
   virtual call::CallPool& calls() = 0;
   virtual RingNodes& nodes() = 0;
-  /// `call` has asked everybody, and everybody has answered.
-  virtual void on_over(RingCall& call) = 0;
+  /// `call` has asked everybody, and everybody has answered. `quorum` tells what has happened;
+  /// null: all have said the same. It is not used again before this returns.
+  virtual void on_over(RingCall& call, const Quorum* quorum) = 0;
 
  protected:
   ~RingCallHome() = default;
@@ -57,11 +60,6 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
   void start(call::Call& parent, const memcache::Request& request, const Quorum::Terms& terms,
              std::span<const Replica> replicas);
 
-  /// What has happened, until the next start().
-  const Quorum& quorum() const noexcept { return quorum_; }
-  bool is_write() const noexcept { return is_write_; }
-  std::size_t divergent_count() const noexcept { return divergent_count_; }
-
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void prefetch(const call::Call& call) const override;
@@ -70,11 +68,22 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
   void discard(call::Call& call) override;
 
  private:
+  /// What is needed when copies do not simply agree.
+  struct Ballot {
+    Quorum quorum;
+    std::vector<Replica> replicas;
+    std::vector<std::string> replies;  // Beside replicas.
+  };
+
   /// The rest of start(): `request` is as servers get it.
   template <typename Request>
   void begin(call::Call& parent, const Request& request, const Quorum::Terms& terms,
              std::span<const Replica> replicas);
+  Quorum& open_ballot(std::span<const Replica> replicas);
   void proceed();
+  void proceed_by_ballot();
+  void finish(const Quorum* quorum);
+  void tell(std::string_view reply);
   call::Call& make_call(std::uint32_t replica);
   void send(const Quorum::Ask& ask, const Replica& replica, const route::RedisAsk& request);
   void send(const Quorum::Ask& ask, const Replica& replica, const memcache::Request& request);
@@ -88,17 +97,16 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
   RingCallHome& home_;
   call::Call* parent_ = nullptr;  // Null once it was answered.
   RequestSpan span_;
-  Quorum quorum_;
-  std::vector<Replica> replicas_;
-  std::vector<std::string> replies_;              // Beside replicas_.
+  // Both lie apart, and are made at their first use: most requests need neither.
+  std::unique_ptr<Ballot> ballot_;
   std::unique_ptr<route::RouteRequest> request_;  // For those who are asked later.
-  std::size_t divergent_count_ = 0;
-  call::Call* passing_ = nullptr;  // Its reply goes to the parent while it comes.
+  call::Call* passing_ = nullptr;                 // Its reply goes to the parent while it comes.
   bool holds_request_ = false;
-  bool is_write_ = false;
-  bool is_redis_ = true;    // What the parent has asked was a request of Redis.
-  bool is_single_ = false;  // One copy answers: a read at DC_ONE.
-  bool is_asking_ = false;  // Requests are being sent; what comes back at once waits for that.
+  bool is_unanimous_ = false;  // Else the ballot is open.
+  bool is_redis_ = true;       // What the parent has asked was a request of Redis.
+  bool is_single_ = false;     // One copy answers: a read at DC_ONE.
+  bool is_asking_ = false;     // Requests are being sent; what comes back at once waits for that.
+  Unanimity unanimity_;
 };
 
 }  // namespace kvferry::cluster

@@ -30,6 +30,8 @@ class RingNodes {
   /// The same in a ring of memcached stores, where it is asked in place of the other.
   virtual call::Target& memcache_target(std::uint32_t node, bool is_forward) = 0;
 
+  /// Whether on_decided() is to hear even of requests on which all copies agree.
+  virtual bool wants_each_decision() const { return false; }
   /// All who were asked for a request have answered or failed.
   virtual void on_decided(const Decision& /*decision*/) {}
 
