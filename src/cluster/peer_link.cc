@@ -146,8 +146,8 @@ std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
     return Failure::NotConnected;
   }
   const base::SteadyTime deadline = loop_.now() + time_max;
-  const std::uint64_t id =
-      waiting_.push_back({.call = &call, .sent_at = loop_.now(), .deadline = deadline});
+  const std::uint64_t id = waiting_.next_number();
+  waiting_.emplace_back() = {.call = &call, .sent_at = loop_.now(), .deadline = deadline};
   wire_->write({.id = id, .type = type, .is_same_dc = options_.is_same_dc}, request, loop_.blocks(),
                stream_->output());
   stream_->mark_dirty();
@@ -214,8 +214,8 @@ void PeerLink::prefetch_behind(std::uint64_t id) {
     const Waiting* const waiting = waiting_.find(id + ahead);
     return waiting == nullptr ? nullptr : waiting->call;
   };
-  base::prefetch(call_at(6), offsetof(call::Call, brief));
-  if (const call::Call* const call = call_at(4)) {
+  base::prefetch(call_at(12), offsetof(call::Call, brief));
+  if (const call::Call* const call = call_at(6)) {
     base::prefetch(call->sink, 3 * base::kCacheLineBytes);
   }
   if (const call::Call* const call = call_at(2)) {

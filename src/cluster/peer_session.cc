@@ -121,11 +121,20 @@ void PeerSession::take(std::string_view message) {
   }
 }
 
+/// Of the frame that was read last.
+PeerSession::Answer& PeerSession::add_answer() {
+  Answer& answer = answers_.emplace_back();
+  answer.id = wire_.header().id;
+  answer.is_same_dc = wire_.header().is_same_dc;
+  return answer;
+}
+
 void PeerSession::dispatch(std::string_view message) {
   const dnode::FrameHeader& header = wire_.header();
   PeerRequest request{.is_forward = header.type == dnode::FrameType::Forward, .bytes = message};
   call::Call& call = calls_.acquire();
-  Answer answer{.id = header.id, .is_same_dc = header.is_same_dc};
+  call.owner_index = static_cast<std::uint32_t>(answers_.next_number());
+  Answer& answer = add_answer();
   if (is_redis_) {
     request.args = redis_meter_.args();
     if (redis_meter_.is_inline()) {
@@ -142,7 +151,6 @@ void PeerSession::dispatch(std::string_view message) {
   call.sink = this;
   call.started = loop_.now();
   call.lane = lane_;
-  call.owner_index = static_cast<std::uint32_t>(answers_.push_back(std::move(answer)));
   stats_.served.add(1);
   host_.on_peer_request(call, request);
 }
@@ -152,10 +160,9 @@ void PeerSession::refuse_message() {
   const std::string_view problem = wire_.problem();
   if (wire_.is_bad_message()) {
     const std::string line = is_redis_ ? redis_error(kUnreadable) : memcache_error(kUnreadable);
-    Answer answer{
-        .id = wire_.header().id, .is_same_dc = wire_.header().is_same_dc, .is_done = true};
+    Answer& answer = add_answer();
+    answer.is_done = true;
     answer.reply.append(loop_.blocks(), line);
-    answers_.push_back(std::move(answer));
   }
   end(problem);
 }
@@ -199,11 +206,10 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
     answer->is_done = true;
     std::erase(paused_, &call);
     calls_.release(call);
-    if (number == first) {
-      write_ready();
-    }
     if (!is_consuming_) {
       settle();
+    } else if (number == first) {
+      write_ready();
     }
   } else if (is_kept && !is_spilling_ && call.source != nullptr && !call.is_half_done &&
              stream_->output_bytes() > kPeerOutputBytesMax) {

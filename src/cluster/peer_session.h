@@ -117,6 +117,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   std::size_t consume(std::string_view bytes);
   bool must_wait() const;
   void take(std::string_view message);
+  Answer& add_answer();
   void dispatch(std::string_view message);
   void refuse_message();
   void end(std::string_view reason);

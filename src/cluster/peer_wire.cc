@@ -180,7 +180,7 @@ PeerWire::Step PeerWire::measure(std::string_view bytes, std::size_t taken_bytes
   return fail("a payload is not a message of the store's protocol");
 }
 
-void PeerWire::write_header(FrameHeader& header, std::uint64_t message_bytes,
+void PeerWire::write_header(FrameHeader header, std::uint64_t message_bytes,
                             base::BlockPool& blocks, base::ByteChain& output) {
   header.is_encrypted = cipher_.has_value();
   header.payload_bytes = cipher_ ? cipher_->encrypted_bytes(message_bytes) : message_bytes;
@@ -193,9 +193,14 @@ void PeerWire::write_header(FrameHeader& header, std::uint64_t message_bytes,
   own_key_.clear();
 }
 
-void PeerWire::write(FrameHeader header, std::string_view message, base::BlockPool& blocks,
+void PeerWire::write(const FrameHeader& header, std::string_view message, base::BlockPool& blocks,
                      base::ByteChain& output) {
-  write_header(header, message.size(), blocks, output);
+  if (!cipher_ && header.type <= FrameType::Reply) [[likely]] {
+    output.commit(dnode::write_plain_header(header, message.size(),
+                                            output.prepare(blocks, dnode::kPlainHeaderBytesMax)));
+  } else {
+    write_header(header, message.size(), blocks, output);
+  }
   if (!cipher_) {
     output.append(blocks, message);
     return;
@@ -205,7 +210,7 @@ void PeerWire::write(FrameHeader header, std::string_view message, base::BlockPo
   output.append(blocks, encrypted_);
 }
 
-void PeerWire::write(FrameHeader header, base::ByteChain& message, base::BlockPool& blocks,
+void PeerWire::write(const FrameHeader& header, base::ByteChain& message, base::BlockPool& blocks,
                      base::ByteChain& output) {
   write_header(header, message.size(), blocks, output);
   if (!cipher_) {

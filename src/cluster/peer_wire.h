@@ -65,10 +65,10 @@ class PeerWire {
   std::uint64_t resync_count() const noexcept { return frames_.resync_count(); }
 
   /// Appends a frame that says `message`; `header` needs no more than id, type and is_same_dc.
-  void write(dnode::FrameHeader header, std::string_view message, base::BlockPool& blocks,
+  void write(const dnode::FrameHeader& header, std::string_view message, base::BlockPool& blocks,
              base::ByteChain& output);
   /// The same, and leaves `message` empty.
-  void write(dnode::FrameHeader header, base::ByteChain& message, base::BlockPool& blocks,
+  void write(const dnode::FrameHeader& header, base::ByteChain& message, base::BlockPool& blocks,
              base::ByteChain& output);
 
  private:
@@ -86,8 +86,8 @@ class PeerWire {
   bool gather(const dnode::FrameParser::Step& step);
   Step measure(std::string_view bytes, std::size_t taken_bytes);
   Step fail(std::string_view problem) noexcept;
-  void write_header(dnode::FrameHeader& header, std::uint64_t message_bytes,
-                    base::BlockPool& blocks, base::ByteChain& output);
+  void write_header(dnode::FrameHeader header, std::uint64_t message_bytes, base::BlockPool& blocks,
+                    base::ByteChain& output);
 
   Terms terms_;
   MessageMeter* meter_;

@@ -7,10 +7,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <utility>
 #include <vector>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 
 namespace kvferry::cluster {
 
@@ -23,13 +25,15 @@ class SlotQueue {
   bool empty() const noexcept { return first_ == end_; }
   std::size_t size() const noexcept { return end_ - first_; }
 
-  /// Returns its number.
-  std::uint64_t push_back(T member) {
-    if (size() == slots_.size()) {
+  /// The number that the next member gets.
+  std::uint64_t next_number() const noexcept { return end_; }
+  /// Adds a T{}, to be filled where it lies: a copy would wait for all stores before it.
+  T& emplace_back() {
+    if (size() == slots_.size()) [[unlikely]] {
       grow();
     }
-    place_of(end_) = std::move(member);
-    return end_++;
+    base::prefetch(&place_of(end_ + kSlotsAhead));
+    return place_of(end_++);
   }
   T& front() noexcept {
     KVF_DCHECK(!empty());
@@ -37,7 +41,8 @@ class SlotQueue {
   }
   std::uint64_t front_number() const noexcept { return first_; }
   void pop_front() noexcept {
-    front() = T{};
+    std::destroy_at(&front());
+    std::construct_at(&front());
     ++first_;
   }
   /// Null: it has left, or never was.
@@ -46,7 +51,8 @@ class SlotQueue {
   }
 
  private:
-  static constexpr std::size_t kSlotsMin = 16;  // A power of two, as all sizes are.
+  static constexpr std::size_t kSlotsMin = 16;   // A power of two, as all sizes are.
+  static constexpr std::size_t kSlotsAhead = 4;  // Fetched before they are needed.
 
   T& place_of(std::uint64_t number) noexcept { return slots_[number & (slots_.size() - 1)]; }
   void grow() {

@@ -39,4 +39,23 @@ HeaderText::HeaderText(const FrameHeader& header) noexcept {
   size_ = static_cast<std::size_t>(at - bytes_.data());
 }
 
+std::size_t write_plain_header(const FrameHeader& header, std::uint64_t payload_bytes,
+                               char* out) noexcept {
+  constexpr std::string_view kFront = "   $2014$ ";
+  constexpr std::string_view kMiddle = " T 0 1 S *1 d *";
+  constexpr std::size_t kTypeAt = kMiddle.find('T');
+  constexpr std::size_t kSameDcAt = kMiddle.find('S');
+  constexpr std::size_t kNumberBytesMax = 20;
+  KVF_DCHECK(header.type <= FrameType::Reply);
+  char* at = out + kFront.copy(out, kFront.size());
+  char* const middle = std::to_chars(at, at + kNumberBytesMax, header.id).ptr;
+  at = middle + kMiddle.copy(middle, kMiddle.size());
+  middle[kTypeAt] = static_cast<char>('0' + static_cast<int>(header.type));
+  middle[kSameDcAt] = header.is_same_dc ? '1' : '0';
+  at = std::to_chars(at, at + kNumberBytesMax, payload_bytes).ptr;
+  *at++ = '\r';
+  *at++ = '\n';
+  return static_cast<std::size_t>(at - out);
+}
+
 }  // namespace kvferry::dnode

@@ -80,4 +80,12 @@ class HeaderText {
   std::size_t size_ = 0;
 };
 
+/// Room that write_plain_header() needs.
+inline constexpr std::size_t kPlainHeaderBytesMax = 80;
+
+/// What HeaderText gives for a request or reply that is not encrypted, written in place; returns
+/// its size. Of `header` only the id, the type and is_same_dc are read.
+std::size_t write_plain_header(const FrameHeader& header, std::uint64_t payload_bytes,
+                               char* out) noexcept;
+
 }  // namespace kvferry::dnode

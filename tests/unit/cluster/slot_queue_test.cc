@@ -10,8 +10,10 @@ namespace {
 TEST(SlotQueue, FindsMembersByTheirNumbers) {
   SlotQueue<std::string> queue(7);
   EXPECT_TRUE(queue.empty());
-  EXPECT_EQ(queue.push_back("a"), 7U);
-  EXPECT_EQ(queue.push_back("b"), 8U);
+  EXPECT_EQ(queue.next_number(), 7U);
+  queue.emplace_back() = "a";
+  EXPECT_EQ(queue.next_number(), 8U);
+  queue.emplace_back() = "b";
   EXPECT_EQ(queue.find(6), nullptr);
   EXPECT_EQ(*queue.find(8), "b");
   EXPECT_EQ(queue.find(9), nullptr);
@@ -25,7 +27,8 @@ TEST(SlotQueue, KeepsNumbersWhileItGrowsAndMoves) {
   SlotQueue<int> queue(1);
   std::uint64_t first = 1;
   for (int number = 1; number <= 1000; ++number) {
-    EXPECT_EQ(queue.push_back(number), static_cast<std::uint64_t>(number));
+    EXPECT_EQ(queue.next_number(), static_cast<std::uint64_t>(number));
+    queue.emplace_back() = number;
     if (number % 3 == 0) {
       queue.pop_front();
       ++first;

@@ -378,5 +378,17 @@ TEST(HeaderText, HoldsTheLongestHeader) {
                              " *18446744073709551615\r\n");
 }
 
+TEST(HeaderText, IsTheSameWhenWrittenInPlace) {
+  for (const FrameType type : {FrameType::Request, FrameType::Forward, FrameType::Reply}) {
+    for (const std::uint64_t number : {0UL, 9UL, 10UL, ~0UL}) {
+      const FrameHeader header{
+          .id = number, .type = type, .is_same_dc = number % 2 == 0, .payload_bytes = number};
+      std::string text(kPlainHeaderBytesMax, '?');
+      text.resize(write_plain_header(header, number, text.data()));
+      EXPECT_EQ(text, HeaderText(header).text());
+    }
+  }
+}
+
 }  // namespace
 }  // namespace kvferry::dnode::frame_parser_test
