@@ -6,6 +6,7 @@ The steps are told in clients/scenario/README.md. No step is forgiven a shifted 
 
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -15,6 +16,7 @@ from support.redis import RedisServer
 
 SCRIPTS = sorted(path for path in (FOLDER / "scenario").iterdir() if path.stem not in ("steps", "io_client", "README"))
 PROGRAM_SECONDS = 90
+BACKOFF_MAX_MS = 200
 # Each step, and the lines that a program says in it.
 STEPS = {
     "single": ["single: 60 keys"],
@@ -35,6 +37,12 @@ def lines_of(steps):
     return lines + ([RETURN_OF_CHANNELS] if "subscription" in steps else [])
 
 
+def bring_back(server):
+    """Each connection of each worker tries again at a time of its own. One that is served says nothing of the others before that."""
+    server.start()
+    time.sleep(3 * BACKOFF_MAX_MS / 1000)
+
+
 def play(argv, port: int, steps, server=None):
     """Runs a program and does what it asks for; returns what it said. Without a `server` nothing is stopped."""
     child = subprocess.Popen([*argv, str(port), *steps], cwd=FOLDER / "scenario", text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -47,7 +55,7 @@ def play(argv, port: int, steps, server=None):
             said.append(line.rstrip("\n"))
             if said[-1] in ("stop", "start"):
                 if server is not None:
-                    {"stop": server.kill, "start": server.start}[said[-1]]()
+                    {"stop": RedisServer.kill, "start": bring_back}[said[-1]](server)
                 child.stdin.write("done\n")
                 child.stdin.flush()
         _, errors = child.communicate()
@@ -84,7 +92,8 @@ def fixture_pool_of_two(io, tmp_path_factory):
     servers = [RedisServer(folder), RedisServer(folder)]
     try:
         # A busy machine must not look like a dead server.
-        proxy = Kvferry(folder, pool("main", [server.port for server in servers], protocol="redis", timeout=30000, backoff_max="200ms"), io)
+        proxy = Kvferry(folder, pool("main", [server.port for server in servers], protocol="redis", timeout=30000,
+                                     backoff_max="%dms" % BACKOFF_MAX_MS), io)
         try:
             yield proxy.port(), servers[0]
         finally:
@@ -101,7 +110,7 @@ def test_on_a_pool_of_two(pool_of_two, programs, script):
         assert play(program_of(script, programs), port, STEPS, server) == lines_of(STEPS)
     finally:
         if not server.process.is_alive():
-            server.start()  # The program has failed in between.
+            bring_back(server)  # The program has failed in between.
 
 
 @pytest.fixture(name="embedded", scope="module")

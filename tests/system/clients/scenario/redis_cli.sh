@@ -93,10 +93,11 @@ outage() {
   ask start
   for ((i = 0; i < 400; ++i)); do
     set_all >/dev/null
-    [ "$(get_all)" != "$values" ] || break
+    replies=$(get_all)
+    [ "$replies" != "$values" ] || break
     sleep 0.05
   done
-  same "$(get_all)" "$values" "GET behind the outage"
+  same "$replies" "$values" "GET behind the outage"
   echo "return: 60 keys"
   if [ -n "$subscriber" ]; then
     hear
