@@ -18,6 +18,8 @@ inline void prefetch(const void* at, std::size_t bytes = kCacheLineBytes) noexce
   const char* const first = static_cast<const char*>(at);
   for (std::size_t offset = 0; offset < bytes; offset += kCacheLineBytes) {
     __builtin_prefetch(first + offset);
+    // To g++ a loop of nothing but hints has no effect, and it drops all of it.
+    asm volatile("");
   }
 }
 
