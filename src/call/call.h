@@ -173,6 +173,8 @@ struct Call {
   std::uint16_t redis_command = 0;  // Of requests of Redis: its place in the command table.
   /// The reply may hold any number of items. Backends of scripts take no more than one otherwise.
   bool is_wide = false;
+  /// Its client may go on before it is answered, so it must not travel apart (kApartBytesMin).
+  bool is_unawaited = false;
   std::int32_t client_fd = 0;               // The client's descriptor, as a number for logs.
   SharedRequest* shared_request = nullptr;  // Of a sub-request of a route.
   ReplySink* outer_sink = nullptr;          // Whose place `sink` took to hear the reply first.

@@ -91,6 +91,7 @@ RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge
     call.sink = &split;
     call.started = parent.started;
     call.lane = parent.lane;
+    call.is_unawaited = parent.is_unawaited;
     call.command = parent.command;
     call.redis_command = parent.redis_command;
     call.reply_kind = parent.reply_kind;
@@ -150,7 +151,8 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
   }
   Call& call = *split.parts_[index].call;
   Backend& lane = kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
-  if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart) [[unlikely]] {
+  if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart &&
+      !call.is_unawaited) [[unlikely]] {
     base::ByteChain bytes;
     write_part(split, index, request,
                [&](std::string_view piece) { bytes.append(loop_.blocks(), piece); });

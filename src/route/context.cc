@@ -53,6 +53,7 @@ Context::~Context() {
 void Context::begin(const Call& client, const RedisSession& session) {
   session_ = session;
   lane_ = client.lane;
+  is_unawaited_ = client.is_unawaited;
   client_fd_ = client.client_fd;
   has_ended_ = false;
   ++serial_;
@@ -129,6 +130,7 @@ void Context::send_other(std::uint32_t index) {
     handle.request->redis()->set_session(session_);
     const RedisAsk ask = handle.request->redis()->ask();
     call.redis_command = ask.command().id;
+    call.is_unawaited = is_unawaited_ || !wait_.is_for_all;
     ask.send(call, *handle.redis);
   }
 }
@@ -210,6 +212,7 @@ bool Context::is_wait_over() const {
 bool Context::wait_for(std::uint32_t handle, std::optional<base::Micros> timeout) {
   KVF_CHECK(wait_.kind == Wait::Kind::None);
   wait_ = Wait{.kind = Wait::Kind::Handle, .handle = handle};
+  wait_.is_for_all = !timeout && queued_ == 1 && at(handle).state == State::Queued;
   send_queued();
   at(handle).is_waited = true;
   if (is_wait_over()) {
@@ -223,6 +226,7 @@ bool Context::wait_for(std::uint32_t handle, std::optional<base::Micros> timeout
 bool Context::wait_until(std::uint32_t count, WaitMode mode, std::optional<base::Micros> timeout) {
   KVF_CHECK(wait_.kind == Wait::Kind::None);
   wait_ = Wait{.kind = Wait::Kind::Count, .mode = mode, .count = count};
+  wait_.is_for_all = !timeout && count >= used_ && mode != WaitMode::FastGood;
   send_queued();
   if (count == 0) {
     loop_.defer(next_turn_);

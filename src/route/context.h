@@ -137,6 +137,7 @@ class Context final : public call::ReplySink {
     enum class Kind : std::uint8_t { None, Handle, Count, Sleep };
     Kind kind = Kind::None;
     WaitMode mode = WaitMode::Any;
+    bool is_for_all = false;  // It lasts until all that it has sent is answered.
     bool is_resumed = false;  // An arrival's verdict said so.
     std::uint32_t handle = 0;
     std::uint32_t count = 0;
@@ -179,7 +180,8 @@ class Context final : public call::ReplySink {
   std::uint32_t used_ = 0;  // Handles that are not idle.
   std::uint32_t queued_ = 0;
   std::uint32_t inflight_ = 0;
-  bool is_sending_ = false;  // Replies that come meanwhile are judged by the wait that sends.
+  bool is_unawaited_ = false;  // As the call of the client.
+  bool is_sending_ = false;    // Replies that come meanwhile are judged by the wait that sends.
   bool has_ended_ = false;
   net::Timer timer_;
   net::Task next_turn_;

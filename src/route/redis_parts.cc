@@ -89,6 +89,7 @@ void RedisParts::send_part(std::uint32_t index, const redis::Request& request) {
   call.sink = this;
   call.started = call_.started;
   call.lane = call_.lane;
+  call.is_unawaited = call_.is_unawaited;
   call.client_fd = call_.client_fd;
   call.redis_command = request.command.id;
   call.owner_index = index;

@@ -235,6 +235,20 @@ def test_a_frozen_server_is_left_after_its_wait(kvferry, two, redis_wire):
     client.expect_in_step()
 
 
+@pytest.mark.parametrize("route", ["{allfastest: {children: [a, b]}}", "{allasync: {children: [a, b]}}",
+                                   "{allfastest: {children: [a, {allsync: {children: [a, b]}}]}}"])
+def test_no_write_overtakes_a_large_one_that_nobody_waits_for(kvferry, two, redis_wire, route):
+    text = config("default: " + route, a=two[:1], b=two[1:]).replace("timeout: 2s", "timeout: 30s, connect_timeout: 30s")
+    client = redis_wire(kvferry(text).port(), seconds=ANSWER_SECONDS)
+    two[1].freeze()
+    client.value("SET", "k", b"x" * BIG_BYTES)
+    client.value("SET", "k", "last")
+    two[1].thaw()
+    wait_for(lambda: calls_of(two[1], "set") == 2, ANSWER_SECONDS, "both have run")
+    with two[1].client() as direct:
+        assert direct.value("STRLEN", "k") == len("last")
+
+
 def test_writes_to_all(kvferry, two, redis_wire):
     client = redis_wire(kvferry(config("default: {readwrite: {read: a, write: {allsync: {children: [a, b]}}}}", a=two[:1], b=two[1:])).port(),
                         seconds=ANSWER_SECONDS)
