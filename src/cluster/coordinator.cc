@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "cluster/failure.h"
 #include "cluster/memcache_plan.h"
 #include "cluster/nondeterministic.h"
@@ -284,6 +285,9 @@ RingCall& Coordinator::take_ring_call() {
   }
   RingCall& ring_call = *free_.back();
   free_.pop_back();
+  if (!free_.empty()) {
+    base::prefetch(free_.back(), sizeof(RingCall));  // Requests come in rows.
+  }
   ++live_;
   return ring_call;
 }

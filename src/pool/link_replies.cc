@@ -146,7 +146,8 @@ void Link::hand_over(Call& call, const ReplyChunk& chunk, std::string_view bytes
   // With thousands of calls in flight those behind have left the cache; fetch them while this one
   // is being answered.
   if (const Call* next = call.next_at_target; next != nullptr) {
-    base::prefetch(next->sink, 2 * base::kCacheLineBytes);
+    base::prefetch(next->outer_sink != nullptr ? next->outer_sink : next->sink,
+                   2 * base::kCacheLineBytes);
     base::prefetch(next->next_at_target, sizeof(Call));
   }
   const bool is_first = !std::exchange(is_passed_on_, true);
