@@ -250,8 +250,8 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
     return;
   }
   // Both forms of a key name one item.
-  std::array<char, memcache::kDecodedKeyBytesMax>
-      plain;  // NOLINT(cppcoreguidelines-pro-type-member-init): room
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): written before it is read
+  std::array<char, memcache::kDecodedKeyBytesMax> plain;
   const Site site = locate(
       request.base64_key ? memcache::decode_base64_key(request.key, plain).value_or(request.key)
                          : request.key);

@@ -62,7 +62,7 @@ void PeerLink::connect() {
   MessageMeter& meter =
       options_.is_redis ? static_cast<MessageMeter&>(redis_meter_) : memcache_meter_;
   meter.restart();
-  wire_.emplace(terms, meter);
+  wire_ = std::make_unique<PeerWire>(terms, meter);
   resyncs_ = 0;
   if (options_.ring_key != nullptr) {
     if (const auto begun = wire_->start_encrypting(); !begun) {

@@ -155,7 +155,7 @@ class PeerLink final : public net::StreamHandler {
   MemcacheReplyMeter memcache_meter_;
   std::string lost_line_;  // What calls are told whose connection was lost.
   net::StreamPtr stream_;
-  std::optional<PeerWire> wire_;  // Of the connection that stands, or is being made.
+  std::unique_ptr<PeerWire> wire_;  // Of the connection that stands, or is being made.
   base::CarryBuffer carry_;
   SlotQueue<Waiting> waiting_{1};  // Numbers are the ids of requests.
   /// Down: the next attempt. Connecting: its end. Up: the next deadline.

@@ -16,6 +16,7 @@ constexpr std::string_view kUnreadable = "kvferry: a node of the ring has sent n
 
 }  // namespace
 
+// NOLINTNEXTLINE(readability-function-size): each of them is something else
 PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool& calls,
                          PeerStats& stats, net::StreamPtr stream, const PeerSessionOptions& options,
                          std::uint64_t lane)

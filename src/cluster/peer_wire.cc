@@ -143,7 +143,7 @@ bool PeerWire::gather(const FrameParser::Step& step) {
     return true;
   }
   const bool is_last = frames_.is_between();
-  if (!cipher_->decrypt(step.payload, is_last, gathered_)) {
+  if (!cipher_ || !cipher_->decrypt(step.payload, is_last, gathered_)) {
     fail("a payload is not encrypted as announced; do all nodes have the same mbuf_size?");
     return false;
   }
