@@ -91,7 +91,7 @@ enter() {
     exec chroot "$root" /usr/bin/env -i HOME=/root TERM=dumb LANG=C.UTF-8 \
       PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
       ${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} \
-      ${no_proxy:+"no_proxy=$no_proxy"} "$@"
+      ${no_proxy:+"no_proxy=$no_proxy"} ${KVFERRY_TEST_JOBS:+"KVFERRY_TEST_JOBS=$KVFERRY_TEST_JOBS"} "$@"
   ' bash "$root" "${ENTER_NET-}" "$cache" "$@"
 }
 
