@@ -1,6 +1,7 @@
 #include "net/socket.h"
 
 #include <cerrno>
+#include <chrono>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -8,6 +9,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <thread>
 #include <unistd.h>
 
 #include "net/loop.h"
@@ -20,6 +22,10 @@ using base::Error;
 constexpr int kKeepaliveIdleSeconds = 30;
 constexpr int kKeepaliveIntervalSeconds = 10;
 constexpr int kKeepaliveProbes = 3;
+
+const auto kStartedAt = std::chrono::steady_clock::now();
+constexpr std::chrono::milliseconds kPredecessorMax{1000};
+constexpr std::chrono::milliseconds kBindPause{10};
 
 bool set_option(int fd, int level, int name, int value) noexcept {
   return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
@@ -79,6 +85,19 @@ int bind_tcp(int fd, const Address& address, bool reuse_port) noexcept {
   return ::bind(fd, address.get(), address.size()) == 0 ? 0 : errno;
 }
 
+/// Calls `bind`, which returns an errno. The kernel takes the io_uring of a process that was killed
+/// apart after that process is gone, and its listeners last as long: a successor that has just
+/// started waits for them.
+template <typename Bind>
+int outwait_predecessor(Bind bind) noexcept {
+  int error = bind();
+  while (error == EADDRINUSE && std::chrono::steady_clock::now() < kStartedAt + kPredecessorMax) {
+    std::this_thread::sleep_for(kBindPause);
+    error = bind();
+  }
+  return error;
+}
+
 Address local_address(int fd) noexcept {
   sockaddr_storage storage{};
   socklen_t size = sizeof(storage);
@@ -103,8 +122,10 @@ base::Result<int> open_listening_socket(const Address& address, const ListenOpti
   if (!fd.is_set()) {
     return Error::from_errno(what, errno);
   }
-  const int error = address.is_unix() ? bind_unix(fd.get(), address, options.unix_mode)
-                                      : bind_tcp(fd.get(), address, options.reuse_port);
+  const int error = outwait_predecessor([&] {
+    return address.is_unix() ? bind_unix(fd.get(), address, options.unix_mode)
+                             : bind_tcp(fd.get(), address, options.reuse_port);
+  });
   if (error != 0) {
     return Error::from_errno(what, error);
   }
@@ -116,7 +137,8 @@ base::Result<int> open_listening_socket(const Address& address, const ListenOpti
 
 base::Result<void> check_unused(const Address& address) {
   const Fd fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
-  const int error = fd.is_set() ? bind_tcp(fd.get(), address, false) : errno;
+  const int error =
+      fd.is_set() ? outwait_predecessor([&] { return bind_tcp(fd.get(), address, false); }) : errno;
   if (error != 0) {
     return Error::from_errno("cannot listen on " + address.to_string(), error);
   }
