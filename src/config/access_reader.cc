@@ -20,8 +20,6 @@ namespace {
 using acl::ListProblem;
 using acl::RuleError;
 
-constexpr std::string_view kFilePrefix = "file:";
-constexpr std::string_view kEnvironmentPrefix = "env:";
 /// Longest piece of a wrong rule that a message repeats.
 constexpr std::size_t kShownRuleBytesMax = 80;
 /// Users that a warning names before it only counts the rest.

@@ -6,6 +6,7 @@
 
 #include "config/address_text.h"
 #include "config/scalar.h"
+#include "config/secret.h"
 #include "config/suggest.h"
 
 namespace kvferry::config {
@@ -397,8 +398,6 @@ bool Reader::convert_enum(const KeyInfo& info, Value& value) {
 }
 
 bool Reader::convert_secret(Value& value) {
-  constexpr std::string_view kFilePrefix = "file:";
-  constexpr std::string_view kEnvironmentPrefix = "env:";
   std::string_view text = value.text;
   Secret::Kind kind = Secret::Kind::Text;
   if (text.starts_with(kFilePrefix)) {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <string>
+#include <string_view>
 
 #include "base/result.h"
 #include "config/model.h"
@@ -12,6 +13,9 @@
 namespace kvferry::config {
 
 inline constexpr std::size_t kSecretBytesMax = 512;
+/// What stands before the place of a secret.
+inline constexpr std::string_view kFilePrefix = "file:";
+inline constexpr std::string_view kEnvironmentPrefix = "env:";
 
 /// The secret itself; empty when none is set. One line end at the end of a file is left out.
 base::Result<std::string> read_secret(const Secret& secret);
