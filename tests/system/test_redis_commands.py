@@ -297,13 +297,14 @@ def scan(client, cursor=b"0", *words):
 def test_a_scan_over_a_reload(kvferry, two, redis_server, redis_wire, is_strict):
     """Servers that stay keep their cursors; a cursor of one that has left is refused, or goes on as well as it can."""
     keys = {"port": free_port(), "scan_strict": is_strict}
-    proxy = kvferry(config(two, **keys), ports=[keys["port"]])
+    # One list in 31 has the fingerprint of another. Names keep that from depending on the ports.
+    named = ["%s:1 %s" % (server.address, name) for server, name in zip([*two, redis_server()], "abc")]
+    proxy = kvferry(config(named[:2], **keys), ports=[keys["port"]])
     client = redis_wire(keys["port"])
     client.value("MSET", *pairs(NAMES))
     cursor, found = scan(client, b"0", "COUNT", 10)
     assert cursor != b"0" and found <= keys_on(two[0])
-    third = redis_server()
-    proxy.reload(config([third, *two], **keys))
+    proxy.reload(config([named[2], *named[:2]], **keys))
     wait_for(lambda: proxy.log().count("configuration applied") == 2, 5, "the new list is in use")
     reply = client.value("SCAN", cursor, "COUNT", 10)
     if is_strict:
