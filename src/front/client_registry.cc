@@ -23,8 +23,8 @@ void ClientCard::post_all(const std::vector<std::shared_ptr<ClientCard>>& cards,
     by_owner[card->owner_].push_back(card);
   }
   for (auto& [owner, owned] : by_owner) {
-    owner->post([owned = std::move(owned), work, end] {
-      for (const std::shared_ptr<ClientCard>& card : owned) {
+    owner->post([theirs = std::move(owned), work, end] {
+      for (const std::shared_ptr<ClientCard>& card : theirs) {
         if (card->client_ != nullptr) {
           work(*card->client_);
         }
