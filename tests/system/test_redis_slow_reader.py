@@ -14,17 +14,19 @@ PIECE_BYTES = 64 << 10
 ASKED = 1000  # Requests of the other client, each measured.
 ANSWER_SECONDS = 60.0
 GROWTH_KB_MAX = 16 << 10
+SCHEDULER_SECONDS = 0.05  # What a few time slices of other programs may add to single requests.
 PIPELINE = 25_000
 
 
-def slowest_of_hundred(client) -> float:
-    """The 99th percentile of the time that a GET takes, in seconds."""
+def get_times(client):
+    """The median and the 99th percentile of the time that a GET takes, in seconds."""
     taken = []
     for _ in range(ASKED):
         began = time.perf_counter()
         client.ask(request("GET", "small"), bulk(b"value"))
         taken.append(time.perf_counter() - began)
-    return sorted(taken)[ASKED * 99 // 100]
+    taken.sort()
+    return taken[ASKED // 2], taken[ASKED * 99 // 100]
 
 
 class SlowReader(threading.Thread):
@@ -61,14 +63,14 @@ def test_a_slow_reader_of_a_large_reply(kvferry, redis_server, redis_wire, value
     with owner.client(seconds=ANSWER_SECONDS) as direct:
         large = direct.value("KEYS", "*:large")[0]
         direct.ask(request("SETRANGE", large, value_bytes - 1, "x"), b":%d\r\n" % value_bytes)
-    usual = slowest_of_hundred(other)
+    usual, usual_slowest = get_times(other)
     before_kb = proxy.process.rss_kb()
     proxy.process.reset_peak_rss()
     slow.send(request("GET", large) + request("GET", "small"))
     assert slow.receive_line() == b"$%d\r\n" % value_bytes
     reader = SlowReader(slow)
     reader.start()
-    meanwhile = slowest_of_hundred(other)
+    meanwhile, slowest = get_times(other)
     left = value_bytes - reader.end()
     grown_kb = proxy.process.peak_rss_kb() - before_kb
     # The rest at full speed: all of it is there, and what follows is in step.
@@ -81,7 +83,8 @@ def test_a_slow_reader_of_a_large_reply(kvferry, redis_server, redis_wire, value
     # Nobody waits behind it, so nothing of it has to be kept.
     assert IS_SANITIZED or grown_kb < GROWTH_KB_MAX, "%d KiB more" % grown_kb
     # The machine has other work: what is looked for is a client that waits for the slow one.
-    assert meanwhile < 5 * usual + 0.005, "99 of 100 took %.2f ms, now %.2f ms" % (usual * 1000, meanwhile * 1000)
+    assert meanwhile < 5 * usual + 0.005, "half took %.2f ms, now %.2f ms" % (usual * 1000, meanwhile * 1000)
+    assert slowest < 5 * usual_slowest + SCHEDULER_SECONDS
 
 
 def test_a_client_that_sends_all_before_it_reads(kvferry, redis_server, redis_wire):
