@@ -3,6 +3,7 @@ kvferry_library(memcache
     any_reply_parser.cc
     base64.cc
     command.cc
+    item_header.cc
     meta_flags.cc
     reply.cc
     reply_parser.cc
@@ -14,6 +15,7 @@ kvferry_library(memcache
     any_reply_parser.h
     base64.h
     command.h
+    item_header.h
     meta_flags.h
     number.h
     reply.h
@@ -29,6 +31,7 @@ kvferry_library(memcache
     base64_test.cc
     command_test.cc
     fuzz_seeds_test.cc
+    item_header_test.cc
     meta_flags_test.cc
     reply_parser_test.cc
     request_parser_test.cc

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/line_end.h"
+#include "protocol/memcache/item_header.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/request.h"
 #include "protocol/memcache/token_walker.h"
@@ -11,7 +12,7 @@
 namespace kvferry::memcache {
 namespace {
 
-constexpr std::string_view kValueWord = "VALUE ";
+constexpr std::string_view kValueWord = ItemHeader::kWord;
 constexpr std::string_view kMetaValueWord = "VA ";
 
 /// Replies of one line that answer classic commands. Words that are not known are let through, as
@@ -60,19 +61,22 @@ base::Parsed<ReplyChunk, ReplyError> ReplyParser::next(std::string_view bytes) n
         return failed();
       }
       if (left_bytes_ != 0) {
-        return at == 0 ? Outcome::need_more() : chunk(at, false);
+        return chunk_so_far(at);
       }
       phase_ = Phase::Line;
       if (kind_ == ReplyKind::Meta) {
         return chunk(at, true);
       }
     }
+    if (take_item_header(bytes, at)) {
+      continue;
+    }
     const std::string_view line = take_line(bytes.substr(at));
     if (error_ != ReplyError::None) {
       return failed();
     }
     if (line.empty()) {
-      return at == 0 ? Outcome::need_more() : chunk(at, false);
+      return chunk_so_far(at);
     }
     at += line.size();
     switch (on_line(line)) {
@@ -85,6 +89,24 @@ base::Parsed<ReplyChunk, ReplyError> ReplyParser::next(std::string_view bytes) n
         return failed();
     }
   }
+}
+
+/// Moves `at` over the usual header of an item. False leaves the line to take_line().
+inline bool ReplyParser::take_item_header(std::string_view bytes, std::size_t& at) noexcept {
+  // Once a line: one that comes byte by byte must not be read from its beginning each time.
+  if (kind_ != ReplyKind::Retrieval || searched_bytes_ != 0) {
+    return false;
+  }
+  const ItemHeader item = peek_item_header(bytes.substr(at));
+  if (item.line_bytes == 0) {
+    return false;
+  }
+  at += item.line_bytes;
+  scanned_bytes_ += item.line_bytes;
+  left_bytes_ = item.value_bytes + kValueEndBytes;
+  code_ = ReplyCode::Value;
+  phase_ = Phase::Value;
+  return true;
 }
 
 /// The line at the front of `bytes`, its line end included; empty when it is not complete.
@@ -168,6 +190,11 @@ ReplyParser::Outcome ReplyParser::chunk(std::size_t size_bytes, bool is_last) no
   }
   return Outcome::done(ReplyChunk{
       .size_bytes = size_bytes, .code = code_, .is_first = is_first, .is_last = is_last});
+}
+
+/// The bytes have run out in the middle of the reply.
+inline ReplyParser::Outcome ReplyParser::chunk_so_far(std::size_t size_bytes) noexcept {
+  return size_bytes == 0 ? Outcome::need_more() : chunk(size_bytes, false);
 }
 
 ReplyParser::Outcome ReplyParser::failed() noexcept {

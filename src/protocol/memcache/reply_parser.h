@@ -41,12 +41,14 @@ class ReplyParser {
   enum class Phase : std::uint8_t { Idle, Line, Value };
   enum class Verdict : std::uint8_t { Last, ValueFollows, Failed };
 
+  bool take_item_header(std::string_view bytes, std::size_t& at) noexcept;
   std::string_view take_line(std::string_view bytes) noexcept;
   Verdict on_line(std::string_view line) noexcept;
   Verdict on_retrieval_line(std::string_view line, ReplyCode code) noexcept;
   Verdict fail(ReplyError error) noexcept;
   bool take_value(std::string_view bytes, std::size_t& at) noexcept;
   Outcome chunk(std::size_t size_bytes, bool is_last) noexcept;
+  Outcome chunk_so_far(std::size_t size_bytes) noexcept;
   Outcome failed() noexcept;
 
   std::uint64_t left_bytes_ = 0;    // Of the value in progress, its line end included.

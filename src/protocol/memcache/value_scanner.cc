@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "protocol/memcache/item_header.h"
 #include "protocol/memcache/reply_parser.h"
 #include "protocol/memcache/request.h"
 
@@ -14,6 +15,25 @@ std::string_view take_front(std::string_view& bytes, std::uint64_t size_max) {
   const std::string_view front = bytes.substr(0, size);
   bytes.remove_prefix(size);
   return front;
+}
+
+/// Tells `event` what the line at the front of `chunk` is. Returns its size with the line end.
+std::size_t read_any_line(std::string_view chunk, ScanEvent& event) {
+  // A chunk never ends inside of a line, so a missing line end can only be our own mistake.
+  const std::size_t newline = chunk.find('\n');
+  KVF_DCHECK(newline != std::string_view::npos);
+  const std::string_view line = chunk.substr(0, newline);
+  const std::size_t line_bytes = line.size() + 1;
+  const ReplyCode code = find_reply_code(line);
+  ValueHeader header;
+  if (code == ReplyCode::Value && read_value_header(line, header)) {
+    event.kind = ScanEvent::Kind::Item;
+    event.key = header.key;
+    event.total_bytes = line_bytes + header.value_bytes + kValueEndBytes;
+  } else {
+    event.kind = code == ReplyCode::End ? ScanEvent::Kind::End : ScanEvent::Kind::Error;
+  }
+  return line_bytes;
 }
 
 }  // namespace
@@ -35,21 +55,15 @@ ScanEvent ValueScanner::next() noexcept {
     event.is_item_complete = left_bytes_ == 0;
     return event;
   }
-  // A chunk never ends inside of a line, so a missing line end can only be our own mistake.
-  const std::size_t newline = rest_.find('\n');
-  KVF_DCHECK(newline != std::string_view::npos);
-  const std::string_view line = rest_.substr(0, newline);
-  const std::uint64_t line_bytes = line.size() + 1;
-  const ReplyCode code = find_reply_code(line);
-  ValueHeader header;
-  if (code != ReplyCode::Value || !read_value_header(line, header)) {
-    event.kind = code == ReplyCode::End ? ScanEvent::Kind::End : ScanEvent::Kind::Error;
+  if (const ItemHeader item = peek_item_header(rest_); item.line_bytes != 0) {
+    event.kind = ScanEvent::Kind::Item;
+    event.key = rest_.substr(ItemHeader::kWord.size(), item.key_bytes);
+    event.total_bytes = item.line_bytes + item.value_bytes + kValueEndBytes;
+  } else if (const std::size_t line_bytes = read_any_line(rest_, event);
+             event.kind != ScanEvent::Kind::Item) {
     event.bytes = take_front(rest_, line_bytes);
     return event;
   }
-  event.kind = ScanEvent::Kind::Item;
-  event.key = header.key;
-  event.total_bytes = line_bytes + header.value_bytes + kValueEndBytes;
   event.bytes = take_front(rest_, event.total_bytes);
   left_bytes_ = event.total_bytes - event.bytes.size();
   event.is_item_complete = left_bytes_ == 0;
