@@ -1,9 +1,11 @@
 #include "pool/multiget.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "pool/multigets.h"
 #include "protocol/memcache/reply.h"
 
@@ -18,6 +20,8 @@ using memcache::ScanEvent;
 namespace {
 
 constexpr std::string_view kEndLine = "END\r\n";
+/// Of one run of memory; the processor follows a longer one by itself.
+constexpr std::size_t kPrefetchBytesMax = 12 * base::kCacheLineBytes;
 
 }  // namespace
 
@@ -33,7 +37,25 @@ base::BlockPool& MultiGet::blocks() {
   return home_.loop_.blocks();
 }
 
+/// With thousands of gets in flight all of one has left the cache when its replies come. Asked for
+/// together, its lines are fetched side by side instead of one after the other.
+void MultiGet::prefetch_for_merging() const {
+  base::prefetch(parts_, kPrefetchBytesMax);
+  if (parts_left_ != 1) {
+    return;
+  }
+  base::prefetch(&parent_, sizeof(Call));
+  base::prefetch(parent_.next_at_owner, sizeof(Call));
+  for (const Part& part : std::span(parts_, part_count_)) {
+    const std::string_view items = part.items.front();
+    base::prefetch(items.data(), std::min(items.size(), kPrefetchBytesMax));
+  }
+}
+
 Flow MultiGet::on_reply(Call& call, const ReplyPart& reply) {
+  if (reply.is_first) {
+    prefetch_for_merging();
+  }
   Part& part = parts_[call.owner_index];
   // The last part to come, when it comes whole, is passed on from where it lies.
   part.is_direct = parts_left_ == 1 && reply.is_first && reply.is_last && !is_starting_ &&

@@ -97,6 +97,7 @@ class MultiGet final : public call::ReplySink, public call::ReplySource {
 
   bool is_row() const { return form_ == GetForm::Row; }
   std::string_view text_of(const Key& key) const { return {texts_ + key.begin, key.text_bytes}; }
+  void prefetch_for_merging() const;
   void take(Part& part, const call::ReplyPart& reply);
   bool take_item(Part& part, const memcache::ScanEvent& event);
   void put_item(Part& part, std::uint32_t index, const memcache::ScanEvent& event);
