@@ -191,6 +191,7 @@ kvferry_library(pool
     gutter_test.cc
     health_test.cc
     late_replies_test.cc
+    link_blocked_test.cc
     link_limits_test.cc
     link_loss_test.cc
     link_resp_test.cc

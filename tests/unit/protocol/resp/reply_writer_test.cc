@@ -49,5 +49,27 @@ TEST(ReplyWriter, GivesOldClientsWhatTheyKnow) {
   expect_written([](ReplyWriter& to) { to.push(2); }, "*2\r\n", ">2\r\n");
 }
 
+TEST(ReplyWriter, LeavesOutValuesOnceTheTextIsOverItsLimit) {
+  const std::string one = "$3\r\nabc\r\n";
+  std::string text;
+  ReplyWriter writer(Version::Two, text);
+  writer.set_limit(one.size());
+  writer.bulk("abc");
+  writer.bulk("abc");  // At the limit, not over it.
+  EXPECT_FALSE(writer.is_cut());
+  writer.bulk("abc");
+  EXPECT_TRUE(writer.is_cut());
+  EXPECT_EQ(text, one + one);
+}
+
+TEST(ReplyWriter, WritesAFirstValueOfAnySize) {
+  std::string text;
+  ReplyWriter writer(Version::Two, text);
+  writer.set_limit(1);
+  writer.bulk("abc");
+  EXPECT_FALSE(writer.is_cut());
+  EXPECT_EQ(text, "$3\r\nabc\r\n");
+}
+
 }  // namespace
 }  // namespace kvferry::resp::reply_writer_test
