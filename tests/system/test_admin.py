@@ -110,6 +110,35 @@ def test_dead_backend_is_seen(kvferry, wire):
     assert sample(ask(url + "/metrics")[1], 'kvferry_backend_errors_total{pool="alpha"') == asked
 
 
+@pytest.mark.parametrize("style, refusal", [("twemproxy", b"SERVER_ERROR Cannot allocate memory\r\n"),
+                                            ("kvferry", b"SERVER_ERROR kvferry: backend queue is full")])
+def test_full_queue_is_seen_and_a_reload_widens_it(kvferry, memcached, wire, style, refusal):
+    backend, asked = memcached(), 12
+
+    def config(depth):
+        return pool("alpha", [backend.port], max_inflight=depth, timeout=0, error_style=style) + ADMIN % ""
+
+    server = kvferry(config(8))
+    client, url = wire(port_of(server, "alpha")), admin_url(server)
+
+    def now(name):
+        return sample(ask(url + "/metrics")[1], name)
+
+    def replies_when_waiting(count):
+        backend.freeze()
+        client.send(b"get a\r\n" * asked)
+        wait_for(lambda: now("kvferry_backend_inflight{") == count, 5.0, "%d requests wait" % count)
+        backend.thaw()
+        return [client.receive_line()[:len(refusal)] for _ in range(asked)]
+
+    client.ask(b"get a\r\n", b"END\r\n")
+    assert replies_when_waiting(8) == [b"END\r\n"] * 8 + [refusal] * 4
+    assert now('kvferry_backend_errors_total{pool="alpha",backend="127.0.0.1:%d",kind="overload"}' % backend.port) == 4
+    server.write(config(asked))
+    assert ask(url + "/reload", method="POST")[0] == 200
+    assert replies_when_waiting(asked) == [b"END\r\n"] * asked
+
+
 def test_reload_over_http(kvferry, memcached):
     port = memcached().port
     good = pool("alpha", [port]) + ADMIN % ""
