@@ -21,6 +21,11 @@ from support.redis import RedisServer, RedisWire  # noqa: E402
 from support.wire import Wire  # noqa: E402
 
 
+def pytest_configure(config):
+    # Many tests check replies in threads of their own, whose failures pytest would only mention.
+    config.addinivalue_line("filterwarnings", "error::pytest.PytestUnhandledThreadExceptionWarning")
+
+
 def pytest_generate_tests(metafunc):
     if "io" in metafunc.fixturenames:
         engines = os.environ.get("KVFERRY_IO", "epoll,uring").split(",")

@@ -207,8 +207,8 @@ def test_large_values_of_several_keys(kvferry, two, redis_wire):
 
 def test_a_large_request_stops_nobody(kvferry, two, redis_wire):
     """Others that share the worker and its connections get their answers while 50 MB are on their way."""
-    # With ThreadSanitizer one turn that divides so much may take longer than a connection is given by default.
-    port = kvferry(one_worker(config(two, connect_timeout="30s"))).port()
+    # With ThreadSanitizer one turn that divides so much may take longer than a connection or a reply is given by default.
+    port = kvferry(one_worker(config(two, connect_timeout="30s", timeout="30s"))).port()
     client, waits, taken, is_over = redis_wire(port, seconds=ANSWER_SECONDS), [], [], threading.Event()
     large = request("MSET", *pairs(NAMES[:50], b"v" * 1_000_000))
 

@@ -211,9 +211,11 @@ def test_drain_ends_clients_with_a_notice(authority, memcached, kvferry):
     proxy = kvferry(listener(authority.issue("front"), pool("main", [memcached().port]), port), ports=[port])
     with TlsWire(port, client_context(authority)) as client, Wire(port):
         assert_serves(client)
-        threading.Thread(target=proxy.stop).start()
+        stopping = threading.Thread(target=proxy.stop)
+        stopping.start()
         # Python raises when the end comes without a close_notify.
         assert client.receive_all() == b""
+    stopping.join()
 
 
 # ---- servers
