@@ -2,10 +2,10 @@
 # Proves the quick start on a machine that has nothing: a minimal Debian 12 in a folder, into which the committed tree
 # is cloned, where ./run installs, builds, starts and answers, and where ./test can run.
 #
-# Usage (as root): tools/check_fresh_machine.sh [--test | --test-quick] [--cache FOLDER] [--sources FILE]
+# Usage (as root): tools/check_fresh_machine.sh [--test | --test-all] [--cache FOLDER] [--sources FILE]
 #                                                [--root FOLDER] [--keep]
 #
-#   --test, --test-quick   run ./test, or ./test --quick, in it as well
+#   --test, --test-all     run ./test, or ./test --all, in it as well
 #   --cache FOLDER         keep what the compiler made in FOLDER, for the next machine like this one
 #   --sources FILE         apt sources for Debian 12; without it, those of this machine that name bookworm
 #   --root FOLDER          use the system in FOLDER, made there when it is absent, and leave it there
@@ -16,11 +16,11 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")/.." && pwd)
 
-test_arguments='' cache='' sources='' root='' keep=''
+run_tests='' test_arguments=() cache='' sources='' root='' keep=''
 while [ $# -gt 0 ]; do
   case $1 in
-    --test) test_arguments=full ;;
-    --test-quick) test_arguments=--quick ;;
+    --test | --test-quick) run_tests=yes ;;
+    --test-all) run_tests=yes test_arguments=(--all) ;;
     --cache) cache=$(realpath "${2:?}"); shift ;;
     --sources) sources=${2:?}; shift ;;
     --root) root=${2:?}; keep=yes; shift ;;
@@ -129,10 +129,8 @@ END" ] || { echo "wrong answer"; exit 1; }
   [ $status -eq 0 ] || { echo "SIGTERM ended kvferry with status $status"; exit 1; }
 '
 
-if [ -n "$test_arguments" ]; then
-  arguments=()
-  [ "$test_arguments" = full ] || arguments=("$test_arguments")
-  say "./test ${arguments[*]}"
-  enter /bin/bash -c 'cd /kvferry && exec ./test "$@"' bash "${arguments[@]}"
+if [ -n "$run_tests" ]; then
+  say "./test ${test_arguments[*]}"
+  enter /bin/bash -c 'cd /kvferry && exec ./test "$@"' bash "${test_arguments[@]}"
 fi
 say "passed"

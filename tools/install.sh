@@ -12,7 +12,8 @@ run="g++ cmake ninja-build pkg-config liburing-dev libssl-dev libxxhash-dev liby
 # Unit tests and benchmarks; ccache and mold make rebuilding quick.
 build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.
-lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19"
+# flake8 and mypy check Python.
+lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 python3-mypy"
 # Real servers and clients for the system tests.
 test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemcached-tools python3-pymemcache python3-memcache python3-pylibmc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis

@@ -1,0 +1,200 @@
+"""tools/tidy.py selects the files whose code changed, and reports their findings at the right lines."""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
+
+import tidy  # noqa: E402
+from lint import changes  # noqa: E402
+from lint.cpp_tokens import significant_tokens  # noqa: E402
+from lint.units import Project, read_commands  # noqa: E402
+
+CONFIG = """Checks: '-*,modernize-use-nullptr,misc-unused-using-decls,clang-analyzer-core.DivideZero'
+WarningsAsErrors: '*'
+HeaderFilterRegex: '.*'
+"""
+LINK = '#include "pool/link.h"\nnamespace app::pool {\nint size(const Link& link) { return link.size; }\n}\n'
+
+
+class Repository:
+    def __init__(self, root):
+        self.root = root
+
+    def write(self, name, text):
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
+
+    def git(self, *arguments):
+        identity = ["-c", "user.name=test", "-c", "user.email=test@example.invalid", "-c", "commit.gpgsign=false"]
+        return subprocess.check_output(["git", *identity, *arguments], cwd=self.root, text=True).strip()
+
+    def commit(self):
+        self.git("add", "--all")
+        self.git("commit", "--quiet", "--allow-empty", "--message=change")
+        return self.git("rev-parse", "HEAD")
+
+    def changed(self):
+        return changes.changed_files(self.root, changes.find_base(self.root))
+
+    def tidy(self, *arguments):
+        return tidy.main(list(arguments), self.root)
+
+
+def configure_without_cmake(root):
+    database = root.parent / "compile_commands.json"
+    database.write_text(json.dumps([
+        {"file": str(path), "command": f"c++ -I{root}/src -Wall -Werror -std=c++20 -o all.dir/{path.name}.o -c {path}"}
+        for path in root.rglob("*.cc") if path.name != "unlisted.cc"]))
+    return Project(root, read_commands(root, database))
+
+
+@pytest.fixture
+def repository(tmp_path, monkeypatch):
+    monkeypatch.delenv("KVFERRY_TIDY_BASE", raising=False)
+    monkeypatch.setenv("KVFERRY_TIDY_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr(tidy, "configure", configure_without_cmake)
+    made = Repository(tmp_path / "clone")
+    made.write(".clang-tidy", CONFIG)
+    made.write("src/pool/link.h", "#pragma once\nnamespace app::pool {\nstruct Link { int size; };\n}\n")
+    made.write("src/pool/link.cc", LINK)
+    made.git("init", "--quiet")
+    made.first = made.commit()
+    made.write(changes.MARKER, made.first + "\n")
+    made.commit()
+    return made
+
+
+def is_same(before, after):
+    namespaces = {"app", "pool", "backend"}
+    return significant_tokens(before, namespaces) == significant_tokens(after, namespaces)
+
+
+@pytest.mark.parametrize("before, after", [
+    ('#include "pool/a.h"\nint a;', '#include <map>\n#include "backend/a.h"  // Why.\nint a;'),
+    ("#pragma once\nnamespace app::pool { int a; }", "#pragma once\nnamespace app::backend {\nint a;\n}  // namespace"),
+    ("int a;", "namespace app::pool { class A; template <class T> struct B; enum class C : std::uint8_t; } int a;"),
+    ("void f() { g(); }", "using pool::g;\nnamespace b = app::backend;\nvoid f() { using app::pool::A; g(); }"),
+    ("pool::Link a; Link b;", "app::backend::Link a; backend::Link b;"),
+    ('f("one two");', 'f(\n"one "\n"two"); /* Why. */'),
+    ("#define A(x) f(x, 1'000)", "#define A(x) \\\n  f(x, 1'000)"),
+])
+def test_what_a_move_rewrites_is_not_a_change(before, after):
+    assert is_same(before, after)
+
+
+@pytest.mark.parametrize("before, after", [
+    ("int a = 1;", "int a = 2;"),
+    ('f("pool::a");', 'f("backend::a");'),
+    ('f("http://a");', 'f("http://b");'),
+    ('f(R"x(" // a)x");', 'f(R"x(" // b)x");'),
+    ("f('\"', 1); // \"", "f('\"', 2); // \""),
+    ("std::move(a);", "move(a);"),
+    ("Link::open();", "open();"),
+    ("struct A : B { using B::B; };", "struct A : B { };"),
+    ("struct A { struct B; };", "struct A { };"),
+    ("using A = pool::B;", "using A = pool::C;"),
+    ("namespace { int a; }", "int a;"),
+    ("int* a = 0;  // NOLINT(modernize-use-nullptr)", "int* a = 0;"),
+])
+def test_other_edits_are_changes(before, after):
+    assert not is_same(before, after)
+
+
+def test_a_fresh_clone_covers_every_commit_since_the_marker(repository):
+    for name in ("bench/a.cc", "fuzz/b.cc", "tests/c.h"):
+        repository.write(name, "int a;\n")
+        repository.commit()
+    repository.git("update-ref", "refs/remotes/origin/main", "HEAD")
+    repository.write("src/untracked.cc", "int a;\n")
+    assert repository.changed() == ["bench/a.cc", "fuzz/b.cc", "src/untracked.cc", "tests/c.h"]
+
+
+def test_the_variable_overrides_the_merge_base_which_overrides_the_marker(repository, monkeypatch):
+    fork = repository.commit()
+    repository.git("update-ref", "refs/remotes/origin/main", fork)
+    head = repository.commit()
+    assert changes.find_base(repository.root) == fork
+    monkeypatch.setenv("KVFERRY_TIDY_BASE", "HEAD")
+    assert changes.find_base(repository.root) == head
+    monkeypatch.setenv("KVFERRY_TIDY_BASE", "missing")
+    with pytest.raises(SystemExit, match="not a commit"):
+        changes.find_base(repository.root)
+
+
+def test_a_marker_outside_the_history_falls_back_to_its_previous_value(repository):
+    repository.write(changes.MARKER, "1" * 40 + "\n")
+    repository.commit()
+    assert changes.find_base(repository.root) == repository.first
+
+
+def test_a_moved_file_is_unchanged_until_its_code_changes(repository):
+    repository.git("mv", "src/pool/link.cc", "src/size.cc")
+    moved = LINK.replace("app::pool", "app::backend").replace("Link&", "pool::Link&")
+    repository.write("src/size.cc", moved)
+    assert repository.changed() == []
+    repository.write("src/size.cc", moved.replace("link.size", "link.size + 1"))
+    assert repository.changed() == ["src/size.cc"]
+
+
+def test_a_changed_header_is_linted_without_its_includers(repository, capsys):
+    repository.write("src/pool/link.h", "#pragma once\ninline int* none() { return 0; }\n")
+    assert repository.changed() == ["src/pool/link.h"]
+    assert repository.tidy() == 1
+    output = capsys.readouterr().out
+    assert "src/pool/link.h:2:29: error: use nullptr" in output and "tidy: 1 findings" in output
+
+
+def test_one_run_reports_all_findings_of_a_batch_at_their_own_lines(repository, capsys):
+    repository.write("src/a.cc", "namespace n { int x; }\nusing n::x;")
+    repository.write("src/b.cc", "int divide(int a) {\n  int unused;\n  int zero = 0;\n  return a / zero;\n}\n")
+    repository.write("src/c.cc", "int fine;\n")
+    repository.write("src/unlisted.cc", "int unlisted;\n")
+    assert repository.tidy() == 1
+    output = capsys.readouterr().out
+    for expected in ("1 batches", "src/a.cc:2:10: error: using decl", "src/b.cc:2:7: error: unused variable",
+                     "src/b.cc:4:12: error: Division by zero", "src/unlisted.cc: error: no target"):
+        assert expected in output
+    assert repository.tidy() == 1
+    assert "4 files, 1 cached" in capsys.readouterr().out
+
+
+def test_sources_that_clash_in_a_batch_are_linted_apart(repository):
+    repository.write("src/a.cc", "int main() { return 0; }\n")
+    repository.write("src/b.cc", "int main() { return 1; }\n")
+    assert repository.tidy() == 0
+
+
+def test_the_configuration_of_a_folder_applies(repository):
+    repository.write("tests/.clang-tidy", "InheritParentConfig: true\nChecks: '-modernize-use-nullptr'\n")
+    repository.write("tests/unit/a.cc", "int* a = 0;\n")
+    assert repository.tidy() == 0
+
+
+@pytest.mark.parametrize("edited", ["src/pool/link.cc", "src/pool/link.h", ".clang-tidy"])
+def test_the_cache_serves_another_clone_until_an_input_changes(repository, tmp_path, capsys, edited):
+    assert repository.tidy(str(repository.root / "src/pool/link.cc")) == 0
+    other = Repository(shutil.copytree(repository.root, tmp_path / "other"))
+    source = str(other.root / "src/pool/link.cc")
+    assert other.tidy(source) == 0 and "1 cached" in capsys.readouterr().out
+    other.write(edited, (other.root / edited).read_text() + "\n")
+    assert other.tidy(source) == 0 and "0 cached" in capsys.readouterr().out
+
+
+def test_the_marker_advances_only_to_a_commit_without_findings(repository, monkeypatch):
+    monkeypatch.setenv("KVFERRY_TIDY_BASE", "HEAD")
+    repository.write("src/a.cc", "int* a = 0;\n")
+    with pytest.raises(SystemExit, match="uncommitted"):
+        repository.tidy("--mark-clean")
+    repository.commit()
+    assert repository.tidy("--mark-clean") == 1
+    assert changes.marked_commit(repository.root) == repository.first
+    repository.write("src/a.cc", "int* a = nullptr;\n")
+    head = repository.commit()
+    assert repository.tidy("--mark-clean") == 0
+    assert changes.marked_commit(repository.root) == head
