@@ -6,6 +6,7 @@ Usage: check_docs.py [ROOT]
 - Every relative link of every Markdown file leads to a file, and its #anchor to a heading.
 - A code block below `<!-- tested: NAME -->` is run by a test: some file below tests/ calls document_block(..., "NAME").
 - A code block below `<!-- same as: FILE -->` equals that file.
+- README.md links to every page in docs/.
 - Every file in examples/ is read by a test: tests/system/test_examples.py knows its suffix.
 
 Every problem is one line: file:line: what is wrong. Exit status 0 when there is none.
@@ -111,6 +112,16 @@ def check_examples(root):
             yield f"{file.relative_to(root)}:1: no test in {EXAMPLES_TEST} reads examples ending in {file.suffix}"
 
 
+def check_index(root):
+    """Yields a problem for each page in docs/ that README.md does not link to."""
+    readme = root / "README.md"
+    text = readme.read_text(encoding="utf-8") if readme.is_file() else ""
+    linked = {match[1] for match in LINK.finditer(text)}
+    for page in sorted((root / "docs").glob("*.md")):
+        if f"docs/{page.name}" not in linked:
+            yield f"README.md:1: the table of documents lacks docs/{page.name}"
+
+
 def check_tree(root):
     tested = set()
     for file in (root / "tests").rglob("*.py"):
@@ -122,7 +133,7 @@ def check_tree(root):
         name = file.relative_to(root)
         for number, what in [*check_links(root, file, text), *check_blocks(root, text, tested)]:
             problems.append(f"{name}:{number}: {what}")
-    return problems + list(check_examples(root))
+    return [*problems, *check_index(root), *check_examples(root)]
 
 
 def main(arguments):

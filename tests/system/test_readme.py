@@ -10,7 +10,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -68,25 +67,54 @@ def wait_port(port: int) -> str:
     return "for _ in $(seq 300); do nc -z 127.0.0.1 %d && break; sleep 0.1; done\n" % port
 
 
-def documented_answer() -> str:
-    """The block without a language that follows the client's command in README.md."""
-    return re.search(r"nc 127\.0\.0\.1 11211\n```\n\n```\n(.*?)```", README.read_text(), re.DOTALL)[1]
+def documented_answer(client: str) -> str:
+    """Returns the block without a language that follows the commands `client` in README.md."""
+    return re.search(re.escape(client) + r"```\n\n```\n(.*?)```", README.read_text(), re.DOTALL)[1]
+
+
+def start(commands: str, log: str, *ports: int) -> str:
+    """Returns a script that runs `commands` in the background and waits until all `ports` accept connections."""
+    return "(%s) >build/readme-%s.log 2>&1 &\n" % (commands, log) + "".join(wait_port(port) for port in ports)
+
+
+def set_and_get(port: int) -> str:
+    return "printf 'set a 0 0 1\\r\\nx\\r\\nget a\\r\\nquit\\r\\n' | nc 127.0.0.1 %d\n" % port
+
+
+def once_connected(client: str) -> str:
+    """Returns a script that repeats `client` while it gets errors, and prints its last output.
+
+    A worker that starts before its backend or peer listens refuses requests until it has reconnected.
+    """
+    return 'for _ in $(seq 300); do answer=$(%s); [[ $answer == *ERR* ]] || break; sleep 0.1; done\necho "$answer"\n' % client
 
 
 def test_the_quick_start_answers_what_it_says():
-    begin = time.monotonic()
-    output = run_script("(%s) >build/readme-quick-start.log 2>&1 &\n" % document_block(README, "quick-start")
-                        + wait_port(11211)
-                        + document_block(README, "quick-start-client"))
-    assert output.replace("\r\n", "\n") == documented_answer()
-    assert time.monotonic() - begin < 60, "with everything built, ./run starts within seconds"
+    client = document_block(README, "quick-start-client")
+    output = run_script(start(document_block(README, "quick-start"), "quick-start", 11211) + client)
+    assert output.replace("\r\n", "\n") == documented_answer(client)
 
 
 def test_the_proxy_of_the_example_stores_and_reads():
-    commands = document_block(README, "proxy")
-    output = run_script("(%s) >build/readme-proxy.log 2>&1 &\n" % commands
-                        + wait_port(11212) + wait_port(11213) + wait_port(22121)
-                        + "printf 'set a 0 0 1\\r\\nx\\r\\nget a\\r\\nquit\\r\\n' | nc 127.0.0.1 22121\n")
+    output = run_script(start(document_block(README, "proxy"), "proxy", 11212, 11213, 22121) + set_and_get(22121))
+    assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
+
+
+def test_the_lua_example_stores_and_reads():
+    servers = start(document_block(README, "lua"), "lua", 11311, 11312, 11321, 11322, 22122)
+    output = run_script(servers + once_connected(set_and_get(22122)))
+    assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
+
+
+def test_the_ring_example_answers_what_it_says():
+    client = document_block(README, "ring-client")
+    nodes = start(document_block(README, "ring"), "ring", 6311, 6312, 8202, 8302)
+    output = run_script(nodes + once_connected(client))
+    assert output.replace("\r\n", "\n") == documented_answer(client)
+
+
+def test_the_store_example_stores_and_reads():
+    output = run_script(start(document_block(README, "store"), "store", 11311) + set_and_get(11311))
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
 

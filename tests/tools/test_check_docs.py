@@ -20,7 +20,7 @@ def put(tree, path, text):
 def test_good_links(tmp_path, link):
     put(tmp_path, "docs/a.md", "# One `head`!\n")
     put(tmp_path, "src/x", "")
-    put(tmp_path, "README.md", f"# Top\n\n[text]({link})\n")
+    put(tmp_path, "README.md", f"# Top\n\n[text]({link})\n[a](docs/a.md)\n")
     assert check_docs.check_tree(tmp_path) == []
 
 
@@ -30,9 +30,16 @@ def test_good_links(tmp_path, link):
 def test_bad_links(tmp_path, link, words):
     put(tmp_path, "outside.md", "# Outside\n")
     put(tmp_path, "tree/docs/a.md", "# One\n```\n# two\n```\n")
-    put(tmp_path, "tree/README.md", f"# Top\n\n[text]({link})\n")
+    put(tmp_path, "tree/README.md", f"# Top\n\n[text]({link})\n[a](docs/a.md)\n")
     found = check_docs.check_tree(tmp_path / "tree")
     assert len(found) == 1 and found[0].startswith("README.md:3: ") and words in found[0]
+
+
+def test_the_readme_lists_every_page(tmp_path):
+    put(tmp_path, "docs/a.md", "# One\n")
+    put(tmp_path, "docs/b.md", "# Two\n")
+    put(tmp_path, "README.md", "[a](docs/a.md), and only a section of [b](docs/b.md#two)\n")
+    assert check_docs.check_tree(tmp_path) == ["README.md:1: the table of documents lacks docs/b.md"]
 
 
 def test_links_inside_code_are_not_links(tmp_path):
