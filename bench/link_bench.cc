@@ -97,8 +97,8 @@ void run(benchmark::State& state, const Wire& wire) {
     for (std::size_t i = 0; i < batch; ++i) {
       call::Call& call = calls.acquire();
       call.sink = &sink;
-      call.started = loop->now();
-      call.lane = i;
+      call.origin.started = loop->now();
+      call.origin.lane = i;
       call.command = memcache::Command::Get;
       call.reply_kind = memcache::ReplyKind::Retrieval;
       backend.forward(call, wire.request);

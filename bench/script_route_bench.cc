@@ -56,6 +56,7 @@ end)";
 /// Answers at once, or when told to.
 class Pool final : public call::Target {
  public:
+  using call::Target::send;
   void send(call::Call& call, const memcache::Request& request) override {
     benchmark::DoNotOptimize(request.key.data());
     if (is_waiting) {
@@ -144,6 +145,7 @@ class Rig final : private lua::PoolMaker, private lua::ScriptEvents {
  private:
   class Forwarder final : public call::Target {
    public:
+    using call::Target::send;
     explicit Forwarder(call::Target& target) : target_(target) {}
     void send(call::Call& call, const memcache::Request& request) override {
       target_.send(call, request);
@@ -157,7 +159,7 @@ class Rig final : private lua::PoolMaker, private lua::ScriptEvents {
     return std::make_unique<Forwarder>(pool);
   }
   call::Target& find_pool(const std::string& /*name*/) override { std::abort(); }
-  call::RedisTarget& find_redis_pool(const std::string& /*name*/) override { std::abort(); }
+  call::Target& find_redis_pool(const std::string& /*name*/) override { std::abort(); }
   void on_script_error(std::string_view /*text*/, std::string_view /*traceback*/) override {
     KVF_CHECK(false);
   }

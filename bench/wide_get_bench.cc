@@ -111,6 +111,7 @@ class Backend final : public net::AcceptHandler {
 /// The local cache, which nothing goes to.
 class Nobody final : public call::Target {
  public:
+  using call::Target::send;
   void send(call::Call& /*call*/, const memcache::Request& /*request*/) override {
     KVF_CHECK(false);
   }
@@ -242,7 +243,7 @@ class Rig final : private lua::PoolMaker,
     return std::make_unique<pool::McpPool>(pool, *mcp_backends_);
   }
   call::Target& find_pool(const std::string& /*name*/) override { std::abort(); }
-  call::RedisTarget& find_redis_pool(const std::string& /*name*/) override { std::abort(); }
+  call::Target& find_redis_pool(const std::string& /*name*/) override { std::abort(); }
   void on_script_error(std::string_view /*text*/, std::string_view /*traceback*/) override {
     KVF_CHECK(false);
   }

@@ -12,6 +12,7 @@ constexpr std::string_view kGoneLine = "SERVER_ERROR kvferry: this pool is not t
 
 class PoolDoors::Door final : public call::Target {
  public:
+  using call::Target::send;
   void send(call::Call& call, const memcache::Request& request) override {
     if (pool_ != nullptr) [[likely]] {
       pool_->send(call, request);

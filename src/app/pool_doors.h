@@ -11,6 +11,7 @@
 
 #include "app/worker_pools.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "pool/pool.h"
 
 namespace kvferry::app {

@@ -20,7 +20,7 @@ class RedisPoolDoors::Door {
                 route::RedisDoor::Join::to<&Door::join>(this),
                 route::RedisDoor::Next::to<&Door::next>(this)) {}
 
-  call::RedisTarget& target() { return target_; }
+  call::Target& target() { return target_; }
   void lead_to(pool::RedisPool* pool) { pool_ = pool; }
 
  private:
@@ -34,15 +34,13 @@ class RedisPoolDoors::Door {
   std::string_view join(const redis::Request& request, call::BlockPlace& place) {
     return pool_ == nullptr ? kGoneError : pool_->join(request, place);
   }
-  call::RedisTarget* next(const redis::Command& /*command*/, std::string_view /*key*/) {
-    return pool_;
-  }
+  call::Target* next(const redis::Command& /*command*/, std::string_view /*key*/) { return pool_; }
 
   pool::RedisPool* pool_ = nullptr;
   route::RedisDoor target_;
 };
 
-call::RedisTarget& RedisPoolDoors::find(const std::string& name) {
+call::Target& RedisPoolDoors::find(const std::string& name) {
   std::shared_ptr<Door>& door = doors_[name];
   if (door == nullptr) {
     door = std::make_shared<Door>();

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "app/worker_pools.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "pool/redis_pool.h"
 
 namespace kvferry::app {
@@ -19,7 +19,7 @@ class RedisPoolDoors {
  public:
   explicit RedisPoolDoors(const WorkerPools<pool::RedisPool>& pools) : pools_(pools) {}
 
-  call::RedisTarget& find(const std::string& name);
+  call::Target& find(const std::string& name);
   /// The pools have changed.
   void renew();
 

@@ -76,7 +76,7 @@ std::unique_ptr<call::Target> ScriptWorker::make_pool(const lua::ConfigValue::Po
   return std::make_unique<pool::McpPool>(pool, *backends_);
 }
 
-call::RedisTarget& ScriptWorker::find_redis_pool(const std::string& name) {
+call::Target& ScriptWorker::find_redis_pool(const std::string& name) {
   return setup_.redis_pools.find(name);
 }
 

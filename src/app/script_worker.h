@@ -17,6 +17,7 @@
 #include "app/worker_redis.h"
 #include "base/log.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "front/client_registry.h"
 #include "front/service.h"
 #include "lua/script_stats.h"
@@ -79,7 +80,7 @@ class ScriptWorker final : private lua::PoolMaker,
     net::Loop& loop;
     call::CallPool& calls;
     route::StoreTarget& local;
-    call::RedisTarget& redis_local;
+    call::Target& redis_local;
     PoolDoors& pools;  // Those of the configuration file.
     RedisPoolDoors& redis_pools;
     WorkerNode& node;
@@ -114,7 +115,7 @@ class ScriptWorker final : private lua::PoolMaker,
   // lua::PoolMaker
   std::unique_ptr<call::Target> make_pool(const lua::ConfigValue::Pool& pool) override;
   call::Target& find_pool(const std::string& name) override { return setup_.pools.find(name); }
-  call::RedisTarget& find_redis_pool(const std::string& name) override;
+  call::Target& find_redis_pool(const std::string& name) override;
   route::RouteChild find_ring(bool is_redis, const cluster::LevelOverride& levels) override;
 
   // lua::RedisClients

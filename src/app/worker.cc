@@ -78,8 +78,8 @@ struct Worker::Room {
     call::Target* const pool = pools.find(name);
     return pool == nullptr ? *store_target : *pool;
   }
-  call::RedisTarget& redis_pool_or_store(const std::string& name) const {
-    call::RedisTarget* const pool = redis_pools.find(name);
+  call::Target& redis_pool_or_store(const std::string& name) const {
+    call::Target* const pool = redis_pools.find(name);
     return pool == nullptr ? *redis_store_target : *pool;
   }
   /// What listeners and routes mean by `name`: the same, or the ring.
@@ -87,8 +87,8 @@ struct Worker::Room {
     call::Target* const ring = node.find_memcache(name);
     return ring == nullptr ? pool_or_store(name) : *ring;
   }
-  call::RedisTarget& redis_target(const std::string& name) {
-    call::RedisTarget* const ring = node.find(name);
+  call::Target& redis_target(const std::string& name) {
+    call::Target* const ring = node.find(name);
     return ring == nullptr ? redis_pool_or_store(name) : *ring;
   }
 
@@ -237,7 +237,7 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
   const auto find_pool = [this](std::string_view name) -> call::Target& {
     return room_->target(std::string(name));
   };
-  const auto find_redis_pool = [this](std::string_view name) -> call::RedisTarget& {
+  const auto find_redis_pool = [this](std::string_view name) -> call::Target& {
     return room_->redis_target(std::string(name));
   };
   room_->routes.apply(plan.routes, {.find = find_pool, .find_redis = find_redis_pool},
@@ -306,7 +306,7 @@ void Worker::join_pools() {
   room_->redis_pools.for_each([this](pool::RedisPool& pool) {
     room_->flush_delay = std::max(room_->flush_delay, pool.options().flush_delay);
     const std::string& name = pool.options().gutter.pool;
-    call::RedisTarget* const gutter = room_->redis_pools.find(name);
+    call::Target* const gutter = room_->redis_pools.find(name);
     pool.set_gutter(name.empty() || gutter != nullptr ? gutter : room_->redis_store_target.get());
   });
 }
@@ -584,8 +584,8 @@ void Worker::look_at_redis_pools(std::function<void(const WorkerPools<pool::Redi
   mailbox_->post([this, look = std::move(look)] { look(room_->redis_pools); });
 }
 
-call::RedisTarget* Worker::redis_pool(const std::string& name) {
-  call::RedisTarget* const ring = room_->node.find(name);
+call::Target* Worker::redis_pool(const std::string& name) {
+  call::Target* const ring = room_->node.find(name);
   return ring == nullptr ? room_->redis_pools.find(name) : ring;
 }
 

@@ -23,6 +23,7 @@
 #include "base/result.h"
 #include "call/answerer.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "front/client_registry.h"
 #include "front/service.h"
 #include "net/loop.h"
@@ -147,7 +148,7 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
   void on_binary_client(int fd) override;
   void set_verbosity(unsigned level) override;
   bool administer(const memcache::Request& request, std::string& out) override;
-  call::RedisTarget* redis_pool(const std::string& name) override;
+  call::Target* redis_pool(const std::string& name) override;
   void run_user_file_task(front::UserFileTask task,
                           const std::shared_ptr<front::LaterReply>& reply) override;
 

@@ -49,7 +49,7 @@ WorkerNode::Door* WorkerNode::find_door(const std::string& name, cluster::StoreP
   return is_ring ? &door({}) : nullptr;
 }
 
-call::RedisTarget* WorkerNode::find(const std::string& name) {
+call::Target* WorkerNode::find(const std::string& name) {
   return find_door(name, cluster::StoreProtocol::Redis);
 }
 

@@ -24,7 +24,7 @@ namespace kvferry::app {
 class WorkerNode final : private cluster::LocalNodeHost {
  public:
   /// A way into the ring, for requests of the protocol of its stores.
-  class Door final : public call::RedisTarget, public call::Target {
+  class Door final : public call::Target {
    public:
     Door(WorkerNode& home, const cluster::LevelOverride& levels) : home_(home), levels_(levels) {}
     void send(call::Call& call, const redis::Request& request) override {
@@ -61,7 +61,7 @@ class WorkerNode final : private cluster::LocalNodeHost {
   /// it before apply(); nothing may be sent to it until then.
   Door& door(const cluster::LevelOverride& levels);
   /// Who takes requests of clients of the pool `name` in its place; null: nobody.
-  call::RedisTarget* find(const std::string& name);
+  call::Target* find(const std::string& name);
   call::Target* find_memcache(const std::string& name);
 
   /// No more connections are taken, and those of other nodes end.

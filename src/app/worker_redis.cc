@@ -51,7 +51,7 @@ bool WorkerRedis::count_keys(const front::RespOptions& asker,
   return pool != nullptr;
 }
 
-call::RedisTarget* WorkerRedis::slow_lane(const front::RespOptions& asker) {
+call::Target* WorkerRedis::slow_lane(const front::RespOptions& asker) {
   const pool::RedisPool* const pool = pools_.find(asker.pool);
   return pool == nullptr ? nullptr : pool->slow_lane();
 }

@@ -41,7 +41,7 @@ class WorkerRedis final : public front::RedisHost {
                    const redis::Request& request) override;
   bool count_keys(const front::RespOptions& asker,
                   std::function<void(std::string_view lines)> done) override;
-  call::RedisTarget* slow_lane(const front::RespOptions& asker) override;
+  call::Target* slow_lane(const front::RespOptions& asker) override;
   call::RedisLogins* logins(const front::RespOptions& asker) override;
   std::uint16_t key_slot(std::string_view key) override;
   void lend(front::OwnAnswer* own) override { own_answer_ = own; }

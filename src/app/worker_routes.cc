@@ -74,7 +74,7 @@ call::Target& WorkerRoutes::target(const std::string& name) const {
   return *slot(name).tree;
 }
 
-call::RedisTarget& WorkerRoutes::redis_target(const std::string& name) const {
+call::Target& WorkerRoutes::redis_target(const std::string& name) const {
   return slot(name).tree->redis();
 }
 

@@ -14,7 +14,7 @@
 
 #include "app/route_plan.h"
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "net/loop.h"
 
 namespace kvferry::app {
@@ -24,7 +24,7 @@ class WorkerRoutes {
   /// Finds every pool that the plans name, of either protocol; the embedded store has both.
   struct Pools {
     std::function<call::Target&(std::string_view name)> find;
-    std::function<call::RedisTarget&(std::string_view name)> find_redis;
+    std::function<call::Target&(std::string_view name)> find_redis;
   };
 
   /// All outlive it.
@@ -45,7 +45,7 @@ class WorkerRoutes {
   /// What listeners of the entry `name` send to.
   call::Target& target(const std::string& name) const;
   /// The same for clients of Redis.
-  call::RedisTarget& redis_target(const std::string& name) const;
+  call::Target& redis_target(const std::string& name) const;
 
   /// Lets replaced trees go that are done. No session may have one of them as its target.
   void sweep();

@@ -1,13 +1,15 @@
 kvferry_library(call
-  SOURCES call.cc redis_target.cc subscriptions.cc
+  SOURCES call.cc subscriptions.cc target.cc
   HEADERS
     answerer.h
     call.h
     channel_table.h
     explanation.h
+    failure.h
     redis_logins.h
     redis_pin.h
-    redis_target.h
+    relay.h
     subscriptions.h
+    target.h
   DEPS base memcache resp redis_commands
-  TESTS call_test.cc subscriptions_test.cc)
+  TESTS call_test.cc subscriptions_test.cc target_test.cc)

@@ -1,15 +1,15 @@
-// Call: what joins a request to whoever wants its answer. The only object that travels on the
-// request path.
+// Call: joins a request to the object that waits for its reply. It is the only object that travels
+// on the request path.
 //
 //   session --send(call, request)--> target ... backend link --on_reply(call, part)--> session
 //
-// Owner:     whoever waits (a session, a merge of several calls) acquires it from the worker's
-// CallPool and releases it after
-//            the last part. Whoever answers holds a plain pointer in its FIFO until then.
-// Contract:  every sent call is answered exactly once: parts of one reply, the last of them marked,
-// or one failure, which is
-//            a reply too. A debug build asserts that.
-// Threads:   one worker.
+// Ownership: the sender acquires the call from the worker's CallPool and releases it after the
+// last reply part. The target keeps a plain pointer to it until then.
+//
+// Contract: every call that is sent is answered exactly once, with the parts of one reply or with
+// one failure. The last part is marked.
+//
+// Threads: one worker.
 #pragma once
 
 #include <algorithm>
@@ -23,6 +23,7 @@
 #include "base/clock.h"
 #include "base/prefetch.h"
 #include "base/slab_pool.h"
+#include "call/failure.h"
 #include "protocol/memcache/reply.h"
 #include "protocol/memcache/request.h"
 
@@ -65,7 +66,11 @@ struct ReplyPart {
   /// however small it is.
   bool is_sure = false;
   ReplyOrigin origin = ReplyOrigin::Answerer;
+  /// Set when kvferry made this part because the backend's reply is missing or incomplete. A relay
+  /// or merge that passes such a part on keeps this field.
+  Failure failure{};
 };
+static_assert(sizeof(ReplyPart) == 24, "one is built for every reply");
 
 /// Waits for the answer of calls.
 class ReplySink {
@@ -160,22 +165,29 @@ class Brief {
   std::array<char, kBytesMax> bytes_;
 };
 
+/// What a call inherits from the client request that caused it. CallPool::acquire_child() copies
+/// it, so a field that is added here reaches every backend call.
+struct Origin {
+  base::SteadyTime started{};
+  /// The session's number. Calls with equal lanes keep their order at a backend.
+  std::uint64_t lane = 0;
+  std::int32_t client_fd = 0;  // The client's descriptor, as a number for logs.
+  /// The client may continue before this call is answered, so the call must stay on the shared
+  /// connection however large it is (see kApartBytesMin).
+  bool is_unawaited = false;
+};
+
 struct Call {
   // Set by the owner before send().
   ReplySink* sink = nullptr;
   BodySource* body_source = nullptr;  // Of a streamed request only.
-  base::SteadyTime started{};
-  std::uint64_t lane =
-      0;  // Calls with equal lanes keep their order at a backend: the session's number.
+  Origin origin;
   memcache::Command command{};
   memcache::ReplyKind reply_kind{};
   Quiet quiet = Quiet::No;
   std::uint16_t redis_command = 0;  // Of requests of Redis: its place in the command table.
   /// The reply may hold any number of items. Backends of scripts take no more than one otherwise.
   bool is_wide = false;
-  /// Its client may go on before it is answered, so it must not travel apart (kApartBytesMin).
-  bool is_unawaited = false;
-  std::int32_t client_fd = 0;               // The client's descriptor, as a number for logs.
   SharedRequest* shared_request = nullptr;  // Of a sub-request of a route.
   ReplySink* outer_sink = nullptr;          // Whose place `sink` took to hear the reply first.
   /// Its bytes are so many requests, one behind the other, and so many replies answer it: they are
@@ -211,16 +223,7 @@ struct Call {
   /// long forgotten its bytes.
   Brief brief;
 };
-
-/// Anything that takes a call: a pool, a route, the embedded store, later a ring.
-class Target {
- public:
-  virtual ~Target() = default;
-  /// Takes `call` over until its last reply part, which may be delivered before this returns.
-  /// `request` and all its views are valid during the call only. When request.value is incomplete
-  /// (a streamed value), the target sets call.body_sink, or answers at once.
-  virtual void send(Call& call, const memcache::Request& request) = 0;
-};
+static_assert(sizeof(Call) == 288, "one is initialized for every request");
 
 /// Answers `call` with one whole reply.
 inline Flow answer(Call& call, std::string_view bytes, memcache::ReplyCode code) {
@@ -228,7 +231,17 @@ inline Flow answer(Call& call, std::string_view bytes, memcache::ReplyCode code)
       call, ReplyPart{.bytes = bytes, .code = code, .is_first = true, .is_last = true});
 }
 
-/// Source of calls, one a worker.
+/// Answers `call` with `error`, a whole error reply in the client's protocol that reports
+/// `failure`.
+inline Flow fail(Call& call, std::string_view error, Failure failure) {
+  return call.sink->on_reply(call, ReplyPart{.bytes = error,
+                                             .code = memcache::ReplyCode::ServerError,
+                                             .is_first = true,
+                                             .is_last = true,
+                                             .failure = failure});
+}
+
+/// Allocates the calls of one worker.
 class CallPool {
  public:
   explicit CallPool(base::MemoryBudget& budget) : pool_(sizeof(Call), budget) {}
@@ -236,6 +249,17 @@ class CallPool {
     Call& call = *new (pool_.acquire()) Call;
     base::prefetch(pool_.next_free(), sizeof(Call));  // Requests come in rows.
     return call;
+  }
+  /// Returns a call that does part of the work of a request from `origin` and reports to `sink`.
+  /// The caller sets the fields that describe the child's own request, such as `command`.
+  Call& acquire_child(const Origin& origin, ReplySink& sink) noexcept {
+    Call& child = acquire();
+    child.sink = &sink;
+    child.origin = origin;
+    return child;
+  }
+  Call& acquire_child(const Call& parent, ReplySink& sink) noexcept {
+    return acquire_child(parent.origin, sink);
   }
   void release(Call& call) noexcept {
     call.~Call();

@@ -12,7 +12,7 @@
 #include <string_view>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 
 namespace kvferry::call {
 
@@ -21,7 +21,7 @@ class RedisLogin {
  public:
   virtual ~RedisLogin() = default;
   /// Where their requests go: the same object for as long as this lives.
-  virtual RedisTarget& target() = 0;
+  virtual Target& target() = 0;
 };
 using RedisLoginPtr = std::shared_ptr<RedisLogin>;
 

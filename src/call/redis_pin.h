@@ -2,7 +2,7 @@
 // client watches, a transaction that the server itself queues, or a request that waits until
 // something comes.
 //
-//   RedisTarget::pin() -> send() ... -> execute() -> ~RedisPinPtr
+//   Target::pin() -> send() ... -> execute() -> ~RedisPinPtr
 //
 // Whoever has it sends to it what is to run there, and everything else to the target as usual. A
 // pool has a connection of its own behind it, the embedded store a list of keys.
@@ -36,10 +36,10 @@ class RedisPin {
   /// transaction that counts on it has not run, and must not. What is sent to it is answered with a
   /// failure.
   virtual bool is_lost() const = 0;
-  /// As RedisTarget::send(), for WATCH and all that has to run where the watched keys are, or for
+  /// As Target::send(), for WATCH and all that has to run where the watched keys are, or for
   /// the one request that waits.
   virtual void send(Call& call, const redis::Request& request) = 0;
-  /// As RedisTarget::execute(). Nothing is watched afterwards. The reply is a null when a watched
+  /// As Target::execute(). Nothing is watched afterwards. The reply is a null when a watched
   /// key has changed.
   virtual void execute(Call& call, const redis::Block& block) = 0;
   /// Ends the request that waits here. `asker` is answered with 1, or with 0 when none did.

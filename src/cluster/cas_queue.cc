@@ -70,10 +70,7 @@ class CasQueue::Line final : public call::ReplySink {
 
   void compare(const Entry& entry) {
     is_comparing_ = true;
-    call::Call& call = home_.calls_.acquire();
-    call.sink = this;
-    call.started = entry.parent->started;
-    call.lane = entry.parent->lane;
+    call::Call& call = home_.calls_.acquire_child(*entry.parent, *this);
     home_.take_ring_call_().start(call, entry.request.shown(), {.is_write = true},
                                   std::span(entry.replicas).first(1));
   }

@@ -58,8 +58,9 @@ void limit_copies(std::size_t count, std::vector<Replica>& replicas) {
 }  // namespace
 
 /// Takes the part of a divided command whose keys are at one site. Needed only while it is sent.
-class Coordinator::RedisPart final : public call::RedisTarget {
+class Coordinator::RedisPart final : public call::Target {
  public:
+  using call::Target::send;
   RedisPart(Coordinator& home, const Site& site, const LevelOverride& wanted)
       : home_(home), site_(site), wanted_(wanted) {}
   void send(Call& call, const redis::Request& request) override {
@@ -76,6 +77,7 @@ class Coordinator::RedisPart final : public call::RedisTarget {
 /// Takes the single keys of a get. Needed only while they are sent.
 class Coordinator::MemcachePart final : public call::Target {
  public:
+  using call::Target::send;
   MemcachePart(Coordinator& home, const LevelOverride& wanted) : home_(home), wanted_(wanted) {}
   void send(Call& call, const memcache::Request& request) override {
     home_.send(call, request, wanted_);

@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "cluster/bucket_types.h"
 #include "cluster/cas_queue.h"
 #include "cluster/client_levels.h"
@@ -48,10 +48,7 @@ struct RingCounts {
   std::uint64_t shadow_disagreements = 0;  // Keys that have other owners in the shadow ring.
 };
 
-class Coordinator final : public call::RedisTarget,
-                          public call::Target,
-                          private RingCallHome,
-                          private PopQueueHome {
+class Coordinator final : public call::Target, private RingCallHome, private PopQueueHome {
  public:
   /// `planner` and `nodes` outlive this.
   Coordinator(call::CallPool& calls, RingView view, const RequestPlanner& planner, RingNodes& nodes,

@@ -66,7 +66,7 @@ LocalNode::Council::Council(LocalNode& node, const RingPart& part, const Peers& 
   renew();
 }
 
-call::RedisTarget& LocalNode::Council::target(std::uint32_t node, bool is_forward) {
+call::Target& LocalNode::Council::target(std::uint32_t node, bool is_forward) {
   return node == part_.self ? store_ : peer(node).target(is_forward);
 }
 

@@ -18,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "cluster/coordinator.h"
 #include "cluster/node_plan.h"
 #include "cluster/own_store.h"
@@ -106,7 +106,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
     std::span<const Failure> failures(bool is_write) const override {
       return is_write ? for_writes_ : for_reads_;
     }
-    call::RedisTarget& target(std::uint32_t node, bool is_forward) override;
+    call::Target& target(std::uint32_t node, bool is_forward) override;
     call::Target& memcache_target(std::uint32_t node, bool is_forward) override;
     bool wants_each_decision() const override { return node_.is_logging_decisions_; }
     void on_decided(const Decision& decision) override;
@@ -140,7 +140,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   };
 
   /// Hands writes of other datacenters to the era that holds when they come.
-  class Door final : public call::RedisTarget, public call::Target {
+  class Door final : public call::Target {
    public:
     explicit Door(LocalNode& node) : node_(node) {}
     void send(call::Call& call, const redis::Request& request) override {

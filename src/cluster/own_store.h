@@ -17,7 +17,7 @@
 #include <string>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "cluster/failure.h"
 #include "cluster/membership_states.h"
 #include "cluster/request_plan.h"
@@ -30,11 +30,11 @@ inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 
 /// The store itself: one of the two, as the ring's protocol is.
 struct OwnStore {
-  call::RedisTarget* redis = nullptr;
+  call::Target* redis = nullptr;
   call::Target* memcache = nullptr;
 };
 
-class StoreDoor final : public call::RedisTarget, public call::Target, public call::ReplySink {
+class StoreDoor final : public call::Target, public call::ReplySink {
  public:
   /// Both outlive it.
   StoreDoor(const OwnStore& store, const RequestPlanner& planner);

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 #include "base/result.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 
 namespace kvferry::cluster {
 

@@ -141,7 +141,7 @@ void PeerNode::send(call::Call& call, std::string_view bytes, bool is_write,
 
 void PeerNode::transmit(call::Call& call, std::string_view bytes, dnode::FrameType type,
                         base::Millis time_max) {
-  PeerLink* const link = is_down_ ? nullptr : find_link(call.lane);
+  PeerLink* const link = is_down_ ? nullptr : find_link(call.origin.lane);
   if (link == nullptr) {
     refuse(call, failure());
     return;

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "cluster/failure.h"
 #include "cluster/peer_gossip_link.h"
 #include "cluster/peer_link.h"
@@ -75,7 +75,7 @@ class PeerNode final : public PeerLinkHost {
   /// The same for a read, which an ejected node is spared.
   Failure read_failure() const;
   /// Takes requests for its own store, or writes that it passes on to all racks of its datacenter.
-  call::RedisTarget& target(bool is_forward) { return is_forward ? forward_door_ : store_door_; }
+  call::Target& target(bool is_forward) { return is_forward ? forward_door_ : store_door_; }
   /// The same where the stores are memcached.
   call::Target& memcache_target(bool is_forward) {
     return is_forward ? forward_door_ : store_door_;
@@ -89,7 +89,7 @@ class PeerNode final : public PeerLinkHost {
   void on_peer_ejection(PeerLink& link) override;
 
  private:
-  class Door final : public call::RedisTarget, public call::Target {
+  class Door final : public call::Target {
    public:
     Door(PeerNode& node, dnode::FrameType type) : node_(node), type_(type) {}
     void send(call::Call& call, const redis::Request& request) override;

@@ -121,7 +121,7 @@ void PeerService::take_redis(call::Call& call, const PeerRequest& request) {
     answer_here(call, command, request);
     return;
   }
-  call::RedisTarget* const target = request.is_forward ? targets_.datacenter : targets_.store;
+  call::Target* const target = request.is_forward ? targets_.datacenter : targets_.store;
   target->send(call, redis::Request{.command = command,
                                     .args = request.args,
                                     .arg_count = arg_count,

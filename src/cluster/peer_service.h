@@ -19,7 +19,7 @@
 #include <string_view>
 #include <vector>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "cluster/peer_session.h"
 #include "net/address.h"
 #include "net/loop.h"
@@ -42,8 +42,8 @@ class PeerServiceHost {
 
 /// Who runs requests: those of Redis, or those of memcached. The others are not asked.
 struct PeerTargets {
-  call::RedisTarget* store = nullptr;
-  call::RedisTarget* datacenter = nullptr;
+  call::Target* store = nullptr;
+  call::Target* datacenter = nullptr;
   call::Target* memcache_store = nullptr;
   call::Target* memcache_datacenter = nullptr;
 };

@@ -150,8 +150,8 @@ void PeerSession::dispatch(std::string_view message) {
     answer.is_hidden = request.memcache->noreply;
   }
   call.sink = this;
-  call.started = loop_.now();
-  call.lane = lane_;
+  call.origin.started = loop_.now();
+  call.origin.lane = lane_;
   stats_.served.add(1);
   host_.on_peer_request(call, request);
 }

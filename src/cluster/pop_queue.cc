@@ -26,7 +26,7 @@ class PopQueue::Pop final : public call::ReplySink {
   /// Of ring calls, which answer a write in one part.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
     PopQueue& queue = queue_;
-    const std::uint64_t lane = call.lane;
+    const std::uint64_t lane = call.origin.lane;
     queue.calls_.release(call);
     if (picked_.empty()) {
       remove_picked(part);
@@ -47,10 +47,7 @@ class PopQueue::Pop final : public call::ReplySink {
 
   void ask(const redis::Request& request, const Quorum::Terms& terms,
            std::span<const Replica> replicas) {
-    call::Call& call = queue_.calls_.acquire();
-    call.sink = this;
-    call.started = parent_.started;
-    call.lane = parent_.lane;
+    call::Call& call = queue_.calls_.acquire_child(parent_, *this);
     queue_.home_.take_ring_call().start(call, request, terms, replicas);
   }
 
@@ -93,7 +90,7 @@ PopQueue::PopQueue(PopQueueHome& home, call::CallPool& calls) : home_(home), cal
 PopQueue::~PopQueue() = default;
 
 void PopQueue::hold(call::Call& call, const redis::Request& request, const LevelOverride& wanted) {
-  Held& held = lanes_[call.lane].held.emplace_back();
+  Held& held = lanes_[call.origin.lane].held.emplace_back();
   held.call = &call;
   held.command.borrow(route::RedisAsk(request));
   held.command.keep();
@@ -102,7 +99,7 @@ void PopQueue::hold(call::Call& call, const redis::Request& request, const Level
 
 void PopQueue::pop(call::Call& call, const redis::Request& request, const Quorum::Terms& terms,
                    std::span<const Replica> replicas) {
-  lanes_[call.lane].is_picking = true;
+  lanes_[call.origin.lane].is_picking = true;
   const auto place = pops_.emplace(pops_.end(), *this, call, terms, replicas);
   place->start(place, request);
 }

@@ -42,7 +42,7 @@ class PopQueue {
   ~PopQueue();
 
   /// Whether `call` has to go through hold().
-  bool must_hold(const call::Call& call) const { return lanes_.contains(call.lane); }
+  bool must_hold(const call::Call& call) const { return lanes_.contains(call.origin.lane); }
   /// Dispatches `request` when those before it are sent.
   void hold(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   /// As RingCall::start(), for SPOP.

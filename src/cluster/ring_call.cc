@@ -85,8 +85,8 @@ template <typename Request>
 void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
   parent_ = &parent;
-  span_.session = parent.lane;
-  span_.started = parent.started;
+  span_.session = parent.origin.lane;
+  span_.started = parent.origin.started;
   is_single_ = terms.level == Consistency::DcOne && !terms.is_write;
   // Somebody may have to be asked in the place of another.
   const bool may_ask_again =
@@ -195,10 +195,10 @@ Call& RingCall::make_call(std::uint32_t replica) {
   call.sink = this;
   call.owner_index = replica;
   // A stand-in may be asked when the parent is gone.
-  call.started = span_.started;
-  call.lane = span_.session;
+  call.origin.started = span_.started;
+  call.origin.lane = span_.session;
   if (parent_ != nullptr) {
-    call.client_fd = parent_->client_fd;
+    call.origin.client_fd = parent_->origin.client_fd;
   }
   return call;
 }

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "cluster/quorum.h"
 #include "cluster/ring_nodes.h"
 #include "cluster/unanimity.h"

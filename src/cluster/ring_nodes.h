@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <span>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "cluster/decision.h"
 #include "cluster/failure.h"
 
@@ -26,7 +26,7 @@ class RingNodes {
   /// all racks of its datacenter. Answers within the time that the node may take. A reply that no
   /// node has given has ReplyOrigin::Failure; the text of NotConnected and Down says that nothing
   /// was sent.
-  virtual call::RedisTarget& target(std::uint32_t node, bool is_forward) = 0;
+  virtual call::Target& target(std::uint32_t node, bool is_forward) = 0;
   /// The same in a ring of memcached stores, where it is asked in place of the other.
   virtual call::Target& memcache_target(std::uint32_t node, bool is_forward) = 0;
 

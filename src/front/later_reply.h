@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "net/mailbox.h"
 
 namespace kvferry::front {

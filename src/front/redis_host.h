@@ -20,7 +20,7 @@
 namespace kvferry::call {
 struct Call;
 class RedisLogins;
-class RedisTarget;
+class Target;
 }  // namespace kvferry::call
 
 namespace kvferry::front {
@@ -79,7 +79,7 @@ class RedisHost {
   }
   /// Where slow requests go that clients of a listener with RespOptions::slow_commands send; null:
   /// where all others go.
-  virtual call::RedisTarget* slow_lane(const RespOptions& /*asker*/) { return nullptr; }
+  virtual call::Target* slow_lane(const RespOptions& /*asker*/) { return nullptr; }
   /// Who judges logins of a listener with RespOptions::passes_logins; null: its pool is gone.
   virtual call::RedisLogins* logins(const RespOptions& /*asker*/) { return nullptr; }
   /// The slot of `key` in a Redis Cluster.

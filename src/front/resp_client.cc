@@ -320,7 +320,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
       take_pinned_reply(call, part);
     }
     RespCommandStats& stats = session_.service_.stats_->resp.of(call.redis_command);
-    const base::Nanos taken = session_.service_.context_.loop.now() - call.started;
+    const base::Nanos taken = session_.service_.context_.loop.now() - call.origin.started;
     stats.latency.record(taken);
     if (session_.service_.console().is_late(taken)) [[unlikely]] {
       note_late(call, taken);

@@ -29,7 +29,7 @@
 #include "acl/denial.h"
 #include "call/call.h"
 #include "call/redis_pin.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "front/output_limit.h"
 #include "front/resp_access.h"
 #include "front/resp_transaction.h"
@@ -179,7 +179,7 @@ class RespClient final : public call::ReplySink {
   void deny(const redis::Command& command, Args args, const acl::Denial& denial);
   void note_denial(std::string_view reason, std::string_view object, std::string_view user);
   /// Where its requests go.
-  call::RedisTarget& target() const;
+  call::Target& target() const;
 
   // What operators see and steer: resp_console.cc.
   bool waits_for_pause(const resp::RequestRun& run);
@@ -202,7 +202,7 @@ class RespClient final : public call::ReplySink {
   // Keys of a slot, for those who see a cluster: resp_slot_commands.cc.
   void count_keys_in_slot(Args args, resp::ReplyWriter& reply);
   void get_keys_in_slot(Args args, resp::ReplyWriter& reply);
-  std::function<call::RedisTarget*()> target_finder() const;
+  std::function<call::Target*()> target_finder() const;
   void scan_slot(Args args, std::uint16_t slot, std::size_t keys_max,
                  std::function<std::string(const std::vector<std::string>&)> compose);
 
@@ -331,7 +331,7 @@ class RespClient final : public call::ReplySink {
   Session& session_;
   resp::RequestParser parser_;
   RespAccess access_;
-  call::RedisTarget* own_target_ = nullptr;    // The pool of its user, for this request; or none.
+  call::Target* own_target_ = nullptr;         // The pool of its user, for this request; or none.
   std::unique_ptr<SlowLane> slow_lane_;        // Since the first slow request.
   std::unique_ptr<ServerLogin> server_login_;  // Null: kvferry knows the users. Pins and channels
                                                // are its own, so it outlives them.

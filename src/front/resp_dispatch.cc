@@ -59,7 +59,7 @@ bool RespClient::is_good(const redis::Resolution& found, Args args, std::string&
   return redis::check_count(found, args, static_cast<std::uint32_t>(args.size()), error);
 }
 
-call::RedisTarget& RespClient::target() const {
+call::Target& RespClient::target() const {
   return own_target_ == nullptr ? *session_.service_.redis_target_ : *own_target_;
 }
 

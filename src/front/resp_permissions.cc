@@ -126,7 +126,7 @@ bool RespClient::is_slow(const Command& command, Args args) const {
 
 /// For the request that is being handled, before which nothing of this client is outstanding.
 void RespClient::take_slow_lane() {
-  call::RedisTarget* const target =
+  call::Target* const target =
       session_.service_.context_.redis_host->slow_lane(session_.service_.options_.resp);
   if (target == nullptr) {
     return;

@@ -217,7 +217,7 @@ void RespClient::take_pinned_reply(Call& call, const call::ReplyPart& part) {
 
 /// The time for which it has waited is none that the command takes.
 void RespClient::end_waiting(Call& call) {
-  call.started = session_.service_.context_.loop.now();
+  call.origin.started = session_.service_.context_.loop.now();
   pins_->waiting_call = nullptr;
   if (card_ != nullptr) {
     card_->note_waiting(false);

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "call/redis_pin.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "net/timer.h"
 
 namespace kvferry::front {
@@ -28,7 +28,7 @@ struct RespPins {
   /// A transaction that begins now has to run where the pin is, or not at all.
   bool is_bound() const { return held != nullptr || is_forgone; }
   /// `target` is where the client's requests go now; a reload may have changed it.
-  bool is_lost(const call::RedisTarget* target) const {
+  bool is_lost(const call::Target* target) const {
     return is_forgone || (held != nullptr && (held->is_lost() || target != held_at));
   }
   void unbind() {
@@ -42,7 +42,7 @@ struct RespPins {
   }
 
   call::RedisPinPtr held;
-  const call::RedisTarget* held_at = nullptr;
+  const call::Target* held_at = nullptr;
   call::BlockPlace place;         // Where its keys are.
   std::size_t watched_bytes = 0;  // Of all WATCH.
   Queueing queueing = Queueing::No;

@@ -70,7 +70,7 @@ void RespClient::get_keys_in_slot(Args args, ReplyWriter& reply) {
 }
 
 /// Where SCAN goes: to the pool of the client's user, looked up at each step, or where all go.
-std::function<call::RedisTarget*()> RespClient::target_finder() const {
+std::function<call::Target*()> RespClient::target_finder() const {
   const Service& service = session_.service_;
   if (server_login_ != nullptr) {
     return [login = server_login_->held()] { return &login->target(); };

@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "front/resp_client.h"
 #include "front/session.h"
 
@@ -128,7 +128,7 @@ RespSubscriber::Ear& RespSubscriber::ear_at(SubscriptionHub& hub) {
   return found != ears_.end() ? **found : *ears_.emplace_back(std::make_unique<Ear>(*this, hub));
 }
 
-bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::RedisTarget& target) {
+bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& target) {
   std::vector<Part> parts;
   for (const std::string_view name : names) {
     SubscriptionHub* const hub = target.hub(beginning_of(kind, name));

@@ -22,7 +22,7 @@
 #include "protocol/resp/reply_writer.h"
 
 namespace kvferry::call {
-class RedisTarget;
+class Target;
 }
 
 namespace kvferry::front {
@@ -41,7 +41,7 @@ class RespSubscriber final {
 
   /// Hears `names` at the hubs that `target` has for them. False: there is none for one of them,
   /// and nothing was done.
-  bool subscribe(call::ChannelKind kind, Names names, call::RedisTarget& target);
+  bool subscribe(call::ChannelKind kind, Names names, call::Target& target);
   /// Leaves `names`, or all of `kind` when there are none, and appends what is told about it.
   void unsubscribe(call::ChannelKind kind, Names names, std::string& text);
   /// Frames that follow are in `version`.

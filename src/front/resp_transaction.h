@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "front/resp_options.h"
 #include "net/loop.h"
 #include "net/timer.h"

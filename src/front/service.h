@@ -17,7 +17,7 @@
 #include "base/intrusive_list.h"
 #include "base/slab_pool.h"
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "front/binary_reply.h"
 #include "front/credentials.h"
 #include "front/resp_options.h"
@@ -81,7 +81,7 @@ class LocalCommands {
     return false;
   }
   /// The pool `name`, of Redis servers, on this worker; null when there is none.
-  virtual call::RedisTarget* redis_pool(const std::string& /*name*/) { return nullptr; }
+  virtual call::Target* redis_pool(const std::string& /*name*/) { return nullptr; }
   /// Reads or writes the file of users; the process says to `reply` what came of it.
   virtual void run_user_file_task(UserFileTask /*task*/,
                                   const std::shared_ptr<LaterReply>& /*reply*/) {}
@@ -169,7 +169,7 @@ class Service final : public net::AcceptHandler {
   void configure(const ServiceOptions& options, call::Target& target);
   /// Where requests of clients of Redis go from now on; none are served before. It outlives the
   /// service, or is replaced.
-  void set_redis_target(call::RedisTarget& target) { redis_target_ = &target; }
+  void set_redis_target(call::Target& target) { redis_target_ = &target; }
   const ServiceOptions& options() const { return options_; }
   /// Where the old item of a value that was refused as too large is dropped; none for pools.
   void set_forget(base::Delegate<void(std::string_view)> forget) { forget_ = forget; }
@@ -203,7 +203,7 @@ class Service final : public net::AcceptHandler {
   std::unique_ptr<Console> own_console_;
   ServiceOptions options_;
   call::Target* target_;
-  call::RedisTarget* redis_target_ = nullptr;
+  call::Target* redis_target_ = nullptr;
   ClientLimit& process_limit_;
   std::shared_ptr<ClientLimit> listener_limit_;
   std::shared_ptr<ServiceStats> stats_;

@@ -301,9 +301,9 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
 Call& Session::begin_call() {
   Call& call = service_.context_.calls.acquire();
   call.sink = this;
-  call.started = service_.context_.loop.now();
-  call.lane = lane_;
-  call.client_fd = stream_->fd();
+  call.origin.started = service_.context_.loop.now();
+  call.origin.lane = lane_;
+  call.origin.client_fd = stream_->fd();
   queue_.push_back(call);
   ++inflight_;
   service_.stats_->inflight.add(1);

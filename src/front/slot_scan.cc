@@ -46,15 +46,12 @@ void SlotScan::start(Setup setup, call::Call& call) {
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its task holds it
 }
 
-void SlotScan::ask(call::RedisTarget& target) {
+void SlotScan::ask(call::Target& target) {
   static const redis::Command* const kScan = redis::find_command("scan");
   const std::string_view words[] = {"scan", cursor_, "count", kStepCount};
   std::string bytes;
   resp::append_request(words, bytes);
-  call::Call& call = setup_.calls.acquire();
-  call.sink = this;
-  call.started = call_.started;
-  call.lane = call_.lane;
+  call::Call& call = setup_.calls.acquire_child(call_, *this);
   call.redis_command = kScan->id;
   reply_.clear();
   target.send(call, redis::Request{.command = *kScan,
@@ -108,7 +105,7 @@ void SlotScan::go_on() {
     finish("-ERR kvferry: the slot has more keys than are kept\r\n");
   } else if (keys_.size() >= setup_.keys_max || (!is_first && cursor_ == "0")) {
     finish(setup_.compose(keys_));
-  } else if (call::RedisTarget* const target = setup_.target(); target != nullptr) {
+  } else if (call::Target* const target = setup_.target(); target != nullptr) {
     ask(*target);
   } else {
     finish("-UNAVAIL kvferry: the pool is not there any more\r\n");

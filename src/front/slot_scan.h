@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "net/loop.h"
 
 namespace kvferry::front {
@@ -31,7 +31,7 @@ class SlotScan final : public call::ReplySink {
     net::Loop& loop;
     call::CallPool& calls;
     /// Whom to ask; a reload may replace it in between, or leave none.
-    std::function<call::RedisTarget*()> target;
+    std::function<call::Target*()> target;
     std::uint32_t database = 0;
     /// Whether a key is in the slot.
     std::function<bool(std::string_view key)> is_wanted;
@@ -55,7 +55,7 @@ class SlotScan final : public call::ReplySink {
         task_(net::Task::Callback::to<&SlotScan::go_on>(this)) {}
 
   void go_on();
-  void ask(call::RedisTarget& target);
+  void ask(call::Target& target);
   /// Takes the keys of reply_. False: it is none.
   bool take_keys();
   void finish(std::string_view reply);

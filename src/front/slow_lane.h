@@ -5,17 +5,18 @@
 // Threads: one worker.
 #pragma once
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "front/resp_client.h"
 
 namespace kvferry::front {
 
-class SlowLane final : public call::RedisTarget {
+class SlowLane final : public call::Target {
  public:
+  using call::Target::send;
   explicit SlowLane(RespClient& client) : client_(client) {}
 
   /// For the request that comes next.
-  void lead_to(call::RedisTarget& target) { target_ = &target; }
+  void lead_to(call::Target& target) { target_ = &target; }
 
   void send(call::Call& call, const redis::Request& request) override {
     target_->send(call, request);
@@ -24,7 +25,7 @@ class SlowLane final : public call::RedisTarget {
 
  private:
   RespClient& client_;
-  call::RedisTarget* target_ = nullptr;
+  call::Target* target_ = nullptr;
 };
 
 }  // namespace kvferry::front

@@ -10,22 +10,22 @@
 #include <string_view>
 #include <vector>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 
 namespace kvferry::lua {
 
 class ChannelPools {
  public:
   /// Channels that begin with `beginning` are for `pool`. A later word about the same ones counts.
-  void put(std::string_view beginning, call::RedisTarget& pool);
+  void put(std::string_view beginning, call::Target& pool);
   /// The pool with the longest beginning of `channel`; null: none.
-  call::RedisTarget* find(std::string_view channel) const;
+  call::Target* find(std::string_view channel) const;
   bool is_empty() const { return entries_.empty(); }
 
  private:
   struct Entry {
     std::string beginning;
-    call::RedisTarget* pool;
+    call::Target* pool;
   };
   std::vector<Entry> entries_;  // The longest first.
 };

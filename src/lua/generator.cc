@@ -168,7 +168,7 @@ void Generator::acquire() {
     state_.names().add_generators(name_, 1);
     acquire_handles();
   }
-  pin();
+  pin_in_lua();
 }
 
 void Generator::acquire_handles() {
@@ -217,13 +217,13 @@ void Generator::drop_slots() {
   slots_.clear();
 }
 
-void Generator::pin() {
+void Generator::pin_in_lua() {
   state_.pin(this);
 }
 
 void Generator::count_active() {
   if (active_++ == 0 && acquired_ == 0) {
-    pin();
+    pin_in_lua();
   }
 }
 
@@ -364,7 +364,7 @@ bool Generator::run_plain(Call& call, const route::RedisAsk& ask) {
   if (plain.kind != PlainKind::Forward || !is_unwatched(plain.handle)) {
     return false;
   }
-  call::RedisTarget* const target = handles_[plain.handle].child.redis;
+  call::Target* const target = handles_[plain.handle].child.redis;
   if (target == nullptr) {
     return false;
   }
@@ -373,8 +373,7 @@ bool Generator::run_plain(Call& call, const route::RedisAsk& ask) {
   return true;
 }
 
-call::RedisTarget* Generator::next_redis(const redis::Command& /*command*/,
-                                         std::string_view /*key*/) {
+call::Target* Generator::next_redis(const redis::Command& /*command*/, std::string_view /*key*/) {
   const ScriptSlot::Plain plain = free_.empty() ? ScriptSlot::Plain{} : free_.back()->plain();
   return plain.kind == PlainKind::Forward ? handles_[plain.handle].child.redis : nullptr;
 }

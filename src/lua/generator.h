@@ -51,6 +51,7 @@ struct HandleTarget {
 
 class Generator final : public Hookable, public call::Target {
  public:
+  using call::Target::send;
   explicit Generator(WorkerState& state);
   ~Generator() override;
 
@@ -72,7 +73,7 @@ class Generator final : public Hookable, public call::Target {
   void run(call::Call& call, const memcache::Request& request) override;
   void run_redis(call::Call& call, const route::RedisAsk& ask) override;
   /// Where a function that only forwards does so.
-  call::RedisTarget* next_redis(const redis::Command& command, std::string_view key) override;
+  call::Target* next_redis(const redis::Command& command, std::string_view key) override;
   Passage passage(const memcache::Request& request) override;
   void acquire() override;
   void release() override;
@@ -118,7 +119,7 @@ class Generator final : public Hookable, public call::Target {
   void close();
   void drop_slots();
   void count_active();
-  void pin();
+  void pin_in_lua();
   void unpin_if_unused();
 
   WorkerState& state_;

@@ -37,20 +37,19 @@ class Hookable {
   virtual void run(call::Call& call, const memcache::Request& request) = 0;
   /// Runs what a client of Redis asks, with any number of keys.
   virtual void run_redis(call::Call& call, const route::RedisAsk& ask) = 0;
-  /// call::RedisTarget::join(). Where scripts decide, only they know where a transaction goes.
+  /// call::Target::join(). Where scripts decide, only they know where a transaction goes.
   virtual std::string_view join_redis(const redis::Request& /*request*/,
                                       call::BlockPlace& /*place*/) {
     return {};
   }
   /// Where a command leads first; null: only a script knows.
-  virtual call::RedisTarget* next_redis(const redis::Command& /*command*/,
-                                        std::string_view /*key*/) {
+  virtual call::Target* next_redis(const redis::Command& /*command*/, std::string_view /*key*/) {
     return nullptr;
   }
   /// No script decides where its requests go.
   virtual bool is_native() const { return false; }
   /// run_redis() as a target.
-  call::RedisTarget& redis() { return redis_; }
+  call::Target& redis() { return redis_; }
   /// Where the get of request.key, one of several keys, goes.
   virtual Passage passage(const memcache::Request& /*request*/) { return {}; }
   /// Attached to a command, or named by something that is.

@@ -27,6 +27,7 @@ constexpr std::string_view kNoExecRoute =
 /// What listeners of one tag send to.
 class Hooks::TagTarget final : public call::Target {
  public:
+  using call::Target::send;
   explicit TagTarget(Hooks& hooks)
       : hooks_(hooks),
         redis_(route::RedisDoor::Serve::to<&TagTarget::serve>(this),
@@ -60,12 +61,12 @@ class Hooks::TagTarget final : public call::Target {
   void set_table(const Table& table) { table_ = table; }
   const Table& table() const { return table_; }
   RedisHooks& redis_hooks() { return redis_hooks_; }
-  call::RedisTarget& redis() { return redis_; }
+  call::Target& redis() { return redis_; }
 
  private:
   void serve(Call& call, const route::RedisAsk& ask);
   std::string_view join(const redis::Request& request, call::BlockPlace& place);
-  call::RedisTarget* next(const redis::Command& command, std::string_view key);
+  call::Target* next(const redis::Command& command, std::string_view key);
 
   Hooks& hooks_;
   Table table_{};
@@ -74,7 +75,7 @@ class Hooks::TagTarget final : public call::Target {
 };
 
 void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
-  if (call::RedisTarget* const pool = hooks_.channel_pool_of(ask)) [[unlikely]] {
+  if (call::Target* const pool = hooks_.channel_pool_of(ask)) [[unlikely]] {
     hooks_.stats_.requests.add(1);
     ask.send(call, *pool);
     return;
@@ -121,9 +122,9 @@ std::string_view Hooks::TagTarget::join(const redis::Request& request, call::Blo
                                         : hooks_.redis_local_->join(request, place);
 }
 
-call::RedisTarget* Hooks::TagTarget::next(const redis::Command& command, std::string_view key) {
+call::Target* Hooks::TagTarget::next(const redis::Command& command, std::string_view key) {
   if (&command == &route::publish_command()) {
-    if (call::RedisTarget* const pool = hooks_.channels_.find(key)) {
+    if (call::Target* const pool = hooks_.channels_.find(key)) {
       return pool;
     }
   }
@@ -133,7 +134,7 @@ call::RedisTarget* Hooks::TagTarget::next(const redis::Command& command, std::st
 
 /// Where a script wants the messages of the channel that `ask` publishes to; null: it does not
 /// publish, or no script says.
-call::RedisTarget* Hooks::channel_pool_of(const route::RedisAsk& ask) const {
+call::Target* Hooks::channel_pool_of(const route::RedisAsk& ask) const {
   static const redis::Command* const kPublishToShard = redis::find_command("spublish");
   if (channels_.is_empty() || ask.is_block()) [[likely]] {
     return nullptr;
@@ -143,8 +144,8 @@ call::RedisTarget* Hooks::channel_pool_of(const route::RedisAsk& ask) const {
   return publishes && ask.request->args.size() > 1 ? channels_.find(ask.request->args[1]) : nullptr;
 }
 
-Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local,
-             call::RedisTarget* redis_local, ScriptStats& stats)
+Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, call::Target* redis_local,
+             ScriptStats& stats)
     : calls_(calls),
       local_(local),
       redis_local_(redis_local),
@@ -185,7 +186,7 @@ call::Target& Hooks::target(const std::string& tag) {
   return find_target(tag);
 }
 
-call::RedisTarget& Hooks::redis_target(const std::string& tag) {
+call::Target& Hooks::redis_target(const std::string& tag) {
   return find_target(tag).redis();
 }
 

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "call/call.h"
+#include "call/target.h"
 #include "lua/channel_pools.h"
 #include "lua/hookable.h"
 #include "lua/passed_gets.h"
@@ -52,7 +53,7 @@ struct RequestLimits {
 class Hooks {
  public:
   /// `redis_local`: the embedded store for clients of Redis; null: there is none.
-  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, call::RedisTarget* redis_local,
+  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, call::Target* redis_local,
         ScriptStats& stats);
   ~Hooks();
   Hooks(const Hooks&) = delete;
@@ -64,7 +65,7 @@ class Hooks {
   std::bitset<memcache::kCommandCount> keyless(const std::string& tag);
 
   /// For clients of Redis: their target, and what listeners have to know.
-  call::RedisTarget& redis_target(const std::string& tag);
+  call::Target& redis_target(const std::string& tag);
   const RedisHooks& redis_hooks(const std::string& tag);
 
   /// Puts staged hooks in force, in order; what they replace is released, what no hook of them
@@ -88,14 +89,14 @@ class Hooks {
 
   TagTarget& find_target(const std::string& tag);
   void rebuild();
-  call::RedisTarget* channel_pool_of(const route::RedisAsk& ask) const;
+  call::Target* channel_pool_of(const route::RedisAsk& ask) const;
   void send_each_key(call::Call& call, const redis::Request& request, Hookable& hook);
   void send_wide(call::Call& call, const memcache::Request& request, Hookable& hook,
                  call::Target& target);
 
   call::CallPool& calls_;
   call::Target& local_;
-  call::RedisTarget* redis_local_;
+  call::Target* redis_local_;
   ScriptStats& stats_;
   PassedGets passed_gets_;
   RequestLimits limits_;

@@ -67,8 +67,7 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   void run(call::Call& call, const memcache::Request& request) override;
   void run_redis(call::Call& call, const route::RedisAsk& ask) override;
   std::string_view join_redis(const redis::Request& request, call::BlockPlace& place) override;
-  call::RedisTarget* next_redis(const redis::Command& /*command*/,
-                                std::string_view /*key*/) override {
+  call::Target* next_redis(const redis::Command& /*command*/, std::string_view /*key*/) override {
     return &route_->redis();
   }
   bool is_native() const override { return true; }

@@ -171,7 +171,7 @@ void PlainForward::send(Call& call, const memcache::Request& request, call::Targ
   target.send(call, blanked.wire());
 }
 
-void PlainForward::send(Call& call, const route::RedisAsk& ask, call::RedisTarget& target) {
+void PlainForward::send(Call& call, const route::RedisAsk& ask, call::Target& target) {
   stats_.active.add(1);
   call.outer_sink = std::exchange(call.sink, this);
   ask.send(call, target);

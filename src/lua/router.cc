@@ -137,7 +137,7 @@ std::string_view Router::join_redis(const redis::Request& request, call::BlockPl
   return divider_.join(request, place);
 }
 
-call::RedisTarget* Router::find_way(const redis::Command& command, std::string_view key) {
+call::Target* Router::find_way(const redis::Command& command, std::string_view key) {
   const CommandMap* const entry = key.empty() ? nullptr : find_map(key);
   RedisHook hook = entry == nullptr ? RedisHook() : entry->redis.find(command);
   if (hook.target != nullptr && entry->stripper != nullptr) {
@@ -150,7 +150,7 @@ call::RedisTarget* Router::find_way(const redis::Command& command, std::string_v
   return found == nullptr ? nullptr : &found->redis();
 }
 
-void Router::list_ways(const redis::Command& command, std::vector<call::RedisTarget*>& targets) {
+void Router::list_ways(const redis::Command& command, std::vector<call::Target*>& targets) {
   const auto add = [&](Hookable* hook) {
     if (hook != nullptr && std::ranges::find(targets, &hook->redis()) == targets.end()) {
       targets.push_back(&hook->redis());

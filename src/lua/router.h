@@ -39,7 +39,7 @@ class RedisStripper {
  public:
   /// `hooks` outlives it.
   RedisStripper(std::string prefix, const RedisAttachments& hooks);
-  call::RedisTarget& target() { return door_; }
+  call::Target& target() { return door_; }
 
  private:
   void serve(call::Call& call, const route::RedisAsk& ask);
@@ -78,7 +78,7 @@ class Router final : public Hookable, private route::RedisWays {
   void run(call::Call& call, const memcache::Request& request) override;
   void run_redis(call::Call& call, const route::RedisAsk& ask) override;
   std::string_view join_redis(const redis::Request& request, call::BlockPlace& place) override;
-  call::RedisTarget* next_redis(const redis::Command& command, std::string_view key) override {
+  call::Target* next_redis(const redis::Command& command, std::string_view key) override {
     return find_way(command, key);
   }
   bool is_native() const override { return true; }
@@ -95,8 +95,8 @@ class Router final : public Hookable, private route::RedisWays {
   };
 
   // route::RedisWays
-  call::RedisTarget* find_way(const redis::Command& command, std::string_view key) override;
-  void list_ways(const redis::Command& command, std::vector<call::RedisTarget*>& targets) override;
+  call::Target* find_way(const redis::Command& command, std::string_view key) override;
+  void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) override;
 
   const CommandMap* find_map(std::string_view key) const;
   Hookable* select(const memcache::Request& request) const;

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "call/call.h"
+#include "call/target.h"
 #include "lua/boxes.h"
 #include "lua/plain_function.h"
 #include "lua/stack.h"
@@ -32,6 +33,7 @@ class WorkerState;
 
 class ScriptSlot final : public call::Target, private route::ContextHost {
  public:
+  using call::Target::send;
   /// `children` holds a slot for each handle whose target is a generator.
   ScriptSlot(Generator& generator, std::vector<std::unique_ptr<ScriptSlot>> children);
   ~ScriptSlot() override;
@@ -53,7 +55,7 @@ class ScriptSlot final : public call::Target, private route::ContextHost {
   /// Runs a request. As a target it serves its parent's handle.
   void send(call::Call& call, const memcache::Request& request) override;
   /// The same for what clients of Redis ask.
-  call::RedisTarget& redis() { return redis_; }
+  call::Target& redis() { return redis_; }
 
   /// Set by the generator: the request counts as one that a client has under way.
   bool is_counted = false;

@@ -164,7 +164,7 @@ int set_channel_pool(lua_State* lua) {
   const std::string_view beginning =
       lua_isnil(lua, 1) != 0 ? std::string_view() : check_text(lua, 1);
   const void* const box = luaL_testudata(lua, 2, kPoolType);
-  call::RedisTarget* const pool =
+  call::Target* const pool =
       box == nullptr ? nullptr : static_cast<const PoolBox*>(box)->child.redis;
   if (pool == nullptr) {
     return raise(lua, "mcp.channel_pool: needs a pool of Redis servers, or mcp.internal_handler");

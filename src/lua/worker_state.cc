@@ -192,8 +192,7 @@ void WorkerState::stage(lua_State* lua, StagedRedisHook hook) {
   staged_refs_.push_back(luaL_ref(lua, LUA_REGISTRYINDEX));
 }
 
-void WorkerState::stage_channels(lua_State* lua, std::string_view beginning,
-                                 call::RedisTarget& pool) {
+void WorkerState::stage_channels(lua_State* lua, std::string_view beginning, call::Target& pool) {
   staged_channels_.put(beginning, pool);
   staged_channel_refs_.push_back(luaL_ref(lua, LUA_REGISTRYINDEX));
 }

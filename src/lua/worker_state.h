@@ -18,6 +18,7 @@
 
 #include "base/result.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "lua/config_value.h"
 #include "lua/constants.h"
 #include "lua/generator.h"
@@ -105,7 +106,7 @@ class PoolMaker {
   /// The pool of memcached servers of this name, and that of Redis servers; both live as long as
   /// the worker.
   virtual call::Target& find_pool(const std::string& name) = 0;
-  virtual call::RedisTarget& find_redis_pool(const std::string& name) = 0;
+  virtual call::Target& find_redis_pool(const std::string& name) = 0;
   /// The ring of the process, for requests of its protocol at `levels`; it lives as long as the
   /// worker. Asked only where ConfigHost::find_pool() has told of one.
   virtual route::RouteChild find_ring(bool /*is_redis*/, const cluster::LevelOverride& /*levels*/) {
@@ -136,6 +137,7 @@ class RedisClients {
 /// The local cache as scripts see it.
 class LocalTarget final : public call::Target {
  public:
+  using call::Target::send;
   explicit LocalTarget(call::Target& store) : store_(store) {}
   void send(call::Call& call, const memcache::Request& request) override;
 
@@ -162,7 +164,7 @@ class WorkerState final : private ConfigObjects {
     route::NearStores* near_stores = nullptr;
     route::WriteGenerations* writes = nullptr;
     // For clients of Redis; null: there are none, or nothing is known of them.
-    call::RedisTarget* redis_local = nullptr;
+    call::Target* redis_local = nullptr;
     const RedisClients* redis_clients = nullptr;
   };
   explicit WorkerState(const Setup& setup);
@@ -250,7 +252,7 @@ class WorkerState final : private ConfigObjects {
   void stage(lua_State* lua, StagedHook hook);
   void stage(lua_State* lua, StagedRedisHook hook);
   /// The same for the pool at the top of the stack, which is to have channels that begin so.
-  void stage_channels(lua_State* lua, std::string_view beginning, call::RedisTarget& pool);
+  void stage_channels(lua_State* lua, std::string_view beginning, call::Target& pool);
 
   /// Remembers the userdata at the top of the stack under `object`, without keeping it alive.
   void register_object(lua_State* lua, const void* object) const;

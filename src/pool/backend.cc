@@ -40,11 +40,11 @@ std::uint32_t Backend::now_ms() const {
 
 Link& Backend::link_for(const Call& call) {
   for (const auto& link : aside_) {
-    if (link->has_lane(call.lane)) {
+    if (link->has_lane(call.origin.lane)) {
       return *link;
     }
   }
-  return usual_link(call.lane);
+  return usual_link(call.origin.lane);
 }
 
 Link* Backend::admit(const Call& call, Failure& why) {
@@ -407,7 +407,7 @@ void Backend::on_link_stalled(Link& link) {
 }
 
 void Backend::ask_again(Call& call, std::string_view request) {
-  Link& link = usual_link(call.lane);
+  Link& link = usual_link(call.origin.lane);
   if (const auto refusal = link.admit()) {
     refuse(call, Failure{.kind = *refusal, .error = 0, .may_have_run = true});
     return;

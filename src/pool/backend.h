@@ -1,10 +1,10 @@
 // Backend: one remote server of a pool, as one worker sees it: its links, its limits, what becomes
 // of its failures.
 //
-// Shared links carry everything but streamed requests; a session keeps to one of them (call.lane),
-// so its requests run in order. When a client that does not read blocks a shared link, the link is
-// set aside: a fresh one takes its place, and only lanes that still have calls outstanding on the
-// old one stay there.
+// Shared links carry everything but streamed requests; a session keeps to one of them
+// (call.origin.lane), so its requests run in order. When a client that does not read blocks a
+// shared link, the link is set aside: a fresh one takes its place, and only lanes that still have
+// calls outstanding on the old one stay there.
 //
 // A server that was lost is waited for: for restart_wait calls are queued instead of being refused,
 // so a quick restart is a delay and no error.

@@ -17,10 +17,7 @@ void Broadcast::start(call::CallPool& calls, Call& parent,
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself
   auto* const broadcast = new Broadcast(calls, parent, backends.size() + 1);
   for (const auto& backend : backends) {
-    Call& call = calls.acquire();
-    call.sink = broadcast;
-    call.started = parent.started;
-    call.lane = parent.lane;
+    Call& call = calls.acquire_child(parent, *broadcast);
     call.command = parent.command;
     call.reply_kind = memcache::ReplyKind::Line;
     backend->forward(call, bytes);

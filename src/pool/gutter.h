@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "protocol/memcache/request.h"
 
 namespace kvferry::pool {

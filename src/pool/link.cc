@@ -298,7 +298,7 @@ void Link::shut(FailureKind kind) {
 
 bool Link::has_lane(std::uint64_t lane) const {
   for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
-    if (call->lane == lane) {
+    if (call->origin.lane == lane) {
       return true;
     }
   }

@@ -174,7 +174,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   std::uint32_t count_lane(std::uint64_t lane) const {
     std::uint32_t count = 0;
     for (const call::Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
-      count += call->lane == lane ? 1 : 0;
+      count += call->origin.lane == lane ? 1 : 0;
     }
     return count;
   }

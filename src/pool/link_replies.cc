@@ -210,7 +210,7 @@ void Link::on_call_answered(Call& call) {
   answered_to_ = call.written_to;
   stats_.inflight.sub(1);
   if (is_timed_) [[likely]] {
-    stats_.latency.record(loop_.now() - call.started);
+    stats_.latency.record(loop_.now() - call.origin.started);
   }
   note_reply();
 }

@@ -14,6 +14,7 @@
 
 #include "base/result.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "pool/mcp_backends.h"
 #include "pool/mcp_options.h"
 
@@ -25,6 +26,7 @@ base::Result<std::shared_ptr<const Placement>> place_mcp_pool(const McpPoolOptio
 
 class McpPool final : public call::Target {
  public:
+  using call::Target::send;
   /// Connections are opened, or shared, by this. Where options.placed is null the pool makes a
   /// placement of its own; one that cannot be made is like a pool without backends.
   McpPool(std::shared_ptr<const McpPoolOptions> options, McpBackends& backends);

@@ -125,7 +125,7 @@ void McpFarEnd::send(const std::vector<McpRemoteRequest>& requests) {
     slots_[slot].id = request.id;
     Call& call = setup_.calls.acquire();
     call.sink = this;
-    call.started = setup_.loop.now();
+    call.origin.started = setup_.loop.now();
     call.owner_index = slot;
     call.reply_count = request.reply_count;
     call.is_wide = request.is_wide;

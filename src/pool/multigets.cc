@@ -56,13 +56,9 @@ MultiGet& MultiGets::make(Call& parent, std::size_t text_bytes, std::size_t part
 
 void MultiGets::fill(MultiGet& multiget, Call& parent) {
   for (std::uint16_t i = 0; i < multiget.part_count_; ++i) {
-    Call& call = calls_.acquire();
-    call.sink = &multiget;
-    call.started = parent.started;
-    call.lane = parent.lane;
+    Call& call = calls_.acquire_child(parent, multiget);
     call.command = parent.command;
     call.reply_kind = parent.reply_kind;
-    call.client_fd = parent.client_fd;
     call.owner_index = i;
     multiget.parts_[i].call = &call;
   }

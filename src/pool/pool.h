@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "call/call.h"
+#include "call/target.h"
 #include "net/loop.h"
 #include "pool/backend.h"
 #include "pool/gutter.h"
@@ -28,6 +29,7 @@ namespace kvferry::pool {
 
 class Pool final : public call::Target {
  public:
+  using call::Target::send;
   Pool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot);
   ~Pool() override;
 

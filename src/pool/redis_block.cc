@@ -110,12 +110,8 @@ void RedisBlock::write(const Block& block, bool has_select) {
 }
 
 void RedisBlock::send(std::uint32_t replies) {
-  Call& call = context_.calls.acquire();
+  Call& call = context_.calls.acquire_child(*parent_, *this);
   call_ = &call;
-  call.sink = this;
-  call.started = parent_->started;
-  call.lane = parent_->lane;
-  call.client_fd = parent_->client_fd;
   call.reply_count = left_ = total_ = replies;
   link_.commit(call);
 }

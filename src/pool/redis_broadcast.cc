@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "pool/failure_text.h"
 #include "pool/merge_text.h"
 #include "pool/redis_merge.h"
@@ -56,13 +56,9 @@ void RedisBroadcast::send(Call& parent, const Request& request) {
   left_ = backends.size() + 1;
   context_.loop.timers().arm(timer_, context_.loop.now() + options().redis.broadcast_timeout);
   for (std::size_t i = 0; i < backends.size(); ++i) {
-    Call& call = context_.calls.acquire();
-    call.sink = this;
-    call.started = parent.started;
-    call.lane = parent.lane;
+    Call& call = context_.calls.acquire_child(parent, *this);
     call.command = parent.command;
     call.redis_command = parent.redis_command;
-    call.client_fd = parent.client_fd;
     call.owner_index = static_cast<std::uint32_t>(i);
     Backend& lane = is_urgent ? backends[i]->control_lane(request.version)
                               : backends[i]->lane(request.version, request.database);

@@ -35,7 +35,7 @@ bool may_write(const redis::Command& command) {
 class ShortLife final : public call::ReplySink {
  public:
   struct Way {
-    call::RedisTarget& target;
+    call::Target& target;
     base::Millis ttl;
     resp::Version version;
     std::uint32_t database;
@@ -61,7 +61,7 @@ class ShortLife final : public call::ReplySink {
     write_ = nullptr;
     left_ = 1;
     // First, since a store that answers at once says its next words where it has said these.
-    const std::uint64_t lane = call.lane;
+    const std::uint64_t lane = call.origin.lane;
     const Flow flow = sink.on_reply(call, part);
     for (std::size_t i = 0; i < keys_.size(); ++i) {
       shorten(lane, i, true);
@@ -94,8 +94,8 @@ class ShortLife final : public call::ReplySink {
     resp::append_request(words, bytes);
     Call& call = context_.calls.acquire();
     call.sink = this;
-    call.started = context_.loop.now();
-    call.lane = lane;
+    call.origin.started = context_.loop.now();
+    call.origin.lane = lane;
     call.redis_command = pexpire.id;
     call.owner_index = static_cast<std::uint32_t>(index) | (is_conditional ? 0 : kPlain);
     ++left_;
@@ -112,7 +112,7 @@ class ShortLife final : public call::ReplySink {
       return;
     }
     const std::uint32_t index = call.owner_index;
-    const std::uint64_t lane = call.lane;
+    const std::uint64_t lane = call.origin.lane;
     context_.calls.release(call);
     if (part.bytes.starts_with("-ERR") && (index & kPlain) == 0) {
       shorten(lane, index, false);

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "base/clock.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "pool/pool_context.h"
 #include "protocol/redis_commands/request.h"
 
@@ -21,7 +21,7 @@ class RedisGutter {
   explicit RedisGutter(const PoolContext& context) : context_(context) {}
 
   /// Null: there is none. It outlives this, or is replaced.
-  void lead_to(call::RedisTarget* target, base::Millis ttl) {
+  void lead_to(call::Target* target, base::Millis ttl) {
     target_ = target;
     ttl_ = ttl;
   }
@@ -32,7 +32,7 @@ class RedisGutter {
 
  private:
   PoolContext context_;
-  call::RedisTarget* target_ = nullptr;
+  call::Target* target_ = nullptr;
   base::Millis ttl_{0};
 };
 

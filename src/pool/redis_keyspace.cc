@@ -77,7 +77,7 @@ void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done don
   for (const auto& backend : kept.list()) {
     Call& call = context.calls.acquire();
     call.sink = asker;
-    call.started = loop.now();
+    call.origin.started = loop.now();
     call.redis_command = kInfo;
     ++asker->left_;
     backend->control_lane(resp::Version::Two).forward(call, kInfoKeyspaceRequest);

@@ -80,14 +80,10 @@ void RedisLift::start_upload(const PoolContext& context, Backend& lane, Call& ca
 }
 
 Call& RedisLift::start() {
-  Call& call = context_.calls.acquire();
+  Call& call = context_.calls.acquire_child(parent_, *this);
   call_ = &call;
-  call.sink = this;
-  call.started = parent_.started;
-  call.lane = parent_.lane;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
-  call.client_fd = parent_.client_fd;
   parent_.source = this;
   return call;
 }

@@ -29,10 +29,11 @@ namespace kvferry::pool {
 class RedisLogins;
 
 class RedisLogin final : public call::RedisLogin,
-                         public call::RedisTarget,
+                         public call::Target,
                          public call::ReplySource,
                          private PoolEvents {
  public:
+  using call::Target::send;
   enum class Phase : std::uint8_t { Resting, Open, Over };
 
   RedisLogin(RedisLogins& home, const PoolContext& context, std::string user, std::string password);
@@ -57,9 +58,9 @@ class RedisLogin final : public call::RedisLogin,
   void end();
 
   // call::RedisLogin
-  call::RedisTarget& target() override { return *this; }
+  call::Target& target() override { return *this; }
 
-  // call::RedisTarget
+  // call::Target
   void send(call::Call& call, const redis::Request& request) override;
   void execute(call::Call& call, const redis::Block& block) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override {

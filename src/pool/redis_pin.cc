@@ -81,7 +81,7 @@ void RedisPin::write(Call& call, std::string_view bytes) {
 void RedisPin::say(Errand errand, std::string_view bytes) {
   Call& call = context_.calls.acquire();
   call.sink = this;
-  call.started = context_.loop.now();
+  call.origin.started = context_.loop.now();
   call.owner_index = static_cast<std::uint32_t>(errand);
   write(call, bytes);
 }

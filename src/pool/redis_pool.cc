@@ -411,7 +411,8 @@ void RedisPool::send_to(std::uint32_t index, Call& call, const Request& request)
   Backend& lane = backends()[index]->lane(request.version, request.database);
   call.answerer = lane.answerer();  // Another call may travel in its place.
   if (!request.is_complete() || (request.bytes.size() >= call::kApartBytesMin &&
-                                 options().sends_large_apart && !call.is_unawaited)) [[unlikely]] {
+                                 options().sends_large_apart && !call.origin.is_unawaited))
+      [[unlikely]] {
     upload(lane, call, request);
     return;
   }

@@ -34,7 +34,7 @@
 #include <vector>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
 #include "pool/redis_backend.h"
@@ -55,8 +55,9 @@ namespace kvferry::pool {
 
 class RedisLogins;
 
-class RedisPool final : public call::RedisTarget {
+class RedisPool final : public call::Target {
  public:
+  using call::Target::send;
   using Backends = KeptBackends<RedisBackend>::List;
 
   RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot);
@@ -87,10 +88,10 @@ class RedisPool final : public call::RedisTarget {
 
   /// What serves the keys of backends that are down (on_down: pool), or null. It outlives this, or
   /// is replaced.
-  void set_gutter(call::RedisTarget* gutter);
+  void set_gutter(call::Target* gutter);
   /// The same backends over connections that carry slow requests only (slow_lane); null: there are
   /// none. A client may have nothing else outstanding while one of its requests is there.
-  call::RedisTarget* slow_lane() const { return slow_lane_.get(); }
+  call::Target* slow_lane() const { return slow_lane_.get(); }
 
   /// Tells `done` the lines of INFO keyspace of all backends together; see redis_keyspace.h.
   void count_keys(std::function<void(std::string_view lines)> done);

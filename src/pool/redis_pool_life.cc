@@ -61,7 +61,7 @@ void RedisPool::follow_slow_lane() {
   }
 }
 
-void RedisPool::set_gutter(call::RedisTarget* gutter) {
+void RedisPool::set_gutter(call::Target* gutter) {
   gutter_.lead_to(gutter, options().gutter.ttl);
   if (slow_lane_ != nullptr) {
     slow_lane_->set_gutter(gutter);

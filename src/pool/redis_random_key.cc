@@ -36,13 +36,9 @@ void RedisRandomKey::ask() {
     call::answer(parent, line, ReplyCode::ServerError);
     return;
   }
-  Call& call = context_.calls.acquire();
+  Call& call = context_.calls.acquire_child(parent_, *this);
   call_ = &call;
-  call.sink = this;
-  call.started = parent_.started;
-  call.lane = parent_.lane;
   call.redis_command = parent_.redis_command;
-  call.client_fd = parent_.client_fd;
   parent_.source = this;
   --left_;
   RedisBackend& backend = *kept_.list()[(first_ + left_) % count];

@@ -95,14 +95,10 @@ void RedisScan::send(std::uint32_t backend, const Request& request) {
   words[1] = cursor;
   std::string bytes;
   resp::append_request(words, bytes);
-  Call& call = context_.calls.acquire();
+  Call& call = context_.calls.acquire_child(parent_, *this);
   call_ = &call;
-  call.sink = this;
-  call.started = parent_.started;
-  call.lane = parent_.lane;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
-  call.client_fd = parent_.client_fd;
   kept_.list()[backend]->lane(request.version, request.database).forward(call, bytes);
 }
 

@@ -32,15 +32,11 @@ void RedisScriptCall::ask(Link& link, const Body& body) {
   }
   write(request_);
   lane_.stats().bytes_sent.add(bytes);
-  Call& call = home_.context_.calls.acquire();
+  Call& call = home_.context_.calls.acquire_child(parent_, *this);
   call_ = &call;
   link_ = &link;
-  call.sink = this;
-  call.started = parent_.started;
-  call.lane = parent_.lane;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
-  call.client_fd = parent_.client_fd;
   call.reply_count = left_ = has_load_ ? 2 : 1;
   parent_.source = this;
   home_.asked_.push_back(*this);

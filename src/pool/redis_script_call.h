@@ -46,12 +46,12 @@ class RedisScriptCall final : public call::ReplySink,
 
   const ScriptDigest& digest() const { return digest_; }
   bool is_like(const RedisScriptCall& other) const {
-    return link_ == other.link_ && parent_.lane == other.parent_.lane;
+    return link_ == other.link_ && parent_.origin.lane == other.parent_.origin.lane;
   }
   /// The server was given the script, and does not have it all the same.
   bool was_loaded() const { return is_loaded_; }
   /// Calls of the client that wait at the link.
-  std::uint32_t later_calls() const { return link_->count_lane(parent_.lane); }
+  std::uint32_t later_calls() const { return link_->count_lane(parent_.origin.lane); }
   /// SCRIPT LOAD was written to `link` with it, and is not answered.
   bool loads(const ScriptDigest& digest, const Link& link) const {
     return has_load_ && link_ == &link && digest_ == digest;

@@ -87,15 +87,10 @@ RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge
   split.key_count_ = static_cast<std::uint32_t>(places_.size());
   split.part_count_ = split.parts_left_ = static_cast<std::uint32_t>(part_count);
   for (std::uint32_t i = 0; i < split.part_count_; ++i) {
-    Call& call = calls_.acquire();
-    call.sink = &split;
-    call.started = parent.started;
-    call.lane = parent.lane;
-    call.is_unawaited = parent.is_unawaited;
+    Call& call = calls_.acquire_child(parent, split);
     call.command = parent.command;
     call.redis_command = parent.redis_command;
     call.reply_kind = parent.reply_kind;
-    call.client_fd = parent.client_fd;
     call.owner_index = i;
     split.parts_[i].call = &call;
     split.parts_[i].shard = backend_of_part_[i];
@@ -152,7 +147,7 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
   Call& call = *split.parts_[index].call;
   Backend& lane = kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
   if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart &&
-      !call.is_unawaited) [[unlikely]] {
+      !call.origin.is_unawaited) [[unlikely]] {
     base::ByteChain bytes;
     write_part(split, index, request,
                [&](std::string_view piece) { bytes.append(loop_.blocks(), piece); });

@@ -19,15 +19,11 @@ void RedisUpload::start(const PoolContext& context, Backend& lane, Call& parent,
                         base::ByteChain request) {
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
   auto* const upload = new RedisUpload(context, parent, std::move(request));
-  Call& call = context.calls.acquire();
+  Call& call = context.calls.acquire_child(parent, *upload);
   upload->call_ = &call;
-  call.sink = upload;
   call.body_source = upload;
-  call.started = parent.started;
-  call.lane = parent.lane;
   call.command = parent.command;
   call.redis_command = parent.redis_command;
-  call.client_fd = parent.client_fd;
   parent.source = upload;
   const std::string head(upload->rest_.front());
   upload->rest_.consume(head.size());

@@ -6,7 +6,7 @@
 #include <span>
 #include <utility>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "pool/merge_text.h"
 #include "pool/redis_merge.h"
 #include "protocol/redis_commands/command_table.h"
@@ -88,12 +88,8 @@ void RedisWait::send(Call& call, const Request& request) {
 }
 
 void RedisWait::ask(std::size_t index, const Request& request, bool is_ping) {
-  Call& call = context_.calls.acquire();
-  call.sink = this;
-  call.started = parent_->started;
-  call.lane = parent_->lane;
+  Call& call = context_.calls.acquire_child(*parent_, *this);
   call.redis_command = parent_->redis_command;
-  call.client_fd = parent_->client_fd;
   call.owner_index = is_ping ? kPingTag : static_cast<std::uint32_t>(index);
   pins_[index]->send(call, request);
 }

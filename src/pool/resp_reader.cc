@@ -1,6 +1,6 @@
 #include "pool/resp_reader.h"
 
-#include "call/redis_target.h"
+#include "call/target.h"
 
 namespace kvferry::pool {
 

@@ -27,7 +27,7 @@ SentRequests::SentRequests(Protocol protocol, const Call* front, std::uint64_t b
     kinds_.push_back(repeatable(protocol, *call, bytes.substr(0, size)));
     bytes.remove_prefix(size);
     if (kinds_.back() != Repeatable::Read) {
-      last_writes_[call->lane] = kinds_.size();
+      last_writes_[call->origin.lane] = kinds_.size();
     }
   }
 }

@@ -23,7 +23,7 @@ class StandIns final : public call::ReplySink {
     call.redis_command = moved.redis_command;
     call.is_wide = moved.is_wide;
     call.reply_count = moved.reply_count;
-    call.started = moved.started;
+    call.origin.started = moved.origin.started;
     call.written_to = moved.written_to;
     call.sent_at_ms = moved.sent_at_ms;
     return call;

@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "protocol/memcache/reply.h"
 #include "protocol/resp/reply_writer.h"
 #include "route/redis_on_cache.h"

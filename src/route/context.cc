@@ -52,9 +52,9 @@ Context::~Context() {
 
 void Context::begin(const Call& client, const RedisSession& session) {
   session_ = session;
-  lane_ = client.lane;
-  is_unawaited_ = client.is_unawaited;
-  client_fd_ = client.client_fd;
+  lane_ = client.origin.lane;
+  is_unawaited_ = client.origin.is_unawaited;
+  client_fd_ = client.origin.client_fd;
   has_ended_ = false;
   ++serial_;
 }
@@ -107,9 +107,9 @@ Call& Context::make_call(std::uint32_t index) {
   const Handle& handle = at(index);
   Call& call = calls_.acquire();
   call.sink = this;
-  call.started = handle.sent_at;
-  call.lane = lane_;
-  call.client_fd = client_fd_;
+  call.origin.started = handle.sent_at;
+  call.origin.lane = lane_;
+  call.origin.client_fd = client_fd_;
   call.owner_index = index;
   call.shared_request = handle.request;
   return call;
@@ -130,7 +130,7 @@ void Context::send_other(std::uint32_t index) {
     handle.request->redis()->set_session(session_);
     const RedisAsk ask = handle.request->redis()->ask();
     call.redis_command = ask.command().id;
-    call.is_unawaited = is_unawaited_ || !wait_.is_for_all;
+    call.origin.is_unawaited = is_unawaited_ || !wait_.is_for_all;
     ask.send(call, *handle.redis);
   }
 }

@@ -21,6 +21,7 @@
 
 #include "base/clock.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "net/loop.h"
 #include "net/timer.h"
 #include "route/redis_ask.h"
@@ -131,7 +132,7 @@ class Context final : public call::ReplySink {
     bool is_redis = false;   // Its request and its reply are of Redis.
     ResultClass result_class = ResultClass::None;
     RouteReply reply;
-    call::RedisTarget* redis = nullptr;
+    call::Target* redis = nullptr;
   };
   struct Wait {
     enum class Kind : std::uint8_t { None, Handle, Count, Sleep };

@@ -1,6 +1,6 @@
 // Mutators that write commands and replies of Redis.
 #include "base/line_end.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/integer.h"
 #include "route/mutator.h"

@@ -55,7 +55,7 @@ std::string_view NativeRoute::join(const redis::Request& request, call::BlockPla
   return has_child ? children().front().redis->join(request, place) : std::string_view();
 }
 
-call::RedisTarget* NativeRoute::next(const redis::Command& /*command*/, std::string_view /*key*/) {
+call::Target* NativeRoute::next(const redis::Command& /*command*/, std::string_view /*key*/) {
   return children().empty() ? nullptr : children().front().redis;
 }
 

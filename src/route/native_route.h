@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "call/call.h"
+#include "call/target.h"
 #include "net/loop.h"
 #include "route/redis_ask.h"
 #include "route/route_child.h"
@@ -62,6 +63,7 @@ inline constexpr std::string_view kNoAnswerLine =
 
 class NativeRoute : public call::Target {
  public:
+  using call::Target::send;
   explicit NativeRoute(RouteSetup setup)
       : setup_(std::move(setup)),
         redis_(RedisDoor::Serve::to<&NativeRoute::serve>(this),
@@ -83,18 +85,18 @@ class NativeRoute : public call::Target {
   }
 
   /// What clients of Redis are to send to.
-  call::RedisTarget& redis() { return redis_; }
+  call::Target& redis() { return redis_; }
   /// As the child of another route, or of a tree.
   RouteChild as_child() { return {.target = this, .is_route = true, .redis = &redis_}; }
 
  protected:
   /// Answers a client of Redis.
   virtual void serve(call::Call& call, const RedisAsk& ask) = 0;
-  /// call::RedisTarget::join(): a transaction must fit the first child, unless said otherwise.
+  /// call::Target::join(): a transaction must fit the first child, unless said otherwise.
   virtual std::string_view join(const redis::Request& request, call::BlockPlace& place);
 
   /// Where `command` with `key` leads first; null: it is answered here.
-  virtual call::RedisTarget* next(const redis::Command& command, std::string_view key);
+  virtual call::Target* next(const redis::Command& command, std::string_view key);
 
   net::Loop& loop() const { return setup_.loop; }
   call::CallPool& calls() const { return setup_.calls; }

@@ -16,7 +16,7 @@ call::Explanation RedisDoor::explain(const redis::Request& request) {
   redis::find_keys(request.command, request.args, request.arg_count, keys);
   const std::string_view key =
       keys.is_empty() ? std::string_view() : request.args[keys.all().front().index];
-  call::RedisTarget* const target = next_ ? next_(request.command, key) : nullptr;
+  call::Target* const target = next_ ? next_(request.command, key) : nullptr;
   if (target != nullptr) {
     return target->explain(request);
   }
@@ -29,21 +29,21 @@ call::RedisPinPtr RedisDoor::pin(call::Call& call, const redis::Request& request
       use == call::PinUse::Transaction ? exec_command() : request.command;
   redis::KeyPlaces keys;
   redis::find_keys(request.command, request.args, request.arg_count, keys);
-  call::RedisTarget* target = next_ && keys.is_empty() ? next_(command, {}) : nullptr;
+  call::Target* target = next_ && keys.is_empty() ? next_(command, {}) : nullptr;
   for (std::size_t i = 0; next_ && i < keys.size(); ++i) {
-    call::RedisTarget* const way = next_(command, request.args[keys.all()[i].index]);
+    call::Target* const way = next_(command, request.args[keys.all()[i].index]);
     if (i != 0 && way != target) {
       answer_redis_error(call, kApartError);
       return nullptr;
     }
     target = way;
   }
-  return target == nullptr ? call::RedisTarget::pin(call, request, use)
+  return target == nullptr ? call::Target::pin(call, request, use)
                            : target->pin(call, request, use);
 }
 
 call::SubscriptionHub* RedisDoor::hub(std::string_view channel) {
-  call::RedisTarget* const target = next_ ? next_(publish_command(), channel) : nullptr;
+  call::Target* const target = next_ ? next_(publish_command(), channel) : nullptr;
   return target == nullptr ? nullptr : target->hub(channel);
 }
 

@@ -1,5 +1,5 @@
 // RedisAsk: what a client of Redis asks of a route: one command, or a transaction. RedisDoor: the
-// RedisTarget that a route is to its callers.
+// Target that a route is to its callers.
 //
 // To routes a transaction is one command, EXEC: it writes, and its key is the first one in it.
 //
@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "base/delegate.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "protocol/redis_commands/command.h"
 #include "protocol/redis_commands/request.h"
 
@@ -59,7 +59,7 @@ struct RedisAsk {
                ? RedisSession{request->version, request->database, request->client_id}
                : RedisSession{block->version, block->database, block->client_id};
   }
-  void send(call::Call& call, call::RedisTarget& target) const {
+  void send(call::Call& call, call::Target& target) const {
     if (request != nullptr) [[likely]] {
       target.send(call, *request);
     } else {
@@ -68,15 +68,16 @@ struct RedisAsk {
   }
 };
 
-/// Hands what comes to a RedisTarget to functions of the object that it belongs to.
-class RedisDoor final : public call::RedisTarget {
+/// Hands what comes to a Target to functions of the object that it belongs to.
+class RedisDoor final : public call::Target {
  public:
+  using call::Target::send;
   using Serve = base::Delegate<void(call::Call&, const RedisAsk&)>;
   using Join = base::Delegate<std::string_view(const redis::Request&, call::BlockPlace&)>;
   /// Where a command with a key, or without one, leads from here; null: nowhere.
-  using Next = base::Delegate<call::RedisTarget*(const redis::Command&, std::string_view)>;
+  using Next = base::Delegate<call::Target*(const redis::Command&, std::string_view)>;
 
-  /// `join` is that of call::RedisTarget; none: everything may be part of a transaction. `next`:
+  /// `join` is that of call::Target; none: everything may be part of a transaction. `next`:
   /// where explain() and hub() look; none: requests end here.
   explicit RedisDoor(Serve serve, Join join = {}, Next next = {})
       : serve_(serve), join_(join), next_(next) {}

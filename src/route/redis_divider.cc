@@ -11,7 +11,7 @@
 namespace kvferry::route {
 
 using call::Call;
-using call::RedisTarget;
+using call::Target;
 using redis::Routing;
 
 namespace {
@@ -27,7 +27,7 @@ bool is_divisible(const redis::Request& request) {
 
 }  // namespace
 
-void RedisDivider::send_to(RedisTarget* target, Call& call, const RedisAsk& ask) {
+void RedisDivider::send_to(Target* target, Call& call, const RedisAsk& ask) {
   if (target == nullptr) {
     answer_redis_error(call, kNoRedisRouteError);
   } else {
@@ -64,7 +64,7 @@ void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
   const auto way_of = [&](const redis::KeyPlace& place) {
     return ways_.find_way(request.command, request.args[place.index]);
   };
-  RedisTarget* const first = way_of(keys_.all().front());
+  Target* const first = way_of(keys_.all().front());
   const bool is_one = std::ranges::all_of(
       keys_.all().subspan(1), [&](const redis::KeyPlace& place) { return way_of(place) == first; });
   if (is_one) {
@@ -79,7 +79,7 @@ void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
 void RedisDivider::send_apart(Call& call, const redis::Request& request) {
   std::vector<RedisParts::Way> parts;
   for (std::uint32_t i = 0; i < keys_.size(); ++i) {
-    RedisTarget* const target = ways_.find_way(request.command, request.args[keys_.all()[i].index]);
+    Target* const target = ways_.find_way(request.command, request.args[keys_.all()[i].index]);
     if (target == nullptr) {
       answer_redis_error(call, kNoRedisRouteError);
       return;
@@ -94,7 +94,7 @@ void RedisDivider::send_apart(Call& call, const redis::Request& request) {
 }
 
 void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
-  std::vector<RedisTarget*> targets;
+  std::vector<Target*> targets;
   ways_.list_ways(request.command, targets);
   if (targets.size() < 2) {
     send_to(targets.empty() ? nullptr : targets.front(), call, RedisAsk(request));
@@ -106,16 +106,16 @@ void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
   }
   std::vector<RedisParts::Way> parts;
   parts.reserve(targets.size());
-  for (RedisTarget* const target : targets) {
+  for (Target* const target : targets) {
     parts.push_back({.target = target});
   }
   RedisParts::start(calls_, call, request, std::move(parts));
 }
 
-std::string_view RedisDivider::find_one_way(const redis::Request& request, RedisTarget*& way) {
+std::string_view RedisDivider::find_one_way(const redis::Request& request, Target*& way) {
   redis::find_keys(request.command, request.args, request.arg_count, keys_);
   for (const redis::KeyPlace& key : keys_.all()) {
-    RedisTarget* const target = ways_.find_way(exec_command(), request.args[key.index]);
+    Target* const target = ways_.find_way(exec_command(), request.args[key.index]);
     if (target == nullptr) {
       return kNoRedisRouteError;
     }
@@ -128,7 +128,7 @@ std::string_view RedisDivider::find_one_way(const redis::Request& request, Redis
 }
 
 std::string_view RedisDivider::join(const redis::Request& request, call::BlockPlace& place) {
-  RedisTarget* way = nullptr;
+  Target* way = nullptr;
   if (const std::string_view error = find_one_way(request, way); !error.empty() || way == nullptr) {
     return error;
   }
@@ -144,7 +144,7 @@ void RedisDivider::send_block(Call& call, const RedisAsk& ask) {
   RouteCommand block;
   block.borrow(ask);
   RouteCommand command;
-  RedisTarget* way = nullptr;
+  Target* way = nullptr;
   // Each command was let in when it was queued, but routes may have changed since.
   for (std::size_t i = 0; i < block.queued().size(); ++i) {
     block.show_queued(i, command);

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "protocol/redis_commands/key_places.h"
 #include "route/redis_ask.h"
 
@@ -27,10 +27,9 @@ class RedisWays {
  public:
   /// Where `command` with `key`, or without one, leads; null: nowhere. Lives until the request is
   /// sent.
-  virtual call::RedisTarget* find_way(const redis::Command& command, std::string_view key) = 0;
+  virtual call::Target* find_way(const redis::Command& command, std::string_view key) = 0;
   /// All different targets that `command` can lead to.
-  virtual void list_ways(const redis::Command& command,
-                         std::vector<call::RedisTarget*>& targets) = 0;
+  virtual void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) = 0;
 
  protected:
   ~RedisWays() = default;
@@ -43,15 +42,15 @@ class RedisDivider {
   RedisDivider& operator=(const RedisDivider&) = delete;
 
   void send(call::Call& call, const RedisAsk& ask);
-  /// call::RedisTarget::join().
+  /// call::Target::join().
   std::string_view join(const redis::Request& request, call::BlockPlace& place);
 
  private:
-  void send_to(call::RedisTarget* target, call::Call& call, const RedisAsk& ask);
+  void send_to(call::Target* target, call::Call& call, const RedisAsk& ask);
   void send_block(call::Call& call, const RedisAsk& ask);
   /// Where all keys of `request` lead as part of a transaction whose keys lead to `way` so far; the
   /// error when they do not.
-  std::string_view find_one_way(const redis::Request& request, call::RedisTarget*& way);
+  std::string_view find_one_way(const redis::Request& request, call::Target*& way);
   void send_by_keys(call::Call& call, const redis::Request& request);
   void send_apart(call::Call& call, const redis::Request& request);
   void send_to_all(call::Call& call, const redis::Request& request);

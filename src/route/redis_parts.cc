@@ -58,7 +58,7 @@ void RedisParts::start(call::CallPool& calls, Call& call, const redis::Request& 
 }
 
 bool RedisParts::start_each_key(call::CallPool& calls, Call& call, const redis::Request& request,
-                                call::RedisTarget& target) {
+                                call::Target& target) {
   const auto stride = static_cast<std::size_t>(request.command.key_step);
   const bool is_divisible = request.command.routing == redis::Routing::SplitKeys && stride != 0 &&
                             request.args.size() > 1 + stride &&
@@ -85,12 +85,7 @@ void RedisParts::send(const redis::Request& request) {
 }
 
 void RedisParts::send_part(std::uint32_t index, const redis::Request& request) {
-  Call& call = calls_.acquire();
-  call.sink = this;
-  call.started = call_.started;
-  call.lane = call_.lane;
-  call.is_unawaited = call_.is_unawaited;
-  call.client_fd = call_.client_fd;
+  Call& call = calls_.acquire_child(call_, *this);
   call.redis_command = request.command.id;
   call.owner_index = index;
   const Way& way = ways_[index];

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "protocol/redis_commands/request.h"
 
 namespace kvferry::route {
@@ -30,7 +30,7 @@ class RedisParts final : public call::ReplySink {
  public:
   /// One way, and which keys of the request go there: the how-manieth, from 0. None: all of it.
   struct Way {
-    call::RedisTarget* target = nullptr;
+    call::Target* target = nullptr;
     std::vector<std::uint32_t> keys{};
   };
 
@@ -42,7 +42,7 @@ class RedisParts final : public call::ReplySink {
   /// Sends `request` as one for each of its keys to `target`. False, and nothing is sent: it has
   /// not several, or pools do not divide such commands.
   static bool start_each_key(call::CallPool& calls, call::Call& call, const redis::Request& request,
-                             call::RedisTarget& target);
+                             call::Target& target);
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

@@ -13,7 +13,7 @@
 #include <string>
 
 #include "base/memory_budget.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "redis/store_commands.h"
 #include "route/store_hub.h"
 #include "store/key_watch.h"
@@ -28,8 +28,9 @@ inline constexpr std::size_t kRedisReplyBytesKept = std::size_t{64} * 1024;
 /// client may, and at most this.
 inline constexpr std::size_t kStoreReplyBytesMax = std::size_t{256} << 20;
 
-class RedisStoreTarget final : public call::RedisTarget {
+class RedisStoreTarget final : public call::Target {
  public:
+  using call::Target::send;
   using Watches = std::list<store::KeyWatch>;
 
   /// All three outlive it. Without a hub there is no publish/subscribe.

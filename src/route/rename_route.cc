@@ -56,10 +56,10 @@ class RenamedPin final : public call::RedisPin {
 }  // namespace
 
 /// The child, as those see it who know the keys by their old names.
-class RenameRoute::Child final : public call::RedisTarget {
+class RenameRoute::Child final : public call::Target {
  public:
-  Child(const Renaming& renaming, call::RedisTarget& target)
-      : renaming_(renaming), target_(target) {}
+  using call::Target::send;
+  Child(const Renaming& renaming, call::Target& target) : renaming_(renaming), target_(target) {}
 
   /// The route itself sends.
   void send(call::Call& call, const redis::Request& /*request*/) override {
@@ -87,19 +87,19 @@ class RenameRoute::Child final : public call::RedisTarget {
 
  private:
   const Renaming& renaming_;
-  call::RedisTarget& target_;
+  call::Target& target_;
 };
 
 RenameRoute::RenameRoute(const RouteSetup& setup, std::string from, std::string to)
     : NativeRoute(setup), renaming_{.from = std::move(from), .to = std::move(to)} {
-  if (call::RedisTarget* const target = children().front().redis) {
+  if (call::Target* const target = children().front().redis) {
     child_ = std::make_unique<Child>(renaming_, *target);
   }
 }
 
 RenameRoute::~RenameRoute() = default;
 
-call::RedisTarget* RenameRoute::next(const redis::Command& /*command*/, std::string_view /*key*/) {
+call::Target* RenameRoute::next(const redis::Command& /*command*/, std::string_view /*key*/) {
   return child_.get();
 }
 

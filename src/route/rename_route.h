@@ -27,12 +27,13 @@ class RenameRoute final : public NativeRoute {
   ~RenameRoute() override;
 
   /// Clients of memcached get an error: replies to them show the key.
+  using call::Target::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
   void serve(call::Call& call, const RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
-  call::RedisTarget* next(const redis::Command& command, std::string_view key) override;
+  call::Target* next(const redis::Command& command, std::string_view key) override;
 
   class Child;
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "call/call.h"
-#include "call/redis_target.h"
+#include "call/target.h"
 
 namespace kvferry::route {
 
@@ -12,7 +12,7 @@ struct RouteChild {
   /// It decides itself what the client sees, and so gets the client's request unchanged.
   bool is_route = false;
   /// Takes those of clients of Redis; null: it speaks another protocol.
-  call::RedisTarget* redis = nullptr;
+  call::Target* redis = nullptr;
 };
 
 }  // namespace kvferry::route

@@ -247,7 +247,7 @@ void RouteTree::on_blocked(call::Call& call) {
   call.outer_sink->on_blocked(call);
 }
 
-call::RedisTarget* RouteTree::find_way(const redis::Command& command, std::string_view key) {
+call::Target* RouteTree::find_way(const redis::Command& command, std::string_view key) {
   const RouteChild* child = &root_;
   while (child != nullptr && child->is_route) {
     const RouteChild* const next =
@@ -260,9 +260,9 @@ call::RedisTarget* RouteTree::find_way(const redis::Command& command, std::strin
   return child == nullptr ? nullptr : child->redis;
 }
 
-void RouteTree::list_ways(const redis::Command& command, std::vector<call::RedisTarget*>& targets) {
+void RouteTree::list_ways(const redis::Command& command, std::vector<call::Target*>& targets) {
   for (const std::string& prefix : prefixes_) {
-    call::RedisTarget* const target = find_way(command, prefix);
+    call::Target* const target = find_way(command, prefix);
     if (target != nullptr && std::ranges::find(targets, target) == targets.end()) {
       targets.push_back(target);
     }

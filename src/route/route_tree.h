@@ -22,6 +22,7 @@
 #include "base/counter.h"
 #include "base/memory_budget.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "net/loop.h"
 #include "route/native_route.h"
 #include "route/near_copies.h"
@@ -44,6 +45,7 @@ std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::Stead
 
 class RouteTree final : public call::Target, private call::ReplySink, private RedisWays {
  public:
+  using call::Target::send;
   /// Used while the tree is made only.
   struct Setup {
     net::Loop& loop;
@@ -52,9 +54,9 @@ class RouteTree final : public call::Target, private call::ReplySink, private Re
     /// The pool of a name that the spec has.
     std::function<call::Target&(std::string_view name)> pool;
     /// The same for a tree that serves clients of Redis; none: it serves those of memcached.
-    std::function<call::RedisTarget&(std::string_view name)> redis_pool{};
+    std::function<call::Target&(std::string_view name)> redis_pool{};
     /// The pool of a name beyond a bridge, for a tree that serves clients of memcached.
-    std::function<call::RedisTarget&(std::string_view name)> bridged_pool{};
+    std::function<call::Target&(std::string_view name)> bridged_pool{};
     /// Where a name is counted; null: nowhere.
     std::function<base::Counter*(std::string_view name)> counter;
     std::span<const SharedBucket> buckets;  // Of make_shared_buckets().
@@ -75,7 +77,7 @@ class RouteTree final : public call::Target, private call::ReplySink, private Re
 
   void send(call::Call& call, const memcache::Request& request) override;
   /// What clients of Redis send to.
-  call::RedisTarget& redis() { return redis_; }
+  call::Target& redis() { return redis_; }
   /// No request is under way in it, and no sub-request of an answered one.
   bool is_idle() const { return held_ == 0; }
 
@@ -88,8 +90,8 @@ class RouteTree final : public call::Target, private call::ReplySink, private Re
   void on_blocked(call::Call& call) override;
 
   // RedisWays
-  call::RedisTarget* find_way(const redis::Command& command, std::string_view key) override;
-  void list_ways(const redis::Command& command, std::vector<call::RedisTarget*>& targets) override;
+  call::Target* find_way(const redis::Command& command, std::string_view key) override;
+  void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) override;
 
   void set_kept(std::size_t bytes);
   void send_one(call::Call& call, const memcache::Request& request);

@@ -39,7 +39,7 @@ std::string_view SelectingRoute::join(const redis::Request& request, call::Block
   return child->redis->join(request, place);
 }
 
-call::RedisTarget* SelectingRoute::next(const redis::Command& command, std::string_view key) {
+call::Target* SelectingRoute::next(const redis::Command& command, std::string_view key) {
   const RouteChild* child = pick(command, key, {});
   return child == nullptr ? nullptr : child->redis;
 }

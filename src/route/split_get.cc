@@ -53,11 +53,7 @@ void SplitGet::send(const memcache::Request& request, call::Target& target) {
     part.key = part.line.substr(head.size(), key.size());
     part.keys = part.key;
     part.size_bytes = part.line.size();
-    Call& call = calls_.acquire();
-    call.sink = this;
-    call.started = call_.started;
-    call.lane = call_.lane;
-    call.client_fd = call_.client_fd;
+    Call& call = calls_.acquire_child(call_, *this);
     call.command = call_.command;
     call.reply_kind = call_.reply_kind;
     call.owner_index = i;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "call/call.h"
+#include "call/target.h"
 
 namespace kvferry::route {
 

@@ -32,7 +32,7 @@ void StoreTarget::observe(const call::Call& call, const memcache::Request& reque
       key = *plain;
     }
     if (!key.empty() && key.size() <= store::kKeyBytesMax) {
-      observe_key(request.command, call.client_fd, key);
+      observe_key(request.command, call.origin.client_fd, key);
     }
   }
 }
@@ -65,7 +65,7 @@ void StoreTarget::report_stored(const call::Call& call, const StorageOrder& orde
                                           .exptime = order.options.exptime,
                                           .status = result.status,
                                           .value_bytes = result.value_bytes},
-                      now_, call.client_fd);
+                      now_, call.origin.client_fd);
 }
 
 void StoreTarget::report_deleted(std::string_view key, std::string_view command,

@@ -16,6 +16,7 @@
 #include "base/memory_budget.h"
 #include "base/slab_pool.h"
 #include "call/call.h"
+#include "call/target.h"
 #include "protocol/memcache/request.h"
 #include "route/near_stores.h"
 #include "route/prefix_stats.h"
@@ -38,6 +39,7 @@ struct StoreTargetOptions {
 
 class StoreTarget final : public call::Target {
  public:
+  using call::Target::send;
   /// `store` and `budget` outlive the target.
   StoreTarget(store::Store& store, base::MemoryBudget& budget, const StoreTargetOptions& options);
   /// No call may be unanswered.

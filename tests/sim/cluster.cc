@@ -18,7 +18,7 @@ class Cluster::Client final : public call::ReplySink {
   /// The lane is handed on to each copy's call, so it can tell which operation that belongs to.
   Client(std::size_t number, Respond respond) : respond_(std::move(respond)) {
     call.sink = this;
-    call.lane = static_cast<decltype(call.lane)>(number);
+    call.origin.lane = static_cast<decltype(call.origin.lane)>(number);
   }
 
   call::Flow on_reply(call::Call& /*call*/, const call::ReplyPart& part) override {
@@ -46,7 +46,7 @@ class Cluster::Node final : public cluster::RingNodes {
         coordinator_(home.calls_, connect(), planner(), *this, {}) {}
 
   void send(call::Call& call) {
-    Operation& operation = home_.operations_[call.lane];
+    Operation& operation = home_.operations_[call.origin.lane];
     failures_.clear();
     for (const Link& link : stores_) {
       // Some losses are noticed before a request is sent, others by its silence.
@@ -67,7 +67,7 @@ class Cluster::Node final : public cluster::RingNodes {
   const cluster::Coordinator& coordinator() const noexcept { return coordinator_; }
 
   std::span<const Failure> failures(bool /*is_write*/) const override { return failures_; }
-  call::RedisTarget& target(std::uint32_t node, bool is_forward) override {
+  call::Target& target(std::uint32_t node, bool is_forward) override {
     return is_forward ? forwards_[node] : stores_[node];
   }
   call::Target& memcache_target(std::uint32_t /*node*/, bool /*is_forward*/) override {
@@ -76,12 +76,13 @@ class Cluster::Node final : public cluster::RingNodes {
 
  private:
   /// The way to one machine.
-  class Link final : public call::RedisTarget {
+  class Link final : public call::Target {
    public:
+    using call::Target::send;
     Link(Node& from, std::size_t to, bool is_forward)
         : from_(from), to_(to), is_forward_(is_forward) {}
     void send(call::Call& call, const redis::Request& /*request*/) override {
-      from_.ask({.call = &call, .number = call.lane, .to = to_, .is_forward = is_forward_});
+      from_.ask({.call = &call, .number = call.origin.lane, .to = to_, .is_forward = is_forward_});
     }
     std::size_t to() const noexcept { return to_; }
 
@@ -229,7 +230,7 @@ std::string Cluster::run_in_store(std::size_t machine, const Operation& operatio
 
 void Cluster::expect_that_all_were_answered_once() const {
   for (const std::unique_ptr<Client>& client : clients_) {
-    ASSERT_EQ(client->answers, 1) << "operation " << client->call.lane;
+    ASSERT_EQ(client->answers, 1) << "operation " << client->call.origin.lane;
   }
   EXPECT_EQ(calls_.live(), 0U);
 }

@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "call/call.h"
+#include "call/target.h"
 #include "net/loop.h"
 #include "protocol/memcache/request_parser.h"
 
@@ -39,8 +40,8 @@ class RecordingSink final : public call::ReplySink, public call::BodySource {
     call::Call& call = calls_.acquire();
     call.sink = this;
     call.body_source = this;
-    call.started = loop_.now();
-    call.lane = lane;
+    call.origin.started = loop_.now();
+    call.origin.lane = lane;
     call.command = command;
     call.reply_kind = memcache::reply_kind_of(command);
     call.owner_index = static_cast<std::uint32_t>(outcomes_.size());

@@ -1,6 +1,6 @@
 // Request: one request of a Redis client, on its way to whoever answers it.
 //
-// Lifetime:  everything it views is valid while it is being sent (call::RedisTarget::send), like a
+// Lifetime:  everything it views is valid while it is being sent (call::Target::send), like a
 // memcache::Request. Threads:   values.
 #pragma once
 

@@ -38,7 +38,7 @@ class CoordinatorLevelsTest : public ::testing::Test, public RingNodes {
   }
 
   std::span<const Failure> failures(bool /*is_write*/) const override { return failures_; }
-  call::RedisTarget& target(std::uint32_t node, bool /*is_forward*/) override {
+  call::Target& target(std::uint32_t node, bool /*is_forward*/) override {
     return stores_.at(node);
   }
   call::Target& memcache_target(std::uint32_t /*node*/, bool /*is_forward*/) override {

@@ -46,7 +46,7 @@ constexpr std::uint32_t kY1 = 5;
 class FakeNodes final : public RingNodes {
  public:
   std::span<const Failure> failures(bool /*is_write*/) const override { return down; }
-  call::RedisTarget& target(std::uint32_t node, bool is_forward) override {
+  call::Target& target(std::uint32_t node, bool is_forward) override {
     return is_forward ? forwards[node] : stores[node];
   }
   call::Target& memcache_target(std::uint32_t node, bool is_forward) override {
@@ -125,7 +125,7 @@ TEST_F(CoordinatorTest, KeepsTheLaneForAStandInThatIsAskedAfterTheAnswer) {
   start({});
   route::Asked asked("SET " + key_at(kA1) + " v");
   test::Outcome& write = client_.make();
-  write.call->lane = 7;
+  write.call->origin.lane = 7;
   coordinator_->send(*write.call, asked.request());
   nodes_.stores[kA1].answer("+OK\r\n");
   nodes_.stores[2].answer("+OK\r\n");
@@ -255,8 +255,9 @@ TEST_F(CoordinatorTest, TakesAnswersThatComeAtOnce) {
 }
 
 /// Answers a read in parts, as a backend does with a large value.
-class PartStore final : public call::RedisTarget, public call::ReplySource {
+class PartStore final : public call::Target, public call::ReplySource {
  public:
+  using call::Target::send;
   void send(call::Call& call, const redis::Request& /*request*/) override {
     call.source = this;
     call_ = &call;
@@ -279,7 +280,7 @@ class PartStore final : public call::RedisTarget, public call::ReplySource {
 class PartNodes final : public RingNodes {
  public:
   std::span<const Failure> failures(bool /*is_write*/) const override { return failures_; }
-  call::RedisTarget& target(std::uint32_t /*node*/, bool /*is_forward*/) override { return store; }
+  call::Target& target(std::uint32_t /*node*/, bool /*is_forward*/) override { return store; }
   call::Target& memcache_target(std::uint32_t /*node*/, bool /*is_forward*/) override {
     return memcache_store;
   }

@@ -22,8 +22,9 @@ using kvferry::test::RecordingSink;
 using Words = std::vector<std::string_view>;
 
 /// Says its name, and keeps what it was asked. It can keep calls too.
-class FakeStore final : public call::RedisTarget {
+class FakeStore final : public call::Target {
  public:
+  using call::Target::send;
   explicit FakeStore(std::string name) : reply_("+" + std::move(name) + "\r\n") {}
 
   void send(call::Call& call, const redis::Request& request) override {
@@ -172,7 +173,7 @@ TEST_P(PeerServiceTest, KeepsAClientToOneConnection) {
   rig.run_until([&] { return store.held.size() == 5; });
   std::vector<std::uint64_t> lanes;
   for (call::Call* const call : store.held) {
-    lanes.push_back(call->lane);
+    lanes.push_back(call->origin.lane);
     call::answer(*call, "+OK\r\n", memcache::ReplyCode::Ok);
   }
   std::ranges::sort(lanes);

@@ -18,10 +18,9 @@
 
 namespace kvferry::front {
 
-class HeldRedisTarget final : public call::RedisTarget,
-                              public call::ReplySource,
-                              public call::BodySink {
+class HeldRedisTarget final : public call::Target, public call::ReplySource, public call::BodySink {
  public:
+  using call::Target::send;
   struct Held {
     call::Call* call = nullptr;
     std::string bytes;
@@ -199,7 +198,7 @@ class FakeRedisHost final : public RedisHost {
     return static_cast<std::uint16_t>(key.size());
   }
   call::RedisLogins* logins(const RespOptions& /*asker*/) override { return judges; }
-  call::RedisTarget* slow_lane(const RespOptions& /*asker*/) override { return slow; }
+  call::Target* slow_lane(const RespOptions& /*asker*/) override { return slow; }
   bool count_keys(const RespOptions& /*asker*/,
                   std::function<void(std::string_view lines)> done) override {
     done("db0:keys=7,expires=0,avg_ttl=0\r\n");
@@ -214,7 +213,7 @@ class FakeRedisHost final : public RedisHost {
   std::vector<std::string> operated;
   std::string asked;
   call::RedisLogins* judges = nullptr;
-  call::RedisTarget* slow = nullptr;
+  call::Target* slow = nullptr;
 };
 
 class RespRig : public SessionRig {

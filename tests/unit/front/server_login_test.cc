@@ -24,7 +24,7 @@ class FakeLogins final : public call::RedisLogins {
  public:
   class Login final : public call::RedisLogin {
    public:
-    call::RedisTarget& target() override { return requests; }
+    call::Target& target() override { return requests; }
     HeldRedisTarget requests;
   };
 

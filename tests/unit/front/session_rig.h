@@ -19,6 +19,7 @@ namespace kvferry::front {
 /// Keeps the calls that it is sent, and can be the source of big replies and the sink of bodies.
 class HeldTarget final : public call::Target, public call::ReplySource, public call::BodySink {
  public:
+  using call::Target::send;
   struct Held {
     call::Call* call = nullptr;
     std::string text;  // The request as it came.

@@ -46,7 +46,7 @@ TEST_P(SessionTest, ClientsDoNotWaitForOneAnother) {
   ASSERT_TRUE(wait_for_requests(1));
   two.send("get b\r\n");
   ASSERT_TRUE(wait_for_requests(2));
-  EXPECT_NE(target_.held[0].call->lane, target_.held[1].call->lane);
+  EXPECT_NE(target_.held[0].call->origin.lane, target_.held[1].call->origin.lane);
   target_.reply(1, "B\r\n");
   expect_client(two, "B\r\n");
   EXPECT_EQ(one.data, "");

@@ -98,6 +98,7 @@ class WorkerRig final : private PoolMaker, private ScriptEvents {
   /// A pool of a script: hands on to the target of its name.
   class Forwarder final : public call::Target {
    public:
+    using call::Target::send;
     explicit Forwarder(call::Target& target) : target_(target) {}
     void send(call::Call& call, const memcache::Request& request) override {
       target_.send(call, request);
@@ -123,7 +124,7 @@ class WorkerRig final : private PoolMaker, private ScriptEvents {
     return std::make_unique<Forwarder>(pools[pool->prefix]);
   }
   call::Target& find_pool(const std::string& name) override { return pools[name]; }
-  call::RedisTarget& find_redis_pool(const std::string& name) override { return redis_pools[name]; }
+  call::Target& find_redis_pool(const std::string& name) override { return redis_pools[name]; }
   void on_script_error(std::string_view text, std::string_view /*traceback*/) override {
     errors.emplace_back(text);
   }

@@ -17,6 +17,7 @@ using test::Outcome;
 /// Keeps what it is sent, and answers at once.
 class Keeper final : public call::Target {
  public:
+  using call::Target::send;
   void send(call::Call& call, const memcache::Request& request) override {
     // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
     got.emplace_back(request.line.data(), request.size_bytes);

@@ -13,8 +13,9 @@ namespace {
 using test::Outcome;
 
 /// Keeps the bytes that it is sent, and answers at once.
-class Keeper final : public call::RedisTarget {
+class Keeper final : public call::Target {
  public:
+  using call::Target::send;
   void send(call::Call& call, const redis::Request& request) override {
     got.emplace_back(request.bytes);
     const bool is_old = request.args.back() == "LT" && knows_no_lt;

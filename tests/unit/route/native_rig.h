@@ -11,6 +11,7 @@
 #include <gtest/gtest.h>
 
 #include "call/call.h"
+#include "call/target.h"
 #include "protocol/memcache/reply_parser.h"
 #include "route/native_route.h"
 #include "tests/support/loop_rig.h"
@@ -21,6 +22,7 @@ namespace kvferry::route {
 /// Keeps what it is sent until the test answers, or answers at once.
 class FakeTarget final : public call::Target {
  public:
+  using call::Target::send;
   ~FakeTarget() override { EXPECT_TRUE(waiting_.empty()) << "calls were left without an answer"; }
 
   void send(call::Call& call, const memcache::Request& request) override {

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "call/redis_target.h"
+#include "call/target.h"
 #include "protocol/redis_commands/command_table.h"
 #include "route/route_reply.h"
 

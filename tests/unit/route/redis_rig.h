@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include "call/redis_target.h"
 #include "call/subscriptions.h"
+#include "call/target.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_parser.h"
@@ -99,8 +99,9 @@ class IdleHub final : public call::SubscriptionHub {
 };
 
 /// Keeps what it is sent until the test answers.
-class FakeRedis final : public call::RedisTarget {
+class FakeRedis final : public call::Target {
  public:
+  using call::Target::send;
   ~FakeRedis() override { EXPECT_TRUE(waiting_.empty()) << "calls were left without an answer"; }
 
   void send(call::Call& call, const redis::Request& request) override {
@@ -160,7 +161,7 @@ class FakeRedis final : public call::RedisTarget {
  private:
   void take(call::Call& call, std::string text) {
     received.push_back(std::move(text));
-    last_lane = call.lane;
+    last_lane = call.origin.lane;
     waiting_.push_back(&call);
     if (!answer_at_once.empty()) {
       answer(answer_at_once);
@@ -174,7 +175,7 @@ class FakeRedis final : public call::RedisTarget {
 class RedisRouteTest : public NativeRouteTest {
  protected:
   RouteSetup redis_setup() { return setup({{.redis = &x_}, {.redis = &y_}, {.redis = &z_}}); }
-  test::Outcome& ask(call::RedisTarget& target, std::string_view text,
+  test::Outcome& ask(call::Target& target, std::string_view text,
                      resp::Version version = resp::Version::Two) {
     Asked asked(text, version);
     test::Outcome& outcome = client_.make();
@@ -182,14 +183,14 @@ class RedisRouteTest : public NativeRouteTest {
     asked.spoil();
     return outcome;
   }
-  test::Outcome& run_block(call::RedisTarget& target, const std::vector<std::string>& texts) {
+  test::Outcome& run_block(call::Target& target, const std::vector<std::string>& texts) {
     AskedBlock asked(texts);
     test::Outcome& outcome = client_.make();
     target.execute(*outcome.call, asked.block());
     asked.spoil();
     return outcome;
   }
-  static std::string_view join(call::RedisTarget& target, std::string_view text,
+  static std::string_view join(call::Target& target, std::string_view text,
                                call::BlockPlace& place) {
     return target.join(Asked(text).request(), place);
   }

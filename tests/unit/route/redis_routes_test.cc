@@ -158,7 +158,7 @@ class RedisTreeTest : public RedisRouteTest {
                          .calls = calls_,
                          .budget = budget_,
                          .pool = {},
-                         .redis_pool = [this](std::string_view name) -> call::RedisTarget& {
+                         .redis_pool = [this](std::string_view name) -> call::Target& {
                            return name == "x" ? x_ : name == "y" ? y_ : z_;
                          },
                          .counter = [this](std::string_view) { return &counter_; },

@@ -289,6 +289,7 @@ TEST_F(WaitingRouteTest, ARouteThatEditsGivesOthersTheUneditedRequest) {
 TEST_F(WaitingRouteTest, AnswersOfAScriptArePassedOnAsTheyAre) {
   class Script final : public call::Target {
    public:
+    using call::Target::send;
     void send(call::Call& call, const memcache::Request& /*request*/) override {
       call.sink->on_reply(call, call::ReplyPart{.bytes = "whatever\r\n",
                                                 .code = memcache::ReplyCode::Other,
