@@ -49,8 +49,9 @@ class Repository:
 def configure_without_cmake(root):
     database = root.parent / "compile_commands.json"
     database.write_text(json.dumps([
-        {"file": str(path), "command": f"c++ -I{root}/src -Wall -Werror -std=c++20 -o all.dir/{path.name}.o -c {path}"}
-        for path in root.rglob("*.cc") if path.name != "unlisted.cc"]))
+        {"directory": str(root / "build"), "file": str(path),
+         "command": f"c++ -I{root}/src -Wall -Werror -std=c++20 -o all.dir/{path.name}.o -c {path}"}
+        for path in [*root.rglob("*.cc"), root / "build" / "not_generated_yet.cc"] if path.name != "unlisted.cc"]))
     return Project(root, read_commands(root, database))
 
 

@@ -30,13 +30,13 @@ class Unit:
 
 
 def read_commands(root: Path, database: Path) -> dict[str, Command]:
-    """Reads compile_commands.json. A source that is compiled twice keeps its first command."""
+    """Reads compile_commands.json. Generated sources are left out, and a source that is compiled twice keeps its first command."""
     commands: dict[str, Command] = {}
     for entry in json.loads(database.read_text()):
         name = os.path.relpath(entry["file"], root)
         words = shlex.split(entry["command"])
         output = words.index("-o")
-        if name.endswith(".cc"):
+        if name.endswith(".cc") and not Path(entry["file"]).is_relative_to(entry["directory"]):
             commands.setdefault(name, Command(words[output + 1].partition(".dir/")[0], tuple(words[1:output])))
     return commands
 
