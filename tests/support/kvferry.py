@@ -58,6 +58,13 @@ def store(name: str = "cache", port: int = 0, memory: str = "") -> str:
     return text + ("kvferry:\n  store: { memory: %s }\n" % memory if memory else "")
 
 
+def without_read_timeout(script: str) -> str:
+    """Sets the read timeouts of a Lua script to an hour, so that a request that waits for a frozen backend hangs."""
+    edited, count = re.subn(r"(readtimeout = |backend_read_timeout\()[\d.]+", r"\g<1>3600", script)
+    assert count > 0, "the script sets no read timeout"
+    return edited
+
+
 def _yaml(value) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 

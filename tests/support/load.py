@@ -5,6 +5,8 @@ import os
 import subprocess
 from pathlib import Path
 
+from support.process import wait_for
+
 ROOT = Path(__file__).resolve().parents[2]
 SOURCES = ["load_generator.cc", "load/options.cc", "load/report.cc", "load/resp_traffic.cc", "load/traffic.cc"]
 
@@ -37,6 +39,10 @@ class Load:
                 argv.append(str(value))
         self.child = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
+    def wait_started(self):
+        """Returns when all connections are open and requests flow. The load needs the options marks=True and warmup=0."""
+        assert self.child.stdout.readline() == '{"mark":"start"}\n', self.child.stderr.read()
+
     def finish(self, seconds: float = 60) -> dict:
         output, errors = self.child.communicate(timeout=seconds)
         assert self.child.returncode == 0, "load ended with %d: %s%s" % (self.child.returncode, errors, output[:1500])
@@ -50,6 +56,28 @@ class Load:
 
 def run_load(port: int, **options) -> dict:
     return Load(port, **options).finish()
+
+
+def run_load_during(action, port: int, **options) -> dict:
+    """Calls `action` once requests flow, and returns the result of the load."""
+    running = Load(port, **{**options, "marks": True, "warmup": 0})
+    try:
+        running.wait_started()
+        action()
+        return running.finish()
+    finally:
+        running.kill()
+
+
+def run_load_until_recovered(port: int, **options) -> list:
+    """Repeats the load until one whole run has no error reply, and returns the results of all runs."""
+    results = []
+
+    def is_recovered():
+        results.append(run_load(port, warmup=0, **options))
+        return results[-1]["ops"] > 0 and results[-1]["refused"] == 0
+    wait_for(is_recovered, 60, "a run of the load has no error reply")
+    return results
 
 
 def assert_clean(result: dict):

@@ -13,6 +13,7 @@ START_SECONDS = 15.0
 # Sanitizers cost time, and memory that is not the program's.
 IS_SANITIZED = os.environ.get("KVFERRY_BUILD", "release") in ("asan", "tsan")
 STOP_SECONDS = 20.0
+IDLE_SAMPLES = 10
 
 
 def wait_for(condition, seconds: float, what: str):
@@ -25,6 +26,22 @@ def wait_for(condition, seconds: float, what: str):
         if time.monotonic() > end:
             raise AssertionError("waited %.1f s in vain: %s" % (seconds, what))
         time.sleep(0.01)
+
+
+def wait_idle(*servers):
+    """Returns when the servers have done all that they can do without further input.
+
+    A thread with work left is runnable even while a busy machine keeps it off the processor. The servers therefore count as
+    idle when none of their threads is runnable in several successive samples.
+    """
+    idle_samples = 0
+
+    def is_idle():
+        nonlocal idle_samples
+        is_busy = any(state in "RD" for server in servers for state in server.process.thread_states())
+        idle_samples = 0 if is_busy else idle_samples + 1
+        return idle_samples == IDLE_SAMPLES
+    wait_for(is_idle, 60, "the servers are idle")
 
 
 def is_listening(port: int) -> bool:
@@ -66,11 +83,17 @@ class Process:
     def freeze(self):
         """Returns when none of its threads runs any more: the signal alone may come after the next request."""
         self.child.send_signal(signal.SIGSTOP)
-        wait_for(self._is_stopped, 5, "process %d has stopped" % self.child.pid)
+        wait_for(lambda: set(self.thread_states()) <= set("Tt"), STOP_SECONDS, "process %d has stopped" % self.pid)
 
-    def _is_stopped(self) -> bool:
-        stats = Path("/proc/%d/task" % self.child.pid).glob("*/stat")
-        return all(stat.read_text().rpartition(")")[2].split()[0] in "Tt" for stat in stats)
+    def thread_states(self) -> list:
+        """The scheduler's state of each thread: R is runnable, S sleeping, T stopped."""
+        states = []
+        for stat in Path("/proc/%d/task" % self.pid).glob("*/stat"):
+            try:
+                states.append(stat.read_text().rpartition(")")[2].split()[0])
+            except OSError:
+                pass  # The thread has just ended.
+        return states
 
     def thaw(self):
         self.child.send_signal(signal.SIGCONT)

@@ -43,6 +43,7 @@ class Wire:
     def __init__(self, port: int, seconds: float = REPLY_SECONDS, receive_buffer=None):
         self.seconds = seconds
         self.unread = b""
+        self._has_closed = False
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
         if receive_buffer is not None:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
@@ -77,7 +78,8 @@ class Wire:
             return False
         piece = self.socket.recv(1 << 20)
         self.unread += piece
-        return piece != b""
+        self._has_closed = piece == b""
+        return not self._has_closed
 
     def receive(self, size: int) -> bytes:
         """Exactly `size` bytes."""
@@ -107,10 +109,11 @@ class Wire:
         return line + b"\n"
 
     def receive_all(self) -> bytes:
-        """Everything until the peer closes."""
+        """Everything until the peer closes, which it must do."""
         end = time.monotonic() + self.seconds
         while self._receive(end):
             pass
+        assert self._has_closed, "the connection is still open after %s" % shorten(self.unread)
         data, self.unread = self.unread, b""
         return data
 
@@ -162,13 +165,6 @@ class Wire:
         except ConnectionResetError:
             data, self.unread = self.unread, b""
         assert data == reply, "wanted %s and the end, got %s" % (shorten(reply), shorten(data))
-        self.socket.settimeout(1)
-        try:
-            assert self.socket.recv(1) == b"", "still open"
-        except ConnectionResetError:
-            pass
-        except socket.timeout:
-            raise AssertionError("the connection is still open") from None
 
 
 class TlsWire(Wire):

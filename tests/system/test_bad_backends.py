@@ -72,7 +72,7 @@ def test_a_lying_reply_is_an_error_for_its_request_only(kvferry, fake_backend, l
             expected = answer_get(b"get after")
             assert line + victim.receive(len(expected) - len(line)) == expected
         victim.expect_silence(0.05)
-        wait_for(lambda: is_right(other, b"other"), 3, "the backend is used again")
+        wait_for(lambda: is_right(other, b"other"), 20, "the backend is used again")
         for number in range(30):
             assert is_right(other, b"fine-%d" % number)
     assert not backend.failures
@@ -105,7 +105,7 @@ def test_a_backend_that_closes_in_the_middle_of_a_value(kvferry, fake_backend, s
             assert answer.startswith(b"SERVER_ERROR "), answer
             client.expect(b"MN\r\n")
     with Wire(proxy.port()) as client:
-        wait_for(lambda: is_right(client, b"later"), 3, "the backend is used again")
+        wait_for(lambda: is_right(client, b"later"), 20, "the backend is used again")
 
 
 def test_late_answers_are_dropped_with_their_connection(kvferry, fake_backend):
@@ -125,7 +125,7 @@ def test_late_answers_are_dropped_with_their_connection(kvferry, fake_backend):
     with Wire(proxy.port()) as client:
         assert client.ask_line(b"get late\r\n").startswith(b"SERVER_ERROR ")
         release.set()
-        wait_for(lambda: is_right(client, b"next"), 3, "the backend is used again")
+        wait_for(lambda: is_right(client, b"next"), 20, "the backend is used again")
         for number in range(50):
             assert is_right(client, b"key-%d" % number)
 
@@ -143,7 +143,7 @@ def test_bytes_that_nobody_asked_for_do_not_answer_the_next_request(kvferry, fak
     with Wire(proxy.port()) as client:
         for _ in range(10):
             is_right(client, b"trigger")
-            wait_for(lambda: is_right(client, b"next"), 3, "a right answer")
+            wait_for(lambda: is_right(client, b"next"), 20, "a right answer")
 
 
 def test_answers_byte_by_byte(kvferry, fake_backend):
@@ -173,7 +173,7 @@ def test_error_lines_of_a_backend_come_back_as_it_said_them(kvferry, fake_backen
     with Wire(proxy.port()) as client:
         for number, error in enumerate(errors):
             client.ask(b"touch %d 0\r\n" % number, error)
-            wait_for(lambda: is_right(client, b"between"), 3, "a right answer")
+            wait_for(lambda: is_right(client, b"between"), 20, "a right answer")
 
 
 def test_one_failed_part_of_a_multi_get_is_one_error_line(kvferry, fake_backend):

@@ -1,13 +1,11 @@
 """Values of 100 MB pass through in a window: memory does not grow with them, and small requests do not wait."""
 
 import random
-import threading
-import time
 
 import pytest
 
-from support.kvferry import pool
-from support.process import IS_SANITIZED, wait_for
+from support.kvferry import one_worker, pool
+from support.process import IS_SANITIZED, wait_for, wait_idle
 from support.wire import Wire, storage, value_reply
 
 BIG_BYTES = 100 << 20
@@ -68,7 +66,7 @@ def test_get_by_a_slow_reader_holds_only_a_window(proxy):
     with Wire(proxy.port(), receive_buffer=16384) as slow:
         slow.send(b"get big\r\n")
         slow.expect(b"VALUE big 0 %d\r\n" % BIG_BYTES)
-        time.sleep(1)
+        wait_idle(proxy)
         assert growth_kb(proxy) < GROWTH_KB
         for _ in range(5):
             assert slow.receive(len(PIECE)) == PIECE
@@ -108,23 +106,18 @@ def test_a_client_that_leaves_in_the_middle(proxy):
 
 
 def test_small_requests_of_others_do_not_wait_for_a_big_value(memcached, kvferry):
-    """On a real server with large items, over connections that the big value does not fill for long."""
+    """The big value stops again and again on its way and nothing times out, so a request that waited for it would hang."""
     server = memcached("-I", "64m", "-m", "512")
-    proxy = kvferry(pool("main", [server.port], server_connections=4))
-    value = PIECE * 40
-    with Wire(proxy.port(), seconds=20) as big, Wire(proxy.port()) as small:
-        big.ask(storage("set", "large", value), b"STORED\r\n")
+    proxy = kvferry(one_worker(pool("main", [server.port], server_connections=4, timeout=0, slow_client_timeout="1h")))
+    pieces = 40
+    with Wire(proxy.port(), seconds=20, receive_buffer=1 << 16) as big, Wire(proxy.port()) as small:
+        big.ask(storage("set", "large", PIECE * pieces), b"STORED\r\n")
         small.ask(storage("set", "little", b"x"), b"STORED\r\n")
-        reply = value_reply("large", value) + b"END\r\n"
-        reader = threading.Thread(target=lambda: [big.ask(b"get large\r\n", reply) for _ in range(4)])
-        reader.start()
-        slowest = 0.0
-        while reader.is_alive():
-            started = time.monotonic()
+        big.ask(b"get large\r\n", b"VALUE large 0 %d\r\n" % (pieces * len(PIECE)))
+        for _ in range(pieces):
             small.ask(b"get little\r\n", value_reply("little", b"x") + b"END\r\n")
-            slowest = max(slowest, time.monotonic() - started)
-        reader.join()
-        assert slowest < 1.0
+            assert big.receive(len(PIECE)) == PIECE
+        big.expect(b"\r\nEND\r\n")
 
 
 def test_memory_comes_back_after_many_large_values(memcached, kvferry, load):

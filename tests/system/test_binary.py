@@ -16,7 +16,7 @@ from support.binary import BinaryClient, arith, plain, request, storage, touch
 from support.kvferry import Kvferry, pool, program, running, store
 from support.memcached import Memcached
 from support.ports import free_port
-from support.process import Process, wait_for
+from support.process import Process, wait_for, wait_idle
 from support.wire import Wire
 
 SCRIPTS = Path(__file__).resolve().parent / "clients"
@@ -304,7 +304,7 @@ def test_a_client_that_does_not_read_loses_nothing(server, key):
     with BinaryClient(server.port(), receive_buffer=4096, seconds=20) as client:
         assert client.ask_packet(storage("set", key, value)).status == binary.OK
         client.send(b"".join(request("get", key, opaque=number) for number in range(20)))
-        time.sleep(0.5)
+        wait_idle(server, *server.backends)
         for number in range(20):
             packet = client.receive_packet()
             assert (packet.opaque, packet.value) == (number, value)

@@ -11,7 +11,7 @@ import pytest
 from support.fake_backend import serve_gets
 from support.kvferry import one_worker, pool, store
 from support.load import assert_clean, run_load
-from support.process import IS_SANITIZED, wait_for
+from support.process import IS_SANITIZED, wait_for, wait_idle
 from support.redis import RedisWire, bulk, request, value_of
 from support.wire import Wire, storage, value_reply
 
@@ -28,27 +28,23 @@ def proxy(memcached, kvferry):
 def test_a_client_that_never_reads_does_not_hold_up_others(memcached, kvferry):
     """It asks for 50 MB in total. Others on the same worker are served, and the program does not gather the 50 MB."""
     server = memcached("-m", 256)
-    proxy = kvferry(one_worker(pool("main", [server.port])))
+    # No timeout frees the connection, so a client that waited for the slow one would wait for ever.
+    proxy = kvferry(one_worker(pool("main", [server.port], timeout=0, slow_client_timeout="1h")))
     value = b"s" * SLOW_VALUE_BYTES
     keys = ["slow-%d" % number for number in range(8)]
     replies = [value_reply(key, value) + b"END\r\n" for key in keys]
-    with Wire(proxy.port(), receive_buffer=4096) as slow, Wire(proxy.port(), seconds=20) as quick:
+    with Wire(proxy.port(), seconds=20, receive_buffer=4096) as slow, Wire(proxy.port(), seconds=20) as quick:
         for key in keys:
             quick.ask(storage("set", key, value), b"STORED\r\n")
         before = proxy.process.rss_kb()
         slow.send(b"".join(b"get %s\r\n" % keys[number % len(keys)].encode() for number in range(SLOW_REQUESTS)))
-        slowest = 0.0
-        end = time.monotonic() + 3
-        while time.monotonic() < end:
-            started = time.monotonic()
+        # The other client receives twice what the slow one asked for, which gives the proxy every chance to gather that.
+        for _ in range(2 * SLOW_REQUESTS // len(keys)):
             for key, reply in zip(keys, replies):
                 quick.ask(("get %s\r\n" % key).encode(), reply)
-            slowest = max(slowest, time.monotonic() - started)
         assert proxy.process.rss_kb() - before < 24 * 1024
-        assert slowest < 1.0, "another client waited %.2f s" % slowest
-        # It may have been closed by now; what it was sent is right as far as it goes.
-        data = slow.receive_all()
-        assert (b"".join(replies) * (len(data) // len(b"".join(replies)) + 1)).startswith(data)
+        for reply in replies:
+            slow.expect(reply)
 
 
 def test_one_that_reads_slowly_gets_everything(proxy):
@@ -161,7 +157,7 @@ def test_a_lack_of_descriptors_ejects_no_backend(memcached, kvferry):
         with without_descriptors(proxy):
             refusal = client.ask_line(storage("set", "large", b"x" * 100_000))
         assert refusal.startswith(b"SERVER_ERROR ")
-        time.sleep(0.3)  # For control to publish an ejection.
+        wait_idle(proxy)  # The control thread would have published an ejection by now.
         client.ask(b"get k\r\n", b"END\r\n")
 
 
@@ -204,7 +200,7 @@ def test_replies_that_wait_for_a_frozen_backend_keep_to_the_memory_limit(memcach
         frozen.freeze()
         before = proxy.process.rss_kb()
         client.send("".join(request for request, _ in gets).encode())
-        time.sleep(1)
+        wait_idle(proxy, other)
         grown = proxy.process.rss_kb() - before
         frozen.thaw()
         for _, items in gets:
@@ -215,7 +211,8 @@ def test_replies_that_wait_for_a_frozen_backend_keep_to_the_memory_limit(memcach
 @pytest.mark.parametrize("command", ["MGET", "KEYS"])
 def test_merges_for_a_client_that_does_not_read_keep_to_the_memory_limit(redis_server, kvferry, command):
     """It asks for 200 MB. Each of its replies is whole or refused, others are served meanwhile, and the memory comes back."""
-    proxy = kvferry(SMALL_MEMORY + pool("main", [redis_server().port, redis_server().port], protocol="redis", timeout=0, hash="md5",
+    servers = [redis_server(), redis_server()]
+    proxy = kvferry(SMALL_MEMORY + pool("main", [each.port for each in servers], protocol="redis", timeout=0, hash="md5",
                                         slow_client_timeout="60s", broadcast_timeout="60s"))
     items = {b"%d" % number + b"k" * 20_000: b"v" * 20_000 for number in range(20)} if command == "KEYS" else \
             {b"key-%d" % number: b"%02d" % number * 5000 for number in range(40)}
@@ -225,7 +222,7 @@ def test_merges_for_a_client_that_does_not_read_keep_to_the_memory_limit(redis_s
             assert other.value("SET", key, value) == b"OK"
         before = proxy.process.rss_kb()
         hog.send(request(*words) * 500)
-        time.sleep(2)
+        wait_idle(proxy, *servers)
         assert IS_SANITIZED or proxy.process.rss_kb() - before < 32 * 1024
         wait_for(lambda: other.command("GET", "absent") == b"$-1\r\n", 10, "another client is served")
         replies = [hog.receive_reply() for _ in range(500)]
@@ -244,7 +241,7 @@ def test_of_more_merges_than_there_is_memory_for_some_are_answered(redis_server,
             assert client.value("SET", key, value) == b"OK"
         late.freeze()
         client.send(request("MGET", *keys) * 40)
-        time.sleep(0.5)
+        wait_idle(proxy, early)
         late.thaw()
         replies = [client.receive_reply() for _ in range(40)]
     assert {reply[:9] if reply.startswith(b"-") else reply for reply in replies} == {b"-OVERLOAD", b"*40\r\n" + bulk(value) * 40}
@@ -252,13 +249,14 @@ def test_of_more_merges_than_there_is_memory_for_some_are_answered(redis_server,
 
 def test_a_read_gets_past_many_clients_that_do_not(redis_server, kvferry):
     """It is asked again behind the next of them, and again without them."""
-    proxy = kvferry(one_worker(pool("main", [redis_server().port], protocol="redis", timeout="60s", slow_client_timeout="60s")))
+    server = redis_server()
+    proxy = kvferry(one_worker(pool("main", [server.port], protocol="redis", timeout="60s", slow_client_timeout="60s")))
     with contextlib.ExitStack() as ends:
         reader, *crowd = [ends.enter_context(RedisWire(proxy.port(), seconds=60, receive_buffer=4096)) for _ in range(4)]
         assert reader.value("MSET", "large", b"v" * 100_000, "small", "1") == b"OK"
         for client in crowd:
             client.send(request("GET", "large") * 200)
-        time.sleep(0.05)
+        wait_idle(proxy, server)
         before = proxy.process.rss_kb()
         assert reader.value("GET", "small") == b"1"
         # To reach it on their connection, 20 MB of each would have to be taken off that.
@@ -290,7 +288,7 @@ def test_the_store_answers_no_further_than_a_client_of_redis_reads(kvferry, keys
         assert client.value("SET", "k", value) == b"OK"
         before = proxy.process.rss_kb()
         client.send(asked * 100)
-        time.sleep(0.5)
+        wait_idle(proxy)
         assert IS_SANITIZED or proxy.process.rss_kb() - before < 12 * 1024
         for _ in range(100):
             client.expect(reply)
@@ -327,7 +325,7 @@ def test_a_pipeline_larger_than_any_buffer(proxy):
         client.socket.setblocking(False)
         request = memoryview(b"get p\r\n" * total)
         data = bytearray()
-        end = time.monotonic() + 20
+        end = time.monotonic() + 120
         while len(data) < total * len(one) and time.monotonic() < end:
             try:
                 sent += client.socket.send(request[sent:sent + 65536])

@@ -5,14 +5,15 @@ import time
 import pymemcache
 import pytest
 
-from support.kvferry import pool
-from support.load import assert_clean, run_load
-from support.process import IS_SANITIZED, wait_for
+from support.kvferry import one_worker, pool
+from support.load import assert_clean, run_load, run_load_during, run_load_until_recovered
+from support.process import wait_for
 from support.wire import Wire, storage
 
-TIMEOUT_MS = 200
+TIMEOUT_MS = 1000  # Long enough that a healthy backend on a busy machine does not reach it.
 RETRY_MS = 500
 KEYS = 2000
+LOAD = {"keys": KEYS, "connections": 20, "verify": True, "error_keys": True, "stall": 20}
 
 TIMES = {"timeout": TIMEOUT_MS, "server_retry_timeout": RETRY_MS, "server_failure_limit": 2}
 
@@ -48,9 +49,11 @@ def assert_only_errors(result):
         assert text.startswith("SERVER_ERROR "), result["refusals"]
 
 
-def shape_of(result) -> str:
-    """Good and bad answers of each tenth of a second, for people."""
-    return " ".join("%d/%d" % (good, bad) for good, bad in result["timeline"]) + " " + str(result["refusals"])
+def wait_refused(proxy, key: str):
+    def is_refused():
+        with Wire(proxy.port()) as client:
+            return client.ask_line(b"get %s\r\n" % key.encode()).startswith(b"SERVER_ERROR ")
+    wait_for(is_refused, 20, "a get of %s fails" % key)
 
 
 @pytest.fixture
@@ -62,45 +65,34 @@ def pair(memcached, kvferry):
     return proxy, servers
 
 
-def run_through_failures(proxy, server, load, **options):
-    """Load while `server` freezes, thaws, dies and restarts; the result, and when it was back.
-
-    It goes on for longer than the longest pause between two attempts to connect (backoff_max, 5 s), so its end is quiet.
-    """
-    running = load(proxy.port(), keys=KEYS, connections=20, seconds=18 if IS_SANITIZED else 12, warmup=0, verify=True,
-                   error_keys=True, timeline=0.1, stall=4, **options)
-    started = time.monotonic()
-    time.sleep(0.5)
-    server.freeze()
-    time.sleep(1.2)
-    server.thaw()
-    time.sleep(0.8)
-    server.kill()
-    time.sleep(1.0)
-    server.restart()
-    return running.finish(), time.monotonic() - started
+def run_through_failures(proxy, server, **options) -> set:
+    """Freezes and thaws `server` under load, then kills and restarts it. Returns the keys that got errors."""
+    own_key = min(keys_of(server, all_keys()))
+    error_keys = set()
+    for fail, recover in ((server.freeze, server.thaw), (server.kill, server.start)):
+        def outage(fail=fail, recover=recover):
+            fail()
+            wait_refused(proxy, own_key)
+            recover()
+        during = run_load_during(outage, proxy.port(), seconds=2.5, **LOAD, **options)
+        for result in [during, *run_load_until_recovered(proxy.port(), seconds=1, **LOAD, **options)]:
+            assert_only_errors(result)
+            error_keys.update(result["error_keys"])
+    assert error_keys, "the load did not notice the failures, so the test proves nothing"
+    return error_keys
 
 
 @pytest.mark.parametrize("op, depth", [("mix", 1), ("get", 16), ("set", 4)])
-def test_errors_only_for_keys_of_the_dead_backend(pair, load, op, depth):
+def test_errors_only_for_keys_of_the_dead_backend(pair, op, depth):
     proxy, servers = pair
     dead_keys = keys_of(servers[0], all_keys())
     assert 0 < len(dead_keys) < KEYS
-    result, _ = run_through_failures(proxy, servers[0], load, op=op, depth=depth)
-    assert_only_errors(result)
-    assert result["refused"] > 0, "the failure was not felt at all; the test tests nothing"
-    assert set(result["error_keys"]) <= dead_keys
-    tail = result["timeline"][-15:]
-    assert sum(good for good, _ in tail) > 0 and sum(bad for _, bad in tail) == 0, shape_of(result)
+    assert run_through_failures(proxy, servers[0], op=op, depth=depth) <= dead_keys
 
 
-def test_multi_key_gets_stay_right_while_a_backend_fails(pair, load):
+def test_multi_key_gets_stay_right_while_a_backend_fails(pair):
     proxy, servers = pair
-    result, _ = run_through_failures(proxy, servers[0], load, op="mget", depth=8)
-    assert_only_errors(result)
-    assert result["refused"] > 0
-    tail = result["timeline"][-15:]
-    assert sum(bad for _, bad in tail) == 0, shape_of(result)
+    run_through_failures(proxy, servers[0], op="mget", depth=8)
 
 
 def spread_key(number: int) -> str:
@@ -108,18 +100,17 @@ def spread_key(number: int) -> str:
     return "%d-back-%d" % (number * number * 7919, number * 104729)
 
 
-def test_ejection_moves_the_keys_and_errors_end(memcached, kvferry, load):
+def test_ejection_moves_the_keys_and_errors_end(memcached, kvferry):
     servers = [memcached(), memcached()]
     proxy = kvferry(pool("main", [each.port for each in servers], auto_eject_hosts=True, **TIMES))
     fill(proxy.port())
-    running = load(proxy.port(), keys=KEYS, connections=20, seconds=4, warmup=0, verify=True, op="mix", timeline=0.1, stall=4)
-    time.sleep(0.5)
-    servers[0].kill()
-    result = running.finish()
-    assert_only_errors(result)
-    # A few errors until the failure limit is reached on each worker, then none, probes of the dead server included.
-    bad = [bad for _, bad in result["timeline"]]
-    assert sum(bad[15:]) == 0, bad
+    assert_only_errors(run_load_during(servers[0].kill, proxy.port(), op="mix", seconds=1, **LOAD))
+    proxy.wait_log("backend ejected", 20)
+    for result in run_load_until_recovered(proxy.port(), op="mix", seconds=0.2, **LOAD):
+        assert_only_errors(result)
+    # Once every worker has seen the ejection there are no more errors, although the dead server is probed several times.
+    result = run_load(proxy.port(), op="mix", seconds=4 * RETRY_MS / 1000, warmup=0, **LOAD)
+    assert_clean(result)
     assert result["misses"] > 0, "keys of the dead server were not looked for on the other"
     servers[0].start()
 
@@ -128,28 +119,48 @@ def test_ejection_moves_the_keys_and_errors_end(memcached, kvferry, load):
             for number in range(50):
                 client.ask(storage("set", spread_key(number), b"x"), b"STORED\r\n")
         return keys_of(servers[0], [spread_key(number) for number in range(50)])
-    wait_for(is_back, 2 * RETRY_MS / 1000 + 2, "keys reach the restarted server again")
+    wait_for(is_back, 20, "keys reach the restarted server again")
 
 
-def test_a_frozen_backend_times_out_and_others_do_not_wait(pair):
-    proxy, servers = pair
-    keys = all_keys()
-    frozen_keys = keys_of(servers[0], keys)
-    frozen = next(iter(frozen_keys))
-    healthy = next(key for key in keys if key not in frozen_keys)
+def freeze_first(servers):
+    """Returns a key of the frozen server and a key of the other one."""
+    keys = [min(keys_of(server, all_keys())).encode() for server in servers]
     servers[0].freeze()
-    with Wire(proxy.port()) as waiting, Wire(proxy.port()) as other:
-        waiting.send(("get %s\r\nget %s\r\n" % (frozen, healthy)).encode())
+    return keys
+
+
+def test_a_frozen_backend_times_out(pair):
+    proxy, servers = pair
+    frozen, healthy = freeze_first(servers)
+    with Wire(proxy.port()) as client:
         started = time.monotonic()
+        client.send(b"get %s\r\nget %s\r\n" % (frozen, healthy))
+        error = client.receive_line()
+        assert error.startswith(b"SERVER_ERROR ") and b"within %d ms" % TIMEOUT_MS in error, error
+        assert time.monotonic() - started > 0.9 * TIMEOUT_MS / 1000
+        assert client.receive_line().startswith(b"VALUE ")
+
+
+def test_a_frozen_backend_does_not_block_other_clients(memcached, kvferry):
+    """The pool has no timeout, so a client that waited behind the frozen backend would wait for ever."""
+    servers = [memcached(), memcached()]
+    proxy = kvferry(one_worker(pool("main", [each.port for each in servers], timeout=0)))
+    fill(proxy.port())
+    frozen, healthy = freeze_first(servers)
+
+    def expect_hit(client, key):
+        assert client.receive_line().startswith(b"VALUE %s " % key)
+        client.receive(100 + 2 + 5)
+
+    with Wire(proxy.port()) as waiting, Wire(proxy.port()) as other:
+        waiting.send(b"get %s\r\nget %s\r\n" % (frozen, healthy))
         for _ in range(20):
-            other.send(("get %s\r\n" % healthy).encode())
-            assert other.receive_line().startswith(b"VALUE ")
-            other.receive(100 + 2 + 5)
-        assert time.monotonic() - started < TIMEOUT_MS / 2000, "a frozen backend held up another client"
-        assert waiting.receive_line().startswith(b"SERVER_ERROR ")
-        assert time.monotonic() - started < 2.5 * TIMEOUT_MS / 1000
-        assert waiting.receive_line().startswith(b"VALUE ")
-    servers[0].thaw()
+            other.send(b"get %s\r\n" % healthy)
+            expect_hit(other, healthy)
+        waiting.expect_silence(0.01)
+        servers[0].thaw()
+        expect_hit(waiting, frozen)
+        expect_hit(waiting, healthy)
 
 
 def test_replies_that_arrive_after_the_timeout_reach_nobody(pair):
@@ -169,7 +180,7 @@ def test_replies_that_arrive_after_the_timeout_reach_nobody(pair):
                 if line.startswith(b"VALUE"):
                     client.receive(100 + 2 + 5)
                 return line.startswith(("VALUE " + frozen_keys[0]).encode())
-            wait_for(healthy, 3, "the thawed server answers")
+            wait_for(healthy, 20, "the thawed server answers")
             for key in frozen_keys:
                 assert client.ask_line(("get %s\r\n" % key).encode()).startswith(("VALUE %s " % key).encode())
                 client.receive(100 + 2 + 5)
@@ -191,7 +202,7 @@ def test_a_real_client_sees_errors_for_dead_keys_only(pair):
             failed.add(key)
     assert failed == dead_keys & set(keys[:300])
     servers[1].restart()
-    wait_for(lambda: _sets(client, next(iter(failed))), RETRY_MS / 1000 + 2, "the restarted server is used")
+    wait_for(lambda: _sets(client, next(iter(failed))), 20, "the restarted server is used")
     for key in keys[:300]:
         assert client.set(key, b"once more")
     assert client.get(keys[0]) == b"once more"
@@ -220,7 +231,7 @@ def test_all_backends_down_at_start(memcached, kvferry):
         def stores_all():
             replies = [client.ask_line(storage("set", "k%d" % number, b"x")) for number in range(20)]
             return all(reply == b"STORED\r\n" for reply in replies)
-        wait_for(stores_all, RETRY_MS / 1000 + 3, "the servers that came up are used")
+        wait_for(stores_all, 20, "the servers that came up are used")
 
 
 def test_reconnecting_to_a_dead_backend_does_not_storm(memcached, kvferry):

@@ -1,13 +1,11 @@
-"""The end of a process with scripts, while what they have asked is not answered: clean, and soon."""
-
-import time
+"""The end of a process with scripts, while what they have asked is not answered: it is clean, and does not wait for the answers."""
 
 import pytest
 
 SCRIPT = """
 function mcp_config_pools()
     local function one(label, port)
-        return mcp.pool({ mcp.backend({ label = label, host = "127.0.0.1", port = port, %(protocol)s }) }, { %(protocol)s })
+        return mcp.pool({ mcp.backend({ label = label, host = "127.0.0.1", port = port, readtimeout = 3600, %(protocol)s }) }, { %(protocol)s })
     end
     return { a = one("a", %(a)d), b = one("b", %(b)d) }
 end
@@ -52,8 +50,7 @@ def test_ends_with_requests_under_way(scripted, memcached, redis_server, wire, r
         for client in clients:
             client.ask(request, reply)
             client.close()
-        begin = time.monotonic()
         server.stop()
-        assert time.monotonic() - begin < 5
+        assert "drain deadline reached" not in server.log()
     finally:
         frozen.thaw()

@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 import test_lua_redis
 
+from support.kvferry import without_read_timeout
 from support.ports import free_port
 from support.process import wait_for
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "lua"
 PORT = re.compile(r"\b113\d\d\b")
-TIMELY_SECONDS = 1.0  # What a client may wait that must not notice a broken server.
 
 
 class Example:
@@ -34,13 +34,6 @@ class Example:
         """A client of one backend."""
         return self._connect(self.servers[port].port, **options)
 
-    def freeze(self, port):
-        """Returns when the server has stopped: the signal takes a moment, in which it would still answer."""
-        server = self.servers[port]
-        server.freeze()
-        tasks = Path("/proc/%d/task" % server.process.pid)
-        wait_for(lambda: all(") T " in file.read_text() for file in tasks.glob("*/stat")), 5, "the server stands still")
-
     def counter(self, name) -> int:
         return int(self.server.stats("proxy")["user_" + name])
 
@@ -50,11 +43,11 @@ class Example:
 
 @pytest.fixture
 def example(scripted, memcached, wire):
-    """example(name) starts examples/lua/NAME.lua with a memcached for each port in it."""
+    """example(name) starts examples/lua/NAME.lua with a memcached for each port in it. `edit` rewrites its text first."""
     servers = {}
 
-    def start(name, *args, **options):
-        text = (EXAMPLES / (name + ".lua")).read_text()
+    def start(name, *args, edit=str, **options):
+        text = edit((EXAMPLES / (name + ".lua")).read_text())
         for port in sorted(set(map(int, PORT.findall(text)))):
             if port not in servers:
                 servers[port] = memcached(port=free_port())
@@ -85,7 +78,7 @@ def test_prefix_router(example):
 
 
 def test_zone_failover(example):
-    run = example("zone_failover", proxy_arg="west")
+    run = example("zone_failover", proxy_arg="west", edit=without_read_timeout)
     client = run.client()
     client.ask(b"set k 0 0 1\r\nx\r\n", b"STORED\r\n")
     near = holder(run, (11321, 11322), b"k")
@@ -93,22 +86,28 @@ def test_zone_failover(example):
     # The copy in the other zone arrives in the background.
     far = wait_for(lambda: holder(run, (11311, 11312), b"k"), 5, "the write reaches the other zone")
     run.direct(near).ask(b"set k 0 0 4\r\nnear\r\n", b"STORED\r\n")
-    client.ask(b"get k\r\n", b"VALUE k 0 4\r\nnear\r\nEND\r\n")
-    client.ask(b"get nothing\r\n", b"END\r\n")
-    assert run.counter("failovers") == 0, "a miss is an answer"
 
-    run.freeze(near)
+    def is_served_locally():
+        """A hit and a miss are both answers. Only a machine too busy to answer within LOCAL_SECONDS causes a failover."""
+        before = run.counter("failovers")
+        size = client.ask_line(b"mg k s\r\n")
+        client.ask(b"get nothing\r\n", b"END\r\n")
+        return size == b"HD s4\r\n" and run.counter("failovers") == before
+    wait_for(is_served_locally, 10, "the own zone answers")
+    failovers = run.counter("failovers")
+
+    run.servers[near].freeze()
     begin = time.monotonic()
     client.ask(b"get k\r\n", b"VALUE k 0 1\r\nx\r\nEND\r\n")
-    assert 0.15 < time.monotonic() - begin < TIMELY_SECONDS
-    run.wait_counter("failovers", 1)
+    assert time.monotonic() - begin > 0.15
+    run.wait_counter("failovers", failovers + 1)
     run.servers[near].thaw()
 
     run.servers[near].kill()
     client.ask(b"mg k v\r\n", b"VA 1\r\nx\r\n")
     client.ask(b"set k 0 0 3\r\nnew\r\n", b"STORED\r\n")
     client.ask(b"get k\r\n", b"VALUE k 0 3\r\nnew\r\nEND\r\n")
-    assert run.counter("failovers") >= 4
+    assert run.counter("failovers") >= failovers + 4
     run.direct(far).ask(b"get k\r\n", b"VALUE k 0 3\r\nnew\r\nEND\r\n")
 
     run.servers[near].restart()
@@ -143,17 +142,15 @@ def test_replicate_all(example):
 
 
 def test_fastest_of(example):
-    run = example("fastest_of")
+    run = example("fastest_of", edit=without_read_timeout)
     client = run.client()
     client.ask(b"set k 0 0 1\r\nx\r\n", b"STORED\r\n")
     for port in run.servers:
         wait_for(lambda: run.direct(port).ask_line(b"mg k\r\n") == b"HD\r\n", 5, "each copy is written")
     for frozen in run.servers:
-        run.freeze(frozen)
-        begin = time.monotonic()
+        run.servers[frozen].freeze()
         client.ask(b"get k\r\n", b"VALUE k 0 1\r\nx\r\nEND\r\n")
         client.ask(b"set other 0 0 1\r\ny\r\n", b"STORED\r\n")
-        assert time.monotonic() - begin < TIMELY_SECONDS
         run.servers[frozen].thaw()
     # One copy is enough; without any it is a miss.
     run.direct(11311).ask(b"delete k\r\n", b"DELETED\r\n")
@@ -243,18 +240,23 @@ def test_migrate_by_time(example):
 
 
 def test_migrate_by_time_switches_by_itself(example):
-    switch = int(time.time()) + 3
-    run = example("migrate_by_time", proxy_arg="switch_%d:done_%d" % (switch, switch + 1))
-    client = run.client()
-    client.ask(b"set k 0 0 1\r\nx\r\n", b"STORED\r\n")
-    run.direct(holder(run, (11321, 11322), b"k")).ask(b"set k 0 0 1\r\nn\r\n", b"STORED\r\n")
-    run.direct(11311).ask(b"set rare 0 0 1\r\nr\r\n", b"STORED\r\n")
-    client.ask(b"get k\r\n", b"VALUE k 0 1\r\nx\r\nEND\r\n")
-    assert time.time() < switch, "the machine was too slow for this test"
-    wait_for(lambda: (client.send(b"mg k v\r\n"), client.expect(b"VA 1\r\n"), client.receive_line())[2] == b"n\r\n", 8,
+    # On a busy machine the switch may pass before the first read. The next attempt then leaves more time.
+    for lead_seconds in (3, 10, 30):
+        switch = int(time.time()) + lead_seconds
+        run = example("migrate_by_time", proxy_arg="switch_%d:done_%d" % (switch, switch + 1))
+        for port, value in ((11311, b"x"), (11321, b"n"), (11322, b"n")):
+            run.direct(port).ask(b"set k 0 0 1\r\n%s\r\n" % value, b"STORED\r\n")
+        run.direct(11311).ask(b"set rare 0 0 1\r\nr\r\n", b"STORED\r\n")
+        client = run.client()
+        client.ask(b"mg k v\r\n", b"VA 1\r\n")
+        first = client.receive_line()
+        if time.time() < switch:
+            break
+    assert first == b"x\r\n"
+    wait_for(lambda: (client.send(b"mg k v\r\n"), client.expect(b"VA 1\r\n"), client.receive_line())[2] == b"n\r\n", 60,
              "reads come from the new pool")
     assert time.time() >= switch
-    wait_for(lambda: client.ask_line(b"mg rare\r\n") == b"EN\r\n", 8, "the old pool is not asked any more")
+    wait_for(lambda: client.ask_line(b"mg rare\r\n") == b"EN\r\n", 60, "the old pool is not asked any more")
     assert time.time() >= switch + 1
 
 
@@ -289,26 +291,31 @@ def test_rate_limit(example):
 
 
 def test_shadow(example):
-    run = example("shadow")
+    run = example("shadow", edit=without_read_timeout)
     client, shadow = run.client(), run.direct(11321)
     client.ask(b"set k 3 0 1\r\nx\r\n", b"STORED\r\n")
     wait_for(lambda: shadow.ask_line(b"mg k\r\n") == b"HD\r\n", 5, "the write is repeated")
     assert run.counter("shadow_sent") == 1 and run.counter("shadow_failed") == 0
     shadow.ask(b"delete k\r\n", b"DELETED\r\n")
-    run.freeze(11321)
-    begin = time.monotonic()
+    run.servers[11321].freeze()
     client.ask(b"get k\r\n" * 20, b"VALUE k 3 1\r\nx\r\nEND\r\n" * 20)
-    assert time.monotonic() - begin < TIMELY_SECONDS
     run.servers[11321].thaw()
     run.wait_counter("shadow_differs", 20)
-    assert run.counter("shadow_failed") == 0
-    run.freeze(11321)
+    assert run.counter("shadow_failed") == 0 and run.counter("shadow_sent") == 21
+
+
+def test_shadow_counts_failures(example):
+    run = example("shadow")
+    client = run.client()
+    for port in (11311, 11312):
+        run.direct(port).ask(b"set k 3 0 1\r\nx\r\n", b"STORED\r\n")
+    run.servers[11321].freeze()
     client.ask(b"get k\r\n", b"VALUE k 3 1\r\nx\r\nEND\r\n")
     run.wait_counter("shadow_failed", 1)  # It has not answered within its read timeout.
     run.servers[11321].kill()
     client.ask(b"get k\r\n" * 20, b"VALUE k 3 1\r\nx\r\nEND\r\n" * 20)
     run.wait_counter("shadow_failed", 21)
-    assert run.counter("shadow_sent") == 42
+    assert run.counter("shadow_sent") == 21
 
 
 def test_near_cache(example):

@@ -5,11 +5,11 @@ Files name ports from 6311 on; a test replaces each of them by a free one, where
 
 import re
 import threading
-import time
 from pathlib import Path
 
 import pytest
 
+from support.kvferry import without_read_timeout
 from support.process import wait_for
 from support.redis import RedisWire, bulk, request, value_of
 
@@ -72,7 +72,8 @@ def run(scripted, redis_server, redis_wire):
 
 @pytest.fixture
 def example(run):
-    return lambda name, *args, **options: run((EXAMPLES / (name + ".lua")).read_text(), *args, **options)
+    """example(name) starts examples/lua/NAME.lua. `edit` rewrites its text first."""
+    return lambda name, *args, edit=str, **options: run(edit((EXAMPLES / (name + ".lua")).read_text()), *args, **options)
 
 
 def keys_on(server):
@@ -83,17 +84,16 @@ def keys_on(server):
 # Examples.
 
 def test_redis_replica_reads(example):
-    started = example("redis_replica_reads")
+    started = example("redis_replica_reads", edit=without_read_timeout)
     client, primary, replica = started.client(), started.servers[6311], started.servers[6312]
     with replica.client() as direct:
         direct.value("SET", "k", "replica")
     assert client.value("SET", "k", "primary") == b"OK"
-    assert client.value("GET", "k") == b"replica"
+    wait_for(lambda: client.value("GET", "k") == b"replica", 10, "the replica answers within the patience of the route")
+    fallbacks = int(started.server.stats("proxy")["user_fallbacks"])
     replica.freeze()
-    begin = time.monotonic()
     assert client.value("GET", "k") == b"primary"
-    assert time.monotonic() - begin < 1
-    started.wait_counter("fallbacks", 1)
+    started.wait_counter("fallbacks", fallbacks + 1)
     replica.thaw()
     replica.kill()
     assert client.value("GET", "k") == b"primary"

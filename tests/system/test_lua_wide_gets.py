@@ -1,14 +1,13 @@
 """Gets of several keys through scripts: what clients see, and what backends are asked."""
 
 import random
-import time
 
 import pytest
 
 from support.fake_backend import FakeBackend, answer_get
 from support.kvferry import ScriptedKvferry
 from support.memcached import Memcached
-from support.process import wait_for
+from support.process import wait_for, wait_idle
 from support.wire import Wire, storage, value_reply
 
 LIBRARY = """
@@ -240,6 +239,6 @@ def test_writes_behind_a_wide_get_of_the_local_cache_do_not_change_what_it_bring
             client.ask(storage("set", "wide%d" % index, value), b"STORED\r\n")
         last = "wide%d" % (count - 1)
         client.send(b"get" + b"".join(b" wide%d" % index for index in range(count)) + b"\r\n" + storage("set", last, b"new"))
-        time.sleep(0.2)
+        wait_idle(server)
         client.expect(b"".join(value_reply("wide%d" % index, value) for index in range(count)) + b"END\r\nSTORED\r\n")
         client.ask(b"get %s\r\n" % last.encode(), value_reply(last, b"new") + b"END\r\n")

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from support.load import assert_clean
 from support.ports import free_port
+from support.process import wait_for
 from support.wire import Wire, storage, value_reply
 from test_routes import config, reload_and_wait
 
@@ -15,8 +16,6 @@ EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / "near_cache.yml"
 NEAR = "default: {nearcache: {child: a, ttl: %s}}"
 BOTH = "default: {nearcache: {child: {coalesce: {child: a}}, ttl: %s}}"
 COALESCE = "default: {coalesce: {child: a}}"
-# Beyond the time to live: a turn of the loop, and a machine that is busy with other things.
-SLACK_SECONDS = 0.25
 LOAD = {"connections": 20, "depth": 4, "warmup": 0, "verify": True, "keys": 200}
 
 
@@ -37,6 +36,20 @@ def value_of(client: Wire, key: str) -> bytes:
     return value
 
 
+def values_until(moment: float, clients, key: str) -> set:
+    """Reads `key` through all clients until `moment`. Each later request meets an event loop whose clock is past `moment`."""
+    values = set()
+    while time.monotonic() < moment:
+        values.update(value_of(client, key) for client in clients)
+    for client in clients:
+        client.expect_in_step()
+    return values
+
+
+def wait_joined(port: int, count: int):
+    wait_for(lambda: route_counts(port)["routes/default_joined"] >= count, 20, "%d reads have joined another" % count)
+
+
 class Slow:
     """A server that answers a get when it is told to."""
 
@@ -49,7 +62,7 @@ class Slow:
             request = connection.read_request()
             if request.startswith(b"get"):
                 self.gets += 1
-                self.go.wait(10)
+                self.go.wait(60)
                 connection.send(value_reply(request.split()[1].decode(), b"slow") + b"END\r\n")
             else:
                 connection.send(b"STORED\r\n")
@@ -60,31 +73,15 @@ def test_nothing_is_served_that_is_older_than_the_time_to_live(kvferry, memcache
     ttl = 0.2
     server = memcached()
     proxy = kvferry(config(NEAR % "200ms", a=[server.port]))
-    direct, stop, replaced = wire(server.port), threading.Event(), {}
-    direct.ask(storage("set", "k", b"0"), b"STORED\r\n")
-
-    def write():
-        number = 0
-        while not stop.is_set():
-            direct.ask(storage("set", "k", b"%d" % (number + 1)), b"STORED\r\n")
-            replaced[number] = time.monotonic()
-            number += 1
-            stop.wait(0.02)
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    clients, stale, end = [wire(proxy.port()) for _ in range(6)], 0, time.monotonic() + 2.5
-    try:
-        while time.monotonic() < end:
-            for client in clients:
-                asked = time.monotonic()
-                number = int(value_of(client, "k"))
-                if number in replaced:
-                    stale += 1
-                    assert asked - replaced[number] <= ttl + SLACK_SECONDS
-    finally:
-        stop.set()
-        writer.join()
+    direct, clients, stale = wire(server.port), [wire(proxy.port()) for _ in range(6)], 0
+    for number in range(10):
+        old, new = b"%d" % (number - 1), b"%d" % number
+        direct.ask(storage("set", "k", new), b"STORED\r\n")
+        # Every copy of the old value was made before this moment.
+        values = values_until(time.monotonic() + ttl, clients, "k")
+        assert values <= {old, new}
+        stale += old in values
+        assert [value_of(client, "k") for client in clients] == [new] * len(clients)
     assert stale > 0, "nothing was ever served from a copy"
     counts = route_counts(proxy.port())
     assert counts["routes/default_hits"] > counts["routes/default_misses"] > 0
@@ -219,9 +216,7 @@ def test_identical_reads_reach_the_server_once(kvferry, fake_backend, wire):
     clients = [wire(proxy.port()) for _ in range(40)]
     for client in clients:
         client.send(b"get k\r\n")
-    deadline = time.monotonic() + 5
-    while route_counts(proxy.port())["routes/default_joined"] < 39:
-        assert time.monotonic() < deadline, route_counts(proxy.port())
+    wait_joined(proxy.port(), 39)
     slow.go.set()
     for client in clients:
         client.expect(value_reply("k", b"slow") + b"END\r\n")
@@ -236,9 +231,7 @@ def test_each_worker_asks_once(kvferry, fake_backend, wire):
     clients = [wire(proxy.port()) for _ in range(40)]
     for client in clients:
         client.send(b"get k\r\n")
-    deadline = time.monotonic() + 5
-    while route_counts(proxy.port())["routes/default_joined"] < 38:
-        assert time.monotonic() < deadline, route_counts(proxy.port())
+    wait_joined(proxy.port(), 38)
     slow.go.set()
     for client in clients:
         client.expect(value_reply("k", b"slow") + b"END\r\n")
@@ -251,21 +244,13 @@ def test_copies_outlive_a_killed_server_for_their_time(kvferry, memcached, wire)
     client = wire(proxy.port())
     client.ask(storage("set", "k", b"v"), b"STORED\r\n")
     client.ask(b"get k\r\n", value_reply("k", b"v") + b"END\r\n")
-    begun = time.monotonic()
+    expiry = time.monotonic() + 1
     server.kill()
-    while True:
-        asked = time.monotonic()
-        value = value_of(client, "k")
-        if value != b"v":
-            assert value.startswith(b"SERVER_ERROR"), value
-            break
-        assert asked - begun < 1 + SLACK_SECONDS
-        time.sleep(0.02)
+    assert all(value == b"v" or value.startswith(b"SERVER_ERROR") for value in values_until(expiry, [client], "k"))
+    assert value_of(client, "k").startswith(b"SERVER_ERROR")
     server.start()
     client.expect_in_step()
-    end = time.monotonic() + 5
-    while value_of(client, "k") != b"END":
-        assert time.monotonic() < end
+    wait_for(lambda: value_of(client, "k") == b"END", 20, "the server is used again")
 
 
 def test_a_leader_that_fails_fails_for_all(kvferry, memcached, wire):
@@ -281,9 +266,7 @@ def test_a_leader_that_fails_fails_for_all(kvferry, memcached, wire):
     server.thaw()
     for client in clients:
         client.expect_in_step()
-    end = time.monotonic() + 5
-    while value_of(clients[0], "k") != b"END":
-        assert time.monotonic() < end
+    wait_for(lambda: value_of(clients[0], "k") == b"END", 20, "the server is used again")
 
 
 def test_routes_change_while_reads_are_under_way(kvferry, memcached, load):
@@ -309,9 +292,7 @@ def test_a_read_that_hangs_over_a_reload_is_answered(kvferry, fake_backend, wire
     clients = [wire(port) for _ in range(3)]
     for client in clients:
         client.send(b"get k\r\n")
-    deadline = time.monotonic() + 5
-    while route_counts(port)["routes/default_joined"] < 2:
-        assert time.monotonic() < deadline
+    wait_joined(port, 2)
     reload_and_wait(proxy, config("default: a", port=port, workers=1, a=[backend.port]))
     slow.go.set()
     for client in clients:
@@ -375,13 +356,10 @@ def test_copies_have_a_limit_of_their_own(kvferry, memcached, wire):
     assert (stats[b"curr_items"], stats[b"evictions"]) == (b"1", b"0")
     # Another limit begins empty; without a near cache there is nothing to tell.
     reload_and_wait(proxy, text % "4mb")
-    end = time.monotonic() + 5
-    while route_counts(port)["nearcache_limit_bytes"] != 4 << 20:
-        assert time.monotonic() < end, route_counts(port)
+    wait_for(lambda: route_counts(port)["nearcache_limit_bytes"] == 4 << 20, 20, "the new limit applies")
     assert route_counts(port)["nearcache_items"] == 0
     reload_and_wait(proxy, config("default: a", port=port, a=[server.port]))
-    while "nearcache_bytes" in route_counts(port):
-        assert time.monotonic() < end
+    wait_for(lambda: "nearcache_bytes" not in route_counts(port), 20, "the near cache is gone")
 
 
 def test_figures_are_in_the_metrics(kvferry, memcached, wire):
@@ -469,6 +447,5 @@ def test_the_example(kvferry, memcached, wire):
     written = time.monotonic()
     client.ask(b"get hot:1 live:1 1\r\n",
                value_reply("hot:1", b"old") + value_reply("live:1", b"new") + value_reply("1", b"new") + b"END\r\n")
-    while value_of(client, "hot:1") == b"old":
-        assert time.monotonic() - written < 2 + SLACK_SECONDS
-        time.sleep(0.05)
+    assert values_until(written + 2, [client], "hot:1") <= {b"old", b"new"}
+    assert value_of(client, "hot:1") == b"new"

@@ -80,7 +80,7 @@ def test_what_is_no_reply_is_an_error_for_its_request(kvferry, fake_backend, lie
         # It went to the same connection, so it may fail with it; it may not be wrong.
         reply = victim.receive_reply()
         assert reply == bulk(b"value of after") or b" kvferry: " in reply
-        wait_for(lambda: is_right(other, b"other"), 3, "the server is used again")
+        wait_for(lambda: is_right(other, b"other"), 20, "the server is used again")
         assert all(is_right(victim, b"%d" % number) and is_right(other, b"fine %d" % number) for number in range(20))
 
 
@@ -94,7 +94,7 @@ def test_a_reply_that_nobody_asked_for_reaches_nobody(kvferry, fake_backend):
     with RedisWire(port) as client, RedisWire(port) as other:
         for number in range(20):
             assert is_right(client, b"k")
-            wait_for(lambda: is_right(other, b"other"), 3, "the server is used again")
+            wait_for(lambda: is_right(other, b"other"), 20, "the server is used again")
             is_right(client, b"%d" % number)
 
 
@@ -120,7 +120,7 @@ def test_a_value_that_is_cut_off_never_looks_whole(kvferry, fake_backend, size):
             assert b" kvferry: " in line
             client.expect(bulk(b"behind"))
     with RedisWire(port) as client:
-        wait_for(lambda: is_right(client, b"later"), 3, "the server is used again")
+        wait_for(lambda: is_right(client, b"later"), 20, "the server is used again")
 
 
 def test_a_late_reply_reaches_nobody(kvferry, fake_backend):
@@ -137,7 +137,7 @@ def test_a_late_reply_reaches_nobody(kvferry, fake_backend):
     with RedisWire(port) as client, RedisWire(port) as other:
         assert client.command("GET", "late").startswith(b"-TIMEOUT kvferry: ")
         is_late.set()
-        wait_for(lambda: is_right(other, b"other"), 3, "the server is used again")
+        wait_for(lambda: is_right(other, b"other"), 20, "the server is used again")
         assert all(is_right(client, b"%d" % number) for number in range(20))
 
 

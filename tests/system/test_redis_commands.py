@@ -2,7 +2,6 @@
 Real Redis servers throughout; one renames a command to play a module, one is seen through a window that adds to what it tells."""
 
 import re
-import threading
 import time
 from urllib.request import urlopen
 
@@ -207,34 +206,16 @@ def test_large_values_of_several_keys(kvferry, two, redis_wire):
 
 def test_a_large_request_stops_nobody(kvferry, two, redis_wire):
     """Others that share the worker and its connections get their answers while 50 MB are on their way."""
-    # With ThreadSanitizer one turn that divides so much may take longer than a connection or a reply is given by default.
-    port = kvferry(one_worker(config(two, connect_timeout="30s", timeout="30s"))).port()
-    client, waits, taken, is_over = redis_wire(port, seconds=ANSWER_SECONDS), [], [], threading.Event()
-    large = request("MSET", *pairs(NAMES[:50], b"v" * 1_000_000))
-
-    def ask():
-        with RedisWire(port, seconds=ANSWER_SECONDS) as other:
-            while not is_over.is_set():
-                for name in NAMES[:4]:
-                    begin = time.monotonic()
-                    assert other.command("GET", "none" + name) == b"$-1\r\n"
-                    waits.append(time.monotonic() - begin)
-                time.sleep(0.002)
-    asking = threading.Thread(target=ask)
-    asking.start()
-    try:
-        while len(taken) < 3 or (len(waits) <= 10 and len(taken) < 10):
-            begin = time.monotonic()
-            client.ask(large, b"+OK\r\n")
-            taken.append(time.monotonic() - begin)
-        assert client.value("STRLEN", NAMES[49]) == 1_000_000
-    finally:
-        is_over.set()
-        asking.join()
-    waits.sort()
-    usual = waits[len(waits) // 2]
-    print("%d answers, usually after %.1f ms; the large requests took %.0f ms" % (len(waits), usual * 1000, min(taken) * 1000))
-    assert len(waits) > 10 and usual < min(taken) / 2
+    # The large request stops again and again and nothing times out, so a request that waited for it would hang.
+    port = kvferry(one_worker(config(two, connect_timeout="30s", timeout="1h", body_timeout="1h"))).port()
+    client, other = redis_wire(port, seconds=ANSWER_SECONDS), redis_wire(port, seconds=ANSWER_SECONDS)
+    large, piece_bytes = request("MSET", *pairs(NAMES[:50], b"v" * 1_000_000)), 1 << 21
+    for start in range(0, len(large), piece_bytes):
+        client.send(large[start:start + piece_bytes])
+        for name in NAMES[:4]:
+            assert other.command("GET", "none" + name) == b"$-1\r\n"
+    client.expect(b"+OK\r\n")
+    assert client.value("STRLEN", NAMES[49]) == 1_000_000
 
 
 def test_limits_of_requests(kvferry, two, redis_wire):

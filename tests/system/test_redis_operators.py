@@ -8,7 +8,7 @@ import pytest
 import redis
 
 from support.kvferry import pool, store
-from support.process import wait_for
+from support.process import wait_for, wait_idle
 from support.redis import ReplyError, request
 
 CLIENTS = 12  # Enough to be on several workers.
@@ -241,7 +241,7 @@ def test_a_pause_can_be_ended_by_others(proxy, redis_wire):
     operator, other, client = (redis_wire(proxy.port()) for _ in range(3))
     assert operator.value("CLIENT", "PAUSE", 60000) == b"OK"
     client.send(b"PING\r\n")
-    time.sleep(0.05)
+    wait_idle(proxy)
     assert other.value("CLIENT", "UNPAUSE") == b"OK"
     assert client.receive_reply() == b"+PONG\r\n"
 

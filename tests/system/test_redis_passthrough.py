@@ -1,11 +1,10 @@
 """Clients whose servers judge who they are (`auth_mode: passthrough`), beside two redis-servers with users."""
 
-import time
 
 import pytest
 
 from support.kvferry import one_worker, pool
-from support.process import wait_for
+from support.process import wait_for, wait_idle
 from support.redis import RedisWire, ReplyError, request, value_of
 
 USERS = ("--user", "ann", "on", ">secret-ann", "~a*", "~{*", "&a*", "+@all", "-flushall",
@@ -63,8 +62,8 @@ def test_what_clients_do_is_done_as_their_user(kvferry, servers):
     bob.value("SET", "a1", 2)
     ann.send(request("MULTI") + request("SET", "a1", 3) + request("EXEC"))
     assert [ann.receive_reply() for _ in range(3)][2] == b"*-1\r\n"
-    ann.send(request("BLPOP", "a-list", 5))
-    time.sleep(0.1)
+    ann.send(request("BLPOP", "a-list", 0))
+    wait_idle(proxy, *servers)
     assert bob.value("RPUSH", "a-list", "x") == 1
     assert value_of(ann.receive_reply()) == [b"a-list", b"x"]
     ann.ask(request("SUBSCRIBE", "a-news"), b"*3\r\n$9\r\nsubscribe\r\n$6\r\na-news\r\n:1\r\n")

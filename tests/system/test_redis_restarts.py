@@ -8,11 +8,12 @@ import urllib.request
 import pytest
 import redis
 
-from support.kvferry import pool
-from support.load import assert_clean, run_load
+from support.kvferry import one_worker, pool
+from support.load import assert_clean, run_load, run_load_during, run_load_until_recovered
 from support.ports import free_port
-from support.process import IS_SANITIZED, wait_for
-from support.redis import ReplyError, request
+from support.process import wait_for
+from support.redis import request
+from support.wire import has_input
 
 KEYS = 2000
 DOWN_SECONDS = 0.25
@@ -133,19 +134,26 @@ def test_an_application_sees_a_restart_on_few_writes_and_no_reads(kvferry, keepe
     assert all("may have run" in text for text in failures), failures
 
 
+def reply_without_waiting(client, witness, *words) -> bytes:
+    """Returns the reply to a request, which must arrive before `witness` has made 20 round trips to the same worker."""
+    client.send(request(*words))
+    for _ in range(20):
+        witness.expect_in_step()
+    assert has_input(client.socket, 0), "the request waits"
+    return client.receive_reply()
+
+
 def test_a_server_that_stays_away_is_refused_at_once(kvferry, redis_server, redis_wire):
     server = redis_server()
-    client = redis_wire(kvferry(redis_pool([server], timeout="3s", restart_wait="500ms")).port())
+    port = kvferry(one_worker(redis_pool([server], timeout="1h", restart_wait="500ms"))).port()
+    client, witness = redis_wire(port), redis_wire(port)
     assert client.value("SET", "a", "1") == b"OK"
+    started = time.monotonic()
     server.kill()
-    started = time.monotonic()
     assert str(client.value("GET", "a")).startswith("UNAVAIL kvferry: ")
-    first = time.monotonic() - started
-    started = time.monotonic()
+    assert time.monotonic() - started > 0.3
     for _ in range(20):
-        assert str(client.value("GET", "a")) == "UNAVAIL kvferry: no usable backend (pool main)"
-    rest = time.monotonic() - started
-    assert 0.3 < first < 2.5 and rest < 0.3, (first, rest)
+        assert reply_without_waiting(client, witness, "GET", "a") == b"-UNAVAIL kvferry: no usable backend (pool main)\r\n"
     server.start()
     wait_for(lambda: client.value("SET", "a", "2") == b"OK", 10, "the server is used again")
     client.expect_in_step()
@@ -153,12 +161,11 @@ def test_a_server_that_stays_away_is_refused_at_once(kvferry, redis_server, redi
 
 def test_without_waiting_errors_come_at_once(kvferry, redis_server, redis_wire):
     server = redis_server()
-    client = redis_wire(kvferry(redis_pool([server], restart_wait="0s")).port())
+    port = kvferry(one_worker(redis_pool([server], restart_wait="0s"))).port()
+    client, witness = redis_wire(port), redis_wire(port)
     assert client.value("SET", "a", "1") == b"OK"
     server.kill()
-    started = time.monotonic()
-    assert isinstance(client.value("GET", "a"), ReplyError)
-    assert time.monotonic() - started < 0.3
+    assert reply_without_waiting(client, witness, "GET", "a").startswith(b"-")
 
 
 def test_late_replies_are_dropped_and_connections_stay(kvferry, redis_server, redis_wire):
@@ -189,22 +196,23 @@ def test_late_replies_are_dropped_and_connections_stay(kvferry, redis_server, re
     assert backend["late_replies"] >= 150
 
 
-def test_load_over_a_server_that_freezes(kvferry, redis_server, load):
+def test_load_over_a_server_that_freezes(kvferry, redis_server):
     servers = [redis_server(), redis_server()]
     proxy = kvferry(redis_pool(servers, timeout="500ms"))
     fill(proxy.port())
-    running = load(proxy.port(), resp=True, op="get", depth=8, keys=KEYS, connections=20, seconds=12 if IS_SANITIZED else 7, warmup=0,
-                   verify=True, timeline=0.1, stall=4)
+    options = {"resp": True, "op": "get", "depth": 8, "keys": KEYS, "connections": 20, "verify": True, "stall": PATIENCE_SECONDS}
+    results = []
     for seconds in (0.8, 2):  # Shorter than stall_timeout, and longer.
-        time.sleep(0.5)
-        servers[0].freeze()
-        time.sleep(seconds)
-        servers[0].thaw()
-    result = running.finish()
-    assert all(text.startswith(("TIMEOUT kvferry: ", "UNAVAIL kvferry: ")) for text in result["refusals"]), result["refusals"]
-    assert_right(result, result["refusals"])
-    assert result["refused"] > 0, "the freeze was not felt"
-    assert sum(bad for _, bad in result["timeline"][-10:]) == 0, result["timeline"]
+        def pause(seconds=seconds):
+            servers[0].freeze()
+            time.sleep(seconds)
+            servers[0].thaw()
+        results.append(run_load_during(pause, proxy.port(), seconds=seconds + 0.7, **options))
+        results += run_load_until_recovered(proxy.port(), seconds=1, **options)
+    for result in results:
+        assert all(text.startswith(("TIMEOUT kvferry: ", "UNAVAIL kvferry: ")) for text in result["refusals"]), result["refusals"]
+        assert_right(result, result["refusals"])
+    assert any(result["refused"] for result in results), "the freeze was not felt"
 
 
 def test_an_idle_connection_is_asked_before_it_is_used(kvferry, redis_server, redis_wire):

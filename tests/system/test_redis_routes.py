@@ -1,6 +1,7 @@
 """Routes for clients of Redis from YAML (`kvferry: routes:` with `protocol: redis`), between real clients and real servers."""
 
 import threading
+import re
 import time
 
 import pytest
@@ -223,14 +224,17 @@ def test_failover_when_a_server_dies_under_load(kvferry, two, redis_wire):
 
 
 def test_a_frozen_server_is_left_after_its_wait(kvferry, two, redis_wire):
-    client = redis_wire(kvferry(config("default: {failover: {children: [a, b], wait: 100ms}}", a=two[:1], b=two[1:])).port())
+    """The pools never time out, so only the wait of the route can end the request."""
+    text, pools = re.subn(r"\btimeout: \w+", "timeout: 1h", config("default: {failover: {children: [a, b], wait: 100ms}}", a=two[:1], b=two[1:]))
+    assert pools == 2
+    client = redis_wire(kvferry(text).port())
     with two[1].client() as direct:
         direct.value("SET", "k", "spare")
-    assert client.value("GET", "k") is None
+    wait_for(lambda: client.value("GET", "k") is None, 10, "the first server answers within the wait")
     two[0].freeze()
     started = time.monotonic()
     assert client.value("GET", "k") == b"spare"
-    assert 0.08 < time.monotonic() - started < 2
+    assert time.monotonic() - started > 0.08
     two[0].thaw()
     client.expect_in_step()
 

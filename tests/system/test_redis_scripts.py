@@ -3,7 +3,6 @@ forget; functions reach all servers; a script that hangs can be killed."""
 
 import hashlib
 import threading
-import time
 
 import pytest
 
@@ -200,6 +199,11 @@ def test_functions_are_on_all_servers(port, two, redis_wire):
         "PARTIAL kvferry: FUNCTION DELETE finished on 1 of 2 shards (0 counted); first failure: ERR Library not found")
 
 
+def is_busy(server) -> bool:
+    with server.client(seconds=ANSWER_SECONDS) as direct:
+        return direct.command("GET", "k").startswith(b"-BUSY ")
+
+
 def test_a_script_that_hangs_is_killed(kvferry, redis_server, redis_wire):
     servers = [redis_server("--busy-reply-threshold", "100") for _ in range(2)]
     for count in (1, 2):
@@ -207,7 +211,7 @@ def test_a_script_that_hangs_is_killed(kvferry, redis_server, redis_wire):
         client = redis_wire(port, seconds=ANSWER_SECONDS)
         assert client.command("SCRIPT", "KILL").startswith(b"-NOTBUSY ")
         client.send(request("EVAL", "while true do end", 1, "k"))
-        time.sleep(0.3)
+        wait_for(lambda: any(is_busy(server) for server in servers), ANSWER_SECONDS, "the script has passed the threshold")
         # It comes over the worker's only connections: a server reads nothing behind the script on that of the script.
         other = redis_wire(port, seconds=ANSWER_SECONDS)
         assert other.value("SCRIPT", "KILL") == b"OK"

@@ -1,11 +1,11 @@
 """Clients of Redis on the embedded store: replies as recorded from redis-server, and the same keys for memcached's clients."""
 
 import re
-import time
 
 import pytest
 
 from support.kvferry import store
+from support.process import wait_for
 from support.redis import bulk, recorded_replies, request, words_of
 
 AUTO = store("auto")
@@ -98,9 +98,5 @@ def test_both_kinds_of_clients_see_the_same_keys(kvferry, redis_wire, wire):
 
 def test_a_key_ends_at_its_time(kvferry, redis_wire):
     client = redis_wire(kvferry(AUTO).port())
-    client.ask(request("SET", "k", "v", "PX", 300), b"+OK\r\n")
-    client.ask(request("GET", "k"), bulk(b"v"))
-    end = time.monotonic() + 4
-    while client.command("GET", "k") != b"$-1\r\n":
-        assert time.monotonic() < end, "still there"
-        time.sleep(0.05)
+    client.ask(request("SET", "k", "v", "PX", 300) + request("GET", "k"), b"+OK\r\n" + bulk(b"v"))
+    wait_for(lambda: client.command("GET", "k") == b"$-1\r\n", 10, "the key has expired")

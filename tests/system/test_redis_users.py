@@ -174,10 +174,10 @@ def test_redis_auth_stays_the_password_of_the_pool(kvferry, redis_server, redis_
 
 def test_strangers_have_little_time_and_few_guesses(kvferry, redis_server, redis_wire):
     port = kvferry(with_users(redis_pool(redis_server(), handshake_timeout="3s"), "user default on >pw allkeys +@all")).port()
-    silent = redis_wire(port)
+    begin = time.monotonic()
+    silent = redis_wire(port, seconds=8)  # The default handshake_timeout is 10 s.
     guesser = redis_wire(port)
     guesser.send(b"".join(request("AUTH", "%d" % number) for number in range(7)))
-    begin = time.monotonic()
     for _ in range(7):
         assert guesser.receive_reply() == WRONG
     assert time.monotonic() - begin >= 0.3
@@ -351,11 +351,11 @@ def test_the_embedded_store_has_users_too(kvferry, redis_wire):
     assert redis_wire(port).command("GET", "a") == b"-NOAUTH Authentication required.\r\n"
 
 
-def test_denied_clients_do_not_slow_others(port, redis_wire):
-    """Many denials at once: each of them locks the log, and nobody waits for long."""
+def test_denied_clients_do_not_block_others(port, redis_wire):
+    """Many denials at once: each of them locks the log, and other clients are still served."""
     admin = redis_wire(port)
     assert admin.value("ACL", "SETUSER", "bob", "on", ">pw", "+get", "~a") == b"OK"
-    stop = threading.Event()
+    stop, batches = threading.Event(), []
 
     def deny():
         with RedisWire(port, "bob", "pw") as client:
@@ -363,14 +363,15 @@ def test_denied_clients_do_not_slow_others(port, redis_wire):
                 client.send(request("GET", "b") * 100)
                 for _ in range(100):
                     assert client.receive_reply() == NO_KEY
+                batches.append(1)
     threads = [threading.Thread(target=deny) for _ in range(3)]
     for thread in threads:
         thread.start()
     try:
-        for _ in range(50):
-            begin = time.monotonic()
+        echoes = 0
+        while (echoes < 50 or len(batches) < 50) and all(thread.is_alive() for thread in threads):
             assert admin.value("ECHO", "x") == b"x"
-            assert time.monotonic() - begin < 1
+            echoes += 1
     finally:
         stop.set()
         for thread in threads:

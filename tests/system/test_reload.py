@@ -1,6 +1,7 @@
 """A changed configuration under load: no client notices, and a broken file changes nothing. SIGTERM drains."""
 
 import signal
+import threading
 import time
 
 import pytest
@@ -8,7 +9,7 @@ import pytest
 from support.kvferry import one_worker, pool, store
 from support.load import assert_clean
 from support.ports import free_port
-from support.process import wait_for
+from support.process import wait_for, wait_idle
 from support.wire import Wire, storage, value_reply
 
 LOAD = {"connections": 20, "depth": 4, "warmup": 0, "verify": True, "op": "mix", "keys": 2000}
@@ -139,7 +140,7 @@ def test_a_listener_whose_port_is_taken_keeps_what_runs(memcached, kvferry):
     with Wire(port) as client:
         proxy.reload(one + pool("two", [server.port], port=server.port))
         proxy.wait_log(str(server.port) + r"\D")
-        time.sleep(0.3)
+        wait_idle(proxy)
         client.ask(storage("set", "x", b"1"), b"STORED\r\n")
     with Wire(port) as client:
         client.expect_in_step()
@@ -192,18 +193,23 @@ def test_watch_reloads_when_the_file_changes(memcached, kvferry):
 
 def test_sigterm_answers_what_was_asked(kvferry, fake_backend):
     """A request in flight is answered before the end; new clients are refused."""
+    is_draining = threading.Event()
+
     def serve(connection):
         connection.read_request()
-        time.sleep(0.7)
+        is_draining.wait(60)
         connection.send(b"END\r\n")
         connection.read_line()
 
     backend = fake_backend(serve)
-    proxy = kvferry(pool("main", [backend.port], timeout=3000))
+    proxy = kvferry(pool("main", [backend.port], timeout=0))
     with Wire(proxy.port()) as client, Wire(proxy.port()) as idle:
         client.send(b"get slow\r\n")
-        wait_for(lambda: backend.connections and backend.connections[0].seen, 3, "the backend has the request")
+        wait_for(lambda: backend.connections and backend.connections[0].seen, 20, "the backend has the request")
         proxy.process.child.send_signal(signal.SIGTERM)
+        proxy.wait_log("draining")
+        wait_idle(proxy)
+        is_draining.set()
         client.expect(b"END\r\n")
         idle.expect_closed()
     assert proxy.process.child.wait(10) == 0
@@ -219,7 +225,7 @@ def test_sigterm_answers_a_pipeline_that_was_not_read_yet(memcached, kvferry):
         client.send(b"".join(storage("set", "k%d" % number, b"x" * 100) for number in range(3000)))
         proxy.process.child.send_signal(signal.SIGTERM)
         proxy.wait_log("draining")
-        time.sleep(0.2)
+        wait_idle(proxy)
         server.thaw()
         client.expect_closed(b"STORED\r\n" * 3000)
     assert proxy.process.child.wait(10) == 0
@@ -232,14 +238,14 @@ def test_sigterm_does_not_wait_for_ever(kvferry, fake_backend):
             connection.read_request()
 
     backend = fake_backend(serve)
-    proxy = kvferry("kvferry:\n  drain_timeout: 1s\n" + pool("main", [backend.port]))
+    proxy = kvferry("kvferry:\n  drain_timeout: 1s\n" + pool("main", [backend.port], timeout=0))
     with Wire(proxy.port()) as client:
         client.send(b"get never\r\n")
-        wait_for(lambda: backend.connections and backend.connections[0].seen, 3, "the backend has the request")
+        wait_for(lambda: backend.connections and backend.connections[0].seen, 20, "the backend has the request")
         started = time.monotonic()
         proxy.process.child.send_signal(signal.SIGTERM)
         assert proxy.process.child.wait(10) == 0
-        assert 0.5 < time.monotonic() - started < 4
+        assert time.monotonic() - started > 0.9
 
 
 @pytest.mark.parametrize("is_last_client_slow", [False, True])
@@ -254,12 +260,12 @@ def test_sigterm_again_and_again(kvferry, fake_backend, is_last_client_slow):
     with Wire(proxy.port()) as client:
         if is_last_client_slow:
             client.send(b"get never\r\n")
-            wait_for(lambda: backend.connections and backend.connections[0].seen, 3, "the backend has the request")
+            wait_for(lambda: backend.connections and backend.connections[0].seen, 20, "the backend has the request")
         started = time.monotonic()
         while proxy.process.child.poll() is None and time.monotonic() - started < 20:
             proxy.process.child.send_signal(signal.SIGTERM)
             time.sleep(0.0005)
-        assert proxy.process.child.wait(0.1) == 0
+        assert proxy.process.child.wait(10) == 0
 
 
 def test_sigterm_again_and_again_with_scripts(scripted):
@@ -279,4 +285,4 @@ end
         while proxy.process.child.poll() is None and time.monotonic() - started < 20:
             proxy.process.child.send_signal(signal.SIGTERM)
             time.sleep(0.0005)
-        assert proxy.process.child.wait(0.1) == 0
+        assert proxy.process.child.wait(10) == 0

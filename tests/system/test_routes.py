@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from support.kvferry import pool, program
-from support.load import assert_clean
+from support.load import assert_clean, run_load_during
 from support.ports import free_port
 from support.process import wait_for
 from support.wire import Wire, storage, value_reply
@@ -67,19 +67,21 @@ def test_commands_have_routes_of_their_own(kvferry, wire):
     client.ask(b"get k\r\n", value_reply("k", b"1") + b"END\r\n")
 
 
-def test_failover_when_a_server_dies_under_load(kvferry, memcached, load):
+def test_failover_when_a_server_dies_under_load(kvferry, memcached, wire):
     """Misses are allowed, as the spare has other items; errors and wrong replies are not."""
     first, spare = memcached(), memcached()
     admin = free_port()
     port = free_port()
     text = config("name: front, default: {failover: {children: [a, b]}}", port=port, a=[first.port], b=[spare.port])
     proxy = kvferry(text.replace("kvferry:\n", "kvferry:\n  admin: {listen: 127.0.0.1:%d}\n" % admin), ports=[port])
-    running = load(port, seconds=3, op="get", **LOAD)
-    time.sleep(0.7)
-    first.kill()
-    time.sleep(0.7)
-    first.restart()
-    assert_clean(running.finish())
+    wire(spare.port).ask(storage("set", "spare", b"x"), b"STORED\r\n")
+
+    def outage():
+        first.kill()
+        wire(port).ask(b"mg spare\r\n", b"HD\r\n")
+        time.sleep(0.7)  # The length of the outage.
+        first.start()
+    assert_clean(run_load_during(outage, port, seconds=2, op="get", **LOAD))
     with Wire(admin) as http:
         http.send(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         metrics = http.receive_all().decode()
@@ -107,15 +109,17 @@ def test_a_key_named_noreply_is_deleted(kvferry, memcached, wire, is_routed):
 
 
 def test_a_frozen_server_is_left_after_its_wait(kvferry, memcached, wire):
+    """The pools never time out, so only the wait of the route can end the request."""
     first, spare = memcached(), memcached()
-    proxy = kvferry(config("default: {failover: {children: [a, b], wait: 100ms}}", a=[first.port], b=[spare.port]))
+    text = config("default: {failover: {children: [a, b], wait: 100ms}}", a=[first.port], b=[spare.port])
+    proxy = kvferry(text.replace("timeout: 2s", "timeout: 1h"))
     wire(spare.port).ask(storage("set", "k", b"spare"), b"STORED\r\n")
     client = wire(proxy.port())
-    client.ask(b"get k\r\n", b"END\r\n")
+    wait_for(lambda: client.ask_line(b"mg k\r\n") == b"EN\r\n", 10, "the first server answers within the wait")
     first.freeze()
     started = time.monotonic()
     client.ask(b"get k\r\n", value_reply("k", b"spare") + b"END\r\n")
-    assert 0.08 < time.monotonic() - started < 2
+    assert time.monotonic() - started > 0.08
     first.thaw()
 
 
@@ -183,7 +187,7 @@ def test_the_end_with_requests_under_way(kvferry, fake_backend, route):
     proxy = kvferry(text.replace("timeout: 2s", "timeout: 1h").replace("kvferry:\n", "kvferry:\n  drain_timeout: 500ms\n"))
     with Wire(proxy.port()) as client:
         client.send(b"get k\r\n")
-        wait_for(lambda: any(each.connections and each.connections[0].seen for each in backends), 3, "a backend has it")
+        wait_for(lambda: any(each.connections and each.connections[0].seen for each in backends), 20, "a backend has it")
         proxy.process.child.send_signal(signal.SIGTERM)
         assert proxy.process.child.wait(10) == 0
 

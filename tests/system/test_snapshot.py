@@ -338,7 +338,7 @@ def test_writes_until_the_end_are_in_the_snapshot(kvferry, wire, path):
 
     writer = threading.Thread(target=write)
     writer.start()
-    time.sleep(0.5)
+    wait_for(lambda: len(answered) >= 1000, 60, "writes are answered")
     end(first)
     writer.join()
     client = wire(kvferry(config(path)).port())

@@ -10,7 +10,7 @@ import pytest
 from support import dialogues
 from support.kvferry import program, running, store
 from support.load import assert_clean, run_load
-from support.process import IS_SANITIZED, Process, is_listening
+from support.process import IS_SANITIZED, Process, is_listening, wait_for, wait_idle
 from support.wire import Wire, storage, value_reply
 
 DEFAULT_PORT = 11211
@@ -94,7 +94,7 @@ def test_writes_behind_a_wide_get_do_not_change_what_it_brings(server, command, 
             reads = command.encode() + b"".join(b" wide%d" % index for index in range(count)) + b"\r\n"
             reply = b"".join(value_reply("wide%d" % index, value) for index in range(count)) + b"END\r\n"
         connection.send(reads + storage("set", last, b"new") + b"get %s\r\n" % last.encode())
-        time.sleep(0.2)
+        wait_idle(server)
         connection.expect(reply + b"STORED\r\n" + value_reply(last, b"new") + b"END\r\n")
         connection.expect_in_step()
 
@@ -136,7 +136,7 @@ def test_expiry(client):
     client.ask(storage("set", "future", b"x", ttl=int(time.time()) + 100), b"STORED\r\n")
     client.ask(b"get past\r\n", b"END\r\n")
     client.ask(b"get future\r\n", value_reply("future", b"x") + b"END\r\n")
-    time.sleep(2.1)
+    wait_for(lambda: client.ask_line(b"mg soon\r\n") == b"EN\r\n", 10, "the item has expired")
     client.ask(b"get soon\r\n", b"END\r\n")
 
 

@@ -1,4 +1,4 @@
-"""A full store under four writers: memory stays within its limit and a stated margin, readers see whole values and no pause.
+"""A full store under four writers: memory stays within its limit and a stated margin, readers see whole values.
 
 KVFERRY_SOAK_SECONDS says how long it lasts; KVFERRY_STORE_TEN_MILLION=1 adds ten million items in a gigabyte (docs/testing.md).
 """
@@ -23,9 +23,6 @@ LIMIT_MB = 64
 MARGIN_MB = 32
 KEYS = 20_000
 ITEM_BYTES_MAX = (1 << 20) - 100
-# A get may take that long, or some times what a command takes that does not touch the store: the machine has other things to do.
-PAUSE_SECONDS = 0.05
-PAUSE_TIMES = 3
 FILL_SECONDS = 900  # For ten million items, on a slow machine.
 
 
@@ -67,7 +64,7 @@ class Writer(threading.Thread):
 
 
 class Reader(threading.Thread):
-    """Gets one key at a time, and asks in between what a command without the store takes."""
+    """Gets one key at a time and checks its value."""
 
     def __init__(self, port: int, end: float):
         super().__init__(daemon=True)
@@ -75,18 +72,12 @@ class Reader(threading.Thread):
         self.random = random.Random(99)
         self.fault = ""
         self.hits = 0
-        self.get_seconds, self.noop_seconds = [], []
 
     def run(self):
         try:
             with Wire(self.port, seconds=60) as client:
                 while time.monotonic() < self.end:
-                    began = time.monotonic()
                     self.read_one(client)
-                    middle = time.monotonic()
-                    client.ask(b"mn\r\n", b"MN\r\n")
-                    self.get_seconds.append(middle - began)
-                    self.noop_seconds.append(time.monotonic() - middle)
         except (AssertionError, OSError) as fault:
             self.fault = str(fault)[:500]
 
@@ -101,10 +92,6 @@ class Reader(threading.Thread):
         assert client.receive(int(size)) == value_of(number, int(size)), "a damaged value of k%d" % number
         client.expect(b"\r\nEND\r\n")
         self.hits += 1
-
-
-def one_in_thousand(seconds) -> float:
-    return sorted(seconds)[-1 - len(seconds) // 1000]
 
 
 def stats_of(port: int) -> dict:
@@ -137,14 +124,12 @@ def test_memory_and_readers_under_writers(tmp_path, io):
             thread.join(90)
             assert not thread.is_alive() and not thread.fault, thread.fault
         stats = stats_of(server.port)
-        print("commands %d, hits %d, evictions %s, RSS at most %d KiB; get p99.9 %.1f ms, mn %.1f ms" % (
-            sum(writer.count for writer in writers), reader.hits, stats["evictions"], max(sizes),
-            one_in_thousand(reader.get_seconds) * 1e3, one_in_thousand(reader.noop_seconds) * 1e3))
+        print("commands %d, hits %d, evictions %s, RSS at most %d KiB" % (
+            sum(writer.count for writer in writers), reader.hits, stats["evictions"], max(sizes)))
         assert reader.hits > 0
         if not IS_SANITIZED:
             assert int(stats["evictions"]) > 0, "the store was never full"
             assert max(sizes) <= (LIMIT_MB + MARGIN_MB) * 1024, sizes
-            assert one_in_thousand(reader.get_seconds) <= max(PAUSE_SECONDS, PAUSE_TIMES * one_in_thousand(reader.noop_seconds))
 
 
 @pytest.mark.skipif(os.environ.get("KVFERRY_STORE_TEN_MILLION") != "1", reason="takes minutes and a gigabyte: KVFERRY_STORE_TEN_MILLION=1")

@@ -30,7 +30,7 @@ class Unit:
 
 
 def read_commands(root: Path, database: Path) -> dict[str, Command]:
-    """Reads compile_commands.json. Generated sources are left out, and a source that is compiled twice keeps its first command."""
+    """Reads compile_commands.json without the generated sources. A source that is compiled twice keeps its first command."""
     commands: dict[str, Command] = {}
     for entry in json.loads(database.read_text()):
         name = os.path.relpath(entry["file"], root)
