@@ -2,28 +2,31 @@ kvferry_library(front
   SOURCES
     binary_refusal.cc
     binary_reply.cc
+    client_list.cc
     client_registry.cc
     cluster_face.cc
     credentials.cc
     error_counts.cc
     latency_events.cc
     peer.cc
+    request_log.cc
+    resp_acl_commands.cc
     resp_client.cc
     resp_client_commands.cc
     resp_cluster_commands.cc
     resp_connection_commands.cc
     resp_console.cc
     resp_dispatch.cc
+    resp_handlers.cc
     resp_latency_commands.cc
+    resp_login.cc
     resp_operator_commands.cc
     resp_permissions.cc
     resp_pins.cc
     resp_server_commands.cc
-    resp_slot_commands.cc
     resp_subscriber.cc
     resp_subscriber_commands.cc
     resp_transaction.cc
-    resp_user_commands.cc
     server_login.cc
     service.cc
     session.cc
@@ -40,6 +43,7 @@ kvferry_library(front
   HEADERS
     binary_refusal.h
     binary_reply.h
+    client_list.h
     client_pause.h
     client_registry.h
     cluster_face.h
@@ -52,8 +56,17 @@ kvferry_library(front
     output_room.h
     peer.h
     redis_host.h
+    request_log.h
     resp_access.h
+    resp_acl_commands.h
     resp_client.h
+    resp_client_commands.h
+    resp_cluster_commands.h
+    resp_command_context.h
+    resp_handlers.h
+    resp_latency_commands.h
+    resp_lookup.h
+    resp_operator_commands.h
     resp_options.h
     resp_pins.h
     resp_server_commands.h
@@ -75,6 +88,7 @@ kvferry_library(front
   LIBS OpenSSL::Crypto
   TESTS
     binary_refusal_test.cc
+    client_list_test.cc
     client_pause_test.cc
     cluster_face_test.cc
     credentials_test.cc
@@ -84,8 +98,9 @@ kvferry_library(front
     output_room_test.cc
     peer_test.cc
     resp_client_test.cc
-    resp_pins_test.cc
     resp_console_test.cc
+    resp_handlers_test.cc
+    resp_pins_test.cc
     resp_requests_test.cc
     resp_server_commands_test.cc
     resp_subscriber_test.cc

@@ -8,6 +8,7 @@
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -18,11 +19,17 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "net/mailbox.h"
 
 namespace kvferry::front {
 
 class RespClient;
+
+/// Converts a time of the event loop to the milliseconds that a ClientCard stores.
+inline std::int64_t steady_ms(base::SteadyTime time) noexcept {
+  return std::chrono::duration_cast<base::Millis>(time.time_since_epoch()).count();
+}
 
 /// What others may know of a client.
 class ClientCard {

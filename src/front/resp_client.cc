@@ -8,6 +8,8 @@
 #include "base/line_end.h"
 #include "front/client_registry.h"
 #include "front/console.h"
+#include "front/request_log.h"
+#include "front/resp_lookup.h"
 #include "front/resp_pins.h"
 #include "front/resp_subscriber.h"
 #include "front/server_login.h"
@@ -45,7 +47,7 @@ RespClient::RespClient(Session& session)
       access_(*session.service_.context_.users) {
   const ServiceContext& context = session_.service_.context_;
   if (context.clients != nullptr) {
-    card_ = context.clients->enter(context.loop.mailbox(), steady_ms());
+    card_ = context.clients->enter(context.loop.mailbox(), steady_ms(context.loop.now()));
     card_->set_client(this);
     card_->edit_texts([this](ClientCard::Texts& texts) {
       texts.address = peer_text(session_.peer());
@@ -91,9 +93,14 @@ void RespClient::keep_brief(Call& call, std::string_view bytes) const {
   }
 }
 
-std::int64_t RespClient::steady_ms() const {
-  const auto now = session_.service_.context_.loop.now().time_since_epoch();
-  return std::chrono::duration_cast<base::Millis>(now).count();
+RequestLog RespClient::request_log() const {
+  return {session_.service_.context_, session_.peer(), card_.get(), database_};
+}
+
+void RespClient::note_buffers() {
+  if (card_ != nullptr && session_.stream_ != nullptr) {
+    card_->note_buffers(session_.carry_.size(), session_.stream_->output_bytes());
+  }
 }
 
 void RespClient::kill() {
@@ -160,15 +167,6 @@ bool RespClient::must_go_alone(const resp::RequestRun& run) const {
   return !run.args.empty() && transaction_ == nullptr && !session_.queue_.empty();
 }
 
-redis::Resolution RespClient::resolve(Args args, std::uint32_t arg_count) const {
-  const redis::Resolution found = redis::resolve(args, arg_count);
-  if (found.state == redis::Resolution::State::Known || options().extra_commands == nullptr)
-      [[likely]] {
-    return found;
-  }
-  return options().extra_commands->resolve(found, args, arg_count);
-}
-
 /// A request whose first long argument has been announced.
 std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::string_view bytes) {
   if (may_stream(run)) {
@@ -197,7 +195,7 @@ bool RespClient::may_stream(const resp::RequestRun& run) {
       mute_ != Mute::Off || session_.service_.context_.budget.is_exhausted()) {
     return false;
   }
-  const redis::Resolution found = resolve(run.args, run.arg_count);
+  const redis::Resolution found = look_up_command(options(), run.args, run.arg_count);
   return found.state == redis::Resolution::State::Known &&
          found.command->routing == redis::Routing::SingleKey && found.command->first_key > 0 &&
          static_cast<std::size_t>(found.command->first_key) < run.args.size() &&
@@ -208,10 +206,10 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
   intake_ = Intake::Stream;
   streamed_left_ = run.streamed_bytes + base::kLineEndBytes;
   is_last_run_ = run.is_last();
-  const redis::Command& command = *resolve(run.args, run.arg_count).command;
+  const redis::Command& command = *look_up_command(options(), run.args, run.arg_count).command;
   session_.service_.stats_->resp.of(command.id).calls.add(1);
   if (is_monitored()) [[unlikely]] {
-    report_long(command, run);
+    request_log().monitor_streamed(command, run);
   }
   Call& call = make_call(command);
   keep_brief(call, bytes.substr(0, run.size_bytes));
@@ -323,7 +321,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
     const base::Nanos taken = session_.service_.context_.loop.now() - call.origin.started;
     stats.latency.record(taken);
     if (session_.service_.console().is_late(taken)) [[unlikely]] {
-      note_late(call, taken);
+      request_log().record_forwarded(call, taken);
     }
     if (memcache::is_error(part.code)) [[unlikely]] {
       stats.failed.add(1);

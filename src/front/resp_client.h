@@ -1,15 +1,17 @@
-// RespClient: the part of a session that speaks the Redis protocol: requests out of bytes, what the
-// session itself answers, and where everything else goes. Order of replies, holding, streaming and
-// death stay the Session's.
+// RespClient is the Redis side of a Session. It parses requests, checks permissions, dispatches,
+// and holds the state of the connection: user, protocol version, database, transaction and
+// subscriptions. The Session orders the replies and applies back-pressure.
 //
-//   bytes --parser_--> arguments --> answered here, kept for EXEC, or sent to the target
+//   bytes --> parser --> dispatch --+--> the target             GET, SET, ...
+//                                   +--> the open transaction   after MULTI
+//                                   +--> a method of this class AUTH, SELECT, SUBSCRIBE, ...
+//                                   +--> a CommandHandler       CLIENT, ACL, INFO, ...
 //
-// A client that watches keys, or waits for something to come, keeps more than requests at the
-// target: resp_pins.h.
+// WATCH and blocking commands hold a backend connection; see resp_pins.h.
 //
-// A request with an argument of 64 KiB or more is passed on while it comes (Intake::Stream) where
-// the target needs no more than its begin, and is waited for otherwise; what is larger than may be
-// kept is swallowed, then refused.
+// A request with an argument of 64 KiB or more is streamed to the target if its start is enough to
+// route it, and is buffered otherwise. A request above the buffer limit is read, dropped and
+// refused.
 //
 // Source:    redis.io, commands and protocol specification; texts as redis-server 7.0 has them.
 // Lifetime:  owned by its session.
@@ -18,13 +20,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "acl/denial.h"
 #include "call/call.h"
@@ -42,11 +42,11 @@
 namespace kvferry::front {
 
 class ClientCard;
-class LaterReply;
+class RequestLog;
 class RespSubscriber;
 class ServerLogin;
 class SlowLane;
-struct ClientFilter;
+struct CommandHandler;
 struct HelloRest;
 class Session;
 class UnblockAnswer;
@@ -112,6 +112,7 @@ class RespClient final : public call::ReplySink {
   friend class RespSubscriber;  // A part of it, for clients that listen.
   friend class SlowLane;        // Lets what follows a slow request wait.
   friend class ServerLogin;     // The same, for those whose servers judge who they are.
+  class Control;
   class HookedAnswer;
 
   /// Of a client that has left much unread.
@@ -141,21 +142,18 @@ class RespClient final : public call::ReplySink {
   void end_discard();
   std::size_t on_parse_failure(const resp::ParseFailure& failure, std::size_t size_bytes);
 
-  /// What a request names, of which `args` have come.
-  redis::Resolution resolve(Args args, std::uint32_t arg_count) const;
   /// Whether the request, which came whole, has to wait until all before it is answered.
   bool must_go_alone(const resp::RequestRun& run) const;
 
   // From requests to answers: resp_dispatch.cc.
-  // Those that return a bool take nothing of a request when it is false: it comes again once all
-  // before it is answered.
   void dispatch(Args args, std::string_view bytes);
-  bool is_good(const redis::Resolution& found, Args args, std::string& error) const;
   void run(const redis::Command& command, Args args, std::string_view bytes);
   static std::string refused_text(const redis::Command& command);
   std::string refusal_of(const redis::Command& command) const;
   void answer_here(const redis::Command& command, Args args);
-  bool write_answer(const redis::Command& command, Args args, resp::ReplyWriter& reply);
+  void run_handler(const CommandHandler& handler, const redis::Command& command, Args args,
+                   resp::ReplyWriter& reply);
+  void dispatch_as_kvferry(Args args, resp::ReplyWriter& reply);
   void send_hooked(const redis::Request& request);
   redis::Request request_of(const redis::Command& command, Args args, std::string_view bytes);
   bool can_afford(const redis::Command& command);
@@ -163,7 +161,6 @@ class RespClient final : public call::ReplySink {
   call::Call& make_call(const redis::Command& command);
   /// As make_call(), for a request that is sent on.
   call::Call& make_call(const redis::Request& request);
-  std::shared_ptr<LaterReply> answer_later(Args args);
   void reject(const redis::Command& command, std::string_view error);
   void answer(const redis::Command& command, std::string_view reply);
 
@@ -181,43 +178,21 @@ class RespClient final : public call::ReplySink {
   /// Where its requests go.
   call::Target& target() const;
 
-  // What operators see and steer: resp_console.cc.
+  // CLIENT PAUSE and MONITOR: resp_console.cc.
   bool waits_for_pause(const resp::RequestRun& run);
   void monitor(Args args, resp::ReplyWriter& reply);
   void end_monitor();
-  void report(const redis::Command& command, Args args);
-  void report_queued();
-  void report_long(const redis::Command& command, const resp::RequestRun& run);
-  void note_late(const call::Call& call, base::Nanos taken);
-  void log_late(const redis::Command& command, std::vector<std::string> words, base::Nanos taken,
-                base::Millis at_server);
+  void report(const redis::Command& command, Args args) const;
 
-  // KVFERRY: resp_operator_commands.cc.
-  void operate(Args args, resp::ReplyWriter& reply);
-  void explain(Args args, resp::ReplyWriter& reply);
-  void ask_backend(Args args, resp::ReplyWriter& reply);
-  void ask_as_kvferry(Args args, resp::ReplyWriter& reply);
-  void send_to_backend(std::string_view label, Args request, Args asked);
-
-  // Keys of a slot, for those who see a cluster: resp_slot_commands.cc.
-  void count_keys_in_slot(Args args, resp::ReplyWriter& reply);
-  void get_keys_in_slot(Args args, resp::ReplyWriter& reply);
-  std::function<call::Target*()> target_finder() const;
-  void scan_slot(Args args, std::uint16_t slot, std::size_t keys_max,
-                 std::function<std::string(const std::vector<std::string>&)> compose);
-
-  // What is answered here.
-  using Local = void (RespClient::*)(Args, resp::ReplyWriter&);
-  static Local find_local(const redis::Command& command);
+  /// A command that changes the state of the connection. Other local commands: resp_handlers.h.
+  using StateCommand = void (RespClient::*)(Args, resp::ReplyWriter&);
+  static StateCommand find_state_command(const redis::Command& command);
 
   // The connection: resp_connection_commands.cc.
-  void ping(Args args, resp::ReplyWriter& reply);
-  void echo(Args args, resp::ReplyWriter& reply);
   void quit(Args args, resp::ReplyWriter& reply);
   void reset(Args args, resp::ReplyWriter& reply);
   void select(Args args, resp::ReplyWriter& reply);
   void hello(Args args, resp::ReplyWriter& reply);
-  void accept(Args args, resp::ReplyWriter& reply);
   void refuse_version(Args args, resp::ReplyWriter& reply) const;
   void write_hello(resp::ReplyWriter& reply) const;
   void end_hello(const HelloRest& rest, std::string& text);
@@ -256,18 +231,13 @@ class RespClient final : public call::ReplySink {
   void wait(const redis::Request& request);
   void take_pinned_reply(call::Call& call, const call::ReplyPart& part);
   void end_waiting(call::Call& call);
-  void ask_to_unblock(const std::shared_ptr<ClientCard>& other, call::Unblocking how, Args args);
 
-  // Users: resp_user_commands.cc.
+  // Authentication: resp_login.cc.
   void authenticate(Args args, resp::ReplyWriter& reply);
-  void run_acl(Args args, resp::ReplyWriter& reply);
-  void run_acl_file(Args args, resp::ReplyWriter& reply);
-  void answer_acl_of_servers(Args args, resp::ReplyWriter& reply) const;
   void begin_as_default();
   /// `by` is AUTH or HELLO. False: the error is written, or comes later.
   bool log_in(std::string_view name, std::string_view password, std::string_view by,
               resp::ReplyWriter& reply);
-  void tell_of_rules(std::string_view name);
   bool may_stay();
   acl::UserPtr find_user(std::string_view name, std::string_view password) const;
   void refuse_login(std::string_view name, std::string_view by, resp::ReplyWriter& reply);
@@ -275,6 +245,7 @@ class RespClient final : public call::ReplySink {
   bool is_guessing();
   void delay_reply(call::Call& call, std::string text);
   void send_late_reply();
+
   // Publish/subscribe: resp_subscriber_commands.cc.
   void subscribe(Args args, resp::ReplyWriter& reply);
   void unsubscribe(Args args, resp::ReplyWriter& reply);
@@ -283,40 +254,12 @@ class RespClient final : public call::ReplySink {
   void note_subscriptions();
   void on_output_timer();
 
-  // Clients: resp_client_commands.cc.
-  void client_id(Args args, resp::ReplyWriter& reply);
-  void client_get_name(Args args, resp::ReplyWriter& reply);
-  void client_set_name(Args args, resp::ReplyWriter& reply);
-  void client_set_info(Args args, resp::ReplyWriter& reply);
-  void client_info(Args args, resp::ReplyWriter& reply);
-  void client_list(Args args, resp::ReplyWriter& reply);
-  void client_kill(Args args, resp::ReplyWriter& reply);
-  std::int64_t kill_others(const ClientFilter& filter);
-  /// The line about this client, as CLIENT LIST shows it.
-  std::string card_text() const;
-  void client_reply(Args args, resp::ReplyWriter& reply);
-  void client_switch(Args args, resp::ReplyWriter& reply);
-  void client_capabilities(Args args, resp::ReplyWriter& reply);
-  void client_tracking(Args args, resp::ReplyWriter& reply);
-  void client_tracking_info(Args args, resp::ReplyWriter& reply);
-  void client_caching(Args args, resp::ReplyWriter& reply);
-  void client_get_redirection(Args args, resp::ReplyWriter& reply);
-  void client_unblock(Args args, resp::ReplyWriter& reply);
-  bool set_name(std::string_view name, resp::ReplyWriter& reply);
-
-  // The server: resp_server_commands.cc, and what find_server_command() has.
-  void command_info(Args args, resp::ReplyWriter& reply);
-  void info(Args args, resp::ReplyWriter& reply);
-  bool send_with_keyspace(Args args, const std::string& text);
-  void time(Args args, resp::ReplyWriter& reply);
-
   const RespOptions& options() const;
   /// "host:port" of our end of the connection; empty when that cannot be told.
   std::string local_address() const;
   bool is_monitored() const;
   void keep_brief(call::Call& call, std::string_view bytes) const;
-  /// Of the loop, as cards have it.
-  std::int64_t steady_ms() const;
+  RequestLog request_log() const;
   void note_queued();
 
   /// A reply that is held back, so that passwords cannot be guessed quickly.

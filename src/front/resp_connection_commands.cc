@@ -6,6 +6,7 @@
 
 #include "front/client_registry.h"
 #include "front/resp_client.h"
+#include "front/resp_client_commands.h"
 #include "front/resp_pins.h"
 #include "front/resp_subscriber.h"
 #include "front/server_login.h"
@@ -76,24 +77,6 @@ bool read_hello(RespClient::Args args, ReplyWriter& reply, Hello& hello) {
 }
 
 }  // namespace
-
-void RespClient::ping(Args args, ReplyWriter& reply) {
-  if (args.size() > 2) {
-    reply.error("ERR wrong number of arguments for 'ping' command");
-  } else if (version_ == Version::Two && is_subscribed()) {
-    reply.array(2);
-    reply.bulk("pong");
-    reply.bulk(args.size() == 2 ? args[1] : std::string_view());
-  } else if (args.size() == 2) {
-    reply.bulk(args[1]);
-  } else {
-    reply.simple("PONG");
-  }
-}
-
-void RespClient::echo(Args args, ReplyWriter& reply) {
-  reply.bulk(args[1]);
-}
 
 void RespClient::quit(Args /*args*/, ReplyWriter& reply) {
   reply.simple("OK");
@@ -211,7 +194,7 @@ void RespClient::hello(Args args, ReplyWriter& reply) {
 /// The rest of HELLO, for a client that may say it; the answer is written to `text`.
 void RespClient::end_hello(const HelloRest& rest, std::string& text) {
   ReplyWriter reply(version_, text);
-  if (rest.name && !set_name(*rest.name, reply)) {
+  if (rest.name && !set_client_name(card_.get(), *rest.name, reply)) {
     return;
   }
   set_version(rest.version.value_or(version_));
@@ -245,11 +228,6 @@ void RespClient::write_hello(ReplyWriter& reply) const {
   reply.bulk("master");
   reply.bulk("modules");
   reply.array(0);
-}
-
-/// READONLY, READWRITE: they change nothing where there are no replicas.
-void RespClient::accept(Args /*args*/, ReplyWriter& reply) {
-  reply.simple("OK");
 }
 
 }  // namespace kvferry::front

@@ -1,19 +1,17 @@
-// RespClient: what operators see of its requests, and when these wait: MONITOR, SLOWLOG, LATENCY,
-// CLIENT PAUSE.
+// The connection's side of CLIENT PAUSE and MONITOR.
 #include <algorithm>
 #include <chrono>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "front/client_registry.h"
 #include "front/console.h"
+#include "front/request_log.h"
 #include "front/resp_client.h"
+#include "front/resp_lookup.h"
 #include "front/resp_pins.h"
 #include "front/resp_words.h"
 #include "front/session.h"
 #include "front/shown_request.h"
-#include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::front {
@@ -49,7 +47,7 @@ bool RespClient::waits_for_pause(const resp::RequestRun& run) {
   if (mode == ClientPause::Mode::Off || run.args.empty() || session_.is_draining_) {
     return false;
   }
-  const Command& command = *resolve(run.args, run.arg_count).command;
+  const Command& command = *look_up_command(options(), run.args, run.arg_count).command;
   if (is_about_pauses(command)) {
     return false;
   }
@@ -116,63 +114,13 @@ std::string RespClient::take_monitored() {
   return lines;
 }
 
-/// Commands that administer are left out, as a server does it.
-void RespClient::report(const Command& command, Args args) {
+/// Sends a request to the MONITOR clients. The commands of a transaction appear when EXEC runs.
+void RespClient::report(const Command& command, Args args) const {
+  const RequestLog log = request_log();
   if (&command == &exec_command() && transaction_ != nullptr) {
-    report_queued();
+    log.monitor_transaction(transaction_->block(version_, database_));
   }
-  if ((command.flags & redis::kAdmin) == 0 && session_.service_.console().is_sampled()) {
-    session_.service_.context_.watch->write_line(
-        watch::Stream::RedisCommands, monitor_line(std::chrono::system_clock::now(), database_,
-                                                   peer_text(session_.peer()), ShownRequest(args)));
-  }
-}
-
-/// The commands of a transaction are shown when it runs.
-void RespClient::report_queued() {
-  redis::for_each_request(transaction_->block(version_, database_),
-                          [this](const redis::Request& request) {
-                            report(request.command, request.args);
-                            return true;
-                          });
-}
-
-void RespClient::report_long(const Command& command, const resp::RequestRun& run) {
-  const std::string rest = "... (" + std::to_string(run.streamed_bytes) + " more bytes)";
-  std::vector<std::string_view> args(run.args.begin(), run.args.end());
-  args.emplace_back(rest);
-  report(command, args);
-}
-
-/// A request was answered after `taken`, which is long enough for somebody to want to know.
-void RespClient::note_late(const call::Call& call, base::Nanos taken) {
-  const Command& command = redis::command(call.redis_command);
-  std::vector<std::string> words = words_of_brief(call.brief.text());
-  if (&command == &exec_command()) {
-    words.insert(words.begin(), "exec");  // What was kept is the first command of the transaction.
-  }
-  const auto now = static_cast<std::uint32_t>(steady_ms());
-  const base::Millis at_server(call.sent_at_ms == 0 ? 0 : now - call.sent_at_ms);
-  log_late(command, std::move(words), taken, at_server);
-}
-
-void RespClient::log_late(const Command& command, std::vector<std::string> words, base::Nanos taken,
-                          base::Millis at_server) {
-  Console& console = session_.service_.console();
-  const std::int64_t time = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  if (console.latency_events.includes(taken)) {
-    const bool is_fast = (command.flags & redis::kFast) != 0;
-    console.latency_events.add(is_fast ? "fast-command" : "command", time,
-                               std::chrono::duration_cast<base::Millis>(taken));
-  }
-  if (taken >= console.slow_log.threshold()) {
-    console.slow_log.add({.time = time,
-                          .taken = std::chrono::duration_cast<base::Micros>(taken),
-                          .at_server = at_server,
-                          .words = std::move(words),
-                          .address = peer_text(session_.peer()),
-                          .client_name = card_ == nullptr ? std::string() : card_->texts().name});
-  }
+  log.monitor(command, args);
 }
 
 }  // namespace kvferry::front

@@ -1,19 +1,18 @@
 // From requests of a client of Redis to answers: who may ask, what is answered here, what goes to
 // the target.
-#include <algorithm>
-#include <array>
-#include <chrono>
-#include <iterator>
+#include <functional>
+#include <string>
 #include <vector>
 
 #include "front/client_registry.h"
 #include "front/console.h"
-#include "front/later_reply.h"
 #include "front/redis_host.h"
+#include "front/request_log.h"
 #include "front/resp_client.h"
-#include "front/resp_server_commands.h"
+#include "front/resp_handlers.h"
+#include "front/resp_lookup.h"
+#include "front/server_login.h"
 #include "front/session.h"
-#include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_writer.h"
@@ -47,18 +46,6 @@ bool is_queued(const Command& command) {
 
 }  // namespace
 
-/// Whether the request can be run as far as its name and its count tell; else `error` gets the
-/// text.
-bool RespClient::is_good(const redis::Resolution& found, Args args, std::string& error) const {
-  error.clear();
-  const bool is_unknown = found.state == redis::Resolution::State::UnknownCommand;
-  if (is_unknown && (!options().passes_unknown || args.size() < 2)) {
-    redis::append_unknown_command(args, error);
-    return false;
-  }
-  return redis::check_count(found, args, static_cast<std::uint32_t>(args.size()), error);
-}
-
 call::Target& RespClient::target() const {
   return own_target_ == nullptr ? *session_.service_.redis_target_ : *own_target_;
 }
@@ -69,14 +56,16 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
     mute_ = Mute::This;  // The command that said so is answered with nothing either.
     is_silent_ = true;
   }
-  const redis::Resolution found = resolve(args, static_cast<std::uint32_t>(args.size()));
+  const redis::Resolution found =
+      look_up_command(options(), args, static_cast<std::uint32_t>(args.size()));
   const Command& command = *found.command;
   if (card_ != nullptr) {
-    card_->note_command(command.id, steady_ms());
+    card_->note_command(command.id, steady_ms(session_.service_.context_.loop.now()));
   }
   if (!is_known_ && (command.flags & redis::kNoAuth) == 0) [[unlikely]] {
     reject(command, kUnauthenticated);
-  } else if (!is_good(found, args, session_.service_.resp_scratch_)) [[unlikely]] {
+  } else if (!check_name_and_arity(options(), found, args, session_.service_.resp_scratch_))
+      [[unlikely]] {
     reject(command, session_.service_.resp_scratch_);
   } else if (subscriber_ != nullptr && !is_served_now(command)) [[unlikely]] {
     refuse_now(found, args);
@@ -144,21 +133,67 @@ std::string RespClient::refusal_of(const Command& command) const {
   return text;
 }
 
-/// What a session answers to `command`; false: there is nothing that does.
-bool RespClient::write_answer(const Command& command, Args args, resp::ReplyWriter& reply) {
-  if (const Local local = find_local(command)) {
-    (this->*local)(args, reply);
-    return true;
+/// Implements ConnectionControl for the duration of one command. It lives on the stack, so that a
+/// connection needs no second vtable pointer.
+class RespClient::Control final : public ConnectionControl {
+ public:
+  Control(RespClient& client, const Command& command) : client_(client), command_(command) {}
+
+  Call& defer_reply() override { return client_.make_call(command_); }
+  void hold_later_requests() override { client_.session_.hold(Session::kBarrier); }
+  void close_after_reply() override { client_.session_.phase_ = Session::Phase::Ending; }
+  void set_reply_mode(ReplyMode mode) override {
+    if (mode == ReplyMode::On) {
+      client_.mute_ = Mute::Off;
+      client_.is_silent_ = false;
+    } else if (client_.mute_ != Mute::On) {
+      client_.mute_ = mode == ReplyMode::Off ? Mute::On : Mute::Next;
+    }
   }
-  const ServerCommand about_server = find_server_command(command);
-  if (about_server == nullptr) {
-    return false;
+  void publish_buffer_sizes() override { client_.note_buffers(); }
+  bool revalidate_user() override { return client_.may_stay(); }
+  std::string local_address() const override { return client_.local_address(); }
+  call::Target& target() const override { return client_.target(); }
+  std::function<call::Target*()> target_finder() const override {
+    const Service& service = client_.session_.service_;
+    if (client_.server_login_ != nullptr) {
+      return [login = client_.server_login_->held()] { return &login->target(); };
+    }
+    if (client_.own_target_ == nullptr) {
+      return [&service] { return service.redis_target_; };
+    }
+    return [&service, pool = client_.access_.user().additions().pool] {
+      return service.context_.commands.redis_pool(pool);
+    };
   }
-  about_server({.context = session_.service_.context_,
-                .options = options(),
-                .local_address = local_address()},
-               args, reply);
-  return true;
+
+ private:
+  RespClient& client_;
+  const Command& command_;
+};
+
+void RespClient::run_handler(const CommandHandler& handler, const Command& command, Args args,
+                             resp::ReplyWriter& reply) {
+  Control control(*this, command);
+  handler.run({.service = session_.service_,
+               .worker = session_.service_.context_,
+               .options = options(),
+               .access = access_,
+               .card = card_.get(),
+               .version = version_,
+               .database = database_,
+               .is_subscribed = is_subscribed(),
+               .is_auth_passthrough = server_login_ != nullptr,
+               .connection = control},
+              args, reply);
+}
+
+/// PROXY is an alias of KVFERRY.
+void RespClient::dispatch_as_kvferry(Args args, resp::ReplyWriter& /*reply*/) {
+  std::vector<std::string_view> words(args.begin(), args.end());
+  words.front() = "kvferry";
+  dispatch(words, {});
+  session_.service_.resp_reply_.clear();  // The nested dispatch has already sent this reply.
 }
 
 /// The answer that the session has to a request which a script is looking at.
@@ -170,28 +205,13 @@ class RespClient::HookedAnswer final : public OwnAnswer {
   std::uint64_t client_id() const override { return request_.client_id; }
   const Command& command() const override { return request_.command; }
   bool append_to(std::string& reply) override {
-    // Others change the connection, or are answered by other threads.
-    static constexpr std::string_view kPlain[] = {"acl|cat",
-                                                  "acl|users",
-                                                  "acl|whoami",
-                                                  "client|getname",
-                                                  "client|id",
-                                                  "command",
-                                                  "command|count",
-                                                  "command|docs",
-                                                  "command|getkeys",
-                                                  "command|getkeysandflags",
-                                                  "command|info",
-                                                  "command|list",
-                                                  "echo",
-                                                  "ping",
-                                                  "time"};
-    const bool is_plain = std::ranges::find(kPlain, request_.command.name) != std::end(kPlain);
-    if (!is_plain && find_local(request_.command) != nullptr) {
+    const CommandHandler* const handler = find_handler(request_.command);
+    if (handler == nullptr || handler->hook_access == HookAccess::Denied) {
       return false;
     }
     resp::ReplyWriter writer(client_.version_, reply);
-    return client_.write_answer(request_.command, request_.args, writer);
+    client_.run_handler(*handler, request_.command, request_.args, writer);
+    return true;
   }
 
  private:
@@ -216,7 +236,11 @@ void RespClient::answer_here(const Command& command, Args args) {
   std::string& text = session_.service_.resp_reply_;
   text.clear();
   resp::ReplyWriter reply(version_, text);
-  if (!write_answer(command, args, reply)) {
+  if (const CommandHandler* const handler = find_handler(command)) {
+    run_handler(*handler, command, args, reply);
+  } else if (const StateCommand state_command = find_state_command(command)) {
+    (this->*state_command)(args, reply);
+  } else {
     reject(command,
            std::string("ERR kvferry: '").append(command.name).append("' is not available here"));
     return;
@@ -229,7 +253,7 @@ void RespClient::answer_here(const Command& command, Args args) {
   stats.latency.record(base::Nanos(0));
   stats.failed.add(text.front() == '-' ? 1 : 0);
   if (session_.service_.console().is_late(base::Nanos(0))) {
-    log_late(command, slow_words(args, args.size()), base::Nanos(0), base::Millis(0));
+    request_log().record_local(command, args);
   }
   answer(command, text);
 }
@@ -282,12 +306,6 @@ Call& RespClient::make_call(const Command& command) {
   return call;
 }
 
-/// The request of `args`, which is being handled, is answered once other threads have said what.
-std::shared_ptr<LaterReply> RespClient::answer_later(Args args) {
-  return std::make_shared<LaterReply>(make_call(*redis::resolve(args).command),
-                                      session_.service_.context_.loop.mailbox());
-}
-
 void RespClient::reject(const Command& command, std::string_view error) {
   session_.service_.stats_->resp.of(command.id).rejected.add(1);
   if (transaction_ != nullptr) {
@@ -308,92 +326,35 @@ void RespClient::answer(const Command& /*command*/, std::string_view reply) {
   }
 }
 
-RespClient::Local RespClient::find_local(const Command& command) {
+RespClient::StateCommand RespClient::find_state_command(const Command& command) {
   struct Row {
     std::string_view name;
-    Local local;
+    StateCommand run;
   };
   using C = RespClient;
   static constexpr Row kRows[] = {
-      {"acl|cat", &C::run_acl},
-      {"acl|deluser", &C::run_acl},
-      {"acl|dryrun", &C::run_acl},
-      {"acl|genpass", &C::run_acl},
-      {"acl|getuser", &C::run_acl},
-      {"acl|help", &C::run_acl},
-      {"acl|list", &C::run_acl},
-      {"acl|load", &C::run_acl_file},
-      {"acl|log", &C::run_acl},
-      {"acl|save", &C::run_acl_file},
-      {"acl|setuser", &C::run_acl},
-      {"acl|users", &C::run_acl},
-      {"acl|whoami", &C::run_acl},
       {"auth", &C::authenticate},
-      {"client|caching", &C::client_caching},
-      {"client|capa", &C::client_capabilities},
-      {"client|getname", &C::client_get_name},
-      {"client|getredir", &C::client_get_redirection},
-      {"client|id", &C::client_id},
-      {"client|info", &C::client_info},
-      {"client|kill", &C::client_kill},
-      {"client|list", &C::client_list},
-      {"client|no-evict", &C::client_switch},
-      {"client|no-touch", &C::client_switch},
-      {"client|reply", &C::client_reply},
-      {"client|setinfo", &C::client_set_info},
-      {"client|setname", &C::client_set_name},
-      {"client|tracking", &C::client_tracking},
-      {"client|trackinginfo", &C::client_tracking_info},
-      {"client|unblock", &C::client_unblock},
-      {"cluster|countkeysinslot", &C::count_keys_in_slot},
-      {"cluster|getkeysinslot", &C::get_keys_in_slot},
-      {"command", &C::command_info},
-      {"command|count", &C::command_info},
-      {"command|docs", &C::command_info},
-      {"command|getkeys", &C::command_info},
-      {"command|getkeysandflags", &C::command_info},
-      {"command|help", &C::command_info},
-      {"command|info", &C::command_info},
-      {"command|list", &C::command_info},
       {"discard", &C::discard},
-      {"echo", &C::echo},
       {"exec", &C::exec},
       {"hello", &C::hello},
-      {"info", &C::info},
-      {"kvferry|admit", &C::operate},
-      {"kvferry|backend", &C::ask_backend},
-      {"kvferry|backends", &C::operate},
-      {"kvferry|config", &C::operate},
-      {"kvferry|drain", &C::operate},
-      {"kvferry|eject", &C::operate},
-      {"kvferry|explain", &C::explain},
-      {"kvferry|lanes", &C::operate},
-      {"kvferry|pools", &C::operate},
-      {"kvferry|reload", &C::operate},
-      {"kvferry|topology", &C::operate},
-      {"kvferry|version", &C::operate},
       {"monitor", &C::monitor},
       {"multi", &C::multi},
-      {"ping", &C::ping},
-      {"proxy", &C::ask_as_kvferry},
+      {"proxy", &C::dispatch_as_kvferry},
       {"psubscribe", &C::subscribe},
       {"punsubscribe", &C::unsubscribe},
       {"quit", &C::quit},
-      {"readonly", &C::accept},
-      {"readwrite", &C::accept},
       {"reset", &C::reset},
       {"select", &C::select},
       {"ssubscribe", &C::subscribe},
       {"subscribe", &C::subscribe},
       {"sunsubscribe", &C::unsubscribe},
-      {"time", &C::time},
       {"unwatch", &C::unwatch},
       {"unsubscribe", &C::unsubscribe},
   };
-  static const std::vector<Local> kById = [] {
-    std::vector<Local> by_id(redis::command_count() + 1, nullptr);
+  static const std::vector<StateCommand> kById = [] {
+    std::vector<StateCommand> by_id(redis::command_count() + 1, nullptr);
     for (const Row& row : kRows) {
-      by_id[redis::find_full_name(row.name)->id] = row.local;
+      by_id[redis::find_full_name(row.name)->id] = row.run;
     }
     return by_id;
   }();

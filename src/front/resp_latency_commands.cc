@@ -1,4 +1,5 @@
-// SLOWLOG and LATENCY.
+#include "front/resp_latency_commands.h"
+
 #include <algorithm>
 #include <bit>
 #include <chrono>
@@ -9,17 +10,16 @@
 
 #include "front/console.h"
 #include "front/redis_host.h"
-#include "front/resp_server_commands.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
 
-namespace kvferry::front::server_commands {
+namespace kvferry::front {
 
 using resp::ReplyWriter;
 
 namespace {
 
-/// What SLOWLOG GET shows when nothing is said.
+/// SLOWLOG GET returns this many entries unless it is given a count.
 constexpr std::int64_t kSlowShownDefault = 10;
 
 std::int64_t now_seconds() {
@@ -73,9 +73,7 @@ const LatencyEvent* find_event(const std::vector<LatencyEvent>& events, std::str
   return found == events.end() ? nullptr : &*found;
 }
 
-}  // namespace
-
-void slow_log_get(const ServerAsker& asker, Args args, ReplyWriter& reply) {
+void slow_log_get(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   std::int64_t count = kSlowShownDefault;
   if (args.size() > 3) {
     reply.error(std::string("ERR unknown subcommand or wrong number of arguments for '")
@@ -87,7 +85,7 @@ void slow_log_get(const ServerAsker& asker, Args args, ReplyWriter& reply) {
     reply.error("ERR count should be greater than or equal to -1");
     return;
   }
-  const std::vector<SlowRequest> requests = asker.context.console->slow_log.latest(
+  const std::vector<SlowRequest> requests = context.worker.console->slow_log.latest(
       count == -1 ? kSlowLogLengthMax : static_cast<std::size_t>(count));
   reply.array(requests.size());
   for (const SlowRequest& request : requests) {
@@ -95,21 +93,21 @@ void slow_log_get(const ServerAsker& asker, Args args, ReplyWriter& reply) {
   }
 }
 
-void slow_log_length(const ServerAsker& asker, Args /*args*/, ReplyWriter& reply) {
-  reply.integer(static_cast<std::int64_t>(asker.context.console->slow_log.length()));
+void slow_log_length(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  reply.integer(static_cast<std::int64_t>(context.worker.console->slow_log.length()));
 }
 
-void slow_log_reset(const ServerAsker& asker, Args /*args*/, ReplyWriter& reply) {
-  asker.context.console->slow_log.clear();
+void slow_log_reset(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  context.worker.console->slow_log.clear();
   reply.simple("OK");
 }
 
-void latency_histogram(const ServerAsker& asker, Args args, ReplyWriter& reply) {
+void latency_histogram(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   std::vector<RedisHost::CommandLatency> shown;
-  if (asker.context.redis_host != nullptr) {
-    shown = asker.context.redis_host->latencies();
+  if (context.worker.redis_host != nullptr) {
+    shown = context.worker.redis_host->latencies();
   }
-  const Args asked = args.subspan(2);
+  const CommandArgs asked = args.subspan(2);
   std::erase_if(shown, [&](const RedisHost::CommandLatency& one) {
     return !asked.empty() && std::ranges::none_of(asked, [&](std::string_view name) {
       return is_asked(one.command, name);
@@ -122,8 +120,8 @@ void latency_histogram(const ServerAsker& asker, Args args, ReplyWriter& reply) 
   }
 }
 
-void latency_latest(const ServerAsker& asker, Args /*args*/, ReplyWriter& reply) {
-  const std::vector<LatencyEvent> events = asker.context.console->latency_events.all();
+void latency_latest(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  const std::vector<LatencyEvent> events = context.worker.console->latency_events.all();
   reply.array(events.size());
   for (const LatencyEvent& event : events) {
     reply.array(4);
@@ -134,8 +132,8 @@ void latency_latest(const ServerAsker& asker, Args /*args*/, ReplyWriter& reply)
   }
 }
 
-void latency_history(const ServerAsker& asker, Args args, ReplyWriter& reply) {
-  const std::vector<LatencyEvent> events = asker.context.console->latency_events.all();
+void latency_history(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  const std::vector<LatencyEvent> events = context.worker.console->latency_events.all();
   const LatencyEvent* const event = find_event(events, args[2]);
   reply.array(event == nullptr ? 0 : event->samples.size());
   if (event == nullptr) {
@@ -148,24 +146,42 @@ void latency_history(const ServerAsker& asker, Args args, ReplyWriter& reply) {
   }
 }
 
-void latency_graph(const ServerAsker& asker, Args args, ReplyWriter& reply) {
-  const std::vector<LatencyEvent> events = asker.context.console->latency_events.all();
+void latency_show_graph(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  const std::vector<LatencyEvent> events = context.worker.console->latency_events.all();
   const LatencyEvent* const event = find_event(events, args[2]);
   if (event == nullptr) {
     reply.error(std::string("ERR No samples available for event '").append(args[2]).append("'"));
     return;
   }
-  reply.verbatim("txt", front::latency_graph(*event, now_seconds()));
+  reply.verbatim("txt", latency_graph(*event, now_seconds()));
 }
 
-void latency_doctor(const ServerAsker& asker, Args /*args*/, ReplyWriter& reply) {
-  const LatencyEvents& events = asker.context.console->latency_events;
+void latency_doctor(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  const LatencyEvents& events = context.worker.console->latency_events;
   reply.verbatim("txt", latency_report(events.all(), events.threshold()));
 }
 
-void latency_reset(const ServerAsker& asker, Args args, ReplyWriter& reply) {
+void latency_reset(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   reply.integer(
-      static_cast<std::int64_t>(asker.context.console->latency_events.forget(args.subspan(2))));
+      static_cast<std::int64_t>(context.worker.console->latency_events.forget(args.subspan(2))));
 }
 
-}  // namespace kvferry::front::server_commands
+constexpr CommandHandler kLatencyHandlers[] = {
+    {"latency|doctor", latency_doctor, HookAccess::Allowed},
+    {"latency|graph", latency_show_graph, HookAccess::Allowed},
+    {"latency|histogram", latency_histogram, HookAccess::Allowed},
+    {"latency|history", latency_history, HookAccess::Allowed},
+    {"latency|latest", latency_latest, HookAccess::Allowed},
+    {"latency|reset", latency_reset, HookAccess::Allowed},
+    {"slowlog|get", slow_log_get, HookAccess::Allowed},
+    {"slowlog|len", slow_log_length, HookAccess::Allowed},
+    {"slowlog|reset", slow_log_reset, HookAccess::Allowed},
+};
+
+}  // namespace
+
+std::span<const CommandHandler> latency_handlers() {
+  return kLatencyHandlers;
+}
+
+}  // namespace kvferry::front

@@ -1,15 +1,11 @@
-// KVFERRY, which operators ask about this process and its servers; PROXY is another name of it.
+#include "front/resp_operator_commands.h"
+
 #include <algorithm>
-#include <span>
 #include <string>
-#include <utility>
 #include <vector>
 
-#include "front/later_reply.h"
 #include "front/redis_host.h"
-#include "front/resp_client.h"
-#include "front/session.h"
-#include "protocol/redis_commands/command_errors.h"
+#include "front/resp_lookup.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/waiting.h"
@@ -24,9 +20,9 @@ using resp::ReplyWriter;
 
 namespace {
 
-/// Commands that change the connection that they come on, or get no reply of the usual kind: others
-/// use that connection too.
-constexpr std::string_view kNotForOthers[] = {
+/// These commands change the state of their connection or get no ordinary reply, so they must not
+/// be sent on a backend connection that clients share.
+constexpr std::string_view kStatefulCommands[] = {
     "asking",       "auth",           "client|caching", "client|no-evict", "client|no-touch",
     "client|reply", "client|setinfo", "client|setname", "client|tracking", "discard",
     "exec",         "hello",          "monitor",        "multi",           "psubscribe",
@@ -37,10 +33,11 @@ constexpr std::string_view kNotForOthers[] = {
 
 bool may_share_connection(const Command& command, std::span<const std::string_view> args) {
   return command.routing != Routing::Blocked && !redis::waiting_of(command, args).is_possible &&
-         std::ranges::find(kNotForOthers, command.name) == std::end(kNotForOthers);
+         std::ranges::find(kStatefulCommands, command.name) == std::end(kStatefulCommands);
 }
 
-/// Who answers a command that no server is asked for; empty for others.
+/// Returns what EXPLAIN shows as the server of a command that is never forwarded, or an empty
+/// string for other commands.
 std::string_view answerer_here(const Command& command) {
   switch (command.routing) {
     case Routing::Local:
@@ -70,14 +67,14 @@ void write_keys(const std::vector<Explanation::Key>& keys, ReplyWriter& reply) {
   }
 }
 
-}  // namespace
-
-/// Of this client, as it stands: its version, database and listener.
-void RespClient::explain(Args args, ReplyWriter& reply) {
-  const Args asked = args.subspan(2);
-  const redis::Resolution found = resolve(asked, static_cast<std::uint32_t>(asked.size()));
+/// KVFERRY EXPLAIN shows where a request would go, given the caller's listener, protocol version
+/// and database.
+void kvferry_explain(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  const CommandArgs asked = args.subspan(2);
+  const redis::Resolution found =
+      look_up_command(context.options, asked, static_cast<std::uint32_t>(asked.size()));
   std::string error;
-  if (!is_good(found, asked, error)) {
+  if (!check_name_and_arity(context.options, found, asked, error)) {
     reply.error(error);
     return;
   }
@@ -86,53 +83,54 @@ void RespClient::explain(Args args, ReplyWriter& reply) {
                                .args = asked,
                                .arg_count = static_cast<std::uint32_t>(asked.size()),
                                .bytes = {},
-                               .version = version_,
-                               .database = database_};
-  Explanation told;
+                               .version = context.version,
+                               .database = context.database};
+  Explanation explanation;
   if (const std::string_view here = answerer_here(command); here.empty()) {
-    told = target().explain(request);
+    explanation = context.connection.target().explain(request);
   } else {
-    told.server = here;
-    told.reason = redis::facts(command).note;
+    explanation.server = here;
+    explanation.reason = redis::facts(command).note;
   }
   const auto word = [](const auto& names, auto value) {
     return names[static_cast<std::size_t>(value)];
   };
-  reply.map(told.error.empty() ? 8 : 9);
+  reply.map(explanation.error.empty() ? 8 : 9);
   reply.bulk("command");
   reply.bulk(command.name);
   reply.bulk("class");
   reply.bulk(word(redis::kRoutingNames, command.routing));
   reply.bulk("keys");
-  write_keys(told.keys, reply);
+  write_keys(explanation.keys, reply);
   reply.bulk("server");
-  reply.bulk(told.server);
+  reply.bulk(explanation.server);
   reply.bulk("why");
-  reply.bulk(told.reason);
+  reply.bulk(explanation.reason);
   reply.bulk("connection");
-  reply.bulk("RESP" + std::to_string(static_cast<int>(version_)) + ", database " +
-             std::to_string(database_));
+  reply.bulk("RESP" + std::to_string(static_cast<int>(context.version)) + ", database " +
+             std::to_string(context.database));
   reply.bulk("read_from");
   reply.bulk("primary");
   reply.bulk("repeatable");
   reply.bulk(word(redis::kRetryNames, command.retry));
-  if (!told.error.empty()) {
+  if (!explanation.error.empty()) {
     reply.bulk("error");
-    reply.bulk(told.error);
+    reply.bulk(explanation.error);
   }
 }
 
-void RespClient::operate(Args args, ReplyWriter& reply) {
-  RedisHost* const host = session_.service_.context_.redis_host;
+/// Passes a subcommand that concerns the whole process to the host.
+void kvferry_operate(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  RedisHost* const host = context.worker.redis_host;
   if (host == nullptr) {
     reply.error("ERR kvferry: nobody here knows");
     return;
   }
-  host->operate(args.subspan(1), version_, answer_later(args));
+  host->operate(args.subspan(1), context.version, context.defer_to_any_thread());
 }
 
-void RespClient::ask_backend(Args args, ReplyWriter& reply) {
-  const Args words = args.subspan(3);
+void kvferry_backend(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  const CommandArgs words = args.subspan(3);
   const Command& command = *redis::resolve(words).command;
   if (!may_share_connection(command, words)) {
     reply.error(std::string("ERR kvferry: '")
@@ -141,17 +139,32 @@ void RespClient::ask_backend(Args args, ReplyWriter& reply) {
                             "itself for it"));
     return;
   }
-  send_to_backend(args[2], words, args);
+  send_to_backend(context, args[2], words);
 }
 
-/// `asked` is the request that is being handled.
-void RespClient::send_to_backend(std::string_view label, Args request, Args asked) {
-  call::Call& call = make_call(*redis::resolve(asked).command);
-  RedisHost* const host = session_.service_.context_.redis_host;
-  if (server_login_ != nullptr) {
+constexpr CommandHandler kOperatorHandlers[] = {
+    {"kvferry|admit", kvferry_operate},    {"kvferry|backend", kvferry_backend},
+    {"kvferry|backends", kvferry_operate}, {"kvferry|config", kvferry_operate},
+    {"kvferry|drain", kvferry_operate},    {"kvferry|eject", kvferry_operate},
+    {"kvferry|explain", kvferry_explain},  {"kvferry|lanes", kvferry_operate},
+    {"kvferry|pools", kvferry_operate},    {"kvferry|reload", kvferry_operate},
+    {"kvferry|topology", kvferry_operate}, {"kvferry|version", kvferry_operate},
+};
+
+}  // namespace
+
+std::span<const CommandHandler> operator_handlers() {
+  return kOperatorHandlers;
+}
+
+void send_to_backend(const CommandContext& context, std::string_view label, CommandArgs request) {
+  call::Call& call = context.connection.defer_reply();
+  RedisHost* const host = context.worker.redis_host;
+  if (context.is_auth_passthrough) {
+    // The request would run with the pool's credentials instead of the client's.
     call::answer(
         call, "-ERR kvferry: clients log in at the servers here; connect to the server itself\r\n",
-        memcache::ReplyCode::ServerError);  // It would be asked with the pool's own login.
+        memcache::ReplyCode::ServerError);
     return;
   }
   if (host == nullptr) {
@@ -160,21 +173,13 @@ void RespClient::send_to_backend(std::string_view label, Args request, Args aske
   }
   std::string bytes;
   resp::append_request(request, bytes);
-  host->ask_backend(options(), label, call,
+  host->ask_backend(context.options, label, call,
                     redis::Request{.command = *redis::resolve(request).command,
                                    .args = request,
                                    .arg_count = static_cast<std::uint32_t>(request.size()),
                                    .bytes = bytes,
-                                   .version = version_,
-                                   .database = database_});
-}
-
-/// PROXY ... is answered as KVFERRY ... is.
-void RespClient::ask_as_kvferry(Args args, ReplyWriter& /*reply*/) {
-  std::vector<std::string_view> words(args.begin(), args.end());
-  words.front() = "kvferry";
-  dispatch(words, {});
-  session_.service_.resp_reply_.clear();  // What it was answered with has left.
+                                   .version = context.version,
+                                   .database = context.database});
 }
 
 }  // namespace kvferry::front

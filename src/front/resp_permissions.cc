@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "front/client_list.h"
 #include "front/client_registry.h"
 #include "front/redis_host.h"
 #include "front/resp_client.h"
@@ -205,11 +206,13 @@ void RespClient::deny(const Command& command, Args args, const Denial& denial) {
 void RespClient::note_denial(std::string_view reason, std::string_view object,
                              std::string_view user) {
   const ServiceContext& context = session_.service_.context_;
+  std::string client =
+      card_ == nullptr ? std::string() : client_line(*card_, steady_ms(context.loop.now()));
   context.users->denials().add({.reason = reason,
                                 .context = transaction_ == nullptr ? "toplevel" : "multi",
                                 .object = std::string(object),
                                 .user = std::string(user),
-                                .client = card_text()},
+                                .client = std::move(client)},
                                context.loop.now());
 }
 

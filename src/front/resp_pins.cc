@@ -235,13 +235,6 @@ void RespClient::let_go() {
   const std::unique_ptr<RespPins> pins = std::move(pins_);
 }
 
-/// CLIENT UNBLOCK of another client. The reply comes when its worker, and its server, have told.
-void RespClient::ask_to_unblock(const std::shared_ptr<ClientCard>& other, call::Unblocking how,
-                                Args args) {
-  ClientCard::post(other, [how, answer = std::make_shared<UnblockAnswer>(answer_later(args))](
-                              RespClient& client) { client.unblock(how, answer); });
-}
-
 void RespClient::unblock(call::Unblocking how, const std::shared_ptr<UnblockAnswer>& answer) {
   if (is_waiting()) {
     ask_pin(session_.service_.context_.calls, *pins_->waiting, how, answer);

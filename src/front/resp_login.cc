@@ -1,23 +1,19 @@
-// Users: how a client of Redis says who it is, and what ACL changes.
+// The connection's side of authentication: AUTH, the delay after failed attempts, and the check
+// that follows a change of ACL rules.
 #include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
-#include <vector>
 
-#include "acl/acl_replies.h"
 #include "front/client_registry.h"
-#include "front/later_reply.h"
 #include "front/resp_client.h"
 #include "front/resp_subscriber.h"
 #include "front/server_login.h"
 #include "front/session.h"
 #include "protocol/redis_commands/command_table.h"
-#include "protocol/resp/words.h"
 
 namespace kvferry::front {
 
-using resp::is_word;
 using resp::ReplyWriter;
 
 namespace {
@@ -27,7 +23,6 @@ constexpr std::string_view kWrongPassword =
 constexpr std::string_view kNoPasswordSet =
     "ERR AUTH <password> called without any password configured for the default user. Are you sure "
     "your configuration is correct?";
-constexpr std::string_view kPoolRule = "pool=";
 
 /// From this failed login in a row on, a connection waits for the answer.
 constexpr std::uint32_t kFailedLoginsFree = 4;
@@ -149,57 +144,6 @@ void RespClient::send_late_reply() {
   call::answer(*late_reply_->call, text, memcache::ReplyCode::ServerError);
 }
 
-void RespClient::run_acl(Args args, ReplyWriter& reply) {
-  if (server_login_ != nullptr) {
-    answer_acl_of_servers(args, reply);
-    return;
-  }
-  LocalCommands& commands = session_.service_.context_.commands;
-  const bool changes_user = is_word(args[1], "setuser");
-  for (const std::string_view rule : changes_user ? args.subspan(3) : Args()) {
-    const bool is_pool = is_word(rule.substr(0, kPoolRule.size()), kPoolRule);
-    const std::string pool(is_pool ? rule.substr(kPoolRule.size()) : std::string_view());
-    if (!pool.empty() && commands.redis_pool(pool) == nullptr) {
-      reply.error("ERR kvferry: there is no pool '" + pool + "' of Redis servers");
-      return;
-    }
-  }
-  acl::UserRegistry& users = *session_.service_.context_.users;
-  acl::answer_acl(args,
-                  {.registry = users,
-                   .asker = access_.user().name(),
-                   .now = session_.service_.context_.loop.now()},
-                  reply);
-  if (changes_user) {
-    tell_of_rules(args[2]);
-  }
-  for (const std::string_view name : is_word(args[1], "deluser") ? args.subspan(2) : Args()) {
-    tell_of_rules(name);
-  }
-}
-
-/// Users are those of the servers, which may differ from each other.
-void RespClient::answer_acl_of_servers(Args args, ReplyWriter& reply) const {
-  if (is_word(args[1], "whoami")) {
-    reply.bulk(card_ == nullptr ? std::string(acl::kDefaultName) : card_->texts().user);
-  } else {
-    reply.error("ERR kvferry: the servers of this pool have its users; ask them themselves");
-  }
-}
-
-void RespClient::tell_of_rules(std::string_view name) {
-  const ClientRegistry* const clients = session_.service_.context_.clients;
-  for (const auto& card :
-       clients == nullptr ? std::vector<std::shared_ptr<ClientCard>>() : clients->list()) {
-    if (card != card_ && card->texts().user == name) {
-      ClientCard::post(card, [](RespClient& client) { client.follow_rules(); });
-    }
-  }
-  if (access_.user().name() == name && !may_stay()) {
-    session_.phase_ = Session::Phase::Ending;  // Once it has been told.
-  }
-}
-
 void RespClient::follow_rules() {
   if (!may_stay()) {
     kill();
@@ -219,18 +163,6 @@ bool RespClient::may_stay() {
     });
   };
   return !is_subscribed() || std::ranges::all_of(call::kAllChannelKinds, may_hear);
-}
-
-/// ACL LOAD and ACL SAVE: control reads and writes files.
-void RespClient::run_acl_file(Args args, ReplyWriter& reply) {
-  if (server_login_ != nullptr) {
-    answer_acl_of_servers(args, reply);
-    return;
-  }
-  const std::shared_ptr<LaterReply> later = answer_later(args);
-  session_.hold(Session::kBarrier);  // What follows meets the users that there are then.
-  const UserFileTask task = is_word(args[1], "load") ? UserFileTask::Load : UserFileTask::Save;
-  session_.service_.context_.commands.run_user_file_task(task, later);
 }
 
 }  // namespace kvferry::front
