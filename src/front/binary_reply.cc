@@ -140,7 +140,10 @@ Flow BinaryReply::pass_value(Call& call, const ReplyPart& part, std::string_view
   value_left_ -= value.size();
   ReplyPart next = part;
   // A reply that ends before its value does cannot be made good.
-  next.is_broken = part.is_last && value_left_ != 0;
+  if (part.is_last && value_left_ != 0) [[unlikely]] {
+    next.is_broken = true;
+    next.failure = call::outcome_unknown(call::FailureKind::BadReply);
+  }
   Flow flow = Flow::Continue;
   if (!has_begun_) {
     std::string& text = desk_.reply_text();

@@ -19,24 +19,34 @@ namespace kvferry::front {
 class LaterReply {
  public:
   LaterReply(call::Call& call, std::shared_ptr<net::Mailbox> owner) noexcept
-      : call_(&call), owner_(std::move(owner)) {}
+      : call_(&call), origin_(call.origin), owner_(std::move(owner)) {}
   LaterReply(const LaterReply&) = delete;
   LaterReply& operator=(const LaterReply&) = delete;
-  ~LaterReply() { answer("-ERR kvferry: the process is ending\r\n"); }
+  ~LaterReply() {
+    answer("-ERR kvferry: the process is ending\r\n",
+           call::outcome_unknown(call::FailureKind::Rejected));
+  }
 
-  /// `reply` is a whole one. What comes after the first does nothing.
-  void answer(std::string reply) {
+  /// Sends the complete `reply`, which is an error if `failure` is set. Later calls do nothing.
+  void answer(std::string reply, call::Failure failure = {}) {
     call::Call* const call = std::exchange(call_, nullptr);
     if (call == nullptr) {
       return;
     }
-    owner_->post([call, reply = std::move(reply)] {
-      call::answer(*call, reply, call::redis_reply_code(reply[0], reply[1]));
+    owner_->post([call, reply = std::move(reply), failure] {
+      if (failure) {
+        call::fail(*call, reply, failure);
+      } else {
+        call::answer(*call, reply, call::redis_reply_code(reply[0], reply[1]));
+      }
     });
   }
+  /// Returns a copy of the call's origin that other threads may read, for making child calls.
+  const call::Origin& origin() const noexcept { return origin_; }
 
  private:
   call::Call* call_;  // Null once it is answered.
+  call::Origin origin_;
   std::shared_ptr<net::Mailbox> owner_;
 };
 

@@ -162,13 +162,14 @@ void send_to_backend(const CommandContext& context, std::string_view label, Comm
   RedisHost* const host = context.worker.redis_host;
   if (context.is_auth_passthrough) {
     // The request would run with the pool's credentials instead of the client's.
-    call::answer(
-        call, "-ERR kvferry: clients log in at the servers here; connect to the server itself\r\n",
-        memcache::ReplyCode::ServerError);
+    call::fail(call,
+               "-ERR kvferry: clients log in at the servers here; connect to the server itself\r\n",
+               call::not_sent(call::FailureKind::Rejected));
     return;
   }
   if (host == nullptr) {
-    call::answer(call, "-ERR kvferry: there are no servers\r\n", memcache::ReplyCode::ServerError);
+    call::fail(call, "-ERR kvferry: there are no servers\r\n",
+               call::not_sent(call::FailureKind::Rejected));
     return;
   }
   std::string bytes;

@@ -148,7 +148,8 @@ bool defer_for_keyspace(const CommandContext& context, const std::string& text) 
         later->answer(std::move(answer));
       });
   if (!is_asked) {
-    later->answer("-UNAVAIL kvferry: this pool is not there any more\r\n");
+    later->answer("-UNAVAIL kvferry: this pool is not there any more\r\n",
+                  call::not_sent(call::FailureKind::Draining));
   }
   return true;
 }

@@ -23,6 +23,7 @@ using memcache::ReplyCode;
 namespace {
 
 constexpr std::string_view kNoPool = "-UNAVAIL kvferry: this pool is not there any more\r\n";
+constexpr call::Failure kNoPoolFailure = call::not_sent(call::FailureKind::Draining);
 constexpr std::string_view kListens =
     "-ERR kvferry: AUTH has to wait until no channel is subscribed to\r\n";
 
@@ -62,7 +63,7 @@ void ServerLogin::begin() {
   session.hold(Session::kBarrier);
   call::RedisLogins* const logins = this->logins();
   if (logins == nullptr) {
-    call::answer(call, kNoPool, ReplyCode::ServerError);
+    call::fail(call, kNoPool, kNoPoolFailure);
     return;
   }
   take(logins->open({}, {}));
@@ -82,8 +83,12 @@ void ServerLogin::log_in(std::string_view user, std::string_view password,
   Call& call = client_.make_call(rest_ ? hello : auth);
   session.hold(Session::kBarrier);
   call::RedisLogins* const logins = this->logins();
-  if (client_.is_subscribed() || logins == nullptr) {
-    call::answer(call, logins == nullptr ? kNoPool : kListens, ReplyCode::ServerError);
+  if (logins == nullptr) {
+    call::fail(call, kNoPool, kNoPoolFailure);
+    return;
+  }
+  if (client_.is_subscribed()) {
+    call::fail(call, kListens, call::not_sent(call::FailureKind::Rejected));
     return;
   }
   client_.subscriber_.reset();  // It would go on at the connections of who the client was.
@@ -97,11 +102,11 @@ Flow ServerLogin::on_reply(Call& call, const ReplyPart& part) {
     return Flow::Continue;
   }
   std::string text = std::exchange(reply_, {});
-  return is_about_nobody_ ? settle_nobody(call, std::move(text))
-                          : settle_login(call, std::move(text));
+  return is_about_nobody_ ? settle_nobody(call, std::move(text), part.failure)
+                          : settle_login(call, std::move(text), part.failure);
 }
 
-Flow ServerLogin::settle_nobody(Call& call, std::string text) {
+Flow ServerLogin::settle_nobody(Call& call, std::string text, call::Failure failure) {
   Session& session = client_.session_;
   const bool is_stranger = text.starts_with("-NOAUTH");
   client_.is_known_ = begins_with_one_of(text, kLetIn);
@@ -114,12 +119,14 @@ Flow ServerLogin::settle_nobody(Call& call, std::string text) {
   } else if (session.phase_ == Session::Phase::Open) {
     session.phase_ = Session::Phase::Ending;
   }
-  return session.take_reply(
-      call,
-      ReplyPart{.bytes = text, .code = ReplyCode::ServerError, .is_first = true, .is_last = true});
+  return session.take_reply(call, ReplyPart{.bytes = text,
+                                            .code = ReplyCode::ServerError,
+                                            .is_first = true,
+                                            .is_last = true,
+                                            .failure = failure});
 }
 
-Flow ServerLogin::settle_login(Call& call, std::string text) {
+Flow ServerLogin::settle_login(Call& call, std::string text, call::Failure failure) {
   Session& session = client_.session_;
   ServiceStats& stats = *session.service_.stats_;
   const std::string password = std::exchange(password_, {});
@@ -127,6 +134,7 @@ Flow ServerLogin::settle_login(Call& call, std::string text) {
   call::RedisLogins* const logins = this->logins();
   if (logins == nullptr) {
     text = kNoPool;
+    failure = call::outcome_unknown(call::FailureKind::Draining);
   } else if (text.starts_with('+') && session.phase_ != Session::Phase::Dead) {
     take(logins->open(user_, password));
     client_.note_login(user_.empty() ? std::string_view(acl::kDefaultName) : user_);
@@ -144,7 +152,8 @@ Flow ServerLogin::settle_login(Call& call, std::string text) {
   return client_.on_reply(call, ReplyPart{.bytes = text,
                                           .code = call::redis_reply_code(text[0], text[1]),
                                           .is_first = true,
-                                          .is_last = true});
+                                          .is_last = true,
+                                          .failure = failure});
 }
 
 }  // namespace kvferry::front

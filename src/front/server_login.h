@@ -44,8 +44,8 @@ class ServerLogin final : public call::ReplySink {
  private:
   call::RedisLogins* logins() const;
   void take(call::RedisLoginPtr login);
-  call::Flow settle_nobody(call::Call& call, std::string text);
-  call::Flow settle_login(call::Call& call, std::string text);
+  call::Flow settle_nobody(call::Call& call, std::string text, call::Failure failure);
+  call::Flow settle_login(call::Call& call, std::string text, call::Failure failure);
 
   RespClient& client_;
   call::RedisLoginPtr held_;

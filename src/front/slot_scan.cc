@@ -10,6 +10,9 @@
 
 namespace kvferry::front {
 
+using call::FailureKind;
+using call::outcome_unknown;
+
 namespace {
 
 /// Places that a server looks at in one step.
@@ -65,6 +68,7 @@ void SlotScan::ask(call::Target& target) {
 call::Flow SlotScan::on_reply(call::Call& call, const call::ReplyPart& part) {
   reply_.append(part.bytes);
   if (part.is_last) {
+    failure_ = part.failure;
     setup_.calls.release(call);
     setup_.loop.defer(task_);  // Not at once: this may be within ask().
   }
@@ -94,29 +98,39 @@ bool SlotScan::take_keys() {
 /// Takes the last reply, if there was one, and asks on or answers.
 void SlotScan::go_on() {
   if (setup_.is_ending()) {
-    finish("-ERR kvferry: the process is ending\r\n");
+    finish("-ERR kvferry: the process is ending\r\n", outcome_unknown(FailureKind::Rejected));
     return;
   }
   const bool is_first = reply_.empty();
   if (!is_first && !take_keys()) {
-    finish(reply_.front() == '-' ? reply_
-                                 : "-ERR kvferry: a server gave no good answer to SCAN\r\n");
+    if (reply_.front() == '-') {
+      finish(reply_, failure_);
+    } else {
+      finish("-ERR kvferry: a server gave no good answer to SCAN\r\n",
+             failure_ ? failure_ : outcome_unknown(FailureKind::BadReply));
+    }
   } else if (keys_.size() >= kSlotKeysMax) {
-    finish("-ERR kvferry: the slot has more keys than are kept\r\n");
+    finish("-ERR kvferry: the slot has more keys than are kept\r\n",
+           outcome_unknown(FailureKind::Overload));
   } else if (keys_.size() >= setup_.keys_max || (!is_first && cursor_ == "0")) {
     finish(setup_.compose(keys_));
   } else if (call::Target* const target = setup_.target(); target != nullptr) {
     ask(*target);
   } else {
-    finish("-UNAVAIL kvferry: the pool is not there any more\r\n");
+    finish("-UNAVAIL kvferry: the pool is not there any more\r\n",
+           {.kind = FailureKind::Draining, .may_have_run = !is_first});
   }
 }
 
-void SlotScan::finish(std::string_view reply) {
+void SlotScan::finish(std::string_view reply, call::Failure failure) {
   const std::string text(reply);
   call::Call& call = call_;
   delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
-  call::answer(call, text, call::redis_reply_code(text[0], text[1]));
+  if (failure) {
+    call::fail(call, text, failure);
+  } else {
+    call::answer(call, text, call::redis_reply_code(text[0], text[1]));
+  }
 }
 
 }  // namespace kvferry::front

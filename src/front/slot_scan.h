@@ -58,13 +58,15 @@ class SlotScan final : public call::ReplySink {
   void ask(call::Target& target);
   /// Takes the keys of reply_. False: it is none.
   bool take_keys();
-  void finish(std::string_view reply);
+  /// Answers the client's call and deletes this object. With a `failure`, `reply` is an error.
+  void finish(std::string_view reply, call::Failure failure = {});
 
   Setup setup_;
   call::Call& call_;
   net::Task task_;
   std::string cursor_ = "0";
-  std::string reply_;  // To the SCAN that is under way.
+  std::string reply_;      // To the SCAN that is under way.
+  call::Failure failure_;  // Set if `reply_` reports a failure.
   std::unordered_set<std::string> found_;
   std::vector<std::string> keys_;  // The same in the order in which they came.
 };

@@ -32,10 +32,10 @@ class UnblockQuestion final : public call::ReplySink {
 
 void ask_pin(call::CallPool& calls, call::RedisPin& pin, call::Unblocking how,
              std::shared_ptr<UnblockAnswer> answer) {
-  call::Call& call = calls.acquire();
+  const call::Origin origin = answer->origin();
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it goes with the answer
-  call.sink = new UnblockQuestion(calls, std::move(answer));
-  pin.unblock(call, how);
+  auto* const question = new UnblockQuestion(calls, std::move(answer));
+  pin.unblock(calls.acquire_child(origin, *question), how);
 }
 
 }  // namespace kvferry::front

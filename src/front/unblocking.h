@@ -26,6 +26,7 @@ class UnblockAnswer {
   ~UnblockAnswer() { reply_->answer(is_done_ ? ":1\r\n" : ":0\r\n"); }
 
   void set_done() { is_done_ = true; }
+  const call::Origin& origin() const { return reply_->origin(); }
 
  private:
   std::shared_ptr<LaterReply> reply_;
