@@ -106,7 +106,6 @@ class RespClient final : public call::ReplySink {
   /// In place of a reply that was cut off before its turn came.
   static constexpr std::string_view kCutLine =
       "-UNAVAIL kvferry: connection lost after the command was sent; it may have run\r\n";
-  static constexpr std::string_view kTooManyLine = "-ERR max number of clients reached\r\n";
 
  private:
   friend class RespSubscriber;  // A part of it, for clients that listen.

@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "front/console.h"
-#include "front/resp_client.h"
 #include "front/session.h"
 
 namespace kvferry::front {
@@ -14,6 +12,7 @@ namespace {
 /// Room for replies to clients of Redis that is kept from one second to the next.
 constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
 constexpr std::string_view kTooManyLine = "ERROR Too many open connections\r\n";
+constexpr std::string_view kRespTooManyLine = "-ERR max number of clients reached\r\n";
 
 }  // namespace
 
@@ -28,12 +27,7 @@ Service::Service(const ServiceContext& context, ServiceOptions options, call::Ta
       target_(&target),
       process_limit_(process_limit),
       listener_limit_(std::move(listener_limit)),
-      stats_(std::make_shared<ServiceStats>()) {
-  if (context_.console == nullptr) {
-    own_console_ = std::make_unique<Console>();
-    context_.console = own_console_.get();
-  }
-}
+      stats_(std::make_shared<ServiceStats>()) {}
 
 Service::~Service() {
   KVF_CHECK(live_ == 0);
@@ -60,7 +54,7 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   ++live_;
   if (!has_entered) {
     stats_->connections_rejected.add(1);
-    session->reject(options_.resp.is_only ? RespClient::kTooManyLine : kTooManyLine);
+    session->reject(options_.resp.is_only ? kRespTooManyLine : kTooManyLine);
     return;
   }
   stats_->connections.add(1);

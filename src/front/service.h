@@ -144,7 +144,7 @@ struct ServiceContext {
   watch::Hub* watch = nullptr;         // Null: there are no log streams.
   ClientRegistry* clients = nullptr;   // Of clients of Redis; null: they are not listed.
   acl::UserRegistry* users = nullptr;  // Of clients of Redis; null where none are served.
-  Console* console = nullptr;          // Null: the service has its own, which nobody sees.
+  Console* console = nullptr;          // Required if Redis clients are served.
   RedisHost* redis_host = nullptr;     // Null: clients of Redis learn little of the process.
 };
 
@@ -200,7 +200,6 @@ class Service final : public net::AcceptHandler {
   void report_closed(const Session& session, std::string_view reason) const;
 
   ServiceContext context_;
-  std::unique_ptr<Console> own_console_;
   ServiceOptions options_;
   call::Target* target_;
   call::Target* redis_target_ = nullptr;
