@@ -21,11 +21,6 @@ using cluster::RingPart;
 
 namespace {
 
-/// A name is looked up again when its time to live ends, within these bounds.
-constexpr base::Seconds kLookupMin{1};
-constexpr base::Seconds kLookupMax{60};
-constexpr base::Seconds kLookupAfterFailure{5};
-
 /// Nodes of the C implementation take no longer gossip than a buffer less this.
 constexpr std::size_t kGossipMargin = 64;
 
@@ -321,14 +316,14 @@ net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t por
     return *address;
   }
   const auto known = std::ranges::find_if(names_, [&](const std::unique_ptr<Name>& name) {
-    return name->host == host && name->port == port;
+    return name->dns.host() == host && name->dns.port() == port;
   });
   if (known != names_.end()) {
     return (*known)->address;
   }
   names_.push_back(std::make_unique<Name>(*this, host, port));
   if (is_started_) {
-    look_up(*names_.back());  // The hosts file answers at once.
+    names_.back()->dns.start();  // The hosts file answers at once.
   }
   return names_.back()->address;
 }
@@ -336,7 +331,7 @@ net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t por
 void NodeKeeper::start() {
   is_started_ = true;
   for (const std::unique_ptr<Name>& name : names_) {
-    look_up(*name);
+    name->dns.start();
   }
   if (provider_ != nullptr) {
     provider_->start();
@@ -346,37 +341,23 @@ void NodeKeeper::start() {
   }
 }
 
-void NodeKeeper::look_up(Name& name) {
-  context_.resolver.resolve(name.host, name.port,
-                            [this, &name, alive = std::weak_ptr<bool>(alive_)](
-                                const base::Result<net::Resolution>& outcome) {
-                              if (!alive.expired()) {
-                                on_resolved(name, outcome);
-                              }
-                            });
-}
+NodeKeeper::Name::Name(NodeKeeper& keeper, std::string host, std::uint16_t port)
+    : dns(keeper.context_.loop, keeper.context_.resolver, std::move(host), port,
+          [this, &keeper](const auto& answer) { keeper.on_resolved(*this, answer); }) {}
 
-void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& outcome) {
-  base::Seconds again = kLookupAfterFailure;
-  if (outcome) {
-    const base::Seconds ttl = outcome->ttl.count() == 0 ? kLookupMax : outcome->ttl;
-    again = std::clamp(ttl, kLookupMin, kLookupMax);
-    // The address in use is kept for as long as the name still has it.
-    if (std::ranges::find(outcome->addresses, name.address) == outcome->addresses.end()) {
-      name.address = outcome->addresses.front();
-      renew_address(name);
-    }
-  } else {
+void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& answer) {
+  if (!answer) {
     context_.log.write(base::LogLevel::Warning, "ring", "cannot resolve the name of a node",
-                       {{"node", name.host}, {"error", outcome.error().text()}});
+                       {{"node", name.dns.host()}, {"error", answer.error().text()}});
+  } else if (net::update_address(name.address, *answer)) {
+    renew_address(name);
   }
-  context_.loop.timers().arm(name.timer, context_.loop.now() + again);
 }
 
 void NodeKeeper::renew_address(const Name& name) {
   auto plan = std::make_shared<NodePlan>(*plan_);
   for (PeerPlace& place : plan->places) {
-    if (place.host == name.host && place.port == name.port) {
+    if (place.host == name.dns.host() && place.port == name.dns.port()) {
       place.address = name.address;
     }
   }

@@ -27,6 +27,7 @@
 #include "cluster/peer_gossip_link.h"
 #include "cluster/ring_figures.h"
 #include "discovery/provider.h"
+#include "net/dns_tracker.h"
 #include "net/loop.h"
 #include "net/resolver.h"
 #include "net/timer.h"
@@ -101,20 +102,12 @@ class NodeKeeper {
     bool is_self = false;
   };
 
-  /// The host of another node that is no address.
+  /// The host name of another node, and the address that is in use for it.
   struct Name {
-    Name(NodeKeeper& keeper_in, std::string host_in, std::uint16_t port_in)
-        : keeper(keeper_in),
-          host(std::move(host_in)),
-          port(port_in),
-          timer(net::Timer::Callback::to<&Name::look_up>(this)) {}
-    void look_up() { keeper.look_up(*this); }
+    Name(NodeKeeper& keeper, std::string host, std::uint16_t port);
 
-    NodeKeeper& keeper;
-    std::string host;
-    std::uint16_t port;
-    net::Address address;
-    net::Timer timer;
+    net::DnsTracker dns;
+    net::Address address;  // Not set until the first answer.
   };
 
   /// A node whose token another one has. Workers are not connected to it, yet it has to be told.
@@ -144,8 +137,7 @@ class NodeKeeper {
   /// Makes the rings of `plan`.
   base::Result<void> set_places(const std::vector<Place>& places, cluster::NodePlan& plan);
   net::Address find_address(const std::string& host, std::uint16_t port);
-  void look_up(Name& name);
-  void on_resolved(Name& name, const base::Result<net::Resolution>& outcome);
+  void on_resolved(Name& name, const base::Result<net::Resolution>& answer);
   void renew_address(const Name& name);
   void on_round();
   void follow_members();
@@ -170,8 +162,6 @@ class NodeKeeper {
   std::unique_ptr<discovery::Provider> provider_;  // Null: simple_provider.
   std::vector<int> sockets_;
   std::vector<std::shared_ptr<cluster::RingFigures>> figures_;  // By worker.
-  std::shared_ptr<bool> alive_ =
-      std::make_shared<bool>(true);  // Answers of the resolver may come after the end.
   bool is_started_ = false;
 };
 

@@ -44,11 +44,11 @@ void NodeKeeper::follow_provider(const discovery::Peers& peers) {
   }
 }
 
-/// A name whose timer is not armed is being looked up; it goes with a later change.
+/// A name that is being resolved stays until a later change of the ring.
 void NodeKeeper::forget_unused_names() {
   std::erase_if(names_, [this](const std::unique_ptr<Name>& name) {
-    return name->timer.is_armed() &&
-           std::ranges::count(plan_->places, name->host, &cluster::PeerPlace::host) == 0;
+    return !name->dns.is_resolving() &&
+           std::ranges::count(plan_->places, name->dns.host(), &cluster::PeerPlace::host) == 0;
   });
 }
 

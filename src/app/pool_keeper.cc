@@ -15,10 +15,6 @@ namespace {
 /// Emptying a server may take it a while.
 constexpr base::Millis kFlushTimeout{30'000};
 
-/// A name is looked up again when its time to live ends, within these bounds.
-constexpr base::Seconds kServerLookupMin{1};
-constexpr base::Seconds kServerLookupMax{60};
-
 bool is_same_server(const pool::ServerOptions& left, const pool::ServerOptions& right) {
   return left.host == right.host && left.port == right.port && left.name == right.name &&
          left.is_unix == right.is_unix;
@@ -97,7 +93,9 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
     } else if (options.is_unix) {
       return std::move(address).error();
     } else {
-      server->is_name = true;
+      server->dns = std::make_unique<net::DnsTracker>(
+          context_.loop, context_.resolver, options.host, options.port,
+          [this, named = server.get()](const auto& answer) { on_resolved(*named, answer); });
     }
     servers_.push_back(std::move(server));
   }
@@ -150,8 +148,8 @@ void PoolKeeper::start() {
   for (auto& server : servers_) {
     server->health->set_failure_limit(options_.failure_limit);
     server->watch.set_rules(rules());
-    if (server->is_name) {
-      look_up(*server);
+    if (server->dns != nullptr) {
+      server->dns->start();
     }
     await_check(*server);
   }
@@ -178,44 +176,15 @@ void PoolKeeper::await_check(Server& server) {
   }
 }
 
-void PoolKeeper::look_up(Server& server) {
-  if (std::exchange(server.is_looking_up, true)) {
-    return;
-  }
-  server.lookup_timer.cancel();
-  server.next_lookup = context_.loop.now() + kServerLookupMin;
-  const pool::ServerOptions& options = options_.servers[server.index];
-  context_.resolver.resolve(
-      options.host, options.port,
-      [this, &server, alive = std::weak_ptr<bool>(alive_)](base::Result<net::Resolution> outcome) {
-        if (!alive.expired()) {
-          on_resolved(server, std::move(outcome));
-        }
-      });
-}
-
-void PoolKeeper::on_resolved(Server& server, base::Result<net::Resolution> outcome) {
-  server.is_looking_up = false;
-  base::Seconds again = kServerLookupMin;
-  if (!outcome) {
+void PoolKeeper::on_resolved(Server& server, const base::Result<net::Resolution>& answer) {
+  if (!answer) {
     context_.log.write(base::LogLevel::Warning, "pool", "cannot resolve the name of a backend",
                        {{"pool", options_.name},
                         {"backend", options_.servers[server.index].label},
-                        {"error", outcome.error().text()}});
-    again = base::Seconds(5);
-  } else {
-    again = std::clamp(outcome->ttl.count() == 0 ? kServerLookupMax : outcome->ttl,
-                       kServerLookupMin, kServerLookupMax);
-    const auto& addresses = outcome->addresses;
-    // The address in use is kept for as long as the name still has it.
-    const bool is_kept = server.address.is_set() && std::find(addresses.begin(), addresses.end(),
-                                                              server.address) != addresses.end();
-    if (!is_kept) {
-      server.address = addresses.front();
-      publish();
-    }
+                        {"error", answer.error().text()}});
+  } else if (net::update_address(server.address, *answer)) {
+    publish();
   }
-  context_.loop.timers().arm(server.lookup_timer, context_.loop.now() + again);
 }
 
 std::uint64_t PoolKeeper::ejections(const std::string& label) const {
@@ -237,8 +206,8 @@ PoolKeeper::Server* PoolKeeper::find(const std::string& label) {
 
 void PoolKeeper::on_failed(const std::string& label) {
   Server* server = find(label);
-  if (server != nullptr && server->is_name && context_.loop.now() >= server->next_lookup) {
-    look_up(*server);
+  if (server != nullptr && server->dns != nullptr) {
+    server->dns->refresh();
   }
 }
 

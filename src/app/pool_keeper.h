@@ -21,6 +21,7 @@
 
 #include "base/log.h"
 #include "base/result.h"
+#include "net/dns_tracker.h"
 #include "net/loop.h"
 #include "net/resolver.h"
 #include "net/timer.h"
@@ -76,25 +77,20 @@ class PoolKeeper {
         : keeper(keeper_in),
           watch(rules),
           timer(net::Timer::Callback::to<&Server::on_timer>(this)),
-          lookup_timer(net::Timer::Callback::to<&Server::on_lookup_timer>(this)),
           grace_timer(net::Timer::Callback::to<&Server::on_grace_timer>(this)) {}
     void on_grace_timer() { keeper.cut(*this); }
     void on_timer() { keeper.probe(*this); }
-    void on_lookup_timer() { keeper.look_up(*this); }
 
     PoolKeeper& keeper;
     std::size_t index = 0;
     net::Address address;
     std::shared_ptr<pool::BackendHealth> health;
     pool::ServerWatch watch;
-    net::Timer timer;                // Until the next check.
-    net::Timer lookup_timer;         // Until the name is looked up again.
-    net::Timer grace_timer;          // Until what it still has is given up.
-    base::SteadyTime next_lookup{};  // Failures cause no look-up before this.
+    net::Timer timer;                      // Until the next check.
+    net::Timer grace_timer;                // Until what it still has is given up.
+    std::unique_ptr<net::DnsTracker> dns;  // Null unless the host is a name.
     std::unique_ptr<pool::Probe> prober;
     std::unique_ptr<pool::Probe> flusher;
-    bool is_name = false;  // Its host must be looked up.
-    bool is_looking_up = false;
     std::uint64_t ejections = 0;
   };
 
@@ -108,8 +104,7 @@ class PoolKeeper {
   base::Result<void> fill_servers(const PoolKeeper* before);
   base::Result<void> make_snapshot();
   void publish();
-  void look_up(Server& server);
-  void on_resolved(Server& server, base::Result<net::Resolution> outcome);
+  void on_resolved(Server& server, const base::Result<net::Resolution>& answer);
   pool::ServerWatch::Rules rules() const;
   bool has_fallen(const Server& server) const;
   void await_check(Server& server);
@@ -131,8 +126,6 @@ class PoolKeeper {
   std::shared_ptr<pool::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
   std::vector<std::unique_ptr<Server>> servers_;
   std::shared_ptr<const pool::PoolSnapshot> snapshot_;
-  std::shared_ptr<bool> alive_ =
-      std::make_shared<bool>(true);  // Answers of the resolver may come after the end.
 };
 
 }  // namespace kvferry::app

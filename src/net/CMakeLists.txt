@@ -1,6 +1,7 @@
 kvferry_library(net
   SOURCES
     address.cc
+    dns_tracker.cc
     epoll_engine.cc
     epoll_sources.cc
     loop.cc
@@ -17,6 +18,7 @@ kvferry_library(net
     uring_sources.cc
   HEADERS
     address.h
+    dns_tracker.h
     epoll_engine.h
     loop.h
     mailbox.h
@@ -33,6 +35,7 @@ kvferry_library(net
   LIBS OpenSSL::SSL PkgConfig::uring PkgConfig::cares Threads::Threads
   TESTS
     address_test.cc
+    dns_tracker_test.cc
     listener_test.cc
     loop_test.cc
     resolver_test.cc

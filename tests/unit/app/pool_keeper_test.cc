@@ -3,30 +3,11 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/fake_backend.h"
+#include "tests/support/held_resolver.h"
 #include "tests/support/loop_rig.h"
 
 namespace kvferry::app::pool_keeper_test {
 namespace {
-
-/// Keeps questions until the test answers them.
-class HeldResolver final : public net::Resolver {
- public:
-  void resolve(const std::string& host, std::uint16_t port, Callback callback) override {
-    hosts.push_back(host + ":" + std::to_string(port));
-    callbacks.push_back(std::move(callback));
-  }
-  void resolve_txt(const std::string& /*name*/, TxtCallback /*callback*/) override {}
-  void answer(std::size_t index, const std::vector<std::string>& addresses) {
-    net::Resolution resolution;
-    for (const std::string& address : addresses) {
-      resolution.addresses.push_back(net::Address::from_ip(address, 11211).value());
-    }
-    callbacks.at(index)(std::move(resolution));
-  }
-
-  std::vector<std::string> hosts;
-  std::vector<Callback> callbacks;
-};
 
 class PoolKeeperTest : public testing::Test {
  protected:
@@ -77,7 +58,7 @@ class PoolKeeperTest : public testing::Test {
   }
 
   test::LoopRig rig_;
-  HeldResolver resolver_;
+  test::HeldResolver resolver_;
   std::unique_ptr<base::Log> log_;
   pool::PoolOptions options_;
   int published_ = 0;

@@ -1,0 +1,38 @@
+// A resolver that holds each query until the test answers it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "net/address.h"
+#include "net/resolver.h"
+
+namespace kvferry::test {
+
+class HeldResolver final : public net::Resolver {
+ public:
+  void resolve(const std::string& host, std::uint16_t port, Callback callback) override {
+    hosts.push_back(host + ":" + std::to_string(port));
+    callbacks.push_back(std::move(callback));
+  }
+  void resolve_txt(const std::string& /*name*/, TxtCallback /*callback*/) override {}
+
+  /// Answers query number `index` with `addresses`, each at port 11211.
+  void answer(std::size_t index, const std::vector<std::string>& addresses,
+              base::Seconds ttl = base::Seconds(0)) {
+    net::Resolution resolution;
+    resolution.ttl = ttl;
+    for (const std::string& address : addresses) {
+      resolution.addresses.push_back(net::Address::from_ip(address, 11211).value());
+    }
+    callbacks.at(index)(std::move(resolution));
+  }
+
+  std::vector<std::string> hosts;  // "host:port" of each query.
+  std::vector<Callback> callbacks;
+};
+
+}  // namespace kvferry::test
