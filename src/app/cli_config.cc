@@ -5,7 +5,9 @@
 
 #include "app/exit_status.h"
 #include "config/document.h"
+#include "config/dynomite_writer.h"
 #include "config/loader.h"
+#include "config/server_loader.h"
 #include "config/show.h"
 
 namespace kvferry::app {
@@ -21,34 +23,31 @@ int config_usage_error(std::string_view what) {
   return kExitUsage;
 }
 
-config::Loaded load_or_complain(const std::vector<std::string>& paths, std::FILE* err) {
-  config::Loaded loaded = config::load(paths);
-  if (!loaded.model) {
-    fmt::print(err, "{}", loaded.text());
-  }
-  return loaded;
-}
-
 }  // namespace
 
 int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
-  const config::Loaded loaded = load_or_complain(paths, err);
+  const auto [loaded, node] = config::load_server_files(paths);
   if (!loaded.model) {
+    fmt::print(err, "{}", loaded.text());
     return 1;
   }
-  fmt::print(out, "{}", config::to_yaml(*loaded.model, config::YamlForm::Everything));
+  fmt::print(out, "{}",
+             node ? config::node_to_yaml(*node, *loaded.model)
+                  : config::to_yaml(*loaded.model, config::YamlForm::Everything));
   return 0;
 }
 
 int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
-  const config::Loaded loaded = load_or_complain(paths, err);
+  const config::Loaded loaded = config::load(paths);
   if (!loaded.model) {
+    fmt::print(err, "{}", loaded.text());
     return 1;
   }
   for (const config::Problem& problem : loaded.problems) {
     fmt::print(out, "# {} {}\n", problem.code, config::headline(problem));
   }
-  fmt::print(out, "{}", config::to_yaml(*loaded.model, config::YamlForm::Changes));
+  fmt::print(out, "{}",
+             config::to_yaml(*loaded.model, config::YamlForm::Changes, config::Secrets::Kept));
   return 0;
 }
 

@@ -13,6 +13,7 @@ kvferry_library(config
     pool_keys.cc
     pool_link_keys.cc
     pool_reader.cc
+    pool_writer.cc
     problem.cc
     process_keys.cc
     reader.cc
@@ -20,6 +21,7 @@ kvferry_library(config
     redis_command_reader.cc
     route_keys.cc
     route_reader.cc
+    route_writer.cc
     rules.cc
     scalar.cc
     secret.cc
@@ -28,12 +30,15 @@ kvferry_library(config
     suggest.cc
     text_file.cc
     tls_reader.cc
+    writer.cc
+    yaml_text.cc
     yaml_tree.cc
   HEADERS
     access_reader.h
     address_text.h
     choices.h
     document.h
+    field.h
     key_table.h
     loader.h
     lua_reader.h
@@ -41,11 +46,13 @@ kvferry_library(config
     output_limit_text.h
     pool_draft.h
     pool_reader.h
+    pool_writer.h
     problem.h
     reader.h
     redis_reader.h
     redis_command_reader.h
     route_reader.h
+    route_writer.h
     rules.h
     scalar.h
     secret.h
@@ -54,6 +61,8 @@ kvferry_library(config
     suggest.h
     text_file.h
     tls_reader.h
+    writer.h
+    yaml_text.h
     yaml_tree.h
   DEPS base net memcache redis_commands acl placement command_choice
   LIBS PkgConfig::yaml
@@ -69,12 +78,14 @@ kvferry_library(config
     redis_reader_test.cc
     redis_command_reader_test.cc
     route_reader_test.cc
+    round_trip_test.cc
     scalar_test.cc
     secret_test.cc
     show_test.cc
     source_test.cc
     suggest_test.cc
     tls_test.cc
+    yaml_text_test.cc
     yaml_tree_test.cc)
 
 # Files of nodes of a ring.
@@ -82,16 +93,19 @@ kvferry_library(node_reader
   SOURCES
     dynomite_keys.cc
     dynomite_reader.cc
+    dynomite_writer.cc
     peer_reader.cc
     seed_reader.cc
     server_loader.cc
   HEADERS
     dynomite_reader.h
+    dynomite_writer.h
     peer_reader.h
     seed_reader.h
     server_loader.h
   DEPS config node_config
   TESTS
     dynomite_reader_test.cc
+    dynomite_writer_test.cc
     seed_reader_test.cc
     server_loader_test.cc)

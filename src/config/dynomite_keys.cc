@@ -3,8 +3,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/clock.h"
 #include "config/dynomite_reader.h"
+#include "config/dynomite_writer.h"
+#include "config/field.h"
 #include "config/key_table.h"
 #include "config/pool_reader.h"
 #include "config/reader.h"
@@ -13,7 +14,6 @@
 namespace kvferry::config {
 namespace {
 
-using base::Millis;
 using cluster::NodeConfig;
 
 constexpr std::int64_t kBytesMax = std::int64_t{1} << 40;
@@ -75,121 +75,136 @@ void ignore_key(NodeDraft& /*draft*/, const Value& value, Reader& reader) {
               "'" + std::string(value.info->name) + "' has no effect");
 }
 
+constexpr Binding<NodeDraft> kIgnored{ignore_key, kNotWritten};
+
+template <auto... Path>
+constexpr Binding<NodeDraft> kNodeField = kField<NodeDraft, &RingNodeFile::node, Path...>;
+
 constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "dialect",
       .type = ValueType::Enum,
       .doc = "Says that this is a node of a ring.",
       .choices = kNodeDialectWords},
-     [](NodeDraft&, const Value&, Reader&) {}},
+     {[](NodeDraft&, const Value&, Reader&) {},
+      [](const RingNodeFile&, const Writer&) { return yaml_plain(kNodeDialectWords.front()); }}},
     {{.name = "listen", .type = ValueType::Endpoint, .doc = "Where clients connect. Required."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       set_address(value, reader, config(draft).listen);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        set_address(value, reader, config(draft).listen);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.listen);
+      }}},
     {{.name = "dyn_listen",
       .type = ValueType::Endpoint,
       .doc = "Where the other nodes connect. Required as soon as there are any."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       set_address(value, reader, config(draft).peer_listen);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        set_address(value, reader, config(draft).peer_listen);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.peer_listen);
+      }}},
     {{.name = "advertise",
       .type = ValueType::Text,
       .doc = "Where the other nodes reach `dyn_listen`: `host` or `host:port`."},
-     [](NodeDraft&, const Value&, Reader&) {}},  // See complete_advertised().
+     // complete_advertised() reads this key.
+     {[](NodeDraft&, const Value&, Reader&) {},
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.advertised);
+      }}},
     {{.name = "gossip_compat",
       .type = ValueType::Enum,
       .default_text = "none",
       .doc = "`c` refuses what nodes of Dynomite's C implementation do not accept.",
       .choices = kGossipCompatWords},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).has_c_nodes = value.choice == 1;
-     }},
+     kNodeField<&NodeConfig::has_c_nodes>},
     {{.name = "peer_auth",
       .type = ValueType::Enum,
       .default_text = "none",
       .doc = "`strict` serves only nodes that have a certificate, or the key of the ring.",
       .choices = kPeerAuthWords},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).has_strict_peer_auth = value.choice == 1;
-     }},
+     kNodeField<&NodeConfig::has_strict_peer_auth>},
     {{.name = "stats_listen",
       .type = ValueType::Endpoint,
       .default_text = "127.0.0.1:22222",
       .doc = "Where operators connect."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       set_address(value, reader, config(draft).admin_listen);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        set_address(value, reader, config(draft).admin_listen);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.admin_listen);
+      }}},
     {{.name = "stats_interval",
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
       .default_text = "30s",
       .doc = "No effect: figures are summed up when they are asked for."},
-     &ignore_key},
+     kIgnored},
     {{.name = "servers",
       .type = ValueType::Servers,
       .doc = "The store of this node: one `host:port:weight [name]` or `/path:weight [name]`. The "
              "weight means nothing. Required unless `store` is given."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       read_store(value, reader, draft);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_store(value, reader, draft);
+      },
+      write_store}},
     {{.name = "store",
       .type = ValueType::Text,
       .doc = "In place of `servers`: the pool of this file that is the store of this node."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).store_pool = value.text; }},
+     kNodeField<&NodeConfig::store_pool>},
     {{.name = "data_store",
       .type = ValueType::Enum,
       .default_text = "0",
       .doc = "What the store and the clients speak: 0 or redis, 1 or memcache.",
       .choices = kDataStoreWords,
       .later_choices = kLaterDataStoreWords},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).protocol = value.choice < kFirstMemcacheWord
-                                    ? cluster::StoreProtocol::Redis
-                                    : cluster::StoreProtocol::Memcache;
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).protocol = value.choice < kFirstMemcacheWord
+                                     ? cluster::StoreProtocol::Redis
+                                     : cluster::StoreProtocol::Memcache;
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(file.node.protocol == cluster::StoreProtocol::Redis ? "redis"
+                                                                              : "memcache");
+      }}},
     {{.name = "redis_requirepass",
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
       .doc = "Password towards the store."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       draft.file.store_password = value.secret;
-     }},
+     kField<NodeDraft, &RingNodeFile::store_password>},
     {{.name = "datacenter",
       .type = ValueType::Text,
       .default_text = "localdc",
       .doc = "Where the node is. Other nodes have to call it the same."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).datacenter = value.text; }},
+     kNodeField<&NodeConfig::datacenter>},
     {{.name = "rack",
       .type = ValueType::Text,
       .default_text = "localrack",
       .doc = "The rack of the node in its datacenter. Each rack has one copy of every key."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).rack = value.text; }},
+     kNodeField<&NodeConfig::rack>},
     {{.name = "tokens",
       .type = ValueType::Text,
       .hint = "write numbers from 0 to 4294967295 with commas between them, in quotes",
       .doc = "The places on the ring where the node's parts end: numbers from 0 to 4294967295 with "
              "commas between them. Required as soon as there are other nodes."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       read_tokens(value, reader, draft);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_tokens(value, reader, draft);
+      },
+      write_tokens}},
     {{.name = "hash",
       .type = ValueType::Enum,
       .default_text = "murmur",
       .doc = "Function that turns a key into a place on the ring. All nodes have the same.",
       .choices = kNodeHashWords},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).ring.hash = static_cast<cluster::KeyHash>(value.choice);
-     }},
+     kNodeField<&NodeConfig::ring, &cluster::RingOptions::hash>},
     {{.name = "hash_tag",
       .type = ValueType::TwoBytes,
       .hint = "write the opening and the closing byte in quotes, such as \"{}\"",
       .doc =
           "Two bytes. Only what stands between the first of each in a key is hashed, if it is not "
           "empty."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).ring.hash_tag = value.text;
-     }},
+     kNodeField<&NodeConfig::ring, &cluster::RingOptions::hash_tag>},
     {{.name = "distribution",
       .type = ValueType::Enum,
       .default_text = "vnode",
@@ -197,212 +212,215 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
           "vnode: by tokens. random_slicing: each node of a rack has a part of one size. ketama, "
           "modula and random mean vnode.",
       .choices = kNodeDistributionWords},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       config(draft).ring.distribution = distribution_of(value, reader);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        config(draft).ring.distribution = distribution_of(value, reader);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.ring.distribution);
+      }}},
     {{.name = "distribution_shadow",
       .type = ValueType::Enum,
       .doc = "A second distribution, of which only is counted how often it differs.",
       .choices = kNodeDistributionWords},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       config(draft).shadow_distribution = distribution_of(value, reader);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        config(draft).shadow_distribution = distribution_of(value, reader);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.shadow_distribution);
+      }}},
     {{.name = "dyn_seeds",
       .type = ValueType::List,
       .hint = "write \"- 10.0.0.2:8101:rack:datacenter:0\" below it",
       .doc = "The other nodes, or some of them: `host:port:rack:datacenter:tokens [name]`."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       read_seeds(value, reader, draft);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_seeds(value, reader, draft);
+      },
+      write_seeds}},
     {{.name = "dyn_seed_provider",
       .type = ValueType::Enum,
       .default_text = "simple_provider",
       .doc = "Who tells of other nodes: `dyn_seeds` alone, an HTTP service, DNS, a file, or etcd.",
       .choices = kSeedProviderWords},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).seed_provider = static_cast<cluster::SeedProvider>(value.choice);
-     }},
+     kNodeField<&NodeConfig::seed_provider>},
     {{.name = "dyn_seed_options",
       .type = ValueType::Mapping,
       .doc = "Where that provider is, and how it is asked."},
-     read_seed_options},
+     {read_seed_options, write_seed_options}},
     {{.name = "dyn_port",
       .type = ValueType::Int,
       .least = 1,
       .most = 65535,
       .doc = "Port of nodes that a provider names without one."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).peer_port = static_cast<std::uint16_t>(value.number);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).peer_port = static_cast<std::uint16_t>(value.number);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return file.node.peer_port == 0 ? YamlValue() : writer.value(file.node.peer_port);
+      }}},
     {{.name = "enable_gossip",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Nodes tell each other about the nodes that they know."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).has_gossip = value.flag; }},
+     kNodeField<&NodeConfig::has_gossip>},
     {{.name = "gos_interval",
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
       .default_text = "30s",
       .doc = "Time between two such talks."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).gossip_interval = Millis(value.number);
-     }},
+     kNodeField<&NodeConfig::gossip_interval>},
     {{.name = "env",
       .type = ValueType::Text,
       .default_text = "aws",
       .doc = "Where the node runs; decides from where it learns its own address."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).environment = value.text; }},
+     kNodeField<&NodeConfig::environment>},
     {{.name = "read_consistency",
       .type = ValueType::Text,
       .default_text = "DC_ONE",
       .doc = "How many copies are asked for a read: DC_ONE, DC_QUORUM, DC_SAFE_QUORUM, "
              "DC_EACH_SAFE_QUORUM."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       read_consistency(value, reader, config(draft).read_consistency);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_consistency(value, reader, config(draft).read_consistency);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(cluster::name_of(file.node.read_consistency));
+      }}},
     {{.name = "write_consistency",
       .type = ValueType::Text,
       .default_text = "DC_ONE",
       .doc = "How many copies have to confirm a write. All get it in any case."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       read_consistency(value, reader, config(draft).write_consistency);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_consistency(value, reader, config(draft).write_consistency);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(cluster::name_of(file.node.write_consistency));
+      }}},
     {{.name = "bucket_types",
       .type = ValueType::List,
       .hint = "an entry is a mapping with name, read_consistency, write_consistency and n_val",
       .doc = "Levels of their own for keys that begin with `name/`."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       read_bucket_types(value, reader, draft);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_bucket_types(value, reader, draft);
+      },
+      write_bucket_types}},
     {{.name = "default_bucket_type",
       .type = ValueType::Text,
       .doc = "The entry of `bucket_types` for all other keys."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).default_bucket_type = value.text;
-     }},
+     kNodeField<&NodeConfig::default_bucket_type>},
     {{.name = "timeout",
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
       .default_text = "5s",
       .doc = "How long the store may take. Other nodes get more."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).timeout = Millis(value.number);
-     }},
+     kNodeField<&NodeConfig::timeout>},
     {{.name = "dyn_read_timeout",
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
       .doc = "How long another node may take for a read. Unless given: `timeout` and 200 ms more, "
              "or 5 s more in another datacenter."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).peer_read_timeout = Millis(value.number);
-     }},
+     kNodeField<&NodeConfig::peer_read_timeout>},
     {{.name = "dyn_write_timeout",
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
       .doc = "How long another node may take for a write. Unless given: 20 s more than that."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).peer_write_timeout = Millis(value.number);
-     }},
+     kNodeField<&NodeConfig::peer_write_timeout>},
     {{.name = "conn_msg_rate",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .doc = "Most requests that go to other datacenters in a second. Unless given: no limit."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).remote_messages_per_second = to_u32(value);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).remote_messages_per_second = to_u32(value);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        const std::uint32_t rate = file.node.remote_messages_per_second;
+        return rate == 0 ? YamlValue() : writer.value(rate);
+      }}},
     {{.name = "backlog",
       .type = ValueType::Int,
       .least = 1,
       .most = 65535,
       .default_text = "512",
       .doc = "Connections that the kernel keeps until they are accepted."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).backlog = to_u32(value); }},
+     kNodeField<&NodeConfig::backlog>},
     {{.name = "client_connections",
       .type = ValueType::Int,
       .most = kMillion,
       .default_text = "0",
       .doc = "Most clients; 0: no limit. Dynomite reads this key and ignores it."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       config(draft).clients_max = to_u32(value);
-       note_client_connections(value, reader);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        config(draft).clients_max = to_u32(value);
+        note_client_connections(value, reader);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.clients_max);
+      }}},
     {{.name = "datastore_connections",
       .type = ValueType::Int,
       .least = 1,
       .most = 255,
       .default_text = "1",
       .doc = "Connections to the store."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).store_connections = to_u32(value);
-     }},
+     kNodeField<&NodeConfig::store_connections>},
     {{.name = "local_peer_connections",
       .type = ValueType::Int,
       .least = 1,
       .most = 255,
       .default_text = "1",
       .doc = "Connections to each other node of the datacenter."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).local_peer_connections = to_u32(value);
-     }},
+     kNodeField<&NodeConfig::local_peer_connections>},
     {{.name = "remote_peer_connections",
       .type = ValueType::Int,
       .least = 1,
       .most = 255,
       .default_text = "1",
       .doc = "Connections to each node of other datacenters."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).remote_peer_connections = to_u32(value);
-     }},
+     kNodeField<&NodeConfig::remote_peer_connections>},
     {{.name = "read_failover",
       .type = ValueType::Enum,
       .default_text = "local_dc",
       .doc = "Whether other racks answer a read at DC_ONE that the own one cannot.",
       .choices = kReadFailoverWords},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).has_read_failover = value.choice == 0;
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).has_read_failover = value.choice == 0;
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(!file.node.has_read_failover);
+      }}},
     {{.name = "client_idle_timeout",
       .type = ValueType::Duration,
       .most = kDayMillis,
       .default_text = "0s",
       .doc = "As the key of a pool."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).client_idle_timeout = Millis(value.number);
-     }},
+     kNodeField<&NodeConfig::client_idle_timeout>},
     {{.name = "preconnect",
       .type = ValueType::Bool,
       .default_text = "true",
       .doc = "Connect to the store at start. Other nodes are always connected to."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).preconnect = value.flag; }},
+     kNodeField<&NodeConfig::preconnect>},
     {{.name = "auto_eject_hosts",
       .type = ValueType::Bool,
       .default_text = "true",
       .doc = "A store that fails again and again is left alone for a while; such a node gets no "
              "reads."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).ejects = value.flag; }},
+     kNodeField<&NodeConfig::ejects>},
     {{.name = "server_retry_timeout",
       .type = ValueType::Millis,
       .least = 1,
       .most = kDayMillis,
       .default_text = "10s",
       .doc = "How long a store that fails again and again is left alone."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).retry_timeout = Millis(value.number);
-     }},
+     kNodeField<&NodeConfig::retry_timeout>},
     {{.name = "server_failure_limit",
       .type = ValueType::Int,
       .least = 1,
       .most = kMillion,
       .default_text = "3",
       .doc = "After so many failures in a row."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).failure_limit = to_u32(value);
-     }},
+     kNodeField<&NodeConfig::failure_limit>},
     {{.name = "secure_server_option",
       .type = ValueType::Enum,
       .default_text = "none",
@@ -410,55 +428,48 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
           "Which connections between nodes are encrypted the way of Dynomite: none, those to other "
           "racks, to other datacenters, or all.",
       .choices = kSecureWords},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).secure = static_cast<cluster::SecureOption>(value.choice);
-     }},
+     kNodeField<&NodeConfig::secure>},
     {{.name = "pem_key_file",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .default_text = "conf/dynomite.pem",
       .doc = "The private key that all nodes share for that."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).pem_key_file = value.text;
-     }},
+     kNodeField<&NodeConfig::pem_key_file>},
     {{.name = "recon_key_file",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .default_text = "conf/recon_key.pem",
       .doc = "No effect: nodes do not compare their copies."},
-     &ignore_key},
+     kIgnored},
     {{.name = "recon_iv_file",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .default_text = "conf/recon_iv.pem",
       .doc = "No effect: the same."},
-     &ignore_key},
+     kIgnored},
     {{.name = "peer_tls_cert",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "Certificate for TLS between nodes."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).peer_tls.cert = value.text;
-     }},
+     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::cert>},
     {{.name = "peer_tls_key",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "Its private key."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).peer_tls.key = value.text;
-     }},
+     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::key>},
     {{.name = "peer_tls_ca",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "The authority of the other nodes' certificates."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).peer_tls.ca = value.text; }},
+     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::ca>},
     {{.name = "peer_tls_profiles",
       .type = ValueType::Mapping,
       .hint = "write the name of a datacenter, and below it cert, key and ca",
       .doc = "The same for single datacenters: `{east: {cert: ..., key: ..., ca: ...}}`."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       read_peer_profiles(value, reader, draft);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_peer_profiles(value, reader, draft);
+      },
+      write_peer_profiles}},
     {{.name = "mbuf_size",
       .type = ValueType::Int,
       .least = 512,
@@ -467,112 +478,117 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .doc = "A multiple of 16. Encrypted messages are cut into pieces of this size, so all nodes "
              "need "
              "the same one."},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       if (value.number % 16 != 0) {
-         reader.fail_value(value, "E-range",
-                           "'mbuf_size' must be a multiple of 16, found " + value.text);
-       }
-       config(draft).buffer_bytes = to_u32(value);
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        if (value.number % 16 != 0) {
+          reader.fail_value(value, "E-range",
+                            "'mbuf_size' must be a multiple of 16, found " + value.text);
+        }
+        config(draft).buffer_bytes = to_u32(value);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.buffer_bytes);
+      }}},
     {{.name = "max_msgs",
       .type = ValueType::Int,
       .least = 100'000,
       .most = kMillion,
       .default_text = "200000",
       .doc = "No effect: memory is limited by bytes here."},
-     &ignore_key},
+     kIgnored},
     {{.name = "read_repairs_enabled",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Copies that a read finds to be old are mended."},
-     [](NodeDraft& draft, const Value& value, Reader&) {
-       config(draft).repairs_reads = value.flag;
-     }},
+     kNodeField<&NodeConfig::repairs_reads>},
     {{.name = "enable_hinted_handoff",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Writes that a node has missed are kept for it."},
-     [](NodeDraft& draft, const Value& value, Reader&) { config(draft).has_hints = value.flag; }},
+     kNodeField<&NodeConfig::has_hints>},
     {{.name = "hint_ttl_seconds",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .default_text = "86400",
       .doc = "No effect: no hints are kept."},
-     &ignore_key},
+     kIgnored},
     {{.name = "hint_store_max_bytes",
       .type = ValueType::Int,
       .least = 1,
       .most = kBytesMax,
       .default_text = "67108864",
       .doc = "No effect: the same."},
-     &ignore_key},
+     kIgnored},
     {{.name = "hint_drain_interval_ms",
       .type = ValueType::Int,
       .least = 1,
       .most = kDayMillis,
       .default_text = "30000",
       .doc = "No effect: the same."},
-     &ignore_key},
+     kIgnored},
     {{.name = "recon_interval_seconds",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .default_text = "300",
       .doc = "No effect: nodes do not compare their copies."},
-     &ignore_key},
+     kIgnored},
     {{.name = "dyn_connections",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .default_text = "100",
       .doc = "No effect: Dynomite ignores it too."},
-     &ignore_key},
+     kIgnored},
     {{.name = "server_connections",
       .type = ValueType::Int,
       .most = kInt32Max,
       .doc = "No effect; `datastore_connections` took its place."},
-     &ignore_key},
+     kIgnored},
     {{.name = "log_format",
       .type = ValueType::Enum,
       .default_text = "default",
       .doc = "json and ndjson: one JSON object a line. The formats of syslog have no effect.",
       .choices = kNodeLogWords},
-     [](NodeDraft& draft, const Value& value, Reader& reader) {
-       draft.file.logs_json = value.choice >= kFirstJsonWord;
-       if (value.choice != 0 && !draft.file.logs_json) {
-         ignore_key(draft, value, reader);
-       }
-     }},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        draft.file.logs_json = value.choice >= kFirstJsonWord;
+        if (value.choice != 0 && !draft.file.logs_json) {
+          ignore_key(draft, value, reader);
+        }
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(file.logs_json ? "json" : "default");
+      }}},
     {{.name = "transport",
       .type = ValueType::Enum,
       .doc = "Between nodes.",
       .choices = kTransportWords,
       .later_choices = kLaterTransportWords},
-     [](NodeDraft&, const Value&, Reader&) {}},
+     {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
     {{.name = "membership",
       .type = ValueType::Enum,
       .doc = "How nodes learn of each other.",
       .choices = kMembershipWords,
       .later_choices = kLaterMembershipWords},
-     [](NodeDraft&, const Value&, Reader&) {}},
-    {{.name = "hint_dir", .type = ValueType::Text, .doc = "No effect."}, &ignore_key},
-    {{.name = "search_index_dir", .type = ValueType::Text, .doc = "No effect."}, &ignore_key},
-    {{.name = "observability", .type = ValueType::Mapping, .doc = "No effect."}, &ignore_key},
+     {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
+    {{.name = "hint_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
+    {{.name = "search_index_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
+    {{.name = "observability", .type = ValueType::Mapping, .doc = "No effect."}, kIgnored},
     {{.name = "noxu_path",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "No effect: the path of a store that is not here."},
-     &ignore_key},
+     kIgnored},
     {{.name = "riak",
       .type = ValueType::Mapping,
       .doc = "Only an empty mapping: its protocol is not here."},
-     [](NodeDraft&, const Value& value, Reader& reader) {
-       if (!value.node->entries.empty()) {
-         reader.fail(*value.node, "E-unsupported", "riak",
-                     "'riak' is a protocol of another store, which is not here", "remove the key");
-       }
-     }},
+     {[](NodeDraft&, const Value& value, Reader& reader) {
+        if (!value.node->entries.empty()) {
+          reader.fail(*value.node, "E-unsupported", "riak",
+                      "'riak' is a protocol of another store, which is not here", "remove the key");
+        }
+      },
+      kNotWritten}},
 };
 
 }  // namespace

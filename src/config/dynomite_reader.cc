@@ -110,9 +110,7 @@ void check_node_store(const NodeDraft& draft, Reader& reader) {
     reader.fail(place_of(draft, "store"), "E-dup", "store",
                 "'store' and 'servers' both name the store of this node", "remove one of them");
   }
-  for (const std::string_view key :
-       {"redis_requirepass", "datastore_connections", "preconnect", "auto_eject_hosts",
-        "server_retry_timeout", "server_failure_limit"}) {
+  for (const std::string_view key : kStoreServerKeys) {
     if (const Node::Entry* const entry = draft.node->find(key)) {
       reader.note(Severity::Notice, *entry->key, "N04", key,
                   fmt::format("'{}' has no effect beside 'store': the keys of pool '{}' hold", key,

@@ -41,7 +41,14 @@ struct NodeDraft {
   const Node* node = nullptr;             // The mapping of the pool.
   std::vector<const Node*> seed_nodes{};  // One for each seed.
   bool has_tokens = false;
+
+  RingNodeFile& settled() noexcept { return file; }
 };
+
+/// These keys describe the server that `servers` names, so they have no effect beside `store`.
+inline constexpr std::string_view kStoreServerKeys[] = {
+    "redis_requirepass", "datastore_connections", "preconnect",
+    "auto_eject_hosts",  "server_retry_timeout",  "server_failure_limit"};
 
 /// The keys of such a pool: all of the C implementation, and those of its rewrite.
 std::span<const Key<NodeDraft>> node_keys();

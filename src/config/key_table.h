@@ -1,7 +1,7 @@
 // The tables of keys: what each is called, what it may hold, what it defaults to, what it means.
 //
-// One entry drives reading, error texts, "did you mean" and docs/configuration.md, so they cannot
-// disagree.
+// One row drives reading, writing (`config show` and `config convert`), error texts, "did you mean"
+// and docs/configuration.md, so they cannot disagree. field.h has the bindings of the usual rows.
 // Threads: constant data.
 #pragma once
 
@@ -9,14 +9,18 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
+#include <utility>
 
 #include "config/model.h"
 #include "config/pool_draft.h"
+#include "config/yaml_text.h"
 #include "config/yaml_tree.h"
 
 namespace kvferry::config {
 
 class Reader;
+class Writer;
 
 /// The key at the top of a file that holds what is of the whole process.
 inline constexpr std::string_view kProcessKey = "kvferry";
@@ -51,6 +55,18 @@ enum class ValueType : std::uint8_t {
 /// Who made a key; decides where it is documented and which pools may have it.
 enum class Origin : std::uint8_t { Twemproxy, Kvferry };
 
+/// The pools in which a key has a meaning. Other pools refuse it, and do not write it.
+enum class Scope : std::uint8_t {
+  All,
+  RedisClients,  // Redis pools, and the embedded store, which serves Redis clients too.
+  RedisServers,  // Redis pools only.
+};
+
+constexpr bool applies_to(Scope scope, PoolProtocol protocol) {
+  return scope == Scope::All || protocol == PoolProtocol::Redis ||
+         (scope == Scope::RedisClients && protocol == PoolProtocol::Store);
+}
+
 /// What a key is, apart from where its value goes.
 struct KeyInfo {
   std::string_view name{};
@@ -64,6 +80,7 @@ struct KeyInfo {
   Origin origin = Origin::Kvferry;
   std::span<const std::string_view> choices = {};        // Of an Enum.
   std::span<const std::string_view> later_choices = {};  // Known, and not available yet.
+  Scope scope = Scope::All;                              // Of a key of a pool.
 };
 
 /// A value that passed the checks of its KeyInfo.
@@ -84,10 +101,36 @@ inline std::uint32_t to_u32(const Value& value) {
   return static_cast<std::uint32_t>(value.number);
 }
 
+/// Returns the part of the model that `target` fills in. A draft names it by a method settled();
+/// any other target is such a part itself.
+template <typename Target>
+auto& settled_part(Target& target) {
+  if constexpr (requires { target.settled(); }) {
+    return target.settled();
+  } else {
+    return target;
+  }
+}
+template <typename Target>
+using Settled = std::remove_reference_t<decltype(settled_part(std::declval<Target&>()))>;
+
+/// Moves the value of a key into the model and out of it. The constructor takes both directions,
+/// so a key that cannot be written does not compile.
+template <typename Target>
+struct Binding {
+  using Read = void (*)(Target& target, const Value& value, Reader& reader);
+  using Write = YamlValue (*)(const Settled<Target>& source, const Writer& writer);
+
+  constexpr Binding(Read read_in, Write write_in) : read(read_in), write(write_in) {}
+
+  Read read;
+  Write write;
+};
+
 template <typename Target>
 struct Key {
   KeyInfo info;
-  void (*set)(Target& target, const Value& value, Reader& reader);
+  Binding<Target> binding;
 };
 
 /// A key that some version or dialect knows and that does nothing here yet.

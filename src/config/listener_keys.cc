@@ -4,6 +4,7 @@
 
 #include "config/access_reader.h"
 #include "config/choices.h"
+#include "config/field.h"
 #include "config/key_table.h"
 #include "config/lua_reader.h"
 #include "config/tls_reader.h"
@@ -18,38 +19,38 @@ void set_tag(ListenerDraft& listener, const Value& value, Reader& reader) {
         fmt::format("'tag' must have 1 to {} bytes, found {}", kTagBytesMax, value.text.size()));
     return;
   }
-  listener.tag = value.text;
+  listener.config.tag = value.text;
 }
 
 constexpr Key<ListenerDraft> kListenerKeys[] = {
     {{.name = "address",
       .type = ValueType::Endpoint,
       .doc = "As the short form of `listen`. Required."},
-     [](ListenerDraft& listener, const Value& value, Reader&) {
-       listener.endpoint = value.endpoint;
-     }},
+     kField<ListenerDraft, &ListenerOptions::endpoint>},
     {{.name = "backlog",
       .type = ValueType::Int,
       .least = 1,
       .most = 65535,
       .default_text = "that of the pool",
       .doc = "As the pool's key, for this listener."},
-     [](ListenerDraft& listener, const Value& value, Reader&) {
-       listener.backlog = static_cast<std::uint32_t>(value.number);
-     }},
+     {[](ListenerDraft& listener, const Value& value, Reader&) {
+        listener.backlog = static_cast<std::uint32_t>(value.number);
+      },
+      write_field<ListenerDraft, &ListenerOptions::backlog>}},
     {{.name = "max_clients",
       .type = ValueType::Int,
       .most = 1000000,
       .default_text = "client_connections of the pool",
       .doc = "Most clients of this listener; 0: no limit."},
-     [](ListenerDraft& listener, const Value& value, Reader&) {
-       listener.max_clients = static_cast<std::uint32_t>(value.number);
-     }},
+     {[](ListenerDraft& listener, const Value& value, Reader&) {
+        listener.max_clients = static_cast<std::uint32_t>(value.number);
+      },
+      write_field<ListenerDraft, &ListenerOptions::max_clients>}},
     {{.name = "admin",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "Allows commands that administer servers, such as flush_all."},
-     [](ListenerDraft& listener, const Value& value, Reader&) { listener.is_admin = value.flag; }},
+     kField<ListenerDraft, &ListenerOptions::is_admin>},
     {{.name = "protocol",
       .type = ValueType::Enum,
       .default_text = "that of the pool; auto for protocol: store",
@@ -57,32 +58,35 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
           "What clients speak: memcache, redis, or auto, where the first byte of each client tells "
           "(a '*' begins a client of Redis). Only the embedded store serves both.",
       .choices = kListenerProtocolWords},
-     [](ListenerDraft& listener, const Value& value, Reader&) {
-       listener.protocol = static_cast<ListenerProtocol>(value.choice);
-     }},
+     kField<ListenerDraft, &ListenerOptions::protocol>},
     {{.name = "allow",
       .type = ValueType::List,
       .doc = "As the pool's key, for this listener; both lists hold."},
-     [](ListenerDraft& listener, const Value& value, Reader& reader) {
-       read_open_commands(value, reader, listener.allow);
-     }},
+     {[](ListenerDraft& listener, const Value& value, Reader& reader) {
+        read_open_commands(value, reader, listener.config.allow);
+      },
+      write_field<ListenerDraft, &ListenerOptions::allow>}},
     {{.name = "deny",
       .type = ValueType::List,
       .doc = "As the pool's key, for this listener; both lists hold."},
-     [](ListenerDraft& listener, const Value& value, Reader& reader) {
-       read_denied_commands(value, reader, listener.deny);
-     }},
+     {[](ListenerDraft& listener, const Value& value, Reader& reader) {
+        read_denied_commands(value, reader, listener.config.deny);
+      },
+      write_field<ListenerDraft, &ListenerOptions::deny>}},
     {{.name = "tls",
       .type = ValueType::Mapping,
       .doc = "Clients of this listener speak TLS; see the table \"TLS of a listener\"."},
-     [](ListenerDraft& listener, const Value& value, Reader& reader) {
-       read_tls(value, net::TlsRole::Server, reader, listener.tls);
-     }},
+     {[](ListenerDraft& listener, const Value& value, Reader& reader) {
+        read_tls(value, net::TlsRole::Server, reader, listener.config.tls);
+      },
+      [](const ListenerOptions& listener, const Writer& writer) {
+        return write_tls(listener.tls, writer);
+      }}},
     {{.name = "tag",
       .type = ValueType::Text,
       .doc = "What scripts call a listener of `lua`, which may have routes of its own: 1 to 8 "
              "bytes."},
-     set_tag},
+     {set_tag, write_field<ListenerDraft, &ListenerOptions::tag>}},
 };
 
 constexpr ReservedKey kReservedListenerKeys[] = {{"proxy_protocol"}};

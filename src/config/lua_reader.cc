@@ -1,9 +1,12 @@
 #include "config/lua_reader.h"
 
 #include <algorithm>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <utility>
 
 #include "config/pool_reader.h"
+#include "config/pool_writer.h"
 
 namespace kvferry::config {
 namespace {
@@ -14,21 +17,30 @@ constexpr Key<LuaDraft> kLuaKeys[] = {
       .doc = "The script, from the directory that kvferry was started in; several with colons "
              "between them. `routelib` in place of a file is the built-in "
              "[route library](routelib.md). Required."},
-     [](LuaDraft& lua, const Value& value, Reader& reader) {
-       lua.config.files = split_script_files(value.text);
-       if (lua.config.files.empty()) {
-         reader.fail_value(value, "E-range", "'file' names no file");
-       }
-     }},
+     {[](LuaDraft& lua, const Value& value, Reader& reader) {
+        lua.config.files = split_script_files(value.text);
+        if (lua.config.files.empty()) {
+          reader.fail_value(value, "E-range", "'file' names no file");
+        }
+      },
+      [](const LuaOptions& lua, const Writer&) {
+        return yaml_scalar(fmt::format("{}", fmt::join(lua.files, ":")));
+      }}},
     {{.name = "arg", .type = ValueType::Text, .doc = "What scripts find in `mcp.start_arg`."},
-     [](LuaDraft& lua, const Value& value, Reader&) { lua.config.argument = value.text; }},
+     {[](LuaDraft& lua, const Value& value, Reader&) { lua.config.argument = value.text; },
+      [](const LuaOptions& lua, const Writer&) {
+        return lua.argument ? yaml_scalar(*lua.argument) : YamlValue();
+      }}},
     {{.name = "listen",
       .type = ValueType::Listen,
       .doc = "Where clients connect, as in a pool. The first byte of each tells whether it speaks "
              "memcached's protocol or Redis's. Required."},
-     [](LuaDraft& lua, const Value& value, Reader& reader) {
-       read_listen(value, reader, lua.listeners);
-     }},
+     {[](LuaDraft& lua, const Value& value, Reader& reader) {
+        read_listen(value, reader, lua.listeners);
+      },
+      [](const LuaOptions& lua, const Writer& writer) {
+        return write_listen(lua.listeners, writer);
+      }}},
 };
 
 void check_required_of_lua(const Node::Entry& entry, Reader& reader) {
@@ -69,7 +81,7 @@ void read_lua(const Node::Entry& entry, Reader& reader, TakenNames& taken,
   check_required_of_lua(entry, reader);
   check_addresses(draft.listeners, "'lua'", reader, taken);
   for (const ListenerDraft& listener : draft.listeners) {
-    if (listener.protocol) {
+    if (listener.config.protocol) {
       reader.fail(*listener.node, "E-range", "protocol",
                   "a listener of 'lua' has no 'protocol': the first byte of each client tells",
                   "remove the key");

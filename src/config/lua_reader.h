@@ -24,6 +24,8 @@ inline constexpr std::size_t kTagBytesMax = 8;
 struct LuaDraft {
   LuaOptions config;
   std::vector<ListenerDraft> listeners;
+
+  LuaOptions& settled() noexcept { return config; }
 };
 std::span<const Key<LuaDraft>> lua_keys();
 

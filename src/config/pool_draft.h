@@ -14,16 +14,12 @@
 namespace kvferry::config {
 
 struct ListenerDraft {
-  Endpoint endpoint;
-  std::optional<std::uint32_t> backlog;
-  std::optional<std::uint32_t> max_clients;
-  bool is_admin = false;
-  std::optional<ListenerProtocol> protocol;
-  std::optional<net::TlsOptions> tls;
-  std::vector<std::string> allow;
-  std::vector<std::string> deny;
-  std::string tag;             // Empty: none.
-  const Node* node = nullptr;  // What names the address.
+  ListenerOptions config;
+  std::optional<std::uint32_t> backlog;      // None: that of the pool.
+  std::optional<std::uint32_t> max_clients;  // None: that of the pool.
+  const Node* node = nullptr;                // What names the address.
+
+  ListenerOptions& settled() noexcept { return config; }
 };
 
 struct PoolDraft {
@@ -42,6 +38,8 @@ struct PoolDraft {
   bool redis = false;
   std::optional<PoolProtocol> protocol;  // None: from `redis`.
   bool has_restart_wait = false;         // Else a pool that only routes name does not wait.
+
+  PoolConfig& settled() noexcept { return config; }
 };
 
 /// Where most keys of a pool put their values.

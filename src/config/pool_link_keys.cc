@@ -1,8 +1,7 @@
 // Keys of a pool about its connections: times, retries, limits, and the health of servers.
-#include <cstdint>
-
 #include "base/clock.h"
 #include "config/choices.h"
+#include "config/field.h"
 #include "config/key_table.h"
 #include "config/pool_draft.h"
 
@@ -19,9 +18,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .most = kDayMillis,
       .doc = "How long a request may wait for a connection to its server. Without this key as long "
              "as `timeout` says."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).queue_timeout = Millis(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::queue_timeout>},
     {{.name = "stall_timeout",
       .type = ValueType::Duration,
       .least = 1,
@@ -29,9 +26,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc = "A request without an answer within `timeout` fails alone; its connection stays, and "
              "what comes late is dropped. After so long without that answer the connection is "
              "closed. Without this key after three times `timeout`, and 1s at least."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).stall_timeout = Millis(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::stall_timeout>},
     {{.name = "restart_wait",
       .type = ValueType::Duration,
       .most = kHourMillis,
@@ -40,19 +35,22 @@ constexpr Key<Pool> kLinkKeys[] = {
              "timeouts; from then on they are refused at once until it is back. 0s: they never "
              "wait. So it is without this key in pools without a listener, since routes know "
              "where else to ask."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).restart_wait = Millis(value.number);
-       pool.has_restart_wait = true;
-     }},
+     {[](Pool& pool, const Value& value, Reader&) {
+        options(pool).restart_wait = Millis(value.number);
+        pool.has_restart_wait = true;
+      },
+      [](const PoolConfig& pool, const Writer& writer) {
+        YamlValue written = writer.value(pool.options.restart_wait);
+        written.is_required = pool.listeners.empty();  // Such a pool defaults to 0s.
+        return written;
+      }}},
     {{.name = "idle_check",
       .type = ValueType::Duration,
       .most = kDayMillis,
       .default_text = "30s",
       .doc = "A connection that was unused for so long is asked whether it is still there before a "
              "request is sent on it; 0s: never."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).idle_check = Millis(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::idle_check>},
     {{.name = "retries",
       .type = ValueType::Int,
       .most = 10,
@@ -60,14 +58,12 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc = "How often a request is sent again when its connection is lost before the answer, in "
              "its old order and within its `timeout`. Which ones, the next three keys say. Those "
              "that were not sent yet move to the next connection in any case."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).retries = static_cast<std::uint32_t>(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::retries>},
     {{.name = "retry_reads",
       .type = ValueType::Bool,
       .default_text = "true",
       .doc = "Whether commands that change nothing are sent again."},
-     [](Pool& pool, const Value& value, Reader&) { options(pool).retry_reads = value.flag; }},
+     kOptionField<&pool::PoolOptions::retry_reads>},
     {{.name = "retry_writes",
       .type = ValueType::Enum,
       .default_text = "off",
@@ -75,18 +71,14 @@ constexpr Key<Pool> kLinkKeys[] = {
              "the like) are sent again too. What another client has written in between is lost "
              "then, and the answer may be that of the second time.",
       .choices = kRetryWritesWords},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).retry_writes = static_cast<pool::RetryWrites>(value.choice);
-     }},
+     kOptionField<&pool::PoolOptions::retry_writes>},
     {{.name = "retry_budget",
       .type = ValueType::Int,
       .most = 100,
       .default_text = "10",
       .doc = "Percent of the requests to a server that may be sent again, so that a server in "
              "trouble does not get twice its load."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).retry_budget = static_cast<std::uint32_t>(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::retry_budget>},
     {{.name = "check_interval",
       .type = ValueType::Duration,
       .most = kHourMillis,
@@ -94,27 +86,21 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc =
           "How often each server is asked whether it is well, by `PING` or `version`, also while "
           "nobody uses it; 0s: only while it is down. One that loads its data is not well."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).check_interval = Millis(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::check_interval>},
     {{.name = "check_timeout",
       .type = ValueType::Duration,
       .least = 1,
       .most = kHourMillis,
       .default_text = "1s",
       .doc = "How long the answer may take."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).check_timeout = Millis(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::check_timeout>},
     {{.name = "fall",
       .type = ValueType::Int,
       .least = 1,
       .most = 1000,
       .default_text = "3",
       .doc = "Checks in a row without a good answer after which a server is down."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).fall = static_cast<std::uint32_t>(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::fall>},
     {{.name = "rise",
       .type = ValueType::Int,
       .least = 1,
@@ -123,17 +109,13 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc = "Good answers in a row after which a server that is down may come back, once "
              "`server_retry_timeout` is over. That time doubles, up to 5m, for a server that falls "
              "again soon. Without `check_interval` one answer is enough."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).rise = static_cast<std::uint32_t>(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::rise>},
     {{.name = "return_hold",
       .type = ValueType::Duration,
       .most = kDayMillis,
       .default_text = "0s",
       .doc = "How long a server that comes back has to be well before it gets requests."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).return_hold = Millis(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::return_hold>},
     {{.name = "on_return",
       .type = ValueType::Enum,
       .default_text = "serve",
@@ -141,9 +123,7 @@ constexpr Key<Pool> kLinkKeys[] = {
              "values that have changed meanwhile: the databases of the pool by `FLUSHDB`, "
              "memcached by `flush_all`. For caches only.",
       .choices = kOnReturnWords},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).on_return = static_cast<pool::OnReturn>(value.choice);
-     }},
+     kOptionField<&pool::PoolOptions::on_return>},
     {{.name = "slow_client_timeout",
       .type = ValueType::Duration,
       .least = 1,
@@ -151,18 +131,15 @@ constexpr Key<Pool> kLinkKeys[] = {
       .default_text = "10s",
       .doc =
           "How long a client that does not read its reply may hold up a connection to a server."},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).slow_client_timeout = Millis(value.number);
-     }},
+     kOptionField<&pool::PoolOptions::slow_client_timeout>},
     {{.name = "error_detail",
       .type = ValueType::Enum,
       .default_text = "pool",
       .doc = "What stands in brackets behind errors that clients of Redis get from kvferry: "
              "nothing, the pool, or the pool and the server.",
-      .choices = kErrorDetailWords},
-     [](Pool& pool, const Value& value, Reader&) {
-       options(pool).redis.error_detail = static_cast<pool::ErrorDetail>(value.choice);
-     }},
+      .choices = kErrorDetailWords,
+      .scope = Scope::RedisServers},
+     kRedisField<&pool::RedisOptions::error_detail>},
 };
 
 }  // namespace

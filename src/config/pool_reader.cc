@@ -52,7 +52,7 @@ void read_listener(const Node& node, Reader& reader, std::vector<ListenerDraft>&
   ListenerDraft listener;
   listener.node = &node;
   if (node.is_scalar()) {
-    if (read_endpoint(node, "listen", reader, listener.endpoint)) {
+    if (read_endpoint(node, "listen", reader, listener.config.endpoint)) {
       listeners.push_back(std::move(listener));
     }
     return;

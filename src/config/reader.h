@@ -97,7 +97,7 @@ class Reader {
       infos.push_back(&key.info);
     }
     read_entries(node, infos, shape, [&](std::size_t index, const Value& value) {
-      keys[index].set(target, value, *this);
+      keys[index].binding.read(target, value, *this);
     });
   }
 

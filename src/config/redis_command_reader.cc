@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "config/choices.h"
+#include "config/field.h"
 #include "config/reader.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
@@ -35,6 +36,13 @@ std::int16_t place(const Value& value) {
   return static_cast<std::int16_t>(value.number);
 }
 
+/// Returns null if the command has no keys, or if an argument gives their number.
+const redis::KeySpec* key_range(const CommandDefinition& command) {
+  const bool has_range =
+      !command.keys.empty() && command.keys.front().spec.find != redis::KeySpec::Find::KeyNum;
+  return has_range ? &command.keys.front().spec : nullptr;
+}
+
 constexpr Key<CommandDraft> kCommandKeys[] = {
     {{.name = "first",
       .type = ValueType::Int,
@@ -42,43 +50,66 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .default_text = "1, or 0 where the class has no keys",
       .doc = "The argument that is the first key; the name of the command has number 0. 0: there "
              "are no keys."},
-     [](CommandDraft& command, const Value& value, Reader&) { command.first = place(value); }},
+     {[](CommandDraft& command, const Value& value, Reader&) { command.first = place(value); },
+      [](const CommandDefinition& command, const Writer& writer) {
+        if (command.keys.empty()) {
+          return writer.value(0);
+        }
+        const redis::KeySpec* const range = key_range(command);
+        return range == nullptr ? YamlValue() : writer.value(range->begin_at);
+      }}},
     {{.name = "last",
       .type = ValueType::Int,
       .least = -kPlaceMax,
       .most = kPlaceMax,
       .default_text = "`first`",
       .doc = "The last key. Negative numbers count from the end: -1 is the last argument."},
-     [](CommandDraft& command, const Value& value, Reader&) { command.last = place(value); }},
+     {[](CommandDraft& command, const Value& value, Reader&) { command.last = place(value); },
+      [](const CommandDefinition& command, const Writer& writer) {
+        const redis::KeySpec* const range = key_range(command);
+        if (range == nullptr) {
+          return YamlValue();
+        }
+        return writer.value(range->last < 0 ? range->last : range->begin_at + range->last);
+      }}},
     {{.name = "step",
       .type = ValueType::Int,
       .least = 1,
       .most = kPlaceMax,
       .default_text = "1",
       .doc = "How far it is from one key to the next."},
-     [](CommandDraft& command, const Value& value, Reader&) { command.step = place(value); }},
+     {[](CommandDraft& command, const Value& value, Reader&) { command.step = place(value); },
+      [](const CommandDefinition& command, const Writer& writer) {
+        const redis::KeySpec* const range = key_range(command);
+        return range == nullptr ? YamlValue() : writer.value(range->step);
+      }}},
     {{.name = "count_at",
       .type = ValueType::Int,
       .least = 1,
       .most = kPlaceMax,
       .doc = "In place of the three: the argument that tells how many keys follow it."},
-     [](CommandDraft& command, const Value& value, Reader&) { command.count_at = place(value); }},
+     {[](CommandDraft& command, const Value& value, Reader&) { command.count_at = place(value); },
+      [](const CommandDefinition& command, const Writer& writer) {
+        const bool is_counted = !command.keys.empty() && key_range(command) == nullptr;
+        return is_counted ? writer.value(command.keys.front().spec.begin_at) : YamlValue();
+      }}},
     {{.name = "arity",
       .type = ValueType::Int,
       .least = -kPlaceMax,
       .most = kPlaceMax,
       .default_text = "0",
       .doc = "Arguments with the name of the command; negative: at least so many. 0: any number."},
-     [](CommandDraft& command, const Value& value, Reader&) {
-       command.definition.arity = place(value);
-     }},
+     kField<CommandDraft, &CommandDefinition::arity>},
     {{.name = "readonly",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "It changes nothing."},
-     [](CommandDraft& command, const Value& value, Reader&) {
-       command.definition.flags = value.flag ? redis::kReadonly : redis::kWrite;
-     }},
+     {[](CommandDraft& command, const Value& value, Reader&) {
+        command.definition.flags = value.flag ? redis::kReadonly : redis::kWrite;
+      },
+      [](const CommandDefinition& command, const Writer& writer) {
+        return writer.value((command.flags & redis::kReadonly) != 0);
+      }}},
     {{.name = "class",
       .type = ValueType::Enum,
       .default_text = "by its keys",
@@ -88,10 +119,13 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
           "keyless-any: to one server after the other. broadcast: to all. blocked: to the server "
           "of its keys, where it may wait for something. refused: nowhere.",
       .choices = kCommandClassWords},
-     [](CommandDraft& command, const Value& value, Reader&) {
-       command.definition.routing = kClasses[value.choice];
-       command.has_class = true;
-     }},
+     {[](CommandDraft& command, const Value& value, Reader&) {
+        command.definition.routing = kClasses[value.choice];
+        command.has_class = true;
+      },
+      [](const CommandDefinition& command, const Writer& writer) {
+        return writer.value(choice_of(kClasses, command.routing));
+      }}},
     {{.name = "merge",
       .type = ValueType::Enum,
       .doc =
@@ -100,10 +134,13 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
           "one has not; elements return to the places of their keys; arrays are joined. Required "
           "for multi-key-split and broadcast.",
       .choices = kCommandMergeWords},
-     [](CommandDraft& command, const Value& value, Reader&) {
-       command.definition.merge = kMerges[value.choice];
-       command.has_merge = true;
-     }},
+     {[](CommandDraft& command, const Value& value, Reader&) {
+        command.definition.merge = kMerges[value.choice];
+        command.has_merge = true;
+      },
+      [](const CommandDefinition& command, const Writer& writer) {
+        return writer.value(choice_of(kMerges, command.merge));
+      }}},
 };
 
 constexpr Key<RedisClientOptions> kEmulationKeys[] = {
@@ -111,26 +148,30 @@ constexpr Key<RedisClientOptions> kEmulationKeys[] = {
       .type = ValueType::Text,
       .default_text = "redis",
       .doc = "The name in the answer to `HELLO`."},
-     [](RedisClientOptions& clients, const Value& value, Reader&) {
-       clients.server_name = value.text;
-     }},
+     {[](RedisClientOptions& clients, const Value& value, Reader&) {
+        clients.server_name = value.text;
+      },
+      [](const RedisClientOptions& clients, const Writer&) {
+        return yaml_scalar(clients.server_name);
+      }}},
     {{.name = "version",
       .type = ValueType::Text,
       .default_text = "the lowest of the servers'",
       .doc =
           "The version in the answers to `HELLO` and `INFO`; some libraries choose their commands "
           "by it."},
-     [](RedisClientOptions& clients, const Value& value, Reader& reader) {
-       const bool is_version =
-           !value.text.empty() && value.text.find_first_not_of("0123456789.") == std::string::npos;
-       if (!is_version) {
-         reader.fail_value(value, "E-range",
-                           fmt::format("'version' must be digits with dots between them, such as "
-                                       "7.0.15, found '{}'",
-                                       value.text));
-       }
-       clients.server_version = value.text;
-     }},
+     {[](RedisClientOptions& clients, const Value& value, Reader& reader) {
+        const bool is_version =
+            !value.text.empty() && value.text.find_first_not_of("0123456789.") == std::string::npos;
+        if (!is_version) {
+          reader.fail_value(value, "E-range",
+                            fmt::format("'version' must be digits with dots between them, such as "
+                                        "7.0.15, found '{}'",
+                                        value.text));
+        }
+        clients.server_version = value.text;
+      },
+      write_field<RedisClientOptions, &RedisClientOptions::server_version>}},
 };
 
 /// Whether `name` can be that of a command: "json.get", "ft.config|get".
@@ -236,29 +277,18 @@ void read_emulation(const Value& value, Reader& reader, RedisClientOptions& clie
                       clients);
 }
 
-std::string command_text(const CommandDefinition& command) {
-  std::string out;
-  const auto add = [&out](std::string_view key, const auto& text) {
-    out += fmt::format("{}{}: {}", out.empty() ? "" : ", ", key, text);
-  };
-  if (command.keys.empty()) {
-    add("first", 0);
-  } else if (const redis::KeySpec& spec = command.keys.front().spec;
-             spec.find == redis::KeySpec::Find::KeyNum) {
-    add("count_at", spec.begin_at);
-  } else {
-    add("first", spec.begin_at);
-    add("last", spec.last < 0 ? spec.last : spec.begin_at + spec.last);
-    add("step", spec.step);
+YamlValue write_commands(const PoolConfig& pool, const Writer& writer) {
+  YamlEntries commands;
+  for (const CommandDefinition& command : pool.redis_clients.commands) {
+    commands.emplace_back(command.name, writer.flow_mapping(command_keys(), command));
   }
-  add("arity", command.arity);
-  add("readonly", (command.flags & redis::kReadonly) != 0 ? "true" : "false");
-  const auto routing = std::ranges::find(kClasses, command.routing);
-  add("class", kCommandClassWords[static_cast<std::size_t>(routing - kClasses.begin())]);
-  if (const auto merge = std::ranges::find(kMerges, command.merge); merge != kMerges.end()) {
-    add("merge", kCommandMergeWords[static_cast<std::size_t>(merge - kMerges.begin())]);
-  }
-  return "{" + out + "}";
+  return commands.empty() ? YamlValue() : yaml_flow_mapping(commands);
+}
+
+YamlValue write_emulation(const PoolConfig& pool, const Writer& writer) {
+  const YamlValue written = writer.flow_mapping(emulation_keys(), pool.redis_clients);
+  const YamlValue defaults = writer.flow_mapping(emulation_keys(), RedisClientOptions());
+  return written.text == defaults.text ? YamlValue() : written;
 }
 
 }  // namespace kvferry::config

@@ -1,4 +1,4 @@
-// Reads `commands:` and `emulate:` of a pool of Redis servers.
+// Reads and writes `commands:` and `emulate:` of a pool of Redis servers.
 //
 // Threads: pure functions; one reader, one thread.
 #pragma once
@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <string>
 #include <vector>
 
 #include "config/key_table.h"
@@ -25,6 +24,7 @@ struct CommandDraft {
   bool has_class = false;
   bool has_merge = false;
 
+  redis::CommandDefinition& settled() noexcept { return definition; }
   /// Whether its class says that it has keys.
   bool is_keyed() const noexcept {
     return definition.routing != redis::Routing::Keyless &&
@@ -46,7 +46,7 @@ void read_commands(const Value& value, Reader& reader,
                    std::vector<redis::CommandDefinition>& commands);
 void read_emulation(const Value& value, Reader& reader, RedisClientOptions& clients);
 
-/// One entry of `commands` as a mapping on one line.
-std::string command_text(const redis::CommandDefinition& command);
+YamlValue write_commands(const PoolConfig& pool, const Writer& writer);
+YamlValue write_emulation(const PoolConfig& pool, const Writer& writer);
 
 }  // namespace kvferry::config

@@ -38,6 +38,8 @@ struct RouteEntryDraft {
   bool reuse_port = false;
   const Node* map = nullptr;
   const Node* fallback = nullptr;
+
+  RouteConfig& settled() noexcept { return config; }
 };
 
 /// One route while its arguments are being read.
@@ -54,6 +56,8 @@ struct RouteDraft {
   std::optional<route::RouteSpec> child_a{};
   std::optional<route::RouteSpec> child_b{};
   bool counts = true;
+
+  route::RouteSpec& settled() noexcept { return spec; }
 };
 
 /// Whose requests a kind of route takes.

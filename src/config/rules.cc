@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <fmt/format.h>
-#include <span>
 #include <utility>
 
 #include "config/choices.h"
@@ -29,30 +28,13 @@ const Node& value_or_name(const PoolDraft& pool, std::string_view key) {
   return entry == nullptr ? *pool.name_node : *entry->value;
 }
 
-/// Keys that mean nothing where memcached is spoken.
-constexpr std::string_view kRedisOnlyKeys[] = {
-    "redis_auth", "redis_user",        "databases",       "db_base",
-    "same_slot",  "broadcast_timeout", "max_merge_bytes", "latency_monitors",
-    "max_pins",   "max_blocked",       "error_detail",    "on_gap",
-    "auth_mode",  "max_user_lanes",    "info_keyspace",   "slow_lane"};
-
-/// Those about clients of Redis, whom the embedded store serves too.
-constexpr std::string_view kRedisClientKeys[] = {"allow",
-                                                 "deny",
-                                                 "handshake_timeout",
-                                                 "resp3",
-                                                 "hello_reject",
-                                                 "transactions",
-                                                 "txn_max_commands",
-                                                 "txn_max_bytes",
-                                                 "txn_timeout",
-                                                 "client_output_limit"};
-
-void refuse_keys(const PoolDraft& pool, std::span<const std::string_view> keys, Reader& reader) {
-  for (const std::string_view key : keys) {
-    if (pool.node->find(key) != nullptr) {
-      reader.fail(key_or_name(pool, key), "E-missing", key,
-                  fmt::format("'{}' needs 'redis: true', which is missing", key));
+/// Refuses the keys that have no meaning for the protocol of the pool.
+void check_scopes(const PoolDraft& pool, Reader& reader) {
+  for (const Key<PoolDraft>& key : pool_keys()) {
+    const std::string_view name = key.info.name;
+    if (!applies_to(key.info.scope, pool.config.protocol) && pool.node->find(name) != nullptr) {
+      reader.fail(key_or_name(pool, name), "E-missing", name,
+                  fmt::format("'{}' needs 'redis: true', which is missing", name));
     }
   }
 }
@@ -65,17 +47,8 @@ void check_protocol(PoolDraft& pool, Reader& reader) {
   }
   pool.config.protocol =
       pool.protocol.value_or(pool.redis ? PoolProtocol::Redis : PoolProtocol::Memcache);
-  if (pool.config.protocol == PoolProtocol::Memcache) {
-    refuse_keys(pool, kRedisClientKeys, reader);
-  }
+  check_scopes(pool, reader);
   if (!pool.config.is_redis()) {
-    refuse_keys(pool, kRedisOnlyKeys, reader);
-    for (const Key<PoolDraft>& key : pool_command_keys()) {
-      if (pool.node->find(key.info.name) != nullptr) {
-        reader.fail(key_or_name(pool, key.info.name), "E-missing", key.info.name,
-                    fmt::format("'{}' needs 'redis: true', which is missing", key.info.name));
-      }
-    }
     pool.config.options.redis = {};
     return;
   }
@@ -272,16 +245,9 @@ void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
 
 ListenerOptions settle_listener(ListenerDraft& draft, const ListenDefaults& defaults,
                                 const Reader& reader) {
-  ListenerOptions listener;
-  listener.endpoint = std::move(draft.endpoint);
+  ListenerOptions listener = std::move(draft.config);
   listener.backlog = draft.backlog.value_or(defaults.backlog);
   listener.max_clients = draft.max_clients.value_or(defaults.max_clients);
-  listener.is_admin = draft.is_admin;
-  listener.protocol = draft.protocol;
-  listener.tls = std::move(draft.tls);
-  listener.allow = std::move(draft.allow);
-  listener.deny = std::move(draft.deny);
-  listener.tag = std::move(draft.tag);
   listener.reuse_port = defaults.reuse_port;
   listener.where = reader.position(*draft.node);
   return listener;
@@ -290,7 +256,7 @@ ListenerOptions settle_listener(ListenerDraft& draft, const ListenDefaults& defa
 void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol served,
                      Reader& reader) {
   for (const ListenerDraft& listener : listeners) {
-    if (!listener.tag.empty()) {
+    if (!listener.config.tag.empty()) {
       reader.fail(*listener.node, "E-range", "tag",
                   "'tag' is for listeners of 'lua': no script decides what becomes of this one's "
                   "requests",
@@ -303,14 +269,14 @@ void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol s
   const ListenerProtocol only =
       served == PoolProtocol::Redis ? ListenerProtocol::Redis : ListenerProtocol::Memcache;
   for (const ListenerDraft& listener : listeners) {
-    if (listener.protocol.value_or(only) != only) {
+    if (listener.config.protocol.value_or(only) != only) {
       const std::string_view word = kListenerProtocolWords[static_cast<std::size_t>(only)];
       reader.fail(
           *listener.node, "E-range", "protocol",
           fmt::format(
               "listener '{}' cannot have 'protocol: {}': what stands behind it speaks {} only",
-              listener.endpoint.to_string(),
-              kListenerProtocolWords[static_cast<std::size_t>(*listener.protocol)], word),
+              listener.config.endpoint.to_string(),
+              kListenerProtocolWords[static_cast<std::size_t>(*listener.config.protocol)], word),
           fmt::format("remove the key, or write protocol: {}", word));
     }
   }
@@ -319,8 +285,8 @@ void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol s
 void check_addresses(const std::vector<ListenerDraft>& listeners, const std::string& owner,
                      Reader& reader, TakenNames& taken) {
   for (const ListenerDraft& listener : listeners) {
-    const std::string address = listener.endpoint.as_bound().to_string();
-    if (!listener.endpoint.is_unix() && listener.endpoint.port == 0) {
+    const std::string address = listener.config.endpoint.as_bound().to_string();
+    if (!listener.config.endpoint.is_unix() && listener.config.endpoint.port == 0) {
       continue;  // Each gets a port of its own.
     }
     const auto [other, is_new] = taken.addresses.emplace(

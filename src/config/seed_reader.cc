@@ -1,12 +1,12 @@
 #include "config/seed_reader.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstdlib>
 #include <fmt/format.h>
 #include <optional>
 
 #include "config/address_text.h"
+#include "config/field.h"
 #include "config/scalar.h"
 
 namespace kvferry::config {
@@ -49,39 +49,43 @@ void read_seed_path(SeedOptions& options, const Value& value, Reader& reader) {
   options.path = value.text;
 }
 
-template <std::string SeedOptions::* Member>
-void set_seed_text(SeedOptions& options, const Value& value, Reader& /*reader*/) {
-  options.*Member = value.text;
+YamlValue write_seed_endpoints(const SeedOptions& options, const Writer& writer) {
+  std::vector<std::string> urls;
+  urls.reserve(options.endpoints.size());
+  for (const cluster::SeedEndpoint& endpoint : options.endpoints) {
+    const cluster::NodeAddress address{.host = endpoint.host, .port = endpoint.port};
+    urls.push_back((endpoint.has_tls ? "https://" : "http://") + address.to_string());
+  }
+  return writer.value(urls);
 }
 
 // What they mean is in docs/seeds.md.
 constexpr Key<SeedOptions> kSeedKeys[] = {
     {{.name = "interval", .type = ValueType::Duration, .least = 10, .most = kSeedMillisMax},
-     [](SeedOptions& options, const Value& value, Reader&) {
-       options.interval = base::Millis(value.number);
-     }},
+     kField<SeedOptions, &SeedOptions::interval>},
     {{.name = "timeout", .type = ValueType::Duration, .least = 10, .most = kSeedMillisMax},
-     [](SeedOptions& options, const Value& value, Reader&) {
-       options.timeout = base::Millis(value.number);
-     }},
+     kField<SeedOptions, &SeedOptions::timeout>},
     {{.name = "lease_ttl", .type = ValueType::Duration, .least = 1000, .most = kSeedMillisMax},
-     [](SeedOptions& options, const Value& value, Reader&) {
-       options.lease_ttl = std::chrono::ceil<base::Seconds>(base::Millis(value.number));
-     }},
+     kField<SeedOptions, &SeedOptions::lease_ttl>},
     {{.name = "endpoints",
       .type = ValueType::List,
       .hint = "write a list of http://host:port or https://host:port"},
-     read_seed_endpoints},
-    {{.name = "path"}, read_seed_path},
-    {{.name = "file"}, set_seed_text<&SeedOptions::file>},
-    {{.name = "dns_name"}, set_seed_text<&SeedOptions::dns_name>},
-    {{.name = "name_servers"}, set_seed_text<&SeedOptions::name_servers>},
-    {{.name = "prefix"}, set_seed_text<&SeedOptions::prefix>},
-    {{.name = "user"}, set_seed_text<&SeedOptions::user>},
-    {{.name = "password_file"}, set_seed_text<&SeedOptions::password_file>},
-    {{.name = "tls_ca"}, set_seed_text<&SeedOptions::tls_ca>},
-    {{.name = "tls_cert"}, set_seed_text<&SeedOptions::tls_cert>},
-    {{.name = "tls_key"}, set_seed_text<&SeedOptions::tls_key>},
+     {read_seed_endpoints, write_seed_endpoints}},
+    {{.name = "path"},
+     {read_seed_path,
+      [](const SeedOptions& options, const Writer& writer) {
+        // A path in the file would override the request from the environment.
+        return options.request.empty() ? writer.value(options.path) : YamlValue();
+      }}},
+    {{.name = "file"}, kField<SeedOptions, &SeedOptions::file>},
+    {{.name = "dns_name"}, kField<SeedOptions, &SeedOptions::dns_name>},
+    {{.name = "name_servers"}, kField<SeedOptions, &SeedOptions::name_servers>},
+    {{.name = "prefix"}, kField<SeedOptions, &SeedOptions::prefix>},
+    {{.name = "user"}, kField<SeedOptions, &SeedOptions::user>},
+    {{.name = "password_file"}, kField<SeedOptions, &SeedOptions::password_file>},
+    {{.name = "tls_ca"}, kField<SeedOptions, &SeedOptions::tls_ca>},
+    {{.name = "tls_cert"}, kField<SeedOptions, &SeedOptions::tls_cert>},
+    {{.name = "tls_key"}, kField<SeedOptions, &SeedOptions::tls_key>},
 };
 
 std::string variable_or(const char* name, const char* otherwise) {
@@ -184,6 +188,13 @@ void read_seed_options(NodeDraft& draft, const Value& value, Reader& reader) {
   reader.read_mapping<SeedOptions>(*value.node, kSeedKeys,
                                    {.noun = "'dyn_seed_options'", .path = {}},
                                    draft.file.node.seed_options);
+}
+
+YamlValue write_seed_options(const RingNodeFile& file, const Writer& writer) {
+  if (file.node.seed_provider == SeedProvider::Simple) {
+    return {};
+  }
+  return writer.block_mapping<SeedOptions>(kSeedKeys, file.node.seed_options);
 }
 
 void complete_seed_options(NodeDraft& draft, Reader& reader) {

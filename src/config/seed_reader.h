@@ -9,6 +9,7 @@ namespace kvferry::config {
 
 /// The setter of `dyn_seed_options`.
 void read_seed_options(NodeDraft& draft, const Value& value, Reader& reader);
+YamlValue write_seed_options(const RingNodeFile& file, const Writer& writer);
 
 /// When all keys are read: fills in what the file leaves to the environment or to defaults, and
 /// complains of what the provider misses.

@@ -115,8 +115,8 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
 
 }  // namespace
 
-LoadedServer load_server(const std::vector<std::string>& paths) {
-  LoadedServer server;
+LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
+  LoadedServerFiles server;
   server.loaded = load(paths);
   if (server.loaded.model) {
     return server;
@@ -145,8 +145,17 @@ LoadedServer load_server(const std::vector<std::string>& paths) {
     }
   }
   if (server.loaded.model) {
-    adjust_to_node(nodes.nodes.front(), *server.loaded.model);
-    server.node = std::move(nodes.nodes.front().node);
+    server.node = std::move(nodes.nodes.front());
+  }
+  return server;
+}
+
+LoadedServer load_server(const std::vector<std::string>& paths) {
+  LoadedServerFiles files = load_server_files(paths);
+  LoadedServer server{.loaded = std::move(files.loaded)};
+  if (files.node && server.loaded.model) {
+    adjust_to_node(*files.node, *server.loaded.model);
+    server.node = std::move(files.node->node);
   }
   return server;
 }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cluster/node_config.h"
+#include "config/dynomite_reader.h"
 #include "config/loader.h"
 
 namespace kvferry::config {
@@ -20,6 +21,15 @@ struct LoadedServer {
   std::optional<cluster::NodeConfig> node{};
 };
 
+/// The files as they are written: the node has not adjusted the other pools to itself yet.
+struct LoadedServerFiles {
+  Loaded loaded{};
+  std::optional<RingNodeFile> node{};  // Set if there is a model and it has a ring node.
+};
+
+LoadedServerFiles load_server_files(const std::vector<std::string>& paths);
+
+/// Returns the configuration that a server runs with.
 LoadedServer load_server(const std::vector<std::string>& paths);
 
 }  // namespace kvferry::config

@@ -1,25 +1,20 @@
-// A model written as YAML in our own form.
+// Writes a model as YAML in our own dialect, for `config show` and `config convert`.
 //
-// load_text() of the result gives an equal model, except that passwords written in the file are
-// replaced by ***.
+// The key tables drive the output (key_table.h). Loading the result gives an equal model, except
+// for passwords that were hidden.
 // Threads: pure functions.
 #pragma once
 
-#include <cstdint>
 #include <string>
 
 #include "config/model.h"
+#include "config/yaml_text.h"
 
 namespace kvferry::config {
 
-enum class YamlForm : std::uint8_t {
-  Everything,  // Each key, defaults included.
-  Changes,     // Keys that differ from the default of our own dialect.
-};
-
-/// An entry of `users` as it is written: *** stands for passwords that are in it.
+/// Returns an entry of `users` with *** in place of its passwords.
 std::string shown_user(const UserLine& line);
 
-std::string to_yaml(const Model& model, YamlForm form);
+std::string to_yaml(const Model& model, YamlForm form, Secrets secrets = Secrets::Hidden);
 
 }  // namespace kvferry::config

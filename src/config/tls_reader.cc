@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "config/choices.h"
+#include "config/field.h"
 #include "config/reader.h"
 #include "config/secret.h"
 #include "net/tls_context.h"
@@ -25,53 +26,43 @@ static_assert(kListenerVerify.size() == kListenerVerifyWords.size());
 static_assert(kServerVerify.size() == kServerVerifyWords.size());
 static_assert(kVersions.size() == kTlsVersionWords.size());
 
-void set_version(TlsOptions& tls, const Value& value, Reader& /*reader*/) {
-  tls.min_version = kVersions[value.choice];
-}
+/// These keys are written ahead of their place in the tables.
+constexpr std::string_view kTlsKeyOrder[] = {"cert", "key", "ca", "sni", "ciphers"};
 
-void set_ciphers(TlsOptions& tls, const Value& value, Reader& /*reader*/) {
-  tls.ciphers = value.text;
-}
-
-void set_cert(TlsOptions& tls, const Value& value, Reader& /*reader*/) {
-  tls.cert = value.text;
-}
-
-void set_key(TlsOptions& tls, const Value& value, Reader& /*reader*/) {
-  tls.key = value.text;
-}
-
-void set_ca(TlsOptions& tls, const Value& value, Reader& /*reader*/) {
-  tls.ca = value.text;
-}
-
-constexpr KeyInfo kMinVersion{.name = "min_version",
-                              .type = ValueType::Enum,
-                              .default_text = "1.2",
-                              .doc = "Oldest version of TLS that is spoken.",
-                              .choices = kTlsVersionWords};
-constexpr KeyInfo kCiphers{
-    .name = "ciphers",
-    .type = ValueType::Text,
-    .doc =
-        "OpenSSL's list of ciphers for TLS 1.2, such as `ECDHE+AESGCM`. Without it OpenSSL and "
-        "the system decide. TLS 1.3 has no ciphers to choose from."};
+constexpr Key<TlsOptions> kMinVersion = {
+    {.name = "min_version",
+     .type = ValueType::Enum,
+     .default_text = "1.2",
+     .doc = "Oldest version of TLS that is spoken.",
+     .choices = kTlsVersionWords},
+    {[](TlsOptions& tls, const Value& value, Reader&) {
+       tls.min_version = kVersions[value.choice];
+     },
+     [](const TlsOptions& tls, const Writer& writer) {
+       return writer.value(choice_of(kVersions, tls.min_version));
+     }}};
+constexpr Key<TlsOptions> kCiphers = {
+    {.name = "ciphers",
+     .type = ValueType::Text,
+     .doc = "OpenSSL's list of ciphers for TLS 1.2, such as `ECDHE+AESGCM`. Without it OpenSSL and "
+            "the system decide. TLS 1.3 has no ciphers to choose from."},
+    kField<TlsOptions, &TlsOptions::ciphers>};
 
 constexpr Key<TlsOptions> kListenerTlsKeys[] = {
     {{.name = "cert",
       .type = ValueType::Text,
       .doc = "PEM file with the certificate, and behind it those that lead to its authority. "
              "Required."},
-     set_cert},
+     kField<TlsOptions, &TlsOptions::cert>},
     {{.name = "key",
       .type = ValueType::Text,
       .doc = "PEM file with its private key, without a password; may be the same file. Required."},
-     set_key},
+     kField<TlsOptions, &TlsOptions::key>},
     {{.name = "ca",
       .type = ValueType::Text,
       .doc = "PEM file with the authorities of clients' certificates. Required unless `verify` is "
              "none."},
-     set_ca},
+     kField<TlsOptions, &TlsOptions::ca>},
     {{.name = "verify",
       .type = ValueType::Enum,
       .default_text = "none",
@@ -79,11 +70,16 @@ constexpr Key<TlsOptions> kListenerTlsKeys[] = {
           "none: clients are not asked for a certificate. optional: one that a client sends must "
           "be good. required: clients need one.",
       .choices = kListenerVerifyWords},
-     [](TlsOptions& tls, const Value& value, Reader&) {
-       tls.verify = kListenerVerify[value.choice];
-     }},
-    {kMinVersion, set_version},
-    {kCiphers, set_ciphers},
+     {[](TlsOptions& tls, const Value& value, Reader&) {
+        tls.verify = kListenerVerify[value.choice];
+      },
+      [](const TlsOptions& tls, const Writer& writer) {
+        // A listener has no name to verify, so Full is written as `required`.
+        return writer.value(
+            choice_of(kListenerVerify, tls.verify).value_or(kListenerVerify.size() - 1));
+      }}},
+    kMinVersion,
+    kCiphers,
 };
 
 constexpr Key<TlsOptions> kServerKeys[] = {
@@ -91,32 +87,35 @@ constexpr Key<TlsOptions> kServerKeys[] = {
       .type = ValueType::Text,
       .default_text = "those of the system",
       .doc = "PEM file with the authorities that servers' certificates must come from."},
-     set_ca},
+     kField<TlsOptions, &TlsOptions::ca>},
     {{.name = "verify",
       .type = ValueType::Enum,
       .default_text = "full",
       .doc = "full: the certificate must come from an authority and be for the server's name or "
              "address. ca: the name does not matter. none: anybody may pose as the server.",
       .choices = kServerVerifyWords},
-     [](TlsOptions& tls, const Value& value, Reader&) {
-       tls.verify = kServerVerify[value.choice];
-     }},
+     {[](TlsOptions& tls, const Value& value, Reader&) {
+        tls.verify = kServerVerify[value.choice];
+      },
+      [](const TlsOptions& tls, const Writer& writer) {
+        return writer.value(choice_of(kServerVerify, tls.verify));
+      }}},
     {{.name = "sni",
       .type = ValueType::Text,
       .default_text = "the host of the server",
       .doc = "Name that is asked for and, with `verify: full`, must be in the certificate. Needed "
              "for servers on Unix sockets."},
-     [](TlsOptions& tls, const Value& value, Reader&) { tls.sni = value.text; }},
+     kField<TlsOptions, &TlsOptions::sni>},
     {{.name = "cert",
       .type = ValueType::Text,
       .doc = "PEM file with a certificate of our own, for servers that ask for one."},
-     set_cert},
+     kField<TlsOptions, &TlsOptions::cert>},
     {{.name = "key",
       .type = ValueType::Text,
       .doc = "PEM file with its private key, without a password. `cert` and `key` come together."},
-     set_key},
-    {kMinVersion, set_version},
-    {kCiphers, set_ciphers},
+     kField<TlsOptions, &TlsOptions::key>},
+    kMinVersion,
+    kCiphers,
 };
 
 void require(const Node& mapping, bool is_there, std::string_view key, std::string_view why,
@@ -199,13 +198,12 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
   out = std::move(tls);
 }
 
-std::string_view verify_word(const TlsOptions& options) {
-  const bool is_server = options.role == net::TlsRole::Server;
-  const auto& values = is_server ? kListenerVerify : kServerVerify;
-  const auto& words = is_server ? kListenerVerifyWords : kServerVerifyWords;
-  const auto place = std::find(values.begin(), values.end(), options.verify);
-  return place == values.end() ? words.back()
-                               : words[static_cast<std::size_t>(place - values.begin())];
+YamlValue write_tls(const std::optional<TlsOptions>& tls, const Writer& writer) {
+  if (!tls) {
+    return {};
+  }
+  const auto keys = tls->role == net::TlsRole::Server ? listener_tls_keys() : server_tls_keys();
+  return writer.flow_mapping<TlsOptions>(reorder(keys, kTlsKeyOrder), *tls);
 }
 
 void check_tls_files(const TlsUse& use, ProblemList& problems) {

@@ -1,11 +1,10 @@
-// Reads the mappings `tls`, and looks at the files that they name.
+// Reads and writes the mappings `tls`, and looks at the files that they name.
 //
 // Threads: one reader, one thread. check_tls_files() reads files.
 #pragma once
 
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "config/key_table.h"
@@ -27,8 +26,8 @@ struct TlsUse {
 void read_tls(const Value& value, net::TlsRole role, Reader& reader,
               std::optional<net::TlsOptions>& out);
 
-/// The word of `verify` for `options`.
-std::string_view verify_word(const net::TlsOptions& options);
+/// Writes the value of `tls` on one line; nothing without TLS.
+YamlValue write_tls(const std::optional<net::TlsOptions>& tls, const Writer& writer);
 
 /// Errors about certificates, keys and authorities that cannot be used; W41 about certificates that
 /// are not valid (for long).

@@ -124,3 +124,23 @@ def test_config_convert_reads_back(two_pools, tmp_path):
     for pool in ["alpha", "beta"]:
         words = ["--pool", pool, "--tsv", "foo", "bar"]
         assert run("explain", "-c", converted, *words).stdout == run("explain", "-c", two_pools, *words).stdout
+
+
+def test_config_convert_keeps_the_passwords_that_show_hides(tmp_path):
+    file = tmp_path / "old.yml"
+    file.write_text("kvferry: {users: [user default off, user ops on >of-user +get]}\n"
+                    "a: {redis: true, redis_auth: of-pool, listen: 'h:1', servers: ['h:2:1']}\n")
+    converted = run("config", "convert", "-c", file).stdout
+    assert b">of-user" in converted and b"redis_auth: of-pool" in converted
+    shown = run("config", "show", "-c", file).stdout
+    assert b">***" in shown and b"of-user" not in shown and b"of-pool" not in shown
+
+
+def test_config_show_reads_back_the_file_of_a_ring_node(tmp_path):
+    file = tmp_path / "node.yml"
+    file.write_text("ring: {listen: 'h:1', store: own}\nown: {protocol: store}\n")
+    done = run("config", "show", "-c", file)
+    assert done.returncode == 0, done.stderr
+    assert b"  read_consistency: DC_ONE\n" in done.stdout
+    file.write_bytes(done.stdout)
+    assert run("config", "show", "-c", file).stdout == done.stdout

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "config/loader.h"
+#include "config/writer.h"
 
 namespace kvferry::config::redis_command_reader_test {
 namespace {
@@ -88,7 +89,9 @@ TEST(RedisCommandReader, WritesWhatItReadsBack) {
         "{first: 0}", "{last: -1, class: multi-key-split, merge: keyed-array}",
         "{class: broadcast, merge: first-success}", "{class: refused}", "{first: 2, last: 3}"}) {
     const CommandDefinition first = read(entry);
-    EXPECT_EQ(read(command_text(first)), first) << command_text(first);
+    const YamlValue written =
+        Writer(YamlForm::Everything, Secrets::Hidden).flow_mapping(command_keys(), first);
+    EXPECT_EQ(read(written.text), first) << written.text;
   }
 }
 

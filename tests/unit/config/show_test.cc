@@ -144,6 +144,19 @@ TEST(Show, HidesPasswordsOfUsers) {
             "user a on >*** >env:X #abc +get");
 }
 
+TEST(Show, KeepsPasswordsOnRequest) {
+  const Loaded first =
+      load_text("t.yml",
+                "kvferry:\n  admin: {listen: h:2, token: \"a #token\"}\n"
+                "  users: [user default off, \"user a on >old >new <old >env:X +get\"]\n"
+                "  routes: [{listen: h:3, protocol: redis, redis_auth: of-route, default: a}]\n"
+                "a: {protocol: redis, redis_auth: hunter2, listen: h:1, servers: [h:1]}\n");
+  ASSERT_TRUE(first.model) << first.text();
+  const std::string converted = to_yaml(*first.model, YamlForm::Changes, Secrets::Kept);
+  EXPECT_EQ(converted.find("***"), std::string::npos) << converted;
+  EXPECT_EQ(load_text("s.yml", converted).model, first.model) << converted;
+}
+
 TEST(Document, FileEqualsTheTables) {
   const std::string path = test::tests_folder() + "/../docs/configuration.md";
   const base::Result<std::string> text = read_text_file(path, std::size_t{1} << 20);
