@@ -166,7 +166,7 @@ class Loading {
   void refer_to_store(const Node::Entry& ring, Reader& reader) const {
     if (const Node::Entry* const store = ring.value->find("store")) {
       reader.enter_pool(ring.key->text, Dialect::Dynomite, false);
-      reader.refer_to_pool(*store->value, model_.pools.front().is_redis(), "store");
+      reader.refer_to_pool(*store->value, model_.pools.front().is_redis(), PoolUse::Store);
     }
   }
 
@@ -270,12 +270,13 @@ class Loading {
   /// Whether `pool` can serve those who name it.
   void check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
     Problem& problem = reference.problem;
-    const bool is_gutter = problem.key == "gutter";
-    const bool is_store = problem.key == "store";
+    const bool is_gutter = reference.use == PoolUse::Gutter;
+    const bool is_store = reference.use == PoolUse::Store;
     const bool is_foreign =
         pool.protocol != PoolProtocol::Store && pool.is_redis() != reference.is_redis;
     const std::string_view wanted = reference.is_redis ? "redis" : "memcache";
     const std::string_view spoken = reference.is_redis ? "memcache" : "redis";
+    problem.names_pool = true;
     if (pool.options.redis.auth_mode == pool::AuthMode::Passthrough) {
       problem.message = fmt::format(
           "pool '{}' has 'auth_mode: passthrough': its servers want to know each client, and those "
@@ -289,6 +290,7 @@ class Loading {
       problem.hint = "give it another on_down";
     } else if ((is_gutter || is_store) && pool.is_ring()) {
       problem.message = fmt::format("'{}' is a ring, which cannot be a {}", pool.name, problem.key);
+      problem.names_pool = false;
       problem.hint = "name a pool of servers, or one with protocol: store";
     } else if (is_store && is_foreign) {
       problem.message =
@@ -318,7 +320,7 @@ class Loading {
     for (const auto& [name, pool] : pools) {
       names.push_back(name);
     }
-    reference.problem.hint = reference.problem.key == "store"
+    reference.problem.hint = reference.use == PoolUse::Store
                                  ? "declare it in this file, beside the node"
                                  : hint_for(reference.name, names);
     state_.problems.add(std::move(reference.problem));

@@ -86,8 +86,7 @@ std::string headline(const Problem& problem) {
     place += fmt::format(":{}:{}", problem.where.line, problem.where.column);
   }
   std::string pool;
-  // Some messages are about the pool itself and begin with its name.
-  if (!problem.pool.empty() && !problem.message.starts_with("pool '")) {
+  if (!problem.pool.empty() && !problem.names_pool) {
     pool = fmt::format("pool '{}': ", problem.pool);
   }
   return fmt::format("{}: {}: {}{}", printable(place, kShownBytesMax), to_string(problem.severity),

@@ -40,7 +40,8 @@ struct Problem {
   std::uint32_t width = 1;  // Characters to mark.
   std::string pool;         // Empty outside pools.
   std::string key;
-  std::string message;  // Without the pool.
+  std::string message;
+  bool names_pool = false;  // The message begins with a pool, so headline() puts none before it.
   std::string hint;
   std::string source_line;  // Empty when there is no line to show.
 };

@@ -94,12 +94,24 @@ void Reader::fail(const Node& node, std::string_view code, std::string_view key,
   note(Severity::Error, node, code, key, std::move(message), hint);
 }
 
-void Reader::refer_to_pool(const Node& node, bool is_redis, std::string_view key) {
+void Reader::note_about_pool(Severity severity, const Node& node, std::string_view code,
+                             std::string_view key, std::string_view predicate,
+                             std::string_view hint) {
+  Problem problem =
+      make_problem(severity, node, code, key, fmt::format("pool '{}' {}", pool_, predicate), hint);
+  problem.names_pool = true;
+  state_.problems.add(std::move(problem));
+}
+
+void Reader::refer_to_pool(const Node& node, bool is_redis, PoolUse use) {
+  const std::string_view key = use == PoolUse::Gutter  ? "gutter"
+                               : use == PoolUse::Store ? "store"
+                                                       : "routes";
   state_.pool_references.push_back(
       {node.text,
        make_problem(Severity::Error, node, "E-missing", key,
                     fmt::format("there is no pool '{}'", found(node.text)), {}),
-       is_redis});
+       is_redis, use});
 }
 
 void Reader::expect_reference(const std::string& name, const Node& node) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -23,6 +24,10 @@
 
 namespace kvferry::config {
 
+/// What a pool is named for: as the child of a route, as the gutter of a pool, or as the store of a
+/// ring node.
+enum class PoolUse : std::uint8_t { Route, Gutter, Store };
+
 /// State that outlives one file.
 struct LoadState {
   ProblemList problems;
@@ -33,6 +38,7 @@ struct LoadState {
     std::string name;
     Problem problem;
     bool is_redis = false;  // It is to speak Redis.
+    PoolUse use = PoolUse::Route;
   };
   std::vector<PoolReference> pool_references;
   /// Pools without listeners, with what to say when no route names them.
@@ -75,8 +81,13 @@ class Reader {
   /// As note(), the first time for this code only.
   void note_once(Severity severity, const Node& node, std::string_view code, std::string_view key,
                  std::string message);
-  /// A route names the pool `node`, for clients of Redis or of memcached; or another `key` does.
-  void refer_to_pool(const Node& node, bool is_redis, std::string_view key = "routes");
+  /// As note(), for a message whose subject is the current pool: "pool 'a' <predicate>".
+  void note_about_pool(Severity severity, const Node& node, std::string_view code,
+                       std::string_view key, std::string_view predicate,
+                       std::string_view hint = {});
+  /// Records that `node` names a pool, for clients of Redis or of memcached. The loader checks the
+  /// reference when all files are read.
+  void refer_to_pool(const Node& node, bool is_redis, PoolUse use = PoolUse::Route);
   /// The pool `name` has no listener; this is wrong unless a route names it.
   void expect_reference(const std::string& name, const Node& node);
   /// What a problem about `node` that is found later has to say, but for its message.

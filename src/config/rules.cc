@@ -155,7 +155,7 @@ void check_gutter(const PoolDraft& pool, Reader& reader) {
                 "clients are not those of the other pool",
                 "write on_down: keep, rehash or next");
   } else if (gutter != nullptr) {
-    reader.refer_to_pool(*gutter->value, pool.config.is_redis(), "gutter");
+    reader.refer_to_pool(*gutter->value, pool.config.is_redis(), PoolUse::Gutter);
   }
 }
 
@@ -235,10 +235,9 @@ void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
   if (pool.config.options.timeout || pool.config.protocol == PoolProtocol::Store) {
     return;
   }
-  reader.note(Severity::Notice, key_or_name(pool, "timeout"), "N02", "timeout",
-              fmt::format("pool '{}' has no timeout: a silent server blocks its clients for ever, "
-                          "as with twemproxy",
-                          pool.config.name));
+  reader.note_about_pool(
+      Severity::Notice, key_or_name(pool, "timeout"), "N02", "timeout",
+      "has no timeout: a silent server blocks its clients for ever, as with twemproxy");
 }
 
 }  // namespace
@@ -302,9 +301,8 @@ void check_addresses(const std::vector<ListenerDraft>& listeners, const std::str
 void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   const auto [first, is_new] = taken.pools.emplace(pool.config.name, pool.config.where);
   if (!is_new) {
-    reader.fail(*pool.name_node, "E-dup", "",
-                fmt::format("pool '{}' is defined twice; first at {}", pool.config.name,
-                            first->second.to_string()));
+    reader.note_about_pool(Severity::Error, *pool.name_node, "E-dup", "",
+                           "is defined twice; first at " + first->second.to_string());
     return;
   }
   pool::PoolOptions& options = pool.config.options;

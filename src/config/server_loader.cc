@@ -107,7 +107,7 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
       pool.options.max_queue_bytes += kLargeWriteRoomBytes;
     }
     if (pool.name == file.node.store_pool) {
-      // In twemproxy's words its failures could not be told from errors of its servers.
+      // Clients of a ring get one wording of errors, whatever the dialect of the store's pool.
       pool.options.error_style = pool::ErrorStyle::Kvferry;
     }
   }

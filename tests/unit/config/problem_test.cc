@@ -30,6 +30,7 @@ TEST(Problem, NamesThePoolOnce) {
   Problem problem = example();
   problem.severity = Severity::Notice;
   problem.message = "pool 'beta' has no timeout";
+  problem.names_pool = true;
   EXPECT_EQ(headline(problem), "redis.yml:7:12: notice: pool 'beta' has no timeout");
 }
 
