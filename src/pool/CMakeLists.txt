@@ -19,8 +19,10 @@ kvferry_library(placement
     key_hash.h
     little_endian.h
     placement.h
+    placement_options.h
     ring_points.h
     server_label.h
+    server_options.h
     spread_hash.h
   DEPS base
   LIBS PkgConfig::xxhash

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "pool/options.h"
+#include "pool/placement_options.h"
 
 namespace kvferry::pool {
 

@@ -12,65 +12,10 @@
 
 #include "base/clock.h"
 #include "net/tls_options.h"
+#include "pool/placement_options.h"
+#include "pool/server_options.h"
 
 namespace kvferry::pool {
-
-/// Key hashes: twemproxy's twelve, then ours.
-enum class HashKind : std::uint8_t {
-  OneAtATime,
-  Md5,
-  Crc16,
-  Crc32,
-  Crc32a,
-  Fnv1_64,
-  Fnv1a_64,
-  Fnv1_32,
-  Fnv1a_32,
-  Hsieh,
-  Murmur,
-  Jenkins,
-  Murmur3,
-  Xxh3,
-  Crc16Slot,
-  Atol,
-};
-
-/// How a hash selects a server. RingMemcached is the ring of memcached's built-in proxy.
-enum class DistributionKind : std::uint8_t {
-  Ketama,
-  Modula,
-  Random,
-  Jump,
-  Rendezvous,
-  RingMemcached
-};
-
-/// Which text makes the points of a server without a name on the ketama ring.
-enum class KetamaNaming : std::uint8_t {
-  Twemproxy,     // host:port, host alone when the port is 11211.
-  Libmemcached,  // host:port-<k>, host-<k> for port 11211; points per hash as libmemcached's
-                 // (un)weighted ketama makes them.
-};
-
-/// Which bytes of a key are hashed; hash_tag is the filter's text. HashTag is twemproxy's rule; the
-/// others are those of memcached's built-in proxy (pool/key_hash.h).
-enum class KeyFilter : std::uint8_t { HashTag, MemcachedTags, MemcachedStop };
-
-/// Which text makes the points of a server on the ring of memcached's built-in proxy.
-enum class RingNaming : std::uint8_t { Default, Ketama, Twemproxy, Evcache };
-
-struct ServerOptions {
-  std::string host;        // Name, address, or path of a Unix socket.
-  std::uint16_t port = 0;  // 0 for a Unix socket.
-  std::uint32_t weight = 1;
-  std::string name;         // As given; empty when the file names none.
-  std::string label;        // What people read in stats, logs and explain: the name, or host:port.
-  std::string point_label;  // What ketama points are made from.
-  std::uint32_t line = 0;   // Where the file says so.
-  bool is_unix = false;
-
-  friend bool operator==(const ServerOptions&, const ServerOptions&) = default;
-};
 
 /// What happens to the keys of a backend that is down: nothing, all others share them, each goes to
 /// the next backend that is up, and no other key moves, or another pool serves them meanwhile.
@@ -101,21 +46,6 @@ enum class KeylessScripts : std::uint8_t { First, Any, All, Refuse };
 enum class OnGap : std::uint8_t { Resubscribe, Disconnect };
 /// What the parenthesis at the end of an error line for clients of Redis tells.
 enum class ErrorDetail : std::uint8_t { None, Pool, Full };
-
-struct PlacementOptions {
-  HashKind hash = HashKind::Fnv1a_64;
-  DistributionKind distribution = DistributionKind::Ketama;
-  KetamaNaming naming = KetamaNaming::Twemproxy;
-  std::string hash_tag;  // Empty, or exactly two bytes; two to five for MemcachedStop.
-  bool weights_given =
-      true;  // False: no entry of the file has a weight (libmemcached's weight-less points).
-  KeyFilter filter = KeyFilter::HashTag;
-  std::uint64_t hash_seed = 0;                   // Of HashKind::Xxh3 only.
-  RingNaming ring_naming = RingNaming::Default;  // Of RingMemcached only, as is the next.
-  std::uint32_t ring_points = 160;               // Points per server.
-
-  friend bool operator==(const PlacementOptions&, const PlacementOptions&) = default;
-};
 
 /// Which commands INFO latency counts together, and in which steps.
 struct LatencyMonitor {

@@ -34,7 +34,8 @@
 
 #include "base/result.h"
 #include "pool/hash_ring.h"
-#include "pool/options.h"
+#include "pool/placement_options.h"
+#include "pool/server_options.h"
 #include "pool/spread_hash.h"
 
 namespace kvferry::pool {

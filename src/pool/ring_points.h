@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "pool/hash_ring.h"
-#include "pool/options.h"
+#include "pool/placement_options.h"
 
 namespace kvferry::pool {
 

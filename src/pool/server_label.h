@@ -6,7 +6,8 @@
 #include <cstdint>
 #include <string>
 
-#include "pool/options.h"
+#include "pool/placement_options.h"
+#include "pool/server_options.h"
 
 namespace kvferry::pool {
 

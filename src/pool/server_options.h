@@ -1,0 +1,22 @@
+// ServerOptions: the address, weight and names of one server, as the configuration gives them.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace kvferry::pool {
+
+struct ServerOptions {
+  std::string host;        // Name, address, or path of a Unix socket.
+  std::uint16_t port = 0;  // 0 for a Unix socket.
+  std::uint32_t weight = 1;
+  std::string name;         // As given; empty when the file names none.
+  std::string label;        // What people read in stats, logs and explain: the name, or host:port.
+  std::string point_label;  // What ketama points are made from.
+  std::uint32_t line = 0;   // Where the file says so.
+  bool is_unix = false;
+
+  friend bool operator==(const ServerOptions&, const ServerOptions&) = default;
+};
+
+}  // namespace kvferry::pool
