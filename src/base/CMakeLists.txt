@@ -15,6 +15,7 @@ kvferry_library(base
     clock.h
     counter.h
     delegate.h
+    effect.h
     histogram.h
     intrusive_list.h
     json_text.h

@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "pool/request_bytes.h"
+#include "protocol/memcache/effect.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/request.h"
 
 namespace kvferry::cluster {
@@ -115,7 +117,7 @@ void PeerNode::refuse(call::Call& call, Failure failure) const {
 
 void PeerNode::Door::send(call::Call& call, const redis::Request& request) {
   KVF_DCHECK(request.is_complete());
-  node_.send(call, request.bytes, request.command.is_write(), type_);
+  node_.send(call, request.bytes, redis::changes_data(request), type_);
 }
 
 void PeerNode::Door::send(call::Call& call, const memcache::Request& request) {
@@ -125,8 +127,8 @@ void PeerNode::Door::send(call::Call& call, const memcache::Request& request) {
   if (pool::must_unmute(request)) {
     bytes = pool::unmute(request, node_.scratch_);
   }
-  const bool is_read = memcache::is_retrieval(request.command);
-  node_.send(call, bytes, !is_read, type_);
+  const bool is_write = memcache::effect_of(request.command, request.line) != base::Effect::Read;
+  node_.send(call, bytes, is_write, type_);
 }
 
 void PeerNode::send(call::Call& call, std::string_view bytes, bool is_write,

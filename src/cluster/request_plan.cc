@@ -5,8 +5,7 @@
 #include <string_view>
 
 #include "protocol/redis_commands/command_table.h"
-#include "protocol/redis_commands/key_places.h"
-#include "protocol/redis_commands/key_spec.h"
+#include "protocol/redis_commands/effect.h"
 
 namespace kvferry::cluster {
 namespace {
@@ -44,13 +43,6 @@ bool changes_all(const Command& command) {
          (command.is_write() || std::ranges::find(kOthers, command.name) != kOthers.end());
 }
 
-bool writes_to_a_key(const redis::Request& request) {
-  redis::KeyPlaces keys;
-  redis::find_keys(request.command, request.args, request.arg_count, keys);
-  return std::ranges::any_of(
-      keys.all(), [](const redis::KeyPlace& place) { return redis::is_written(place.access); });
-}
-
 }  // namespace
 
 RequestPlanner::RequestPlanner() {
@@ -62,18 +54,11 @@ RequestPlanner::RequestPlanner() {
 
 RequestPlanner::Trait RequestPlanner::trait_of(const Command& command) {
   Trait trait;
-  const bool is_script = command.key_rule == KeyRule::Script;
-  const bool is_read_only = (command.flags & redis::kReadonly) != 0;
-  trait.writes = command.is_write() || (is_script && !is_read_only) ? Writes::Yes : Writes::No;
-  if (command.key_rule == KeyRule::Sort || command.key_rule == KeyRule::GeoStore ||
-      command.key_rule == KeyRule::Bitfield) {
-    trait.writes = command.is_write() ? Writes::ByArguments : Writes::No;
-  }
   if (command.key_rule == KeyRule::None) {
     trait.reach =
         changes_all(command) ? RequestPlan::Reach::AllNodes : RequestPlan::Reach::OwnStore;
   }
-  trait.is_own_rack = trait.writes == Writes::No && is_own_matter(command);
+  trait.is_own_rack = !redis::may_change_data(command) && is_own_matter(command);
   trait.is_nondeterministic =
       command.is_write() && has_word(redis::facts(command).tips, "nondeterministic_output");
   trait.takes_stricter_level = command.name == "ttl";
@@ -91,8 +76,7 @@ RequestPlan RequestPlanner::plan(const redis::Request& request, const Levels& le
       request.command.id < traits_.size() ? traits_[request.command.id] : trait_of(request.command);
   RequestPlan plan;
   plan.reach = trait.reach;
-  plan.terms.is_write = trait.writes == Writes::Yes ||
-                        (trait.writes == Writes::ByArguments && writes_to_a_key(request));
+  plan.terms.is_write = redis::changes_data(request);
   plan.terms.is_nondeterministic = trait.is_nondeterministic;
   plan.terms.match = trait.match;
   plan.terms.level = plan.terms.is_write ? levels.write : levels.read;

@@ -55,11 +55,8 @@ class RequestPlanner {
   RequestPlan plan(const redis::Request& request, const Levels& levels) const;
 
  private:
-  enum class Writes : std::uint8_t { No, Yes, ByArguments };
-
   struct Trait {
     RequestPlan::Reach reach = RequestPlan::Reach::Owners;
-    Writes writes = Writes::Yes;
     bool is_own_rack = false;
     bool is_nondeterministic = false;
     bool takes_stricter_level = false;

@@ -94,7 +94,6 @@ kvferry_library(pool
     redis_splits.cc
     redis_upload.cc
     redis_wait.cc
-    repeatable.cc
     request_bytes.cc
     resp_reader.cc
     scan_cursor.cc
@@ -166,7 +165,6 @@ kvferry_library(pool
     redis_splits.h
     redis_upload.h
     redis_wait.h
-    repeatable.h
     request_bytes.h
     resp_reader.h
     retry_budget.h
@@ -230,10 +228,10 @@ kvferry_library(pool
     redis_split_test.cc
     redis_upload_test.cc
     redis_wait_test.cc
-    repeatable_test.cc
     request_bytes_test.cc
     resp_reader_test.cc
     retry_budget_test.cc
     scan_positions_test.cc
     script_cache_test.cc
+    sent_requests_test.cc
     server_watch_test.cc)

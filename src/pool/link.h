@@ -35,6 +35,7 @@
 #include <string_view>
 
 #include "base/carry_buffer.h"
+#include "base/effect.h"
 #include "base/intrusive_list.h"
 #include "call/call.h"
 #include "net/loop.h"
@@ -45,7 +46,6 @@
 #include "pool/greeting.h"
 #include "pool/late_replies.h"
 #include "pool/options.h"
-#include "pool/repeatable.h"
 #include "pool/resp_reader.h"
 #include "pool/stand_ins.h"
 #include "pool/stats.h"
@@ -247,7 +247,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   Remains take_remains();
   void await_next_attempt(const Failure& failure);
   void keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin, bool is_front_spoilt);
-  bool may_repeat(const call::Call& call, Repeatable kind);
+  bool may_repeat(const call::Call& call, base::Effect effect);
   void queue_again(call::Call& call, std::uint64_t bytes);
   void answer_lost(CallFifo& calls, const Failure& failure, std::uint64_t sent_to,
                    bool is_reply_cut);

@@ -109,7 +109,7 @@ void Link::keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin,
     const std::string_view request = sent.substr(0, size);
     sent.remove_prefix(size);
     const bool is_spoilt = is_front_spoilt && number == 0;
-    if (!is_spoilt && may_repeat(*call, requests.kind(number, call->origin.lane))) {
+    if (!is_spoilt && may_repeat(*call, requests.effect(number, call->origin.lane))) {
       ++call->repeats;
       stats_.repeats.add(1);
       held_.append(loop_.blocks(), request);
@@ -121,11 +121,11 @@ void Link::keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin,
   calls = lost;
 }
 
-bool Link::may_repeat(const Call& call, Repeatable kind) {
+bool Link::may_repeat(const Call& call, base::Effect effect) {
   const PoolOptions& options = host_.options();
   const bool is_wanted =
-      (kind == Repeatable::Read && options.retry_reads) ||
-      (kind == Repeatable::Idempotent && options.retry_writes == RetryWrites::Idempotent);
+      (effect == base::Effect::Read && options.retry_reads) ||
+      (effect == base::Effect::IdempotentWrite && options.retry_writes == RetryWrites::Idempotent);
   const bool is_in_time = limits_.reply.count() == 0 || age(call.sent_at_ms) < limits_.reply;
   return is_wanted && is_in_time && call.repeats < options.retries && host_.may_repeat();
 }

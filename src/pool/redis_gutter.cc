@@ -11,6 +11,7 @@
 
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/resp/request_writer.h"
 
@@ -22,13 +23,6 @@ using call::ReplyPart;
 using redis::Request;
 
 namespace {
-
-/// What a script does to its keys nobody knows.
-bool may_write(const redis::Command& command) {
-  const bool is_script = command.key_rule == redis::KeyRule::Script;
-  return (command.flags & redis::kWrite) != 0 ||
-         (is_script && (command.flags & redis::kReadonly) == 0);
-}
 
 /// Takes the place of a write's sink until the gutter has answered, and sees to it that its keys
 /// end. Owns itself until the last of its own requests is answered.
@@ -146,7 +140,7 @@ void append_keys(const Request& request, std::vector<std::string>& keys) {
 
 void RedisGutter::send(Call& call, const Request& request) {
   std::vector<std::string> keys;
-  if (may_write(request.command)) {
+  if (redis::changes_data(request)) {
     append_keys(request, keys);
   }
   if (!keys.empty()) {
@@ -161,7 +155,7 @@ void RedisGutter::send(Call& call, const Request& request) {
 void RedisGutter::execute(Call& call, const redis::Block& block) {
   std::vector<std::string> keys;
   redis::for_each_request(block, [&](const Request& request) {
-    if (may_write(request.command)) {
+    if (redis::changes_data(request)) {
       append_keys(request, keys);
     }
     return true;

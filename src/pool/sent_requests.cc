@@ -2,9 +2,39 @@
 
 #include <utility>
 
+#include "protocol/memcache/effect.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/effect.h"
+#include "protocol/resp/request_parser.h"
+
 namespace kvferry::pool {
 
+using base::Effect;
 using call::Call;
+
+namespace {
+
+/// `bytes` are the request of `call` as it was written to the connection.
+Effect effect_of_sent(Protocol protocol, const Call& call, std::string_view bytes) {
+  if (protocol == Protocol::Memcached) {
+    return memcache::effect_of(call.command, bytes);
+  }
+  redis::Request request{
+      .command = redis::command(call.redis_command), .args = {}, .arg_count = 1, .bytes = bytes};
+  if (redis::effect_of(request) == Effect::Read) {
+    return Effect::Read;  // It is a read whatever its arguments are, so they need no parsing.
+  }
+  resp::RequestParser parser({.stream_bytes_min = bytes.size() + 1});
+  const auto parsed = parser.parse(bytes);
+  if (!parsed.is_done()) {
+    return Effect::Write;
+  }
+  request.args = parsed.value().args;
+  request.arg_count = static_cast<std::uint32_t>(request.args.size());
+  return redis::effect_of(request);
+}
+
+}  // namespace
 
 std::string take_all(base::ByteChain& chain) {
   std::string bytes;
@@ -24,18 +54,18 @@ SentRequests::SentRequests(Protocol protocol, const Call* front, std::uint64_t b
     if (size > bytes.size()) {
       return;  // It and those behind it were not sent, or not whole.
     }
-    kinds_.push_back(repeatable(protocol, *call, bytes.substr(0, size)));
+    effects_.push_back(effect_of_sent(protocol, *call, bytes.substr(0, size)));
     bytes.remove_prefix(size);
-    if (kinds_.back() != Repeatable::Read) {
-      last_writes_[call->origin.lane] = kinds_.size();
+    if (effects_.back() != Effect::Read) {
+      last_writes_[call->origin.lane] = effects_.size();
     }
   }
 }
 
-Repeatable SentRequests::kind(std::size_t number, std::uint64_t lane) const {
+Effect SentRequests::effect(std::size_t number, std::uint64_t lane) const {
   const auto write = last_writes_.find(lane);
   const bool is_overtaken = write != last_writes_.end() && write->second > number + 1;
-  return kinds_[number] == Repeatable::Read && is_overtaken ? Repeatable::No : kinds_[number];
+  return effects_[number] == Effect::Read && is_overtaken ? Effect::Write : effects_[number];
 }
 
 }  // namespace kvferry::pool

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "base/byte_chain.h"
+#include "base/effect.h"
 #include "call/call.h"
 #include "pool/options.h"
-#include "pool/repeatable.h"
 
 namespace kvferry::pool {
 
@@ -28,14 +28,15 @@ class SentRequests {
                std::string_view bytes);
 
   /// How many of the calls were sent whole.
-  std::size_t size() const { return kinds_.size(); }
-  /// What may be done about the request `number` of the session `lane`.
-  Repeatable kind(std::size_t number, std::uint64_t lane) const;
+  std::size_t size() const { return effects_.size(); }
+  /// Returns the effect of sending request `number`, of the session `lane`, again. A read that its
+  /// session has followed with a write counts as a write, because it would see that write.
+  base::Effect effect(std::size_t number, std::uint64_t lane) const;
   /// Whether the session `lane` has sent anything that changes data, or may.
   bool has_write(std::uint64_t lane) const { return last_writes_.contains(lane); }
 
  private:
-  std::vector<Repeatable> kinds_;
+  std::vector<base::Effect> effects_;
   std::unordered_map<std::uint64_t, std::size_t> last_writes_;  // By session; counted from 1.
 };
 

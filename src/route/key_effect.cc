@@ -1,5 +1,7 @@
 #include "route/key_effect.h"
 
+#include "protocol/memcache/effect.h"
+
 namespace kvferry::route {
 
 using memcache::Command;
@@ -20,6 +22,8 @@ constexpr std::uint64_t kReadingFlags = bits_of("vfsckOq");
 /// Those that it cannot, and that change nothing.
 constexpr std::uint64_t kLookingFlags = bits_of("bthl");
 
+/// A route cannot cache or share the reply to flags that it does not know, so it treats them like
+/// a write.
 KeyEffect effect_of_meta_get(const MetaFlags& flags) noexcept {
   if (flags.error != memcache::MetaError::None ||
       (flags.present & ~(kReadingFlags | kLookingFlags)) != 0) {
@@ -31,17 +35,16 @@ KeyEffect effect_of_meta_get(const MetaFlags& flags) noexcept {
 }  // namespace
 
 KeyEffect effect_of(const memcache::Request& request, const MetaFlags& flags) noexcept {
-  switch (request.command) {
-    case Command::Get:
-    case Command::Gets:
-      return KeyEffect::Reads;
-    case Command::Mg:
-      return effect_of_meta_get(flags);
-    case Command::Me:
-      return KeyEffect::Looks;
-    default:
-      return memcache::has_key(request.command) ? KeyEffect::Changes : KeyEffect::Looks;
+  if (!memcache::has_key(request.command)) {
+    return KeyEffect::Looks;
   }
+  if (memcache::effect_of(request.command, request.line) != base::Effect::Read) {
+    return KeyEffect::Changes;
+  }
+  if (request.command == Command::Mg) {
+    return effect_of_meta_get(flags);
+  }
+  return request.command == Command::Me ? KeyEffect::Looks : KeyEffect::Reads;
 }
 
 KeyEffect effect_of(const memcache::Request& request) noexcept {

@@ -1,4 +1,5 @@
-// What a request does to the item of its key, for routes that keep answers or share them.
+// KeyEffect: refines memcache::effect_of() for routes that cache or share replies. They must also
+// know whether a cached item can answer a read.
 //
 // Source:  memcached protocol.txt. Threads: pure functions.
 #pragma once

@@ -3,6 +3,7 @@ kvferry_library(memcache
     any_reply_parser.cc
     base64.cc
     command.cc
+    effect.cc
     item_header.cc
     meta_flags.cc
     reply.cc
@@ -15,6 +16,7 @@ kvferry_library(memcache
     any_reply_parser.h
     base64.h
     command.h
+    effect.h
     item_header.h
     meta_flags.h
     number.h
@@ -30,6 +32,7 @@ kvferry_library(memcache
     any_reply_parser_test.cc
     base64_test.cc
     command_test.cc
+    effect_test.cc
     fuzz_seeds_test.cc
     item_header_test.cc
     meta_flags_test.cc

@@ -17,6 +17,7 @@ kvferry_library(redis_commands
     command_help.cc
     command_replies.cc
     command_table.cc
+    effect.cc
     extra_commands.cc
     key_places.cc
     waiting.cc
@@ -33,6 +34,7 @@ kvferry_library(redis_commands
     command_replies.h
     command_rows.h
     command_table.h
+    effect.h
     extra_commands.h
     key_places.h
     key_spec.h
@@ -49,6 +51,7 @@ kvferry_library(redis_commands
     command_help_test.cc
     command_replies_test.cc
     command_table_test.cc
+    effect_test.cc
     extra_commands_test.cc
     key_places_test.cc
     learned_commands_test.cc

@@ -1,0 +1,27 @@
+// Classifies Redis requests as reads and writes, for retries and replication.
+//
+// Source:    the columns `flags` and `retry` of the command table.
+// Threads:   pure functions.
+#pragma once
+
+#include "base/effect.h"
+#include "protocol/redis_commands/command.h"
+#include "protocol/redis_commands/request.h"
+
+namespace kvferry::redis {
+
+/// Returns the effect of `request`. If some arguments have not arrived, it assumes the worst.
+base::Effect effect_of(const Request& request);
+
+/// Whether `request` is a write that changes stored data. Commands such as PUBLISH and SCRIPT LOAD
+/// are not reads, but leave the data alone.
+bool changes_data(const Request& request);
+
+/// Whether changes_data() holds for `command` with some arguments. A script may change anything
+/// unless it runs read-only.
+inline bool may_change_data(const Command& command) noexcept {
+  return command.is_write() ||
+         (command.key_rule == KeyRule::Script && (command.flags & kReadonly) == 0);
+}
+
+}  // namespace kvferry::redis
