@@ -8,8 +8,8 @@
 
 namespace kvferry::call {
 
+/// The kinds up to Handshake are failures of a backend; their values index its counters.
 enum class FailureKind : std::uint8_t {
-  None,            // The reply is the backend's own, which may be an error of that backend.
   Unresolved,      // The backend's name has no address.
   ConnectRefused,  // The connection attempt failed.
   ConnectTimeout,  // The connection attempt took too long.
@@ -21,6 +21,7 @@ enum class FailureKind : std::uint8_t {
   Draining,        // A reload removed the backend.
   Handshake,       // The backend refused the set-up of a new connection, such as AUTH.
   Rejected,        // kvferry refused the request itself, or a route or script could not serve it.
+  None,            // The reply is the backend's own, which may be an error of that backend.
 };
 
 struct Failure {

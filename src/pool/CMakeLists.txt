@@ -31,6 +31,7 @@ kvferry_library(placement
     key_hash_test.cc
     libmemcached_test.cc
     memcached_proxy_placement_test.cc
+    merge_failure_test.cc
     placement_test.cc
     placement_vectors_test.cc
     ring_points_test.cc
@@ -131,6 +132,7 @@ kvferry_library(pool
     mcp_server.h
     mcp_stats.h
     multiget.h
+    merge_failure.h
     merge_limit.h
     merge_text.h
     multigets.h

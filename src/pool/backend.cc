@@ -9,7 +9,6 @@ namespace kvferry::pool {
 
 using call::Call;
 using call::Flow;
-using memcache::ReplyCode;
 
 namespace {
 
@@ -76,7 +75,7 @@ void Backend::forward(Call& call, std::string_view bytes) {
 
 void Backend::refuse(Call& call, const Failure& failure) {
   stats_->failures[static_cast<std::size_t>(failure.kind)].add(1);
-  call::answer(call, failure_line(failure), ReplyCode::ServerError);
+  call::fail(call, failure_line(failure), failure.summary());
 }
 
 std::string Backend::failure_line(const Failure& failure) const {

@@ -1,6 +1,7 @@
 #include "pool/broadcast.h"
 
 #include "pool/backend.h"
+#include "pool/merge_failure.h"
 
 namespace kvferry::pool {
 
@@ -31,8 +32,10 @@ Flow Broadcast::on_reply(Call& call, const ReplyPart& part) {
   if (part.is_first && (code_ == ReplyCode::None || is_worse)) {
     answer_ = part.bytes;
     code_ = part.code;
+    kind_ = part.failure.kind;
   }
   if (part.is_last) {
+    failures_.push_back(part.failure);
     calls_.release(call);
     finish_if_done();
   }
@@ -44,10 +47,12 @@ void Broadcast::finish_if_done() {
     return;
   }
   if (code_ == ReplyCode::None) {
-    answer_ = "SERVER_ERROR kvferry: no backend\r\n";
-    code_ = ReplyCode::ServerError;
+    call::fail(parent_, "SERVER_ERROR kvferry: no backend\r\n", call::not_sent(FailureKind::Down));
+  } else if (const call::Failure failure = merged_failure(kind_, failures_)) {
+    call::fail(parent_, answer_, failure);
+  } else {
+    call::answer(parent_, answer_, code_);
   }
-  call::answer(parent_, answer_, code_);
   delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
 }
 

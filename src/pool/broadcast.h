@@ -36,6 +36,8 @@ class Broadcast final : public call::ReplySink {
   std::size_t left_;
   std::string answer_;  // The first failure, else the first reply.
   memcache::ReplyCode code_ = memcache::ReplyCode::None;
+  call::FailureKind kind_ = call::FailureKind::None;  // Of answer_.
+  std::vector<call::Failure> failures_;               // Of each backend that has answered.
 };
 
 }  // namespace kvferry::pool

@@ -29,6 +29,10 @@ std::string_view failure_name(FailureKind kind) noexcept {
       return "draining";
     case FailureKind::Handshake:
       return "handshake";
+    case FailureKind::Rejected:
+      return "rejected";
+    case FailureKind::None:
+      break;
   }
   return "unknown";
 }
@@ -55,6 +59,8 @@ int twemproxy_error(const Failure& failure) {
     case FailureKind::Down:
     case FailureKind::Draining:
     case FailureKind::Handshake:
+    case FailureKind::Rejected:
+    case FailureKind::None:
       return ECONNREFUSED;
   }
   return ECONNREFUSED;
@@ -90,6 +96,9 @@ std::string reason(const PoolOptions& options, const Failure& failure) {
       return "backend was removed";
     case FailureKind::Handshake:
       return "could not connect to backend: " + std::string(failure.detail);
+    case FailureKind::Rejected:
+    case FailureKind::None:
+      break;
   }
   return "backend failure";
 }
@@ -125,6 +134,9 @@ std::string redis_reason(const PoolOptions& options, const Failure& failure) {
       return "UNAVAIL kvferry: " +
              (failure.detail.empty() ? reason(options, failure) : std::string(failure.detail)) +
              std::string(failure.may_have_run ? kMayHaveRun : "");
+    case FailureKind::Rejected:
+    case FailureKind::None:
+      break;
   }
   return "UNAVAIL kvferry: backend failure";
 }
@@ -168,6 +180,11 @@ std::string failure_line(const PoolOptions& options, const std::string& label,
     line += ", backend " + label;
   }
   return line + ")\r\n";
+}
+
+void answer_no_backend(call::Call& call, const PoolOptions& options) {
+  const Failure failure{.kind = FailureKind::Down};
+  call::fail(call, failure_line(options, {}, failure), failure.summary());
 }
 
 }  // namespace kvferry::pool

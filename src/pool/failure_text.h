@@ -9,12 +9,14 @@
 #include <string>
 #include <string_view>
 
+#include "call/call.h"
+#include "pool/greeting.h"
 #include "pool/options.h"
 #include "pool/stats.h"
 
 namespace kvferry::pool {
 
-/// What is told about one failed call.
+/// A call::Failure with the details that its error text, the log and health tracking need.
 struct Failure {
   FailureKind kind = FailureKind::Down;
   int error = 0;                // errno of the cause, 0 when there is none.
@@ -24,7 +26,19 @@ struct Failure {
   std::string_view detail{};    // Of Handshake: which part of it, a constant (pool/greeting.h). Of
                                 // Overload and Draining: what happened, when not the usual.
   bool is_of_request = false;   // The server has refused one, and may have lost step over it.
+  GreetingRefusal refusal = GreetingRefusal::None;  // Of Handshake: why the server refused.
+
+  /// Returns the part that travels with the reply.
+  call::Failure summary() const noexcept { return {.kind = kind, .may_have_run = may_have_run}; }
 };
+
+/// Returns the failure of a connection whose greeting the server answered with `reply`.
+inline Failure handshake_failure(GreetingRefusal refusal, std::string_view reply) noexcept {
+  return {.kind = FailureKind::Handshake,
+          .evidence = reply,
+          .detail = refusal_text(refusal),
+          .refusal = refusal};
+}
 
 /// Whether `failure` says something of the server's health. It does not when the server refuses a
 /// client's request or login, or when we have no descriptor to reach it with.
@@ -36,6 +50,9 @@ inline bool speaks_against_server(const PoolOptions& options, const Failure& fai
 /// One line, with its line end, in the protocol of the pool. `label` is the backend's.
 std::string failure_line(const PoolOptions& options, const std::string& label,
                          const Failure& failure);
+
+/// Fails `call` because the pool has no usable backend for it.
+void answer_no_backend(call::Call& call, const PoolOptions& options);
 
 /// The parenthesis at the end of an error line for clients of Redis, a blank before it; empty where
 /// the pool wants none.

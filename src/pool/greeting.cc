@@ -41,32 +41,54 @@ Greeting redis_greeting(const RedisOptions& options, resp::Version version,
   return greeting;
 }
 
-std::string_view greeting_refusal(Greeting::Step step, std::string_view line) noexcept {
+GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept {
   if (!line.starts_with('-') && !line.starts_with('!')) {
-    return {};
+    return GreetingRefusal::None;
   }
   const auto says = [&](std::string_view words) {
     return line.find(words) != std::string_view::npos;
   };
   if (says("max number of clients") || line.starts_with("-DENIED")) {
-    return "connection rejected";
+    return GreetingRefusal::Connection;
   }
   if (step == Greeting::Step::Ping) {
     // Whoever says anything else is there.
     const bool is_waiting = line.starts_with("-LOADING") || line.starts_with("-MASTERDOWN");
-    return is_waiting ? kNotReady : std::string_view{};
+    return is_waiting ? GreetingRefusal::NotReady : GreetingRefusal::None;
   }
-  if (step == Greeting::Step::Auth || line.starts_with("-NOAUTH") || line.starts_with("-NOPERM") ||
+  if (line.starts_with("-NOPERM")) {
+    return GreetingRefusal::Permission;
+  }
+  if (step == Greeting::Step::Auth || line.starts_with("-NOAUTH") ||
       line.starts_with("-WRONGPASS")) {
-    return kCredentialsRejected;
+    return GreetingRefusal::Credentials;
   }
   if (step == Greeting::Step::Select) {
-    return "database rejected";
+    return GreetingRefusal::Database;
   }
   if (says("unknown command") || line.starts_with("-NOPROTO")) {
-    return {};  // It knows version 2 only.
+    return GreetingRefusal::None;  // It knows version 2 only.
   }
-  return "protocol version rejected";
+  return GreetingRefusal::Version;
+}
+
+std::string_view refusal_text(GreetingRefusal refusal) noexcept {
+  switch (refusal) {
+    case GreetingRefusal::Connection:
+      return "connection rejected";
+    case GreetingRefusal::NotReady:
+      return "not ready";
+    case GreetingRefusal::Credentials:
+    case GreetingRefusal::Permission:
+      return "credentials rejected";
+    case GreetingRefusal::Database:
+      return "database rejected";
+    case GreetingRefusal::Version:
+      return "protocol version rejected";
+    case GreetingRefusal::None:
+      break;
+  }
+  return {};
 }
 
 }  // namespace kvferry::pool

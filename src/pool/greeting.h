@@ -38,12 +38,26 @@ struct Greeting {
 /// `database` is the backend's.
 Greeting redis_greeting(const RedisOptions& options, resp::Version version, std::uint32_t database);
 
-/// What greeting_refusal() says when the credentials are wrong, or missing.
-inline constexpr std::string_view kCredentialsRejected = "credentials rejected";
-/// And when the server is there, and has no data to serve yet.
-inline constexpr std::string_view kNotReady = "not ready";
+/// Why a server's reply to the greeting ends the connection.
+enum class GreetingRefusal : std::uint8_t {
+  None,
+  Connection,   // The server accepts no more clients, or none from this address.
+  NotReady,     // The server has no data to serve yet.
+  Credentials,  // The user name or password is wrong or missing.
+  Permission,   // The user may not run a command of the greeting.
+  Database,
+  Version,
+};
 
-/// Why the reply to `step`, which begins with `line`, ends the connection; empty when it does not.
-std::string_view greeting_refusal(Greeting::Step step, std::string_view line) noexcept;
+/// Classifies the reply to `step`, which begins with `line`.
+GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept;
+
+/// Returns the words for `refusal` in errors and logs.
+std::string_view refusal_text(GreetingRefusal refusal) noexcept;
+
+/// Whether the server will keep refusing until its users or our credentials change.
+constexpr bool is_lockout(GreetingRefusal refusal) noexcept {
+  return refusal == GreetingRefusal::Credentials || refusal == GreetingRefusal::Permission;
+}
 
 }  // namespace kvferry::pool

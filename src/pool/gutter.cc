@@ -116,7 +116,7 @@ void Gutter::send(Call& call, const memcache::Request& request) {
   if (const auto parsed = parser.parse(text); parsed.is_done()) {
     target_->send(call, parsed.value());
   } else {
-    call::answer(call, kTooLongLine, memcache::ReplyCode::ServerError);
+    call::fail(call, kTooLongLine, call::not_sent(call::FailureKind::Rejected));
   }
 }
 

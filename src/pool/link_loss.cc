@@ -43,7 +43,7 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   inflight_ = 0;
   written_ = answered_to_ = 0;
   // A server that does not know us is there: nobody has to wait for it.
-  const bool is_locked_out = failure.detail == kCredentialsRejected;
+  const bool is_locked_out = is_lockout(failure.refusal);
   const bool has_future = is_ours && remains.is_known && !is_locked_out &&
                           host_.wants_reconnect() &&
                           (!backoff_.is_failing() || host_.awaits_return());
@@ -85,7 +85,7 @@ void Link::await_next_attempt(const Failure& failure) {
   // While calls wait for the server they are not to wait for us as well.
   base::Millis wait = host_.awaits_return() ? backoff_.on_absence(host_.random())
                                             : backoff_.on_failure(host_.random());
-  if (failure.detail == kCredentialsRejected) {
+  if (is_lockout(failure.refusal)) {
     wait = std::max(wait, kCredentialsRetryMin);
   }
   loop_.timers().arm(timer_, loop_.now() + wait);
@@ -143,20 +143,8 @@ void Link::queue_again(Call& call, std::uint64_t bytes) {
 /// been cut after a part of it was passed on.
 void Link::answer_lost(CallFifo& calls, const Failure& failure, std::uint64_t sent_to,
                        bool is_reply_cut) {
-  enum Tale : std::size_t { kNotSent, kSent, kSentBefore };
-  std::array<std::string, 3> lines;
-  const auto line_of = [&](const Call& call) -> const std::string& {
-    const bool is_sent = call.written_to <= sent_to;
-    const Tale tale = is_sent ? kSent : call.repeats != 0 ? kSentBefore : kNotSent;
-    std::string& line = lines.at(tale);
-    if (line.empty()) {
-      Failure told = failure;
-      told.may_have_run = tale != kNotSent;
-      told.kind = tale == kSentBefore ? FailureKind::Closed : failure.kind;
-      line = host_.failure_line(told);
-    }
-    return line;
-  };
+  enum Progress : std::size_t { kNotSent, kSent, kSentBefore };
+  std::array<std::string, 3> lines;  // By Progress; each is composed once.
   bool is_broken = is_reply_cut;
   while (Call* call = calls.pop_front()) {
     if (call == upload_) {
@@ -164,11 +152,21 @@ void Link::answer_lost(CallFifo& calls, const Failure& failure, std::uint64_t se
     }
     stats_.inflight.sub(1);
     stats_.failures[static_cast<std::size_t>(failure.kind)].add(1);
-    call->sink->on_reply(*call, ReplyPart{.bytes = is_broken ? std::string_view{} : line_of(*call),
+    const bool is_sent = is_broken || call->written_to <= sent_to;
+    const Progress progress = is_sent ? kSent : call->repeats != 0 ? kSentBefore : kNotSent;
+    Failure reported = failure;
+    reported.may_have_run = progress != kNotSent;
+    reported.kind = progress == kSentBefore ? FailureKind::Closed : failure.kind;
+    std::string& line = lines.at(progress);
+    if (line.empty()) {
+      line = host_.failure_line(reported);
+    }
+    call->sink->on_reply(*call, ReplyPart{.bytes = is_broken ? std::string_view{} : line,
                                           .code = ReplyCode::ServerError,
                                           .is_first = !is_broken,
                                           .is_last = true,
-                                          .is_broken = is_broken});
+                                          .is_broken = is_broken,
+                                          .failure = reported.summary()});
     is_broken = false;
   }
 }

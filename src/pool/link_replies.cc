@@ -105,13 +105,9 @@ void Link::take_other(const ReplyChunk& chunk, std::string_view bytes) {
 
 void Link::take_greeting_reply(const ReplyChunk& chunk, std::string_view bytes) {
   if (chunk.is_first) {
-    const std::string_view refusal = greeting_refusal(steps_.at(step_), bytes);
-    if (!refusal.empty()) {
-      fail(Failure{.kind = FailureKind::Handshake,
-                   .error = 0,
-                   .may_have_run = false,
-                   .evidence = bytes,
-                   .detail = refusal});
+    const GreetingRefusal refusal = greeting_refusal(steps_.at(step_), bytes);
+    if (refusal != GreetingRefusal::None) {
+      fail(handshake_failure(refusal, bytes));
       return;
     }
     if (steps_.at(step_) == Greeting::Step::Hello) {

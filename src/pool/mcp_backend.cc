@@ -22,12 +22,13 @@ std::uint16_t port_of(const std::string& text) {
 
 }  // namespace
 
-void answer_mcp_failure(Call& call) {
+void answer_mcp_failure(Call& call, call::Failure failure) {
   call.sink->on_reply(call, call::ReplyPart{.bytes = kMcpFailureLine,
                                             .code = memcache::ReplyCode::ServerError,
                                             .is_first = true,
                                             .is_last = true,
-                                            .origin = call::ReplyOrigin::Failure});
+                                            .origin = call::ReplyOrigin::Failure,
+                                            .failure = failure});
 }
 
 McpBackend::McpBackend(McpContext context, std::shared_ptr<const McpBackendOptions> options,
@@ -59,17 +60,18 @@ McpBackend::~McpBackend() {
 void McpBackend::forward(Call& call, std::string_view bytes) {
   call.answerer = &answerer_;
   if (links_.empty() || is_shut_) [[unlikely]] {
-    answer_mcp_failure(call);
+    answer_mcp_failure(
+        call, call::not_sent(is_shut_ ? call::FailureKind::Draining : call::FailureKind::Down));
     return;
   }
   if (!batch_task_.is_queued() || batch_link_->is_bad()) {
     begin_batch();
   }
   if (batch_link_->is_bad()) {
-    answer_mcp_failure(call);
+    answer_mcp_failure(call, call::not_sent(call::FailureKind::Down));
   } else if (is_batch_refused_) {
     context_.stats->failed_depth.add(call.reply_count);
-    answer_mcp_failure(call);
+    answer_mcp_failure(call, call::not_sent(call::FailureKind::Overload));
   } else {
     batch_link_->forward(call, bytes);
   }

@@ -38,4 +38,33 @@ std::string_view mcp_failure_word(McpFailure failure) noexcept {
   return "unknown";
 }
 
+call::FailureKind failure_kind_of(McpFailure failure) noexcept {
+  using call::FailureKind;
+  switch (failure) {
+    case McpFailure::Timeout:
+      return FailureKind::Timeout;
+    case McpFailure::Disconnected:
+    case McpFailure::Writing:
+    case McpFailure::Reading:
+      return FailureKind::Closed;
+    case McpFailure::Connecting:
+      return FailureKind::ConnectRefused;
+    case McpFailure::ConnTimeout:
+      return FailureKind::ConnectTimeout;
+    case McpFailure::ReadValidate:
+    case McpFailure::BadValidate:
+      return FailureKind::Handshake;
+    case McpFailure::OutOfMemory:
+      return FailureKind::Overload;
+    case McpFailure::ClosedSock:
+    case McpFailure::Parsing:
+    case McpFailure::UnhandledReply:
+    case McpFailure::MissingEnd:
+    case McpFailure::TrailingData:
+    case McpFailure::InvalidProtocol:
+      break;
+  }
+  return FailureKind::BadReply;
+}
+
 }  // namespace kvferry::pool

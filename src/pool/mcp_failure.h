@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "call/failure.h"
+
 namespace kvferry::pool {
 
 enum class McpFailure : std::uint8_t {
@@ -27,6 +29,9 @@ inline constexpr std::size_t kMcpFailures = static_cast<std::size_t>(McpFailure:
 
 /// The word in the log line.
 std::string_view mcp_failure_word(McpFailure failure) noexcept;
+
+/// Returns the kind that the calls on such a connection fail with.
+call::FailureKind failure_kind_of(McpFailure failure) noexcept;
 
 /// Whether a connection that ends like this has been a connection: only such failures can flap.
 constexpr bool is_flap_failure(McpFailure failure) noexcept {

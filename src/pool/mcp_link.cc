@@ -199,6 +199,7 @@ McpLink::Broken McpLink::give_up(McpFailure failure, std::string_view unread) {
   broken.failure = failure;
   broken.unread = unread.substr(0, kMcpUnreadBytesMax);
   broken.is_silent = is_bad();
+  broken.is_sent = phase_ == Phase::Ready;
   broken.is_cut = is_passed_on_ && is_in_reply_;
   broken.is_begun = broken.is_cut || begun_ != 0;
   close_stream();
@@ -225,6 +226,8 @@ void McpLink::report(Broken broken) {
   } else if (!broken.verdict.is_bad && !is_retired_) {
     host_.on_link_retried();
   }
+  const call::Failure failure{.kind = failure_kind_of(broken.failure),
+                              .may_have_run = broken.is_sent};
   bool is_broken = broken.is_cut;
   bool is_begun = broken.is_begun;
   while (Call* call = broken.calls.pop_front()) {
@@ -233,7 +236,8 @@ void McpLink::report(Broken broken) {
                                           .is_first = !is_begun,
                                           .is_last = true,
                                           .is_broken = is_broken,
-                                          .origin = ReplyOrigin::Failure});
+                                          .origin = ReplyOrigin::Failure,
+                                          .failure = failure});
     is_broken = is_begun = false;
   }
   if (is_retired_ && calls_.empty()) {

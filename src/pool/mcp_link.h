@@ -125,6 +125,7 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
     std::uint32_t depth = 0;
     std::string unread;
     bool is_silent = false;  // It was bad before, or has no future.
+    bool is_sent = false;    // The calls' requests had been written to the connection.
     bool is_begun = false;   // The first call has had some of its replies ...
     bool is_cut = false;     // ... or a part of one.
   };

@@ -52,7 +52,8 @@ McpServer* McpPool::select(std::string_view key) {
 void McpPool::send(call::Call& call, const memcache::Request& request) {
   McpServer* const server = select(request.key);
   if (server == nullptr || !request.has_complete_value) {
-    answer_mcp_failure(call);
+    answer_mcp_failure(call, call::not_sent(server == nullptr ? call::FailureKind::Down
+                                                              : call::FailureKind::Rejected));
     return;
   }
   // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line

@@ -35,7 +35,8 @@ void take_replies(McpWaiting& waiting, const std::vector<McpRemoteReply>& replie
                                         .is_first = !reply.is_cut,
                                         .is_last = true,
                                         .is_broken = reply.is_cut,
-                                        .origin = reply.origin});
+                                        .origin = reply.origin,
+                                        .failure = reply.failure});
   }
   if (waiting.remote != nullptr) {
     waiting.remote->on_replied();
@@ -65,7 +66,7 @@ McpRemote::~McpRemote() {
 void McpRemote::forward(Call& call, std::string_view bytes) {
   call.answerer = &setup_.answerer;
   if (is_shut_) [[unlikely]] {
-    answer_mcp_failure(call);
+    answer_mcp_failure(call, call::not_sent(call::FailureKind::Draining));
     return;
   }
   const std::uint64_t id = ++last_id_;
@@ -89,9 +90,12 @@ void McpRemote::flush() {
 void McpRemote::shut() {
   is_shut_ = true;
   flush_task_.cancel();
+  // The outbox holds the newest requests, which the other worker has not seen.
+  const std::uint64_t last_posted_id = last_id_ - outbox_.size();
   outbox_.clear();
   for (const auto& [id, call] : std::exchange(waiting_->calls, {})) {
-    answer_mcp_failure(*call);
+    answer_mcp_failure(*call,
+                       {.kind = call::FailureKind::Draining, .may_have_run = id <= last_posted_id});
   }
 }
 
@@ -132,7 +136,7 @@ void McpFarEnd::send(const std::vector<McpRemoteRequest>& requests) {
     if (setup_.backend != nullptr) {
       setup_.backend->forward(call, request.bytes);
     } else {
-      answer_mcp_failure(call);
+      answer_mcp_failure(call, call::not_sent(call::FailureKind::Draining));
     }
   }
 }
@@ -145,6 +149,7 @@ Flow McpFarEnd::on_reply(Call& call, const ReplyPart& part) {
     return Flow::Continue;
   }
   reply.origin = part.origin;
+  reply.failure = part.failure;
   if (part.is_broken) {
     reply.is_cut = call.is_wide || call.reply_count > 1;
     if (!reply.is_cut) {

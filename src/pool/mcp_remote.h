@@ -42,6 +42,7 @@ struct McpRemoteReply {
   std::string bytes;
   memcache::ReplyCode code{};
   call::ReplyOrigin origin{};
+  call::Failure failure{};
   bool is_cut = false;  // `bytes` is not all of it.
 };
 

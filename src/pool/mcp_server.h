@@ -39,6 +39,6 @@ class McpServer {
 };
 
 /// Answers `call` as a failed backend does.
-void answer_mcp_failure(call::Call& call);
+void answer_mcp_failure(call::Call& call, call::Failure failure);
 
 }  // namespace kvferry::pool

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/line_end.h"
 #include "base/prefetch.h"
+#include "pool/merge_failure.h"
 #include "pool/multigets.h"
 #include "protocol/memcache/item_header.h"
 #include "protocol/memcache/reply.h"
@@ -70,7 +71,7 @@ Flow MultiGet::on_reply(Call& call, const ReplyPart& reply) {
       reply.bytes.ends_with(kEndLine)) {
     // It answers for all keys: nothing is to be merged.
     finish_part(part);
-    finish(reply.bytes, reply.code, false);
+    finish(reply.bytes, reply.code);
     return Flow::Continue;
   }
   const std::size_t kept_before = kept_bytes_;
@@ -116,7 +117,7 @@ void MultiGet::on_blocked(Call& call) {
 void MultiGet::take(Part& part, const ReplyPart& reply) {
   if (reply.is_broken) {
     part.cut_key = part.item_key;
-    fail(part, words_.cut_line);
+    fail(part, words_.cut_line, reply.failure);
     return;
   }
   if (part.is_failed) {
@@ -141,7 +142,7 @@ void MultiGet::take(Part& part, const ReplyPart& reply) {
         goes_on = take_end(part);
         break;
       case ScanEvent::Kind::Error:
-        goes_on = take_line(part, event);
+        goes_on = take_line(part, event, reply.failure);
         break;
       case ScanEvent::Kind::ItemRest:
         if (event.is_item_complete && !is_row()) {
@@ -208,7 +209,7 @@ inline std::uint32_t MultiGet::match(Part& part, std::string_view key) {
 bool MultiGet::take_item(Part& part, const ScanEvent& event) {
   if (is_row()) {
     if (part.next_key == kNone || keys_[part.next_key].state != KeyState::Waiting) {
-      fail(part, words_.cut_line);
+      fail(part, words_.cut_line, kBadPart);
       return false;
     }
     put_item(part, part.next_key, event);
@@ -217,7 +218,7 @@ bool MultiGet::take_item(Part& part, const ScanEvent& event) {
   }
   const std::uint32_t index = match(part, event.key);
   if (index == kNone) {
-    fail(part, words_.foreign_key_line);
+    fail(part, words_.foreign_key_line, kBadPart);
     return false;
   }
   put_item(part, index, event);
@@ -251,11 +252,12 @@ bool MultiGet::take_end(Part& part) {
 
 /// A line that is neither an item nor the END. Error lines go to the client, and so does what
 /// answers another command; a word that nobody knows does not, nor a value of another kind.
-bool MultiGet::take_line(Part& part, const ScanEvent& line) {
+bool MultiGet::take_line(Part& part, const ScanEvent& line, call::Failure failure) {
   const ReplyCode code = memcache::find_reply_code(line.bytes);
   const bool is_answer = code != ReplyCode::Other && code != ReplyCode::None;
   if (!is_row() || part.next_key == kNone || code == ReplyCode::MetaVa) {
-    fail(part, is_answer && code != ReplyCode::MetaVa ? line.bytes : words_.cut_line);
+    const bool is_shown = is_answer && code != ReplyCode::MetaVa;
+    fail(part, is_shown ? line.bytes : words_.cut_line, is_shown ? failure : kBadPart);
     return false;
   }
   Key& key = keys_[part.next_key];
@@ -275,8 +277,9 @@ void MultiGet::keep(Part& part, std::string_view bytes) {
   kept_bytes_ += bytes.size();
 }
 
-void MultiGet::fail(Part& part, std::string_view line) {
+void MultiGet::fail(Part& part, std::string_view line, call::Failure failure) {
   if (!std::exchange(part.is_failed, true)) {
+    part.failure = failure;
     part.error.append(blocks(), line);
   }
 }
@@ -285,7 +288,7 @@ void MultiGet::finish_part(Part& part) {
   home_.calls_.release(*std::exchange(part.call, nullptr));
   --parts_left_;
   if (is_row() && part.next_key != kNone) {
-    fail(part, words_.cut_line);  // The replies that are missing will not come.
+    fail(part, words_.cut_line, kLostPart);  // The replies that are missing will not come.
   }
 }
 
@@ -315,7 +318,7 @@ const MultiGet::Part* MultiGet::first_failed() const {
 bool MultiGet::pass_on() {
   if (is_discarding_) {
     if (parts_left_ == 0) {
-      finish({}, ReplyCode::ServerError, is_broken_);
+      finish({}, ReplyCode::ServerError, is_broken_ ? kLostPart : call::Failure{});
       return true;
     }
     return false;
@@ -326,7 +329,7 @@ bool MultiGet::pass_on() {
   }
   if (on_partial_ == OnPartial::Error && !is_early_) {
     if (const Part* failed = first_failed()) {
-      finish(failed->error.front(), ReplyCode::ServerError, false);
+      finish_failed(*failed);
       return true;
     }
   }
@@ -376,7 +379,7 @@ void MultiGet::pass_joined() {
   }
   std::memcpy(end, kEndLine.data(), kEndLine.size());
   finish({text.data(), whole_bytes_ + kEndLine.size()},
-         whole_bytes_ == 0 ? ReplyCode::End : ReplyCode::Value, false);
+         whole_bytes_ == 0 ? ReplyCode::End : ReplyCode::Value);
 }
 
 bool MultiGet::pass_on_key(Key& key) {
@@ -428,10 +431,10 @@ bool MultiGet::pass_on_item(Key& key, Part& part) {
 void MultiGet::finish_all() {
   const Part* failed = first_failed();
   if (failed != nullptr && on_partial_ == OnPartial::Error) {
-    finish(failed->error.front(), ReplyCode::ServerError, false);
+    finish_failed(*failed);
     return;
   }
-  finish(kEndLine, ReplyCode::End, false);
+  finish(kEndLine, ReplyCode::End);
 }
 
 void MultiGet::give_up() {
@@ -439,13 +442,18 @@ void MultiGet::give_up() {
   // that are still outstanding are waited for, since their calls are ours.
   is_broken_ = true;
   if (parts_left_ == 0) {
-    finish({}, ReplyCode::ServerError, true);
+    finish({}, ReplyCode::ServerError, kLostPart);
   } else {
     discard(parent_);
   }
 }
 
-void MultiGet::finish(std::string_view bytes, ReplyCode code, bool is_broken) {
+void MultiGet::finish_failed(const Part& part) {
+  finish(part.error.front(), ReplyCode::ServerError,
+         merged_failure(part.failure.kind, std::span(parts_, part_count_), &Part::failure));
+}
+
+void MultiGet::finish(std::string_view bytes, ReplyCode code, call::Failure failure) {
   const bool is_first = !std::exchange(has_passed_, true);
   Call& parent = parent_;
   home_.on_dropped(kept_bytes_);
@@ -454,7 +462,8 @@ void MultiGet::finish(std::string_view bytes, ReplyCode code, bool is_broken) {
                                           .code = is_first ? code : ReplyCode::Value,
                                           .is_first = is_first,
                                           .is_last = true,
-                                          .is_broken = is_broken && !is_first});
+                                          .is_broken = is_broken_ && !is_first,
+                                          .failure = failure});
   home_.release(*this);
 }
 

@@ -100,6 +100,7 @@ class MultiGet final : public call::ReplySink, public call::ReplySource {
     std::uint32_t key_count = 0;
     bool is_direct = false;  // Items stay in `direct` instead of going to `items`.
     bool is_failed = false;
+    call::Failure failure{};  // None if the part failed with an error line of its backend.
   };
 
   bool is_row() const { return form_ == GetForm::Row; }
@@ -113,9 +114,9 @@ class MultiGet final : public call::ReplySink, public call::ReplySource {
   void put_item(Part& part, std::uint32_t index, const memcache::ScanEvent& event);
   /// False when nothing of the reply is to be looked at any more.
   bool take_end(Part& part);
-  bool take_line(Part& part, const memcache::ScanEvent& line);
+  bool take_line(Part& part, const memcache::ScanEvent& line, call::Failure failure);
   void keep(Part& part, std::string_view bytes);
-  void fail(Part& part, std::string_view line);
+  void fail(Part& part, std::string_view line, call::Failure failure);
   void finish_part(Part& part);
   /// Copies what was not passed on out of the receive buffer.
   void keep_direct(Part& part);
@@ -125,7 +126,9 @@ class MultiGet final : public call::ReplySink, public call::ReplySource {
   /// False when it must wait for a part or for the parent.
   bool pass_on_key(Key& key);
   bool pass_on_item(Key& key, Part& part);
-  void finish(std::string_view bytes, memcache::ReplyCode code, bool is_broken);
+  void finish(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
+  /// Ends the reply with the error line of `part`.
+  void finish_failed(const Part& part);
   void finish_all();
   void give_up();
   void pass(std::string_view bytes);

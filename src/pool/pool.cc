@@ -23,7 +23,7 @@ void Pool::send(Call& call, const memcache::Request& request) {
   if (PoolGets::is_for(request)) {
     if (!gets_.start(call, request, *kept_.snapshot().placement, backends(), options().on_partial,
                      kept_.random_state())) {
-      refuse_all_down(call);
+      answer_no_backend(call, options());
     }
     return;
   }
@@ -36,7 +36,7 @@ void Pool::send(Call& call, const memcache::Request& request) {
     if (gutter_.is_there()) {
       gutter_.send(call, request);
     } else {
-      refuse_all_down(call);
+      answer_no_backend(call, options());
     }
     return;
   }
@@ -63,11 +63,6 @@ void Pool::broadcast(Call& call, const memcache::Request& request) {
   }
   const std::string_view bytes = must_unmute(request) ? unmute(request, scratch_) : request.line;
   Broadcast::start(context_.calls, call, backends(), bytes);
-}
-
-void Pool::refuse_all_down(Call& call) const {
-  const Failure failure{.kind = FailureKind::Down, .error = 0, .may_have_run = false};
-  call::answer(call, failure_line(options(), {}, failure), ReplyCode::ServerError);
 }
 
 }  // namespace kvferry::pool

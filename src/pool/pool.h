@@ -55,7 +55,6 @@ class Pool final : public call::Target {
   void send_to_one(Backend& backend, call::Call& call, const memcache::Request& request);
   void send_to_many(call::Call& call, const memcache::Request& request);
   void broadcast(call::Call& call, const memcache::Request& request);
-  void refuse_all_down(call::Call& call) const;
 
   PoolContext context_;
   KeptBackends<Backend> kept_;

@@ -124,7 +124,8 @@ bool Probe::take_greeting_replies() {
       return false;
     }
     const bool is_reply = scan.state == resp::ReplyScanner::State::End;
-    if (!is_reply || !greeting_refusal(question_.greeting.steps.at(step_), reply_).empty()) {
+    if (!is_reply ||
+        greeting_refusal(question_.greeting.steps.at(step_), reply_) != GreetingRefusal::None) {
       refusal_ = first_line(reply_);
       decide(false);
       return false;

@@ -111,7 +111,7 @@ void RedisBlock::write(const Block& block, bool has_select) {
 
 void RedisBlock::send(std::uint32_t replies) {
   Call& call = context_.calls.acquire_child(*parent_, *this);
-  call_ = &call;
+  child_ = &call;
   call.reply_count = left_ = total_ = replies;
   link_.commit(call);
 }
@@ -147,6 +147,7 @@ void RedisBlock::note_queued(bool is_multi, const ReplyPart& part) {
     // What followed was no transaction to the server.
     refusal_ = error_line("ERR kvferry: the backend refused MULTI (", part.bytes,
                           "); the commands may have run");
+    refusal_failure_ = call::outcome_unknown(FailureKind::Rejected);
   } else if (!is_multi && part.bytes != kQueued) {
     refusal_ = error_line("EXECABORT Transaction discarded because of: ", part.bytes, {});
   }
@@ -173,7 +174,8 @@ Flow RedisBlock::pass_on(const ReplyPart& part, bool is_last) {
     passed = ReplyPart{.bytes = refusal_,
                        .code = memcache::ReplyCode::ServerError,
                        .is_first = true,
-                       .is_last = true};
+                       .is_last = true,
+                       .failure = refusal_failure_};
   }
   if (is_last) {
     parent_ = nullptr;
@@ -185,10 +187,6 @@ void RedisBlock::on_blocked(Call& /*call*/) {
   if (parent_ != nullptr) {
     parent_->sink->on_blocked(*parent_);
   }
-}
-
-void RedisBlock::resume(Call& /*call*/) {
-  call_->source->resume(*call_);
 }
 
 void RedisBlock::discard(Call& call) {

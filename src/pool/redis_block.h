@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "call/call.h"
+#include "call/relay.h"
 #include "pool/backend.h"
 #include "pool/pool_context.h"
 #include "pool/room.h"
@@ -30,7 +31,7 @@ class RedisPin;
 /// same one as the backend has it.
 std::string shifted_select(std::string_view bytes, std::uint32_t db_base);
 
-class RedisBlock final : public call::ReplySink, public call::ReplySource {
+class RedisBlock final : public call::Relay {
  public:
   /// The link that a block is written to, which takes it.
   struct Road {
@@ -48,7 +49,6 @@ class RedisBlock final : public call::ReplySink, public call::ReplySource {
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
-  void resume(call::Call& call) override;
   void discard(call::Call& call) override;
 
  private:
@@ -65,15 +65,15 @@ class RedisBlock final : public call::ReplySink, public call::ReplySource {
   Backend& lane_;
   Link& link_;
   RedisPin* pin_;
-  call::Call* parent_;  // Null once it has its whole reply.
-  call::Call* call_ = nullptr;
-  std::string refusal_;          // The error line that takes the place of EXEC's.
-  std::uint32_t left_ = 0;       // Replies that have not ended.
-  std::uint32_t total_ = 0;      // Replies in all.
-  std::uint32_t exec_left_ = 1;  // left_ while it is EXEC's turn.
-  bool is_begun_ = false;        // The parent has a part of its reply.
-  bool is_discarding_ = false;   // It wants no more of it.
-  bool is_replaced_ = false;     // The reply is an error in place of which refusal_ is passed on.
+  call::Call* parent_;               // Null once it has its whole reply.
+  std::string refusal_;              // The error line that takes the place of EXEC's.
+  call::Failure refusal_failure_{};  // None if refusal_ is an error that Redis would give too.
+  std::uint32_t left_ = 0;           // Replies that have not ended.
+  std::uint32_t total_ = 0;          // Replies in all.
+  std::uint32_t exec_left_ = 1;      // left_ while it is EXEC's turn.
+  bool is_begun_ = false;            // The parent has a part of its reply.
+  bool is_discarding_ = false;       // It wants no more of it.
+  bool is_replaced_ = false;  // The reply is an error in place of which refusal_ is passed on.
   Room room_;
 };
 

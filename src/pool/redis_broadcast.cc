@@ -5,6 +5,7 @@
 
 #include "call/target.h"
 #include "pool/failure_text.h"
+#include "pool/merge_failure.h"
 #include "pool/merge_text.h"
 #include "pool/redis_merge.h"
 
@@ -52,6 +53,7 @@ void RedisBroadcast::send(Call& parent, const Request& request) {
   const auto& backends = kept_.list();
   const bool is_urgent = (request.command.flags & redis::kAllowBusy) != 0;
   replies_.resize(backends.size());
+  failures_.resize(backends.size());
   is_over_.resize(backends.size());
   left_ = backends.size() + 1;
   context_.loop.timers().arm(timer_, context_.loop.now() + options().redis.broadcast_timeout);
@@ -76,6 +78,7 @@ Flow RedisBroadcast::on_reply(Call& call, const ReplyPart& part) {
   }
   if (part.is_last) {
     is_over_[index] = true;
+    failures_[index] = part.is_broken ? kLostPart : part.failure;
     context_.calls.release(call);
     if (--left_ == 0) {
       if (is_answered_) {
@@ -124,15 +127,16 @@ void RedisBroadcast::on_timeout() {
   }
   PoolOptions limits = options();
   limits.timeout = options().redis.broadcast_timeout;
-  const std::string line = failure_line(
-      limits, {}, Failure{.kind = FailureKind::Timeout, .error = 0, .may_have_run = true});
+  const Failure timeout{.kind = FailureKind::Timeout, .error = 0, .may_have_run = true};
+  const std::string line = failure_line(limits, {}, timeout);
   for (std::size_t i = 0; i < replies_.size(); ++i) {
     if (!is_over_[i]) {
       replies_[i] = line;
+      failures_[i] = timeout.summary();
     }
   }
   if (is_refused()) {
-    answer(merge_refusal_line(options(), refusal_));
+    answer(merge_refusal_line(options(), refusal_), kMergeTooLarge);
   } else if (merge_ == Merge::FirstSuccess) {
     answer_first_success();
   } else {
@@ -147,17 +151,18 @@ void RedisBroadcast::answer_first_success() {
   if (found == replies_.end()) {
     found = std::ranges::find_if_not(replies_, is_of_no_interest);
   }
-  answer(found == replies_.end() ? replies_.front() : *found);
+  answer_with(found == replies_.end() ? 0 : static_cast<std::size_t>(found - replies_.begin()));
 }
 
 void RedisBroadcast::answer_merged() {
   timer_.cancel();
   if (is_refused()) {
-    answer(merge_refusal_line(options(), refusal_));
+    answer(merge_refusal_line(options(), refusal_), kMergeTooLarge);
     return;
   }
   if (replies_.empty()) {
-    answer(failure_line(options(), {}, Failure{.kind = FailureKind::Down}));
+    const Failure down{.kind = FailureKind::Down};
+    answer(failure_line(options(), {}, down), down.summary());
     return;
   }
   if (merge_ == Merge::FirstSuccess) {
@@ -173,29 +178,41 @@ void RedisBroadcast::answer_merged() {
   const bool is_merged = merge_replies(merge_, replies_, merged) &&
                          (expected_.empty() || merged == expected_) &&
                          (revise_ == nullptr || revise_(merged));
-  answer(is_merged ? std::move(merged) : bad_part_line(options()));
+  if (is_merged) {
+    answer(std::move(merged), {});
+  } else {
+    answer(bad_part_line(options()), kBadPart);
+  }
 }
 
 void RedisBroadcast::answer_failed() {
   const auto is_same = [this](const std::string& reply) { return reply == replies_.front(); };
   if (is_error_reply(replies_.front()) && std::ranges::all_of(replies_, is_same)) {
-    answer(replies_.front());
+    answer_with(0);
     return;
   }
   PartialResult result{.command = command_.name, .total = replies_.size()};
-  for (const std::string& reply : replies_) {
+  call::Failure first_failure;
+  for (std::size_t i = 0; i < replies_.size(); ++i) {
+    const std::string& reply = replies_[i];
     std::int64_t number = 0;
     if (!is_error_reply(reply)) {
       ++result.done;
       result.counted += merge_ == Merge::Sum && read_number_reply(reply, number) ? number : 0;
     } else if (result.first_failure.empty()) {
       result.first_failure = reply;
+      first_failure = failures_[i];
     }
   }
-  answer(partial_line(options(), result));
+  answer(partial_line(options(), result), merged_failure(partial_kind(first_failure), failures_));
 }
 
-void RedisBroadcast::answer(std::string line) {
+void RedisBroadcast::answer_with(std::size_t index) {
+  answer(replies_[index], merged_failure(failures_[index].kind, failures_));
+}
+
+void RedisBroadcast::answer(std::string line, call::Failure failure) {
+  failure_ = failure;
   is_answered_ = true;
   merged_ = std::move(line);
   drop_replies();
@@ -220,7 +237,8 @@ void RedisBroadcast::pass_on() {
                                                               .code = code,
                                                               .is_first = is_first,
                                                               .is_last = is_last,
-                                                              .is_sure = true});
+                                                              .is_sure = true,
+                                                              .failure = failure_});
     if (is_last) {
       leave_if_over();
       return;

@@ -65,7 +65,9 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   void answer_merged();
   void answer_first_success();
   void answer_failed();
-  void answer(std::string line);
+  /// Answers with the reply of the backend at `index`.
+  void answer_with(std::size_t index);
+  void answer(std::string line, call::Failure failure);
   void pass_on();
   void leave_if_over();
 
@@ -78,12 +80,14 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   const Revise revise_;
   net::Timer timer_;
   net::Task resume_task_;
-  std::vector<std::string> replies_;  // Of each backend; empty while it has none.
-  std::vector<bool> is_over_;         // Of each backend: its reply is whole.
-  std::size_t left_ = 0;              // Backends that have not answered; one more while sending.
+  std::vector<std::string> replies_;     // Of each backend; empty while it has none.
+  std::vector<call::Failure> failures_;  // Beside replies_.
+  std::vector<bool> is_over_;            // Of each backend: its reply is whole.
+  std::size_t left_ = 0;                 // Backends that have not answered; one more while sending.
   std::size_t kept_bytes_ = 0;
   std::size_t charged_bytes_ = 0;  // To the memory budget: the replies, then the merged one.
   std::string merged_;
+  call::Failure failure_{};  // Of merged_.
   std::size_t passed_bytes_ = 0;
   MergeRefusal refusal_ = MergeRefusal::None;
   bool is_answered_ = false;  // merged_ is the reply.

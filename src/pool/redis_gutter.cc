@@ -39,6 +39,7 @@ class ShortLife final : public call::ReplySink {
       : context_(context),
         way_(way),
         keys_(std::move(keys)),
+        origin_(call.origin),
         write_(&call),
         sink_(std::exchange(call.sink, this)) {}
 
@@ -55,10 +56,9 @@ class ShortLife final : public call::ReplySink {
     write_ = nullptr;
     left_ = 1;
     // First, since a store that answers at once says its next words where it has said these.
-    const std::uint64_t lane = call.origin.lane;
     const Flow flow = sink.on_reply(call, part);
     for (std::size_t i = 0; i < keys_.size(); ++i) {
-      shorten(lane, i, true);
+      shorten(i, true);
     }
     leave_if_over();
     return flow;
@@ -78,7 +78,7 @@ class ShortLife final : public call::ReplySink {
   static constexpr std::uint32_t kPlain = 1U << 31U;
 
   /// Servers before 7.0 know no LT: there a write gives its keys new time.
-  void shorten(std::uint64_t lane, std::size_t index, bool is_conditional) {
+  void shorten(std::size_t index, bool is_conditional) {
     static const redis::Command& pexpire = *redis::find_command("pexpire");
     const std::string time = std::to_string(way_.ttl.count());
     const std::array<std::string_view, 4> all = {"PEXPIRE", keys_[index], time, "LT"};
@@ -86,10 +86,8 @@ class ShortLife final : public call::ReplySink {
                                                   all.size() - (is_conditional ? 0U : 1U));
     std::string bytes;
     resp::append_request(words, bytes);
-    Call& call = context_.calls.acquire();
-    call.sink = this;
+    Call& call = context_.calls.acquire_child(origin_, *this);
     call.origin.started = context_.loop.now();
-    call.origin.lane = lane;
     call.redis_command = pexpire.id;
     call.owner_index = static_cast<std::uint32_t>(index) | (is_conditional ? 0 : kPlain);
     ++left_;
@@ -106,10 +104,9 @@ class ShortLife final : public call::ReplySink {
       return;
     }
     const std::uint32_t index = call.owner_index;
-    const std::uint64_t lane = call.origin.lane;
     context_.calls.release(call);
-    if (part.bytes.starts_with("-ERR") && (index & kPlain) == 0) {
-      shorten(lane, index, false);
+    if (!part.failure && part.bytes.starts_with("-ERR") && (index & kPlain) == 0) {
+      shorten(index, false);
     }
     leave_if_over();
   }
@@ -123,7 +120,8 @@ class ShortLife final : public call::ReplySink {
   PoolContext context_;
   Way way_;
   std::vector<std::string> keys_;
-  Call* write_;  // Null once it is answered.
+  call::Origin origin_;  // Of the write.
+  Call* write_;          // Null once it is answered.
   call::ReplySink* sink_;
   std::size_t left_ = 0;  // Requests of its own that are not answered; one more while sending.
 };

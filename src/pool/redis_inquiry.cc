@@ -41,7 +41,8 @@ void RedisInquiry::on_data(std::string_view bytes) {
     scanned_bytes_ = 0;
     const bool is_greeting = greeted_ < greeting_.step_count;
     if (scan.state == resp::ReplyScanner::State::Bad ||
-        (is_greeting && !greeting_refusal(greeting_.steps.at(greeted_), reply).empty())) {
+        (is_greeting &&
+         greeting_refusal(greeting_.steps.at(greeted_), reply) != GreetingRefusal::None)) {
       finish({});
       return;
     }

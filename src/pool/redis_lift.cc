@@ -81,7 +81,7 @@ void RedisLift::start_upload(const PoolContext& context, Backend& lane, Call& ca
 
 Call& RedisLift::start() {
   Call& call = context_.calls.acquire_child(parent_, *this);
-  call_ = &call;
+  child_ = &call;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
   parent_.source = this;
@@ -135,23 +135,15 @@ void RedisLift::on_blocked(Call& /*call*/) {
   parent_.sink->on_blocked(parent_);
 }
 
-void RedisLift::resume(Call& /*call*/) {
-  call_->source->resume(*call_);
-}
-
-void RedisLift::discard(Call& /*call*/) {
-  call_->source->discard(*call_);
-}
-
 Flow RedisLift::on_body(Call& call, std::string_view bytes, bool is_last) {
   if (is_last) {
     call.body_sink = nullptr;
   }
-  return call_->body_sink->on_body(*call_, bytes, is_last);
+  return child_->body_sink->on_body(*child_, bytes, is_last);
 }
 
 void RedisLift::on_body_lost(Call& /*call*/) {
-  call_->body_sink->on_body_lost(*call_);
+  child_->body_sink->on_body_lost(*child_);
 }
 
 void RedisLift::resume_body(Call& /*call*/) {

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "call/call.h"
+#include "call/relay.h"
 #include "pool/backend.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
@@ -22,10 +23,7 @@
 
 namespace kvferry::pool {
 
-class RedisLift final : public call::ReplySink,
-                        public call::ReplySource,
-                        public call::BodySink,
-                        public call::BodySource {
+class RedisLift final : public call::Relay, public call::BodySink, public call::BodySource {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
@@ -54,8 +52,6 @@ class RedisLift final : public call::ReplySink,
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
-  void resume(call::Call& call) override;
-  void discard(call::Call& call) override;
   call::Flow on_body(call::Call& call, std::string_view bytes, bool is_last) override;
   void on_body_lost(call::Call& call) override;
   void resume_body(call::Call& call) override;
@@ -81,7 +77,6 @@ class RedisLift final : public call::ReplySink,
   PoolContext context_;
   Answerers answerers_;
   call::Call& parent_;
-  call::Call* call_ = nullptr;
   redis::ReplyLifter lifter_;
   std::string text_;
   bool is_lifting_ = false;

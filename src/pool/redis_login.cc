@@ -14,12 +14,6 @@ namespace {
 
 constexpr std::string_view kNotLoggedIn = "-NOAUTH Authentication required.\r\n";
 
-/// A server may let somebody in and refuse a database to him; that is no reason to go.
-bool is_refused_login(const Failure& failure) {
-  return failure.kind == FailureKind::Handshake && failure.detail == kCredentialsRejected &&
-         !failure.evidence.starts_with("-NOPERM");
-}
-
 }  // namespace
 
 RedisLogin::RedisLogin(RedisLogins& home, const PoolContext& context, std::string user,
@@ -74,7 +68,7 @@ bool RedisLogin::is_ready(Call& call) {
   }
   if (!home_->make_room()) {
     const std::string line = home_->full_line();
-    call::answer(call, line, ReplyCode::ServerError);
+    call::fail(call, line, call::not_sent(FailureKind::Overload));
     return false;
   }
   phase_ = Phase::Open;
@@ -99,7 +93,8 @@ void RedisLogin::resume(Call& call) {
                                       .code = ReplyCode::ServerError,
                                       .is_first = false,
                                       .is_last = true,
-                                      .is_broken = true});
+                                      .is_broken = true,
+                                      .failure = call::not_sent(FailureKind::Handshake)});
 }
 
 void RedisLogin::send(Call& call, const redis::Request& request) {
@@ -132,7 +127,8 @@ void RedisLogin::on_backend_down(const PoolOptions& pool, const ServerOptions& s
 
 void RedisLogin::on_backend_failure(const PoolOptions& pool, const ServerOptions& server,
                                     const Failure& failure) {
-  if (is_refused_login(failure) && phase_ != Phase::Over) {
+  // A user who only lacks the permission for a database stays logged in.
+  if (failure.refusal == GreetingRefusal::Credentials && phase_ != Phase::Over) {
     phase_ = Phase::Over;
     home_->on_refused();
   }

@@ -89,8 +89,7 @@ void RedisLogins::ask(const std::shared_ptr<RedisLogin>& login, Call& call,
   RedisPool& pool = login->pool();
   const std::uint32_t index = pool.first_up();
   if (index == kNoServer) {
-    call::answer(call, failure_line(base_->options, {}, Failure{.kind = FailureKind::Down}),
-                 ReplyCode::ServerError);
+    answer_no_backend(call, base_->options);
     return;
   }
   pool.backends()[index]->control_lane(resp::Version::Two).forward(call, bytes);

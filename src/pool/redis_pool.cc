@@ -46,6 +46,13 @@ bool asks_replicas(const redis::Command& command) {
          command.key_specs.empty();
 }
 
+/// Refuses a request that a Redis server would have accepted.
+void reject(Call& call, std::string_view text, const PoolOptions& options) {
+  call::fail(call, "-" + std::string(text) + redis_place(options, {}) + "\r\n",
+             call::not_sent(FailureKind::Rejected));
+}
+
+/// Answers with an error that a Redis server would give too. That is a reply, not a failure.
 void answer_error(Call& call, std::string_view text) {
   call::answer(call, "-" + std::string(text) + "\r\n", ReplyCode::ServerError);
 }
@@ -221,7 +228,7 @@ void RedisPool::send_keyless_script(Call& call, const Request& request) {
       return;
     }
     case KeylessScripts::Refuse:
-      answer_error(call, std::string(kKeylessError) + redis_place(options(), {}));
+      reject(call, kKeylessError, options());
       return;
   }
 }
@@ -326,7 +333,7 @@ void RedisPool::execute(Call& call, const Block& block) {
   } else if (index == kNoServer && gutter_.is_there()) {
     gutter_.execute(call, block);
   } else if (index == kNoServer) {
-    refuse_all_down(call);
+    answer_no_backend(call, options());
   } else {
     SpelledBlock spelled;
     Block run = block;
@@ -388,7 +395,7 @@ call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUs
     return nullptr;
   }
   if (index == kNoServer) {
-    refuse_all_down(call);
+    answer_no_backend(call, options());
     return nullptr;
   }
   RedisBackend& backend = *backends()[index];
@@ -461,24 +468,17 @@ void RedisPool::send_elsewhere(Call& call, const Request& request) {
   if (gutter_.is_there() && is_for_keys) {
     gutter_.send(call, request);
   } else {
-    refuse_all_down(call);
+    answer_no_backend(call, options());
   }
 }
 
-void RedisPool::refuse_all_down(Call& call) const {
-  const Failure failure{.kind = FailureKind::Down, .error = 0, .may_have_run = false};
-  call::answer(call, failure_line(options(), {}, failure), ReplyCode::ServerError);
-}
-
 void RedisPool::refuse_command(Call& call, const Request& request) const {
-  const std::string line = "-ERR kvferry: '" + std::string(request.command.name) +
-                           "' is refused by the proxy" + redis_place(options(), {}) + "\r\n";
-  call::answer(call, line, ReplyCode::ServerError);
+  reject(call, "ERR kvferry: '" + std::string(request.command.name) + "' is refused by the proxy",
+         options());
 }
 
 void RedisPool::refuse_large(Call& call) const {
-  answer_error(call, "ERR kvferry: an argument above 64 KiB stands before the keys are known" +
-                         redis_place(options(), {}));
+  reject(call, "ERR kvferry: an argument above 64 KiB stands before the keys are known", options());
 }
 
 }  // namespace kvferry::pool

@@ -129,7 +129,6 @@ class RedisPool final : public call::Target {
   void upload(Backend& lane, call::Call& call, const redis::Request& request);
   /// Of requests whose keys have no backend now.
   void send_elsewhere(call::Call& call, const redis::Request& request);
-  void refuse_all_down(call::Call& call) const;
   void refuse_command(call::Call& call, const redis::Request& request) const;
   void refuse_large(call::Call& call) const;
   bool has_one_shard() const { return backends().size() == 1; }

@@ -4,6 +4,7 @@
 
 #include "pool/backoff.h"
 #include "pool/failure_text.h"
+#include "pool/merge_failure.h"
 
 namespace kvferry::pool {
 
@@ -31,13 +32,15 @@ void RedisRandomKey::ask() {
   const auto count = static_cast<std::uint32_t>(kept_.list().size());
   if (count == 0) {  // A reload has left none.
     Call& parent = parent_;
-    const std::string line = failure_line(kept_.options(), {}, Failure{.kind = FailureKind::Down});
+    const Failure down{.kind = FailureKind::Down};
+    const std::string line = failure_line(kept_.options(), {}, down);
+    const call::Failure failure{.kind = down.kind, .may_have_run = may_have_run_};
     delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
-    call::answer(parent, line, ReplyCode::ServerError);
+    call::fail(parent, line, failure);
     return;
   }
   Call& call = context_.calls.acquire_child(parent_, *this);
-  call_ = &call;
+  child_ = &call;
   call.redis_command = parent_.redis_command;
   parent_.source = this;
   --left_;
@@ -48,9 +51,11 @@ void RedisRandomKey::ask() {
 Flow RedisRandomKey::on_reply(Call& call, const ReplyPart& part) {
   const bool is_error = part.is_first && memcache::is_error(part.code);
   const bool is_none = part.is_first && (is_error || part.code == ReplyCode::NotFound);
+  may_have_run_ = may_have_run_ || part_may_have_run(part.failure);
   if (is_none && part.is_last) {
     if (is_error && error_.empty()) {
       error_ = part.bytes;
+      error_kind_ = part.failure.kind;
     }
     if (left_ != 0) {
       context_.calls.release(call);
@@ -64,6 +69,8 @@ Flow RedisRandomKey::on_reply(Call& call, const ReplyPart& part) {
   if (!error.empty()) {
     passed.bytes = error;
     passed.code = ReplyCode::ServerError;
+    passed.failure = {.kind = error_kind_,
+                      .may_have_run = error_kind_ != FailureKind::None && may_have_run_};
   }
   if (part.is_last) {
     context_.calls.release(call);
@@ -74,14 +81,6 @@ Flow RedisRandomKey::on_reply(Call& call, const ReplyPart& part) {
 
 void RedisRandomKey::on_blocked(Call& /*call*/) {
   parent_.sink->on_blocked(parent_);
-}
-
-void RedisRandomKey::resume(Call& /*call*/) {
-  call_->source->resume(*call_);
-}
-
-void RedisRandomKey::discard(Call& /*call*/) {
-  call_->source->discard(*call_);
 }
 
 }  // namespace kvferry::pool

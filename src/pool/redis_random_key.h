@@ -10,6 +10,7 @@
 #include <string>
 
 #include "call/call.h"
+#include "call/relay.h"
 #include "net/loop.h"
 #include "pool/kept_backends.h"
 #include "pool/redis_backend.h"
@@ -17,7 +18,7 @@
 
 namespace kvferry::pool {
 
-class RedisRandomKey final : public call::ReplySink, public call::ReplySource {
+class RedisRandomKey final : public call::Relay {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
@@ -27,8 +28,6 @@ class RedisRandomKey final : public call::ReplySink, public call::ReplySource {
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
-  void resume(call::Call& call) override;
-  void discard(call::Call& call) override;
 
  private:
   RedisRandomKey(const PoolContext& context, const Kept& kept, call::Call& parent,
@@ -47,8 +46,9 @@ class RedisRandomKey final : public call::ReplySink, public call::ReplySource {
   PoolContext context_;
   const Kept& kept_;
   call::Call& parent_;
-  call::Call* call_ = nullptr;
-  std::string error_;  // The first one.
+  std::string error_;                                       // The first one.
+  call::FailureKind error_kind_ = call::FailureKind::None;  // Of error_.
+  bool may_have_run_ = false;                               // A backend may have run the command.
   resp::Version version_;
   std::uint32_t database_;
   std::uint32_t first_;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "pool/failure_text.h"
+#include "pool/merge_failure.h"
 #include "pool/merge_text.h"
 #include "protocol/resp/array_walker.h"
 #include "protocol/resp/request_writer.h"
@@ -96,7 +97,7 @@ void RedisScan::send(std::uint32_t backend, const Request& request) {
   std::string bytes;
   resp::append_request(words, bytes);
   Call& call = context_.calls.acquire_child(parent_, *this);
-  call_ = &call;
+  child_ = &call;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
   kept_.list()[backend]->lane(request.version, request.database).forward(call, bytes);
@@ -149,8 +150,11 @@ Flow RedisScan::on_reply(Call& call, const ReplyPart& part) {
       return Flow::Continue;
     }
     first = bad_part_line(kept_.options());
-    passed = ReplyPart{
-        .bytes = first, .code = ReplyCode::ServerError, .is_first = true, .is_last = true};
+    passed = ReplyPart{.bytes = first,
+                       .code = ReplyCode::ServerError,
+                       .is_first = true,
+                       .is_last = true,
+                       .failure = kBadPart};
   }
   if (part.is_last) {
     context_.calls.release(call);
@@ -161,14 +165,6 @@ Flow RedisScan::on_reply(Call& call, const ReplyPart& part) {
 
 void RedisScan::on_blocked(Call& /*call*/) {
   parent_.sink->on_blocked(parent_);
-}
-
-void RedisScan::resume(Call& /*call*/) {
-  call_->source->resume(*call_);
-}
-
-void RedisScan::discard(Call& /*call*/) {
-  call_->source->discard(*call_);
 }
 
 }  // namespace kvferry::pool

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "call/call.h"
+#include "call/relay.h"
 #include "pool/kept_backends.h"
 #include "pool/redis_backend.h"
 #include "pool/redis_shared.h"
@@ -22,7 +23,7 @@
 
 namespace kvferry::pool {
 
-class RedisScan final : public call::ReplySink, public call::ReplySource {
+class RedisScan final : public call::Relay {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
@@ -32,8 +33,6 @@ class RedisScan final : public call::ReplySink, public call::ReplySource {
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
-  void resume(call::Call& call) override;
-  void discard(call::Call& call) override;
 
  private:
   RedisScan(const PoolContext& context, const Kept& kept, RedisShared& shared, call::Call& parent,
@@ -51,7 +50,6 @@ class RedisScan final : public call::ReplySink, public call::ReplySource {
   RedisShared& shared_;
   call::Call& parent_;
   ScanPosition position_;  // Of the shard that is asked.
-  call::Call* call_ = nullptr;
   /// The reply is none of SCAN: its parts are dropped, an error takes its place.
   bool is_bad_ = false;
 };

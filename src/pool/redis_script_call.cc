@@ -33,7 +33,7 @@ void RedisScriptCall::ask(Link& link, const Body& body) {
   write(request_);
   lane_.stats().bytes_sent.add(bytes);
   Call& call = home_.context_.calls.acquire_child(parent_, *this);
-  call_ = &call;
+  child_ = &call;
   link_ = &link;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
@@ -76,7 +76,7 @@ Flow RedisScriptCall::on_reply(Call& call, const ReplyPart& part) {
   }
   unlink();
   home_.context_.calls.release(call);
-  call_ = nullptr;
+  child_ = nullptr;
   has_load_ = false;
   const bool is_missing = part.is_first && part.bytes.starts_with(kNoScriptWord);
   if (is_missing) {
@@ -102,14 +102,6 @@ Flow RedisScriptCall::pass_on(const ReplyPart& part) {
 
 void RedisScriptCall::on_blocked(Call& /*call*/) {
   parent_.sink->on_blocked(parent_);
-}
-
-void RedisScriptCall::resume(Call& /*call*/) {
-  call_->source->resume(*call_);
-}
-
-void RedisScriptCall::discard(Call& /*call*/) {
-  call_->source->discard(*call_);
 }
 
 void RedisScriptCall::leave() {

@@ -15,6 +15,7 @@
 
 #include "base/intrusive_list.h"
 #include "call/call.h"
+#include "call/relay.h"
 #include "pool/redis_backend.h"
 #include "pool/redis_scripts.h"
 #include "pool/room.h"
@@ -22,9 +23,7 @@
 
 namespace kvferry::pool {
 
-class RedisScriptCall final : public call::ReplySink,
-                              public call::ReplySource,
-                              public base::ListHook<ScriptCallTag> {
+class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCallTag> {
  public:
   using Body = std::shared_ptr<const std::string>;
 
@@ -59,8 +58,6 @@ class RedisScriptCall final : public call::ReplySink,
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
-  void resume(call::Call& call) override;
-  void discard(call::Call& call) override;
 
  private:
   call::Flow pass_on(const call::ReplyPart& part);
@@ -70,8 +67,7 @@ class RedisScriptCall final : public call::ReplySink,
   RedisBackend& backend_;
   Backend& lane_;
   call::Call& parent_;
-  call::Call* call_ = nullptr;  // Null while it waits.
-  Link* link_ = nullptr;        // The last one that it was written to.
+  Link* link_ = nullptr;  // The last one that it was written to.
   ScriptDigest digest_;
   std::string_view request_;
   Room room_;

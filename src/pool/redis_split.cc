@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 #include <sys/uio.h>
 #include <utility>
 #include <vector>
 
+#include "pool/merge_failure.h"
 #include "pool/merge_text.h"
 #include "pool/redis_merge.h"
 #include "pool/redis_splits.h"
@@ -60,11 +62,15 @@ Flow RedisSplit::on_reply(Call& call, const ReplyPart& reply) {
 
 void RedisSplit::take(Part& part, const ReplyPart& reply) {
   if (reply.is_broken) {
-    fail(part, lost_part_line(options()));
+    fail(part, lost_part_line(options()), kLostPart);
     return;
   }
   if (reply.is_first && memcache::is_error(reply.code)) {
-    fail(part, reply.is_last ? reply.bytes : bad_part_line(options()));
+    if (reply.is_last) {
+      fail(part, reply.bytes, reply.failure);
+    } else {
+      fail_as_bad(part);
+    }
     return;
   }
   switch (merge_) {
@@ -75,13 +81,13 @@ void RedisSplit::take(Part& part, const ReplyPart& reply) {
     case Merge::Minimum:
       if (!read_number_reply(reply.bytes, part.number) || part.number < 0 ||
           part.number > kPartNumberMax) {
-        fail(part, bad_part_line(options()));
+        fail_as_bad(part);
       }
       return;
     default:
       part.number = part.key_count;
       if (reply.code != ReplyCode::Ok) {
-        fail(part, bad_part_line(options()));
+        fail_as_bad(part);
       }
       return;
   }
@@ -91,7 +97,7 @@ void RedisSplit::take_elements(Part& part, const ReplyPart& reply) {
   if (!reply.is_first || !reply.is_last) {
     keep(part, reply.bytes);
     if (reply.is_last && !is_refused() && !measure_kept(part)) {
-      fail(part, bad_part_line(options()));
+      fail_as_bad(part);
     }
     return;
   }
@@ -99,7 +105,7 @@ void RedisSplit::take_elements(Part& part, const ReplyPart& reply) {
   std::uint32_t key = part.first_key;
   std::size_t head_bytes = 0;
   if (!measure(reply.bytes, walker, key, head_bytes) || !walker.is_over() || key != kNone) {
-    fail(part, bad_part_line(options()));
+    fail_as_bad(part);
     return;
   }
   keep(part, reply.bytes.substr(head_bytes));
@@ -156,10 +162,15 @@ void RedisSplit::keep(Part& part, std::string_view bytes) {
   part.bytes.append(blocks(), bytes);
 }
 
-void RedisSplit::fail(Part& part, std::string_view error) {
+void RedisSplit::fail(Part& part, std::string_view error, call::Failure failure) {
   part.is_failed = true;
+  part.failure = failure;
   part.bytes.clear();
   part.error = error;
+}
+
+void RedisSplit::fail_as_bad(Part& part) {
+  fail(part, bad_part_line(options()), kBadPart);
 }
 
 void RedisSplit::finish_part(Part& part) {
@@ -176,7 +187,7 @@ const RedisSplit::Part* RedisSplit::first_failed() const {
 
 void RedisSplit::finish_all() {
   if (is_refused()) {
-    finish(merge_refusal_line(options(), refusal_), ReplyCode::ServerError);
+    finish(merge_refusal_line(options(), refusal_), ReplyCode::ServerError, kMergeTooLarge);
   } else if (is_keyed()) {
     finish_elements();
   } else {
@@ -213,7 +224,7 @@ void RedisSplit::finish_numbers() {
   // OK, or 1, may not be said of what did not happen.
   const bool may_hide = on_partial_ == OnPartial::Null && merge_ == Merge::Sum;
   if (failed != nullptr && !may_hide) {
-    finish(partial_error(*failed, sum), ReplyCode::ServerError);
+    finish_failed(partial_error(*failed, sum), partial_kind(failed->failure));
     return;
   }
   if (failed != nullptr) {
@@ -230,7 +241,7 @@ void RedisSplit::finish_numbers() {
 void RedisSplit::finish_elements() {
   const Part* failed = first_failed();
   if (failed != nullptr && on_partial_ == OnPartial::Error) {
-    finish(part_failure(options(), failed->error), ReplyCode::ServerError);
+    finish_failed(part_failure(options(), failed->error), failed->failure.kind);
     return;
   }
   if (failed != nullptr && on_partial_ == OnPartial::Null) {
@@ -322,9 +333,17 @@ void RedisSplit::pass(std::string_view bytes) {
   is_parent_paused_ = flow == Flow::Pause;
 }
 
-void RedisSplit::finish(std::string_view bytes, ReplyCode code) {
-  parent_.sink->on_reply(
-      parent_, ReplyPart{.bytes = bytes, .code = code, .is_first = !has_passed_, .is_last = true});
+void RedisSplit::finish_failed(std::string_view error, call::FailureKind kind) {
+  finish(error, ReplyCode::ServerError,
+         merged_failure(kind, std::span(parts_, part_count_), &Part::failure));
+}
+
+void RedisSplit::finish(std::string_view bytes, ReplyCode code, call::Failure failure) {
+  parent_.sink->on_reply(parent_, ReplyPart{.bytes = bytes,
+                                            .code = code,
+                                            .is_first = !has_passed_,
+                                            .is_last = true,
+                                            .failure = failure});
   home_.release(*this);
 }
 

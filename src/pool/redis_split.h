@@ -66,6 +66,7 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
     std::uint32_t shard = 0;  // The place of its backend.
     std::int64_t number = 0;
     bool is_failed = false;
+    call::Failure failure{};  // None if the part failed with an error of its backend.
   };
 
   bool is_keyed() const { return merge_ == redis::Merge::KeyedArray; }
@@ -77,7 +78,8 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
                std::size_t& head_bytes);
   bool measure_kept(Part& part);
   void keep(Part& part, std::string_view bytes);
-  void fail(Part& part, std::string_view error);
+  void fail(Part& part, std::string_view error, call::Failure failure);
+  void fail_as_bad(Part& part);
   void finish_part(Part& part);
   /// All parts are there. This object is gone when it returns, or waits for its parent.
   void finish_all();
@@ -90,7 +92,8 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   void pass_on();
   void pass_element(Key& key);
   void pass(std::string_view bytes);
-  void finish(std::string_view bytes, memcache::ReplyCode code);
+  void finish(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
+  void finish_failed(std::string_view error, call::FailureKind kind);
   const Part* first_failed() const;
   std::string partial_error(const Part& first_failed, std::int64_t counted) const;
   base::BlockPool& blocks() const;

@@ -20,7 +20,7 @@ void RedisUpload::start(const PoolContext& context, Backend& lane, Call& parent,
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
   auto* const upload = new RedisUpload(context, parent, std::move(request));
   Call& call = context.calls.acquire_child(parent, *upload);
-  upload->call_ = &call;
+  upload->child_ = &call;
   call.body_source = upload;
   call.command = parent.command;
   call.redis_command = parent.redis_command;
@@ -34,10 +34,10 @@ void RedisUpload::start(const PoolContext& context, Backend& lane, Call& parent,
 }
 
 void RedisUpload::feed() {
-  while (call_->body_sink != nullptr && !call_->body_waits) {
+  while (child_->body_sink != nullptr && !child_->body_waits) {
     const std::string_view piece = rest_.front();
     const bool is_last = piece.size() == rest_.size();
-    const Flow flow = call_->body_sink->on_body(*call_, piece, is_last);
+    const Flow flow = child_->body_sink->on_body(*child_, piece, is_last);
     rest_.consume(piece.size());
     if (is_last || flow == Flow::Pause) {
       return;
@@ -64,14 +64,6 @@ Flow RedisUpload::on_reply(Call& call, const ReplyPart& part) {
 
 void RedisUpload::on_blocked(Call& /*call*/) {
   parent_.sink->on_blocked(parent_);
-}
-
-void RedisUpload::resume(Call& /*call*/) {
-  call_->source->resume(*call_);
-}
-
-void RedisUpload::discard(Call& /*call*/) {
-  call_->source->discard(*call_);
 }
 
 }  // namespace kvferry::pool

@@ -12,6 +12,7 @@
 
 #include "base/byte_chain.h"
 #include "call/call.h"
+#include "call/relay.h"
 #include "net/loop.h"
 #include "pool/backend.h"
 #include "pool/pool_context.h"
@@ -19,9 +20,7 @@
 
 namespace kvferry::pool {
 
-class RedisUpload final : public call::ReplySink,
-                          public call::ReplySource,
-                          public call::BodySource {
+class RedisUpload final : public call::Relay, public call::BodySource {
  public:
   /// Sends `request`, which is that of `parent`, over an exclusive link of `lane`.
   static void start(const PoolContext& context, Backend& lane, call::Call& parent,
@@ -29,8 +28,6 @@ class RedisUpload final : public call::ReplySink,
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
-  void resume(call::Call& call) override;
-  void discard(call::Call& call) override;
   void resume_body(call::Call& call) override;
   void discard_body(call::Call& call) override;
 
@@ -41,7 +38,6 @@ class RedisUpload final : public call::ReplySink,
 
   PoolContext context_;
   call::Call& parent_;
-  call::Call* call_ = nullptr;
   base::ByteChain rest_;  // What was not passed on.
   net::Task feed_task_;
 };

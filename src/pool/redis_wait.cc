@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "call/target.h"
+#include "pool/merge_failure.h"
 #include "pool/merge_text.h"
 #include "pool/redis_merge.h"
 #include "protocol/redis_commands/command_table.h"
@@ -79,6 +80,7 @@ void RedisWait::send(Call& call, const Request& request) {
   const Request first = request_of(ping, kPingWords, request, ping_bytes);
   const Request second = request_of(request.command, words, request, wait_bytes);
   replies_.resize(pins_.size());
+  failures_.resize(pins_.size());
   left_ = 2 * pins_.size() + 1;
   for (std::size_t i = 0; i < pins_.size(); ++i) {
     ask(i, first, true);
@@ -97,6 +99,7 @@ void RedisWait::ask(std::size_t index, const Request& request, bool is_ping) {
 Flow RedisWait::on_reply(Call& call, const ReplyPart& part) {
   if (call.owner_index != kPingTag) {
     std::string& reply = replies_[call.owner_index];
+    failures_[call.owner_index] = part.is_broken ? kLostPart : part.failure;
     if (part.is_broken) {
       reply = lost_part_line(kept_.options());
     } else {
@@ -117,12 +120,20 @@ void RedisWait::end_one() {
   }
   Call& parent = *std::exchange(parent_, nullptr);
   std::string reply;
+  call::Failure failure;
   const auto failed =
       std::ranges::find_if(replies_, [](const std::string& each) { return is_error_reply(each); });
   if (failed != replies_.end()) {
     reply = *failed;
+    const auto index = static_cast<std::size_t>(failed - replies_.begin());
+    failure = merged_failure(failures_[index].kind, failures_);
   } else if (!merge_replies(redis::Merge::Minimum, replies_, reply)) {
     reply = bad_part_line(kept_.options());
+    failure = kBadPart;
+  }
+  if (failure) {
+    call::fail(parent, reply, failure);
+    return;
   }
   const memcache::ReplyCode code =
       reply.size() < 2 ? memcache::ReplyCode::Other : call::redis_reply_code(reply[0], reply[1]);
@@ -130,8 +141,8 @@ void RedisWait::end_one() {
 }
 
 void RedisWait::execute(Call& call, const redis::Block& /*block*/) {
-  call::answer(call, "-ERR kvferry: no transaction runs here\r\n",
-               memcache::ReplyCode::ServerError);
+  call::fail(call, "-ERR kvferry: no transaction runs here\r\n",
+             call::not_sent(FailureKind::Rejected));
 }
 
 void RedisWait::unblock(Call& asker, call::Unblocking /*how*/) {

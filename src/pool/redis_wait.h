@@ -54,7 +54,8 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
   PoolContext context_;
   const Kept& kept_;
   std::vector<call::RedisPinPtr> pins_;
-  std::vector<std::string> replies_;  // In the order of pins_.
+  std::vector<std::string> replies_;     // In the order of pins_.
+  std::vector<call::Failure> failures_;  // Beside replies_.
   call::Call* parent_ = nullptr;
   std::size_t left_ = 0;  // Answers that have not come.
 };

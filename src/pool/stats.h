@@ -3,28 +3,19 @@
 
 #include <array>
 #include <cstddef>
-#include <cstdint>
 #include <string_view>
 
 #include "base/counter.h"
 #include "base/histogram.h"
+#include "call/failure.h"
 
 namespace kvferry::pool {
 
-/// Why calls to a backend failed.
-enum class FailureKind : std::uint8_t {
-  Unresolved,      // Its name has no address (yet).
-  ConnectRefused,  // connect() failed.
-  ConnectTimeout,  // connect() took longer than connect_timeout.
-  Timeout,         // No reply within `timeout`.
-  Closed,          // The connection was closed or reset with calls outstanding.
-  BadReply,        // The backend sent what is not a reply to the request.
-  Overload,        // A limit of the queue to it was reached.
-  Down,            // Refused at once: in back-off after a failure.
-  Draining,        // Removed by a reload, and its time is over.
-  Handshake,       // A Redis server refused AUTH, SELECT or HELLO on a fresh connection.
-};
+using call::FailureKind;
+
+/// How many kinds of failure a backend counts.
 inline constexpr std::size_t kFailureKinds = static_cast<std::size_t>(FailureKind::Handshake) + 1;
+static_assert(FailureKind{} == FailureKind::Unresolved);
 
 /// The word used in metrics and logs.
 std::string_view failure_name(FailureKind kind) noexcept;

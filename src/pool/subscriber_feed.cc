@@ -188,7 +188,7 @@ void SubscriberFeed::fail(const Failure& failure) {
   const bool is_at_once = was_proven || failure.kind == FailureKind::Draining;
   const base::Millis wait =
       is_at_once ? base::Millis(0) : backoff_.on_failure(next_random(random_state_));
-  const bool is_locked_out = failure.detail == kCredentialsRejected;
+  const bool is_locked_out = is_lockout(failure.refusal);
   loop_.timers().arm(timer_,
                      loop_.now() + (is_locked_out ? std::max(wait, kCredentialsRetryMin) : wait));
   if (failure.kind != FailureKind::Draining) {
@@ -292,9 +292,9 @@ std::size_t SubscriberFeed::take_greeting_reply(std::string_view bytes) {
   if (end == std::string_view::npos && bytes.size() < kGreetingLineBytesMax) {
     return 0;
   }
-  const std::string_view refusal = greeting_refusal(greeting_.steps[greeted_], bytes);
-  if (end == std::string_view::npos || !refusal.empty()) {
-    fail(Failure{.kind = FailureKind::Handshake, .evidence = bytes, .detail = refusal});
+  const GreetingRefusal refusal = greeting_refusal(greeting_.steps[greeted_], bytes);
+  if (end == std::string_view::npos || refusal != GreetingRefusal::None) {
+    fail(handshake_failure(refusal, bytes));
     return bytes.size();
   }
   if (++greeted_ == greeting_.step_count) {

@@ -36,27 +36,32 @@ TEST(Greeting, RefusalsAreAFixedList) {
   } table[] = {
       {Step::Auth, "+OK\r\n", ""},
       {Step::Auth, "-WRONGPASS invalid username-password pair or user is disabled.\r\n",
-       kCredentialsRejected},
-      {Step::Auth, "-ERR Client sent AUTH, but no password is set\r\n", kCredentialsRejected},
+       "credentials rejected"},
+      {Step::Auth, "-ERR Client sent AUTH, but no password is set\r\n", "credentials rejected"},
       {Step::Auth, "-ERR max number of clients reached\r\n", "connection rejected"},
       {Step::Select, "-DENIED Redis is running in protected mode\r\n", "connection rejected"},
       {Step::Hello, "%7\r\n", ""},
       {Step::Hello, "-ERR unknown command `HELLO`, with args beginning with: `3`, \r\n", ""},
       {Step::Hello, "-NOPROTO unsupported protocol version\r\n", ""},
       {Step::Hello, "-ERR oops\r\n", "protocol version rejected"},
-      {Step::Hello, "-NOAUTH HELLO must be called ...\r\n", kCredentialsRejected},
+      {Step::Hello, "-NOAUTH HELLO must be called ...\r\n", "credentials rejected"},
       {Step::Select, "+OK\r\n", ""},
       {Step::Select, "-ERR DB index is out of range\r\n", "database rejected"},
-      {Step::Select, "-NOAUTH Authentication required.\r\n", kCredentialsRejected},
+      {Step::Select, "-NOAUTH Authentication required.\r\n", "credentials rejected"},
       {Step::Ping, "+PONG\r\n", ""},
-      {Step::Ping, "-LOADING Redis is loading the dataset in memory\r\n", kNotReady},
-      {Step::Ping, "-MASTERDOWN Link with MASTER is down\r\n", kNotReady},
+      {Step::Ping, "-LOADING Redis is loading the dataset in memory\r\n", "not ready"},
+      {Step::Ping, "-MASTERDOWN Link with MASTER is down\r\n", "not ready"},
       {Step::Ping, "-NOPERM this user has no permissions to run the 'ping' command\r\n", ""},
       {Step::Ping, "-ERR max number of clients reached\r\n", "connection rejected"},
   };
   for (const auto& row : table) {
-    EXPECT_EQ(greeting_refusal(row.step, row.line), row.refusal) << row.line;
+    EXPECT_EQ(refusal_text(greeting_refusal(row.step, row.line)), row.refusal) << row.line;
   }
+}
+
+TEST(Greeting, TellsAMissingPermissionFromWrongCredentials) {
+  EXPECT_EQ(greeting_refusal(Step::Select, "-NOPERM no select\r\n"), GreetingRefusal::Permission);
+  EXPECT_EQ(greeting_refusal(Step::Auth, "-WRONGPASS no\r\n"), GreetingRefusal::Credentials);
 }
 
 }  // namespace

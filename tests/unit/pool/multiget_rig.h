@@ -31,7 +31,12 @@ class MultiGetRig : public PlacedRig {
     for (const std::string& text : keys) {
       line += " " + text;
     }
-    return sink_.send(*pool_, line + "\r\n");
+    line += "\r\n";
+    const auto parsed = memcache::RequestParser(memcache::ParserLimits{}).parse(line);
+    KVF_CHECK(parsed.is_done());
+    test::Outcome& outcome = tap_.watch(sink_.make(parsed.value().command));
+    pool_->send(*outcome.call, parsed.value());
+    return outcome;
   }
   std::unique_ptr<Pool> pool_;
 };

@@ -1,0 +1,43 @@
+// The typed failure of a reply that is merged from the replies of several backends.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <algorithm>
+#include <functional>
+
+#include "call/failure.h"
+
+namespace kvferry::pool {
+
+/// A part's reply was cut off.
+inline constexpr call::Failure kLostPart = call::outcome_unknown(call::FailureKind::Closed);
+/// A part's reply does not fit the command.
+inline constexpr call::Failure kBadPart = call::outcome_unknown(call::FailureKind::BadReply);
+/// The parts' replies are too large to keep.
+inline constexpr call::Failure kMergeTooLarge = call::outcome_unknown(call::FailureKind::Overload);
+
+/// Whether a backend may have run the part that has `failure`. A part without one was answered or
+/// is still in flight.
+constexpr bool part_may_have_run(call::Failure failure) noexcept {
+  return !failure || failure.may_have_run;
+}
+
+/// Returns the failure of a merged reply that reports an error of `kind`, or no failure if that
+/// error is a backend's own. The request may have run if any of its `parts` may have.
+template <typename Parts, typename FailureOf = std::identity>
+call::Failure merged_failure(call::FailureKind kind, const Parts& parts,
+                             FailureOf failure_of = {}) {
+  if (kind == call::FailureKind::None) {
+    return {};
+  }
+  return {.kind = kind, .may_have_run = std::ranges::any_of(parts, part_may_have_run, failure_of)};
+}
+
+/// Returns the kind of a PARTIAL error whose first failed part has `first`. That error is always
+/// kvferry's, even when it quotes an error of a backend.
+constexpr call::FailureKind partial_kind(call::Failure first) noexcept {
+  return first ? first.kind : call::FailureKind::Rejected;
+}
+
+}  // namespace kvferry::pool
