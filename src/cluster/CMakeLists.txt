@@ -86,7 +86,7 @@ kvferry_library(cluster
     request_plan.h
     ring_view.h
     unanimity.h
-  DEPS base ring pool memcache resp redis_commands
+  DEPS base call ring pool memcache resp redis_commands
   TESTS
     decision_test.cc
     memcache_plan_test.cc

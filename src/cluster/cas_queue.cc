@@ -86,7 +86,8 @@ class CasQueue::Line final : public call::ReplySink {
     }
     route::RouteRequest set;
     if (!set.assign(line + "\r\n", entry.request.value_with_end())) {
-      call::answer(*entry.parent, memcache_error(kNoQuorumText), memcache::ReplyCode::ServerError);
+      call::fail(*entry.parent, memcache_error(kNoQuorumText),
+                 call::outcome_unknown(call::FailureKind::Rejected));
       return;
     }
     entry.replicas.front().has_stored = true;

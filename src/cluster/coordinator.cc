@@ -29,10 +29,6 @@ constexpr std::string_view kCasLine =
 /// Listeners in front of a ring gather requests whole, so no client should ever see this.
 constexpr std::string_view kStreamedError = "ERR kvferry: a ring takes only whole requests";
 
-void answer_ring_error(Call& call, std::string_view text) {
-  call::answer(call, redis_error(text), memcache::ReplyCode::ServerError);
-}
-
 /// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
 bool is_divisible(const Request& request) {
   return request.command.routing == Routing::SplitKeys && request.command.key_step > 0 &&
@@ -98,7 +94,7 @@ Coordinator::~Coordinator() {
 
 void Coordinator::send(Call& call, const Request& request, const LevelOverride& wanted) {
   if (!request.is_complete()) [[unlikely]] {
-    route::answer_redis_error(call, kStreamedError);
+    reject_redis(call, kStreamedError);
   } else if (pop_queue_.must_hold(call)) [[unlikely]] {
     pop_queue_.hold(call, request, wanted);
   } else {
@@ -153,7 +149,7 @@ RequestPlan Coordinator::plan(const Request& request, const Site& site,
 void Coordinator::send_home(Call& call, const Request& request) {
   const Failure failure = nodes_.failures(false)[view_.self()];
   if (failure != Failure::None) {
-    answer_ring_error(call, text_of(failure));
+    call::fail(call, redis_error(text_of(failure)), call::not_sent(to_call_failure(failure).kind));
     return;
   }
   nodes_.target(view_.self(), false).send(call, request);
@@ -181,7 +177,7 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
   } else if (std::ranges::all_of(sites_, has_same_copies)) {
     send_together(call, request, wanted);
   } else if (request.command.key_rule == redis::KeyRule::Script) {
-    answer_ring_error(call, kApartScriptText);
+    call::fail(call, redis_error(kApartScriptText), call::not_sent(call::FailureKind::Rejected));
   } else {
     route::answer_redis_error(call, route::kApartError);
   }
@@ -229,7 +225,7 @@ void Coordinator::send_to_site(Site site, Call& call, const Request& request,
 void Coordinator::send_nondeterministic(Call& call, const Request& request,
                                         const Quorum::Terms& terms) {
   if (const std::string_view refusal = divergence_refusal(request); !refusal.empty()) {
-    route::answer_redis_error(call, refusal);
+    reject_redis(call, refusal);
   } else if (request.command.name == "spop") {
     pop_queue_.pop(call, request, terms, replicas_);
   } else {
@@ -248,7 +244,7 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
     return;
   }
   if (request.command != memcache::Command::Cas && counts_on_cas(request)) {
-    call::answer(call, kCasLine, memcache::ReplyCode::ServerError);
+    call::fail(call, kCasLine, call::not_sent(call::FailureKind::Rejected));
     return;
   }
   // Both forms of a key name one item.
@@ -262,7 +258,7 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
   if (cas_queue_.wants(request)) [[unlikely]] {
     cas_queue_.send(call, request, terms, replicas_);
   } else if (is_alone) {
-    nodes_.memcache_target(replicas_.front().node, false).send(call, request);
+    nodes_.target(replicas_.front().node, false).send(call, request);
   } else {
     take_ring_call().start(call, request, terms, replicas_);
   }

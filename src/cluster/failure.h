@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "call/call.h"
+
 namespace kvferry::cluster {
 
 enum class Failure : std::uint8_t {
@@ -41,8 +43,29 @@ inline constexpr std::string_view kApartScriptText =
 std::string redis_error(std::string_view text);
 std::string memcache_error(std::string_view text);
 
-/// Whether `reply`, an error, is the word of a node of the ring about itself or others,
-/// and not that of its store.
-bool is_word_of_ring(std::string_view reply) noexcept;
+/// Returns `failure` in the vocabulary of calls. None, a quorum that was not reached, is Rejected.
+call::Failure to_call_failure(Failure failure) noexcept;
+
+/// Returns what the `failure` of a call to a peer means for the quorum.
+Failure peer_failure_of(call::Failure failure) noexcept;
+
+/// Whether the `failure` of a call to this node's store means that the store is unavailable. A
+/// Redis pool's other failures have error codes that clients act on, such as OVERLOAD, so the ring
+/// passes them on like errors of the store.
+bool is_store_outage(call::Failure failure, bool is_redis) noexcept;
+
+/// Answers `call` with the ring's error `text`, because no store has replied.
+call::Flow fail_call(call::Call& call, std::string_view text, call::Failure failure, bool is_redis);
+/// The same with the usual text and kind of `failure`.
+inline void fail_call(call::Call& call, Failure failure, bool is_redis) {
+  fail_call(call, text_of(failure), to_call_failure(failure), is_redis);
+}
+
+/// Refuses a Redis request that the ring cannot serve. `text` begins with the error code.
+void reject_redis(call::Call& call, std::string_view text);
+
+/// Whether `reply`, as a peer sent it, is an error of that node and not of its store. The peer
+/// protocol has only the text to say so. PeerLink reads it once and sets the typed failure.
+bool is_error_of_node(std::string_view reply) noexcept;
 
 }  // namespace kvferry::cluster

@@ -8,7 +8,6 @@
 #include "pool/backoff.h"
 #include "pool/redis_lift.h"
 #include "protocol/redis_commands/request.h"
-#include "route/redis_answers.h"
 
 namespace kvferry::cluster {
 
@@ -70,10 +69,6 @@ call::Target& LocalNode::Council::target(std::uint32_t node, bool is_forward) {
   return node == part_.self ? store_ : peer(node).target(is_forward);
 }
 
-call::Target& LocalNode::Council::memcache_target(std::uint32_t node, bool is_forward) {
-  return node == part_.self ? store_ : peer(node).memcache_target(is_forward);
-}
-
 void LocalNode::Council::on_decided(const Decision& decision) {
   if (!decision.quorum.missed().empty()) [[unlikely]] {
     node_.missed_.add(decision, *part_.ring);
@@ -112,10 +107,9 @@ bool LocalNode::take_level(call::Call& call, const redis::Request& request) {
   }
   const auto level = request.args.size() == 2 ? find_consistency(request.args[1]) : std::nullopt;
   if (!level) {
-    call::answer(call,
-                 "-ERR kvferry: the level must be one of DC_ONE, DC_QUORUM, DC_SAFE_QUORUM, "
-                 "DC_EACH_SAFE_QUORUM\r\n",
-                 memcache::ReplyCode::ServerError);
+    reject_redis(call,
+                 "ERR kvferry: the level must be one of DC_ONE, DC_QUORUM, DC_SAFE_QUORUM, "
+                 "DC_EACH_SAFE_QUORUM");
     return true;
   }
   client_levels_.set(request.client_id, *level);
@@ -129,14 +123,13 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
   }
   // Clients of scripts may select others; nodes cannot tell each other of that.
   if (request.database != 0) [[unlikely]] {
-    call::answer(call, "-ERR kvferry: a ring has database 0 alone\r\n",
-                 memcache::ReplyCode::ServerError);
+    reject_redis(call, "ERR kvferry: a ring has database 0 alone");
     return;
   }
   const NodeConfig& config = eras_.back()->plan->config;
   if (config.has_c_nodes && planner_.plan(request, {}).reach != RequestPlan::Reach::OwnStore) {
     if (const auto refusal = c_node_refusal(request, config.buffer_bytes); !refusal.empty()) {
-      route::answer_redis_error(call, refusal);
+      reject_redis(call, refusal);
       return;
     }
   }
@@ -154,7 +147,7 @@ void LocalNode::send(call::Call& call, const memcache::Request& request,
                      const LevelOverride& wanted) {
   if (eras_.back()->plan->config.has_c_nodes && request.key_count != 0) {
     if (const auto refusal = c_node_refusal(request); !refusal.empty()) {
-      call::answer(call, refusal, memcache::ReplyCode::ServerError);
+      call::fail(call, refusal, call::not_sent(call::FailureKind::Rejected));
       return;
     }
   }
@@ -165,12 +158,9 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
                      std::shared_ptr<const NodePlan> plan, const OwnStore& store)
     : host_(host),
       context_(context),
-      store_(store, planner_),
+      store_(store),
       service_(*this, context.loop, context.calls, stats_,
-               PeerTargets{.store = &store_,
-                           .datacenter = &datacenter_door_,
-                           .memcache_store = &store_,
-                           .memcache_datacenter = &datacenter_door_},
+               PeerTargets{.store = &store_, .datacenter = &datacenter_target_},
                PeerSessionOptions{.is_redis = is_redis(plan->config),
                                   .ring_key = plan->ring_key,
                                   .buffer_bytes = plan->config.buffer_bytes,

@@ -107,7 +107,6 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
       return is_write ? for_writes_ : for_reads_;
     }
     call::Target& target(std::uint32_t node, bool is_forward) override;
-    call::Target& memcache_target(std::uint32_t node, bool is_forward) override;
     bool wants_each_decision() const override { return node_.is_logging_decisions_; }
     void on_decided(const Decision& decision) override;
     /// A connection was made or lost.
@@ -117,7 +116,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
     PeerNode& peer(std::uint32_t node) const { return *peers_[part_.members[node]]->node; }
 
     LocalNode& node_;
-    StoreDoor& store_;
+    OwnStoreTarget& store_;
     const RingPart& part_;
     const Peers& peers_;
     // By number in the ring of part_.
@@ -140,9 +139,9 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   };
 
   /// Hands writes of other datacenters to the era that holds when they come.
-  class Door final : public call::Target {
+  class DatacenterTarget final : public call::Target {
    public:
-    explicit Door(LocalNode& node) : node_(node) {}
+    explicit DatacenterTarget(LocalNode& node) : node_(node) {}
     void send(call::Call& call, const redis::Request& request) override {
       node_.eras_.back()->datacenter.coordinator.send(call, request);
     }
@@ -172,7 +171,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   pool::PoolContext context_;
   PeerStats stats_;
   RequestPlanner planner_;
-  StoreDoor store_;
+  OwnStoreTarget store_;
   ClientLevels client_levels_;
   Peers peers_;                             // All that are connected to, or were a moment ago.
   std::vector<std::unique_ptr<Era>> eras_;  // The last one holds.
@@ -180,7 +179,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   MissedWrites missed_;
   bool is_logging_decisions_ = false;
   std::uint64_t gossip_id_ = 0;
-  Door datacenter_door_{*this};
+  DatacenterTarget datacenter_target_{*this};
   PeerService service_;
   bool is_shut_ = false;
 };

@@ -2,7 +2,8 @@
 
 #include <utility>
 
-#include "cluster/memcache_plan.h"
+#include "protocol/memcache/effect.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/request.h"
 #include "route/redis_ask.h"
 
@@ -17,62 +18,38 @@ void borrow(route::RouteRequest& kept, const memcache::Request& request) {
   kept.borrow(request);
 }
 
-/// Whether the pool itself says that a server is down, or that one has failed its part of a
-/// divided request.
-bool is_word_of_pool(const call::ReplyPart& part) {
-  if (!memcache::is_error(part.code)) [[likely]] {
-    return false;
-  }
-  constexpr std::string_view kCause = "; first failure: ";
-  std::string_view text = part.bytes;
-  if (const std::size_t cause = text.find(kCause);
-      text.starts_with("-PARTIAL kvferry: ") && cause != std::string_view::npos) {
-    text.remove_prefix(cause + kCause.size());
-  } else if (text.starts_with('-')) {
-    text.remove_prefix(1);
-  }
-  return text.starts_with("UNAVAIL kvferry: ") || text.starts_with("TIMEOUT kvferry: ") ||
-         text.starts_with("SERVER_ERROR kvferry: ");
+bool is_write(const redis::Request& request) {
+  return redis::changes_data(request);
+}
+
+bool is_write(const memcache::Request& request) {
+  return memcache::effect_of(request.command, request.line) != base::Effect::Read;
 }
 
 }  // namespace
 
-StoreDoor::StoreDoor(const OwnStore& store, const RequestPlanner& planner)
-    : store_(store),
-      planner_(planner),
-      failure_line_(store.redis != nullptr ? redis_error(text_of(Failure::NoStore))
-                                           : memcache_error(text_of(Failure::NoStore))) {}
+OwnStoreTarget::OwnStoreTarget(const OwnStore& store)
+    : store_(&store.target()), is_redis_(store.redis != nullptr) {}
 
-Admission StoreDoor::admission(const redis::Request& request) const {
-  return state_ == NodeState::Normal
-             ? Admission::Serve
-             : admission_of(state_, planner_.plan(request, Levels()).terms.is_write);
-}
-
-Admission StoreDoor::admission(const memcache::Request& request) const {
-  return state_ == NodeState::Normal
-             ? Admission::Serve
-             : admission_of(state_, memcache_terms(request, Levels()).is_write);
-}
-
-void StoreDoor::fail(call::Call& call, Failure failure) const {
-  const std::string_view text = text_of(failure);
-  const std::string line = store_.redis != nullptr ? redis_error(text) : memcache_error(text);
-  call.sink->on_reply(call, call::ReplyPart{.bytes = line,
-                                            .code = memcache::ReplyCode::ServerError,
-                                            .is_first = true,
-                                            .is_last = true,
-                                            .origin = call::ReplyOrigin::Failure});
+/// A call can be intercepted only once. If a route has done so already, that route receives the
+/// pool's own error text.
+template <typename Request>
+void OwnStoreTarget::forward(call::Call& call, const Request& request) {
+  if (call.outer_sink == nullptr) {
+    call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  }
+  store_->send(call, request);
 }
 
 template <typename Request>
-bool StoreDoor::hold(call::Call& call, const Request& request, std::size_t bytes) {
-  const Admission admitted = admission(request);
+bool OwnStoreTarget::hold(call::Call& call, const Request& request, std::size_t bytes) {
+  const Admission admitted =
+      state_ == NodeState::Normal ? Admission::Serve : admission_of(state_, is_write(request));
   if (admitted == Admission::Serve) [[likely]] {
     return false;
   }
   if (admitted == Admission::Refuse || backlog_bytes_ + bytes > kBacklogBytesMax) {
-    fail(call, Failure::Refused);
+    fail_call(call, Failure::Refused, is_redis_);
     return true;
   }
   auto kept = std::make_unique<route::RouteRequest>();
@@ -83,48 +60,28 @@ bool StoreDoor::hold(call::Call& call, const Request& request, std::size_t bytes
   return true;
 }
 
-void StoreDoor::send(call::Call& call, const redis::Request& request) {
+void OwnStoreTarget::send(call::Call& call, const redis::Request& request) {
   if (!hold(call, request, request.bytes.size())) {
     forward(call, request);
   }
 }
 
-void StoreDoor::send(call::Call& call, const memcache::Request& request) {
+void OwnStoreTarget::send(call::Call& call, const memcache::Request& request) {
   if (!hold(call, request, request.size_bytes)) {
     forward(call, request);
   }
 }
 
-/// A call has room for one who hears its reply first. Where a route has taken it, failures come in
-/// the words of the pool, which routes know as well.
-void StoreDoor::intercept(call::Call& call) {
-  if (call.outer_sink == nullptr) {
-    call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
-  }
-}
-
-void StoreDoor::forward(call::Call& call, const redis::Request& request) {
-  intercept(call);
-  store_.redis->send(call, request);
-}
-
-void StoreDoor::forward(call::Call& call, const memcache::Request& request) {
-  intercept(call);
-  store_.memcache->send(call, request);
-}
-
-/// Hears the first part only: the rest goes straight to whoever waits.
-call::Flow StoreDoor::on_reply(call::Call& call, const call::ReplyPart& part) {
+/// Receives only the first part; later parts go straight to the call's own sink.
+call::Flow OwnStoreTarget::on_reply(call::Call& call, const call::ReplyPart& part) {
   call.sink = std::exchange(call.outer_sink, nullptr);
-  call::ReplyPart told = part;
-  if (part.is_last && (part.origin == call::ReplyOrigin::Failure || is_word_of_pool(part))) {
-    told.bytes = failure_line_;
-    told.origin = call::ReplyOrigin::Failure;
+  if (is_store_outage(part.failure, is_redis_) && part.is_last) [[unlikely]] {
+    return fail_call(call, text_of(Failure::NoStore), part.failure, is_redis_);
   }
-  return call.sink->on_reply(call, told);
+  return call.sink->on_reply(call, part);
 }
 
-void StoreDoor::set_state(NodeState state) {
+void OwnStoreTarget::set_state(NodeState state) {
   state_ = state;
   if (admission_of(state, true) == Admission::Keep) {
     return;
@@ -134,7 +91,7 @@ void StoreDoor::set_state(NodeState state) {
        waiting.pop_front()) {
     const Waiting& next = waiting.front();
     if (!is_served) {
-      fail(*next.call, Failure::Refused);
+      fail_call(*next.call, Failure::Refused, is_redis_);
     } else if (const route::RouteCommand* const command = next.request->redis()) {
       forward(*next.call, *command->ask().request);
     } else {
@@ -144,7 +101,7 @@ void StoreDoor::set_state(NodeState state) {
   backlog_bytes_ = 0;
 }
 
-void StoreDoor::shut() {
+void OwnStoreTarget::shut() {
   set_state(NodeState::Standby);
 }
 

@@ -1,5 +1,5 @@
-// StoreDoor: the way to the store of this node: its failures are told in the words of the ring, and
-// the state of the node decides what goes there.
+// OwnStoreTarget: the target for this node's own store. It reports an outage of the store with the
+// ring's error text, and admits requests according to the state of the node:
 //
 //   NORMAL        everything
 //   STANDBY       nothing
@@ -14,13 +14,11 @@
 #include <cstddef>
 #include <deque>
 #include <memory>
-#include <string>
 
 #include "call/call.h"
 #include "call/target.h"
 #include "cluster/failure.h"
 #include "cluster/membership_states.h"
-#include "cluster/request_plan.h"
 #include "route/route_request.h"
 
 namespace kvferry::cluster {
@@ -32,15 +30,17 @@ inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 struct OwnStore {
   call::Target* redis = nullptr;
   call::Target* memcache = nullptr;
+
+  call::Target& target() const noexcept { return redis != nullptr ? *redis : *memcache; }
 };
 
-class StoreDoor final : public call::Target, public call::ReplySink {
+class OwnStoreTarget final : public call::Target, public call::ReplySink {
  public:
-  /// Both outlive it.
-  StoreDoor(const OwnStore& store, const RequestPlanner& planner);
+  /// The store must outlive this object, or be replaced by set_store().
+  explicit OwnStoreTarget(const OwnStore& store);
 
   /// For the requests that follow; it speaks the same protocol as the one before.
-  void set_store(const OwnStore& store) noexcept { store_ = store; }
+  void set_store(const OwnStore& store) noexcept { store_ = &store.target(); }
   void set_state(NodeState state);
   /// Whether the state of this node keeps reads, or writes, from it.
   bool is_refused(bool is_write) const noexcept {
@@ -61,20 +61,14 @@ class StoreDoor final : public call::Target, public call::ReplySink {
     std::size_t bytes;
   };
 
-  /// Answers `call` with the words for `failure`.
-  void fail(call::Call& call, Failure failure) const;
-  Admission admission(const redis::Request& request) const;
-  Admission admission(const memcache::Request& request) const;
   /// Whether `request`, of so many bytes, was refused or has to wait.
   template <typename Request>
   bool hold(call::Call& call, const Request& request, std::size_t bytes);
-  void intercept(call::Call& call);
-  void forward(call::Call& call, const redis::Request& request);
-  void forward(call::Call& call, const memcache::Request& request);
+  template <typename Request>
+  void forward(call::Call& call, const Request& request);
 
-  OwnStore store_;
-  const RequestPlanner& planner_;
-  const std::string failure_line_;
+  call::Target* store_;
+  const bool is_redis_;
   NodeState state_ = NodeState::Normal;
   std::deque<Waiting> backlog_;
   std::size_t backlog_bytes_ = 0;

@@ -29,8 +29,6 @@ PeerLink::PeerLink(PeerLinkHost& host, net::Loop& loop, PeerStats& stats, PeerLi
       loop_(loop),
       stats_(stats),
       options_(std::move(options)),
-      lost_line_(options_.is_redis ? redis_error(text_of(Failure::Lost))
-                                   : memcache_error(text_of(Failure::Lost))),
       timer_(net::Timer::Callback::to<&PeerLink::on_timer>(this)),
       backoff_(options_.backoff_min, options_.backoff_max),
       random_state_(random_seed | 1) {}
@@ -130,11 +128,7 @@ void PeerLink::fail_waiting() {
     call::Call* const call = waiting_.front().call;
     waiting_.pop_front();
     if (call != nullptr) {
-      call->sink->on_reply(*call, call::ReplyPart{.bytes = lost_line_,
-                                                  .code = memcache::ReplyCode::ServerError,
-                                                  .is_first = true,
-                                                  .is_last = true,
-                                                  .origin = call::ReplyOrigin::Failure});
+      fail_call(*call, Failure::Lost, options_.is_redis);
     }
   }
 }
@@ -237,9 +231,12 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
   stats_.replies.add(1);
   stats_.reply_bytes.add(reply.size());
   backoff_.on_success();
-  call->sink->on_reply(
-      *call,
-      call::ReplyPart{.bytes = reply, .code = code_of(reply), .is_first = true, .is_last = true});
+  const memcache::ReplyCode code = code_of(reply);
+  if (memcache::is_error(code) && is_error_of_node(reply)) [[unlikely]] {
+    call::fail(*call, reply, to_call_failure(Failure::Declined));
+  } else {
+    call::answer(*call, reply, code);
+  }
 }
 
 memcache::ReplyCode PeerLink::code_of(std::string_view reply) const noexcept {
@@ -312,11 +309,8 @@ void PeerLink::check_deadlines() {
     silent_since_ = silent_since_.value_or(now);
     stats_.timed_out.add(1);
     set_timeouts_in_row(timeouts_in_row_ + 1);
-    call.sink->on_reply(call, call::ReplyPart{.bytes = lost_line_,
-                                              .code = memcache::ReplyCode::ServerError,
-                                              .is_first = true,
-                                              .is_last = true,
-                                              .origin = call::ReplyOrigin::Failure});
+    fail_call(call, text_of(Failure::Lost), call::outcome_unknown(call::FailureKind::Timeout),
+              options_.is_redis);
   }
   if (phase_ != Phase::Up) {
     return;

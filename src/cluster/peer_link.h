@@ -153,7 +153,6 @@ class PeerLink final : public net::StreamHandler {
   PeerLinkOptions options_;
   RedisReplyMeter redis_meter_;
   MemcacheReplyMeter memcache_meter_;
-  std::string lost_line_;  // What calls are told whose connection was lost.
   net::StreamPtr stream_;
   std::unique_ptr<PeerWire> wire_;  // Of the connection that stands, or is being made.
   base::CarryBuffer carry_;

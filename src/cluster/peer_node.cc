@@ -105,22 +105,15 @@ Failure PeerNode::read_failure() const {
 }
 
 void PeerNode::refuse(call::Call& call, Failure failure) const {
-  const std::string_view text = text_of(failure);
-  const std::string line =
-      links_.front()->options().is_redis ? redis_error(text) : memcache_error(text);
-  call.sink->on_reply(call, call::ReplyPart{.bytes = line,
-                                            .code = memcache::ReplyCode::ServerError,
-                                            .is_first = true,
-                                            .is_last = true,
-                                            .origin = call::ReplyOrigin::Failure});
+  fail_call(call, failure, links_.front()->options().is_redis);
 }
 
-void PeerNode::Door::send(call::Call& call, const redis::Request& request) {
+void PeerNode::FrameTarget::send(call::Call& call, const redis::Request& request) {
   KVF_DCHECK(request.is_complete());
   node_.send(call, request.bytes, redis::changes_data(request), type_);
 }
 
-void PeerNode::Door::send(call::Call& call, const memcache::Request& request) {
+void PeerNode::FrameTarget::send(call::Call& call, const memcache::Request& request) {
   KVF_DCHECK(request.has_complete_value);
   // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
   std::string_view bytes(request.line.data(), request.size_bytes);

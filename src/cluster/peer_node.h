@@ -75,11 +75,7 @@ class PeerNode final : public PeerLinkHost {
   /// The same for a read, which an ejected node is spared.
   Failure read_failure() const;
   /// Takes requests for its own store, or writes that it passes on to all racks of its datacenter.
-  call::Target& target(bool is_forward) { return is_forward ? forward_door_ : store_door_; }
-  /// The same where the stores are memcached.
-  call::Target& memcache_target(bool is_forward) {
-    return is_forward ? forward_door_ : store_door_;
-  }
+  call::Target& target(bool is_forward) { return is_forward ? forward_target_ : store_target_; }
   /// PeerLink::gossip(), never encrypted with the ring key.
   bool gossip(std::uint64_t id, std::string_view payload);
 
@@ -89,9 +85,10 @@ class PeerNode final : public PeerLinkHost {
   void on_peer_ejection(PeerLink& link) override;
 
  private:
-  class Door final : public call::Target {
+  /// Sends requests to the node in frames of one type.
+  class FrameTarget final : public call::Target {
    public:
-    Door(PeerNode& node, dnode::FrameType type) : node_(node), type_(type) {}
+    FrameTarget(PeerNode& node, dnode::FrameType type) : node_(node), type_(type) {}
     void send(call::Call& call, const redis::Request& request) override;
     void send(call::Call& call, const memcache::Request& request) override;
 
@@ -115,8 +112,8 @@ class PeerNode final : public PeerLinkHost {
   std::vector<std::unique_ptr<PeerLink>> links_;
   std::unique_ptr<Throttle> throttle_;           // Null: there is no limit.
   std::unique_ptr<PeerGossipLink> gossip_link_;  // Made when it is needed: few workers gossip.
-  Door store_door_{*this, dnode::FrameType::Request};
-  Door forward_door_{*this, dnode::FrameType::Forward};
+  FrameTarget store_target_{*this, dnode::FrameType::Request};
+  FrameTarget forward_target_{*this, dnode::FrameType::Forward};
   std::string scratch_;  // A request without the words that would keep the other node silent.
   bool is_down_ = false;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "cluster/failure.h"
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
@@ -40,7 +41,7 @@ void answer_here(call::Call& call, const Command& command, const PeerRequest& re
     call::answer(call, reply, ReplyCode::Value);
     return;
   }
-  answer_error(call,
+  reject_redis(call,
                "ERR kvferry: other nodes may not ask for '" + std::string(command.name) + "'");
 }
 
@@ -101,9 +102,7 @@ void PeerService::on_peer_request(call::Call& call, const PeerRequest& request) 
   } else if (request.memcache->key_count == 0) {
     call::answer(call, "ERROR\r\n", ReplyCode::Error);
   } else {
-    call::Target* const target =
-        request.is_forward ? targets_.memcache_datacenter : targets_.memcache_store;
-    target->send(call, *request.memcache);
+    target_of(request).send(call, *request.memcache);
   }
 }
 
@@ -121,11 +120,10 @@ void PeerService::take_redis(call::Call& call, const PeerRequest& request) {
     answer_here(call, command, request);
     return;
   }
-  call::Target* const target = request.is_forward ? targets_.datacenter : targets_.store;
-  target->send(call, redis::Request{.command = command,
-                                    .args = request.args,
-                                    .arg_count = arg_count,
-                                    .bytes = request.bytes});
+  target_of(request).send(call, redis::Request{.command = command,
+                                               .args = request.args,
+                                               .arg_count = arg_count,
+                                               .bytes = request.bytes});
 }
 
 void PeerService::on_peer_session_over(PeerSession& session, std::string_view reason) {

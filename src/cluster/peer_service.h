@@ -40,12 +40,10 @@ class PeerServiceHost {
   ~PeerServiceHost() = default;
 };
 
-/// Who runs requests: those of Redis, or those of memcached. The others are not asked.
+/// The targets of the two frame types.
 struct PeerTargets {
   call::Target* store = nullptr;
   call::Target* datacenter = nullptr;
-  call::Target* memcache_store = nullptr;
-  call::Target* memcache_datacenter = nullptr;
 };
 
 class PeerService final : public PeerSessionHost, public net::AcceptHandler {
@@ -73,6 +71,9 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   void on_peer_session_over(PeerSession& session, std::string_view reason) override;
 
  private:
+  call::Target& target_of(const PeerRequest& request) const {
+    return request.is_forward ? *targets_.datacenter : *targets_.store;
+  }
   void take_redis(call::Call& call, const PeerRequest& request);
 
   struct Seat {

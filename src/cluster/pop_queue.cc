@@ -32,7 +32,9 @@ class PopQueue::Pop final : public call::ReplySink {
       remove_picked(part);
       queue.on_picked(lane);
     } else if (memcache::is_error(part.code)) {
-      finish(part);
+      call::ReplyPart error = part;
+      error.failure.may_have_run = static_cast<bool>(part.failure);  // The SPOP itself has run.
+      finish(error);
     } else {
       finish({.bytes = picked_,
               .code = memcache::ReplyCode::Value,

@@ -13,7 +13,6 @@ namespace kvferry::cluster {
 
 using call::Call;
 using call::Flow;
-using call::ReplyOrigin;
 using call::ReplyPart;
 
 namespace {
@@ -24,22 +23,17 @@ constexpr std::size_t kReplyBytesKept = std::size_t{4} * 1024;
 constexpr std::string_view kTooLargeText =
     "kvferry: copies of a reply above 64 MiB are not compared; read it at DC_ONE";
 
-/// Why `replica` has not answered; `text` is what is said instead.
-Failure failure_of(const Replica& replica, std::string_view text) {
+/// Returns why the reply that ends with `part` is not one of the replica's store, or None.
+Failure failure_of(const Replica& replica, const ReplyPart& part, bool is_redis) {
   if (replica.is_own) {
-    return Failure::NoStore;
+    return part.is_broken || is_store_outage(part.failure, is_redis) ? Failure::NoStore
+                                                                     : Failure::None;
   }
-  for (const Failure failure : {Failure::NotConnected, Failure::Down}) {
-    if (text.find(text_of(failure)) != std::string_view::npos) {
-      return failure;
-    }
-  }
-  return Failure::Lost;
+  return part.is_broken ? Failure::Lost : peer_failure_of(part.failure);
 }
 
 bool is_whole_value(const ReplyPart& part) {
-  return part.is_first && part.is_last && !part.is_broken && part.origin != ReplyOrigin::Failure &&
-         !memcache::is_error(part.code);
+  return part.is_first && part.is_last && !part.is_broken && !memcache::is_error(part.code);
 }
 
 }  // namespace
@@ -85,6 +79,8 @@ template <typename Request>
 void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
   parent_ = &parent;
+  origin_ = parent.origin;
+  calls_that_may_run_ = 0;
   span_.session = parent.origin.lane;
   span_.started = parent.origin.started;
   is_single_ = terms.level == Consistency::DcOne && !terms.is_write;
@@ -127,6 +123,7 @@ Quorum& RingCall::open_ballot(std::span<const Replica> replicas) {
   is_unanimous_ = false;
   ballot_->replicas.assign(replicas.begin(), replicas.end());
   ballot_->replies.resize(std::max(ballot_->replies.size(), replicas.size()));
+  ballot_->failures.assign(replicas.size(), {});
   return ballot_->quorum;
 }
 
@@ -153,7 +150,7 @@ void RingCall::proceed_by_ballot() {
   ask_stand_ins();
   const Quorum& quorum = ballot_->quorum;
   const bool is_over = quorum.is_over();
-  if (parent_ != nullptr && quorum.answer() && passing_ == nullptr) {
+  if (parent_ != nullptr && quorum.answer() && child_ == nullptr) {
     answer_parent();
   }
   // What the parent's sink does may not end this one: it is nobody's before on_over().
@@ -191,15 +188,9 @@ void RingCall::ask_stand_ins() {
 }
 
 Call& RingCall::make_call(std::uint32_t replica) {
-  Call& call = home_.calls().acquire();
-  call.sink = this;
+  Call& call = home_.calls().acquire_child(origin_, *this);
   call.owner_index = replica;
-  // A stand-in may be asked when the parent is gone.
-  call.origin.started = span_.started;
-  call.origin.lane = span_.session;
-  if (parent_ != nullptr) {
-    call.origin.client_fd = parent_->origin.client_fd;
-  }
+  ++calls_that_may_run_;
   return call;
 }
 
@@ -219,7 +210,7 @@ void RingCall::send(const Quorum::Ask& ask, const Replica& replica,
   }
   call.command = request.command;
   call.reply_kind = memcache::reply_kind_of(call.command);
-  home_.nodes().memcache_target(replica.node, ask.is_forward).send(call, request);
+  home_.nodes().target(replica.node, ask.is_forward).send(call, request);
 }
 
 /// Whether the reply that begins with `part` is the answer, whatever follows.
@@ -233,7 +224,7 @@ Flow RingCall::pass(Call& call, const ReplyPart& part) {
   if (part.is_last) {
     const std::uint32_t replica = call.owner_index;
     parent_ = nullptr;
-    passing_ = nullptr;
+    child_ = nullptr;
     home_.calls().release(call);
     ballot_->quorum.on_reply(replica, Quorum::Word::Value, "+");
     proceed();
@@ -250,11 +241,11 @@ Flow RingCall::on_reply(Call& call, const ReplyPart& part) {
     }
     unanimity_.hand_over(open_ballot(unanimity_.replicas()));
   }
-  if (passing_ == &call) {
+  if (child_ == &call) {
     return pass(call, part);
   }
   if (may_pass(part)) {
-    passing_ = &call;
+    child_ = &call;
     parent_->source = this;
     return pass(call, part);
   }
@@ -272,18 +263,23 @@ Flow RingCall::on_reply(Call& call, const ReplyPart& part) {
 }
 
 void RingCall::learn(std::uint32_t replica, const ReplyPart& part, std::string_view bytes) {
-  if (part.origin == ReplyOrigin::Failure || part.is_broken) {
-    ballot_->quorum.on_failure(replica, failure_of(ballot_->replicas[replica], bytes));
+  ballot_->failures[replica] = part.failure;
+  if (part.failure && !part.failure.may_have_run) {
+    --calls_that_may_run_;
+  }
+  const Failure failure = failure_of(ballot_->replicas[replica], part, is_redis_);
+  if (failure != Failure::None && failure != Failure::Declined) {
+    ballot_->quorum.on_failure(replica, failure);
     return;
   }
   Quorum::Word word = Quorum::Word::Value;
   if (bytes.size() > kRingReplyBytesMax && !is_single_) [[unlikely]] {
     word = Quorum::Word::Error;
+    ballot_->failures[replica] = call::outcome_unknown(call::FailureKind::Overload);
     bytes = ballot_->replies[replica] =
         is_redis_ ? redis_error(kTooLargeText) : memcache_error(kTooLargeText);
   } else if (memcache::is_error(part.code)) {
-    word = !ballot_->replicas[replica].is_own && is_word_of_ring(bytes) ? Quorum::Word::Declined
-                                                                        : Quorum::Word::Error;
+    word = failure == Failure::Declined ? Quorum::Word::Declined : Quorum::Word::Error;
   } else if (ballot_->quorum.terms().ignores_values) {
     bytes = "+OK\r\n";
   }
@@ -299,32 +295,25 @@ void RingCall::tell(std::string_view reply) {
 void RingCall::answer_parent() {
   // NOLINTNEXTLINE(bugprone-unchecked-optional-access): see proceed()
   const Quorum::Answer& answer = *ballot_->quorum.answer();
-  if (!answer.reply.empty()) {
+  call::Failure failure = answer.replica ? ballot_->failures[*answer.replica] : call::Failure{};
+  if (!answer.reply.empty() && !failure) {
     tell(answer.reply);
     return;
   }
+  if (!failure) {
+    failure = to_call_failure(answer.failure);  // No call has failed that could say more.
+  }
+  failure.may_have_run = calls_that_may_run_ != 0;
   Call& parent = *std::exchange(parent_, nullptr);
-  const std::string line =
-      is_redis_ ? redis_error(answer.error_text()) : memcache_error(answer.error_text());
-  parent.sink->on_reply(parent, ReplyPart{.bytes = line,
-                                          .code = memcache::ReplyCode::ServerError,
-                                          .is_first = true,
-                                          .is_last = true,
-                                          .origin = ReplyOrigin::Failure});
+  if (answer.reply.empty()) {
+    fail_call(parent, answer.error_text(), failure, is_redis_);
+  } else {
+    call::fail(parent, answer.reply, failure);
+  }
 }
 
 void RingCall::prefetch(const Call& /*call*/) const {
   base::prefetch(parent_, offsetof(Call, brief));
-}
-
-void RingCall::resume(Call& /*call*/) {
-  KVF_DCHECK(passing_ != nullptr);
-  passing_->source->resume(*passing_);
-}
-
-void RingCall::discard(Call& /*call*/) {
-  KVF_DCHECK(passing_ != nullptr);
-  passing_->source->discard(*passing_);
 }
 
 }  // namespace kvferry::cluster

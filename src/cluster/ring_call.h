@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "call/call.h"
+#include "call/relay.h"
 #include "call/target.h"
 #include "cluster/quorum.h"
 #include "cluster/ring_nodes.h"
@@ -49,7 +50,8 @@ class RingCallHome {
   ~RingCallHome() = default;
 };
 
-class RingCall final : public call::ReplySink, public call::ReplySource {
+/// Relay::child_ is set only while the reply to a read streams through to the parent.
+class RingCall final : public call::Relay {
  public:
   explicit RingCall(RingCallHome& home) : home_(home) {}
 
@@ -63,16 +65,14 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void prefetch(const call::Call& call) const override;
-  // call::ReplySource, of a read that is passed on.
-  void resume(call::Call& call) override;
-  void discard(call::Call& call) override;
 
  private:
   /// What is needed when copies do not simply agree.
   struct Ballot {
     Quorum quorum;
     std::vector<Replica> replicas;
-    std::vector<std::string> replies;  // Beside replicas.
+    std::vector<std::string> replies;     // Beside replicas.
+    std::vector<call::Failure> failures;  // Beside replicas.
   };
 
   /// The rest of start(): `request` is as servers get it.
@@ -96,11 +96,13 @@ class RingCall final : public call::ReplySink, public call::ReplySource {
 
   RingCallHome& home_;
   call::Call* parent_ = nullptr;  // Null once it was answered.
+  call::Origin origin_;  // Of the parent, for replicas that are asked after it was answered.
   RequestSpan span_;
   // Both lie apart, and are made at their first use: most requests need neither.
   std::unique_ptr<Ballot> ballot_;
   std::unique_ptr<route::RouteRequest> request_;  // For those who are asked later.
-  call::Call* passing_ = nullptr;                 // Its reply goes to the parent while it comes.
+  /// Calls to replicas, except those that are known not to have been sent.
+  std::uint32_t calls_that_may_run_ = 0;
   bool holds_request_ = false;
   bool is_unanimous_ = false;  // Else the ballot is open.
   bool is_redis_ = true;       // What the parent has asked was a request of Redis.

@@ -22,13 +22,10 @@ class RingNodes {
   /// now; or None. Of the own node also what its state forbids (Refused).
   virtual std::span<const Failure> failures(bool is_write) const = 0;
 
-  /// Who takes requests for the store of `node`, or, with `is_forward`, writes that it passes on to
-  /// all racks of its datacenter. Answers within the time that the node may take. A reply that no
-  /// node has given has ReplyOrigin::Failure; the text of NotConnected and Down says that nothing
-  /// was sent.
+  /// Returns the target for the store of `node` or, with `is_forward`, for writes that the node
+  /// passes on to all racks of its datacenter. The target answers within the node's timeout, and
+  /// sets ReplyPart::failure when no store has replied (cluster/failure.h).
   virtual call::Target& target(std::uint32_t node, bool is_forward) = 0;
-  /// The same in a ring of memcached stores, where it is asked in place of the other.
-  virtual call::Target& memcache_target(std::uint32_t node, bool is_forward) = 0;
 
   /// Whether on_decided() is to hear even of requests on which all copies agree.
   virtual bool wants_each_decision() const { return false; }

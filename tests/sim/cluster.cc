@@ -70,9 +70,6 @@ class Cluster::Node final : public cluster::RingNodes {
   call::Target& target(std::uint32_t node, bool is_forward) override {
     return is_forward ? forwards_[node] : stores_[node];
   }
-  call::Target& memcache_target(std::uint32_t /*node*/, bool /*is_forward*/) override {
-    std::abort();  // No client speaks it.
-  }
 
  private:
   /// The way to one machine.
@@ -165,7 +162,9 @@ class Cluster::Node final : public cluster::RingNodes {
                          .is_first = true,
                          .is_last = true};
     if (is_lost) {
-      part.origin = call::ReplyOrigin::Failure;
+      part.failure = call::outcome_unknown(call::FailureKind::Timeout);
+    } else if (exchange.to != machine_ && cluster::is_error_of_node(reply)) {
+      part.failure = to_call_failure(Failure::Declined);  // As PeerLink does.
     }
     call::Call& call = *std::exchange(exchange.call, nullptr);
     call.sink->on_reply(call, part);

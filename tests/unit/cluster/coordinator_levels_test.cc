@@ -41,9 +41,6 @@ class CoordinatorLevelsTest : public ::testing::Test, public RingNodes {
   call::Target& target(std::uint32_t node, bool /*is_forward*/) override {
     return stores_.at(node);
   }
-  call::Target& memcache_target(std::uint32_t /*node*/, bool /*is_forward*/) override {
-    return unused_;
-  }
 
   /// The racks that `text` goes to, a letter for each request.
   std::string racks_asked(std::string_view text, const LevelOverride& wanted = {}) {
@@ -65,7 +62,6 @@ class CoordinatorLevelsTest : public ::testing::Test, public RingNodes {
   RequestPlanner planner_;
   ClientLevels clients_;
   std::array<route::FakeRedis, kRacks.size()> stores_;
-  route::FakeTarget unused_;
   std::vector<Failure> failures_ = std::vector<Failure>(kRacks.size(), Failure::None);
   Coordinator coordinator_{calls_, RingView(make_ring({}, one_node_a_rack()), 0), planner_, *this,
                            Levels()};

@@ -10,9 +10,10 @@
 
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
+#include "tests/unit/cluster/fake_replica.h"
 #include "tests/unit/cluster/ring_data.h"
 #include "tests/unit/cluster/ring_request.h"
-#include "tests/unit/route/native_rig.h"
+#include "tests/unit/pool/failure_tap.h"
 #include "tests/unit/route/redis_rig.h"
 
 namespace kvferry::cluster::coordinator_test {
@@ -49,14 +50,9 @@ class FakeNodes final : public RingNodes {
   call::Target& target(std::uint32_t node, bool is_forward) override {
     return is_forward ? forwards[node] : stores[node];
   }
-  call::Target& memcache_target(std::uint32_t node, bool is_forward) override {
-    return is_forward ? memcache_forwards[node] : memcache_stores[node];
-  }
 
-  std::array<route::FakeTarget, 6> memcache_stores;
-  std::array<route::FakeTarget, 6> memcache_forwards;
-  std::array<route::FakeRedis, 6> stores;
-  std::array<route::FakeRedis, 6> forwards;
+  std::array<FakeReplica, 6> stores;
+  std::array<FakeReplica, 6> forwards;
   std::vector<Failure> down = std::vector<Failure>(6, Failure::None);
 };
 
@@ -68,7 +64,7 @@ class CoordinatorTest : public ::testing::Test {
   }
   test::Outcome& send(std::string_view text) {
     route::Asked asked(text);
-    test::Outcome& outcome = client_.make();
+    test::Outcome& outcome = tap_.watch(client_.make());
     coordinator_->send(*outcome.call, asked.request());
     asked.spoil();
     return outcome;
@@ -87,6 +83,7 @@ class CoordinatorTest : public ::testing::Test {
   test::LoopRig rig_{test::kEpoll};
   call::CallPool calls_{rig_.budget};
   test::RecordingSink client_{calls_, *rig_.loop};
+  test::FailureTap tap_{client_};
   RequestPlanner planner_;
   FakeNodes nodes_;
   std::unique_ptr<Coordinator> coordinator_;
@@ -97,7 +94,8 @@ TEST_F(CoordinatorTest, ReadsFromTheOwnRackAndFallsOver) {
   const std::string key = key_at(kA2);
   test::Outcome& read = send("GET " + key);
   EXPECT_EQ(nodes_.stores[kA2].take(), Texts{"GET " + key});
-  nodes_.stores[kA2].answer("-ERR Storage: Datastore refused connection\r\n");
+  nodes_.stores[kA2].fail(to_call_failure(Failure::Declined),
+                          "-ERR Storage: Datastore refused connection\r\n");
   EXPECT_EQ(nodes_.stores[kB2].take(), Texts{"GET " + key});
   nodes_.stores[kB2].answer("$1\r\nv\r\n");
   EXPECT_EQ(read.bytes, "$1\r\nv\r\n");
@@ -130,9 +128,60 @@ TEST_F(CoordinatorTest, KeepsTheLaneForAStandInThatIsAskedAfterTheAnswer) {
   nodes_.stores[kA1].answer("+OK\r\n");
   nodes_.stores[2].answer("+OK\r\n");
   EXPECT_EQ(write.bytes, "+OK\r\n");
-  nodes_.forwards[kX1].fail(redis_error(text_of(Failure::NotConnected)));
+  nodes_.forwards[kX1].fail(to_call_failure(Failure::NotConnected));
   EXPECT_EQ(nodes_.forwards[kY1].last_lane, 7U);
   nodes_.forwards[kY1].answer("+OK\r\n");
+}
+
+TEST_F(CoordinatorTest, RewordingAnErrorDoesNotChangeTheQuorum) {
+  start({.write = Consistency::DcQuorum});
+  const std::string request = "INCR " + key_at(kA1);
+  for (const std::string& text :
+       {redis_error(text_of(Failure::NotConnected)), redis_error(text_of(Failure::Lost)),
+        std::string("-REWORDED\r\n")}) {
+    for (const bool may_have_run : {false, true}) {
+      SCOPED_TRACE(text + (may_have_run ? "may have run" : "not sent"));
+      const call::Failure failure{.kind = call::FailureKind::Closed, .may_have_run = may_have_run};
+      test::Outcome& write = send(request);
+      nodes_.stores[kA1].answer(":1\r\n");
+      nodes_.stores[2].fail(failure, text);
+      EXPECT_EQ(write.bytes,
+                redis_error(text_of(may_have_run ? Failure::Lost : Failure::NotConnected)));
+      // Another node may forward the write only if the first one cannot have run it.
+      nodes_.forwards[kX1].fail(failure, text);
+      ASSERT_EQ(nodes_.forwards[kY1].take().size(), may_have_run ? 0U : 1U);
+      if (!may_have_run) {
+        nodes_.forwards[kY1].answer(":1\r\n");
+      }
+      EXPECT_TRUE(coordinator_->is_idle());
+    }
+  }
+}
+
+TEST_F(CoordinatorTest, AFailedWriteMayHaveRunIfAnyReplicaMayHaveRunIt) {
+  start({.write = Consistency::DcQuorum});
+  nodes_.down[kX1] = nodes_.down[kY1] = Failure::Down;
+  constexpr call::Failure kRefused = call::not_sent(call::FailureKind::ConnectRefused);
+  test::Outcome& racing = send("INCR " + key_at(kA2));
+  nodes_.down[kB2] = Failure::NotConnected;
+  test::Outcome& lone = send("INCR " + key_at(kA2));
+  // The quorum is lost with the first failure, while the other replica is still working.
+  nodes_.stores[kA2].fail(kRefused);
+  EXPECT_EQ(tap_.of(racing), call::outcome_unknown(call::FailureKind::ConnectRefused));
+  nodes_.stores[kB2].fail(kRefused);
+  nodes_.stores[kA2].fail(kRefused);
+  EXPECT_TRUE(tap_.of(lone).may_have_run) << "it was decided while a replica had the request";
+  nodes_.down[kA2] = Failure::NotConnected;
+  EXPECT_EQ(tap_.of(send("INCR " + key_at(kA2))), kRefused);
+}
+
+TEST_F(CoordinatorTest, AReadThatNoReplicaReceivedIsNotSent) {
+  start({});
+  constexpr call::Failure kDown = call::not_sent(call::FailureKind::Down);
+  test::Outcome& read = send("GET " + key_at(kA2));
+  nodes_.stores[kA2].fail(kDown);
+  nodes_.stores[kB2].fail(kDown);
+  EXPECT_EQ(tap_.of(read), kDown);
 }
 
 TEST_F(CoordinatorTest, CopiesSpopAsSremBeforeLaterRequests) {
@@ -193,7 +242,7 @@ TEST_F(CoordinatorTest, SaysTheFirstErrorWhenAPartFails) {
   test::Outcome& write = send("DEL " + key_at(kA1) + " " + key_at(kA2));
   nodes_.stores[kA1].answer(":1\r\n");
   EXPECT_EQ(write.bytes, "-ERR Peer: Peer Node is not connected\r\n");
-  for (route::FakeRedis* other : {&nodes_.stores[2], &nodes_.stores[kB2]}) {
+  for (FakeReplica* other : {&nodes_.stores[2], &nodes_.stores[kB2]}) {
     other->answer(":1\r\n");
   }
   nodes_.forwards[kX1].answer(":1\r\n");
@@ -245,7 +294,7 @@ TEST_F(CoordinatorTest, SaysThatThereWasNoQuorum) {
 /// A store that answers at once, as the embedded one does.
 TEST_F(CoordinatorTest, TakesAnswersThatComeAtOnce) {
   start({.read = Consistency::DcQuorum});
-  for (route::FakeRedis& store : nodes_.stores) {
+  for (FakeReplica& store : nodes_.stores) {
     store.answer_at_once = "$1\r\nv\r\n";
   }
   for (int at = 0; at < 3; ++at) {
@@ -281,12 +330,8 @@ class PartNodes final : public RingNodes {
  public:
   std::span<const Failure> failures(bool /*is_write*/) const override { return failures_; }
   call::Target& target(std::uint32_t /*node*/, bool /*is_forward*/) override { return store; }
-  call::Target& memcache_target(std::uint32_t /*node*/, bool /*is_forward*/) override {
-    return memcache_store;
-  }
 
   PartStore store;
-  route::FakeTarget memcache_store;  // Nobody asks it.
 
  private:
   std::vector<Failure> failures_ = std::vector<Failure>(6, Failure::None);
@@ -313,7 +358,7 @@ TEST_F(CoordinatorTest, PassesALargeValueOnWhileItComes) {
 class MemcacheRing : public CoordinatorTest {
  protected:
   test::Outcome& ask(std::string_view bytes) { return client_.send(*coordinator_, bytes); }
-  route::FakeTarget& store(std::uint32_t node) { return nodes_.memcache_stores[node]; }
+  FakeReplica& store(std::uint32_t node) { return nodes_.stores[node]; }
 };
 
 TEST_F(MemcacheRing, WritesToAllRacksAndAsksForAnAnswer) {
@@ -323,8 +368,8 @@ TEST_F(MemcacheRing, WritesToAllRacksAndAsksForAnAnswer) {
   const std::string sent = "set " + key + " 0 0 1\r\nv\r\n";
   EXPECT_EQ(store(kA1).take(), Texts{sent});
   EXPECT_EQ(store(2).take(), Texts{sent});
-  EXPECT_EQ(nodes_.memcache_forwards[kX1].take(), Texts{sent});
-  for (route::FakeTarget* copy : {&store(kA1), &store(2), &nodes_.memcache_forwards[kX1]}) {
+  EXPECT_EQ(nodes_.forwards[kX1].take(), Texts{sent});
+  for (FakeReplica* copy : {&store(kA1), &store(2), &nodes_.forwards[kX1]}) {
     copy->answer("STORED\r\n");
   }
   EXPECT_TRUE(coordinator_->is_idle());
@@ -333,7 +378,7 @@ TEST_F(MemcacheRing, WritesToAllRacksAndAsksForAnAnswer) {
 TEST_F(MemcacheRing, AnotherRackStandsInForReads) {
   start({});
   test::Outcome& read = ask("get " + key_at(kA2) + "\r\n");
-  store(kA2).fail();
+  store(kA2).fail(to_call_failure(Failure::Lost), "SERVER_ERROR any text\r\n");
   store(kB2).answer("VALUE k 0 1\r\nv\r\nEND\r\n");
   EXPECT_EQ(read.bytes, "VALUE k 0 1\r\nv\r\nEND\r\n");
   EXPECT_EQ(read.code, memcache::ReplyCode::Value);

@@ -7,13 +7,14 @@
 
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
+#include "tests/unit/cluster/fake_replica.h"
 #include "tests/unit/cluster/ring_request.h"
-#include "tests/unit/route/native_rig.h"
-#include "tests/unit/route/redis_rig.h"
+#include "tests/unit/pool/failure_tap.h"
 
 namespace kvferry::cluster::own_store_test {
 namespace {
 
+using call::FailureKind;
 using Texts = std::vector<std::string>;
 
 constexpr std::string_view kRefused =
@@ -23,28 +24,30 @@ class OwnStoreTest : public ::testing::Test {
  protected:
   test::Outcome& send(const std::vector<std::string>& words) {
     const RingRequest asked(words);
-    test::Outcome& outcome = client_.make();
-    door_.send(*outcome.call, asked.request());
+    test::Outcome& outcome = tap_.watch(client_.make());
+    target_.send(*outcome.call, asked.request());
     return outcome;
   }
 
   test::LoopRig rig_{test::kEpoll};
   call::CallPool calls_{rig_.budget};
   test::RecordingSink client_{calls_, *rig_.loop};
-  RequestPlanner planner_;
-  route::FakeRedis store_;
-  StoreDoor door_{OwnStore{.redis = &store_}, planner_};
+  test::FailureTap tap_{client_};
+  FakeReplica store_;
+  OwnStoreTarget target_{OwnStore{.redis = &store_}};
 };
 
 TEST_F(OwnStoreTest, TellsFailuresInTheWordsOfTheRing) {
   test::Outcome& lost = send({"GET", "a"});
-  store_.fail();
+  store_.fail(call::outcome_unknown(FailureKind::Closed));
   EXPECT_EQ(lost.bytes, "-ERR Storage: Datastore refused connection\r\n");
   test::Outcome& refused = send({"GET", "a"});
-  store_.answer("-UNAVAIL kvferry: no usable backend (pool x)\r\n");
+  store_.fail(call::not_sent(FailureKind::Down));
   EXPECT_EQ(refused.bytes, lost.bytes);
+  EXPECT_EQ(tap_.of(lost), call::outcome_unknown(FailureKind::Closed));
+  EXPECT_EQ(tap_.of(refused), call::not_sent(FailureKind::Down));
   test::Outcome& other = send({"GET", "a"});
-  store_.answer("-ERR kvferry: not like this\r\n");
+  store_.fail(call::not_sent(FailureKind::Rejected), "-ERR kvferry: not like this\r\n");
   EXPECT_EQ(other.bytes, "-ERR kvferry: not like this\r\n");
   test::Outcome& wrong = send({"GET", "a"});
   store_.answer("-WRONGTYPE no\r\n");
@@ -54,31 +57,43 @@ TEST_F(OwnStoreTest, TellsFailuresInTheWordsOfTheRing) {
 TEST_F(OwnStoreTest, OneLostServerOfAPoolIsAFailureOfTheStore) {
   const std::string partial = "-PARTIAL kvferry: DEL finished on 1 of 2 shards; first failure: ";
   test::Outcome& lost = send({"DEL", "a", "b"});
-  store_.answer(partial + "TIMEOUT kvferry: no reply\r\n");
+  store_.fail(call::outcome_unknown(FailureKind::Timeout),
+              partial + "TIMEOUT kvferry: no reply\r\n");
   EXPECT_EQ(lost.bytes, "-ERR Storage: Datastore refused connection\r\n");
   test::Outcome& refused = send({"DEL", "a", "b"});
-  store_.answer(partial + "READONLY no\r\n");
+  store_.fail(call::outcome_unknown(FailureKind::Rejected), partial + "READONLY no\r\n");
   EXPECT_EQ(refused.bytes, partial + "READONLY no\r\n");
+}
+
+TEST_F(OwnStoreTest, OverloadKeepsItsTextInRedisAndIsAnOutageInMemcached) {
+  constexpr call::Failure kOverload = call::not_sent(FailureKind::Overload);
+  test::Outcome& redis = send({"GET", "a"});
+  store_.fail(kOverload, "-OVERLOAD full\r\n");
+  EXPECT_EQ(redis.bytes, "-OVERLOAD full\r\n");
+  OwnStoreTarget target(OwnStore{.memcache = &store_});
+  test::Outcome& memcache = client_.send(target, "get a\r\n");
+  store_.fail(kOverload, "SERVER_ERROR full\r\n");
+  EXPECT_EQ(memcache.bytes, "SERVER_ERROR Storage: Datastore refused connection\r\n");
 }
 
 TEST_F(OwnStoreTest, LeavesARouteItsPlaceInTheCall) {
   const RingRequest asked({"SET", "a", "1"});
   test::Outcome& outcome = client_.make();
   outcome.call->outer_sink = &client_;
-  door_.send(*outcome.call, asked.request());
+  target_.send(*outcome.call, asked.request());
   EXPECT_EQ(outcome.call->sink, &client_);
   store_.answer("+OK\r\n");
   EXPECT_EQ(outcome.bytes, "+OK\r\n");
 }
 
 TEST_F(OwnStoreTest, WritesWaitUntilTheNodeResumes) {
-  door_.set_state(NodeState::WritesOnly);
+  target_.set_state(NodeState::WritesOnly);
   EXPECT_EQ(send({"GET", "a"}).bytes, kRefused);
   test::Outcome& first = send({"SET", "a", "1"});
   test::Outcome& second = send({"INCR", "a"});
   EXPECT_TRUE(store_.take().empty());
   EXPECT_FALSE(first.is_done);
-  door_.set_state(NodeState::Resuming);
+  target_.set_state(NodeState::Resuming);
   EXPECT_EQ(store_.take(), (Texts{"SET a 1", "INCR a"}));
   store_.answer("+OK\r\n");
   store_.answer(":2\r\n");
@@ -86,25 +101,25 @@ TEST_F(OwnStoreTest, WritesWaitUntilTheNodeResumes) {
 }
 
 TEST_F(OwnStoreTest, NothingGoesThereInStandby) {
-  door_.set_state(NodeState::WritesOnly);
+  target_.set_state(NodeState::WritesOnly);
   test::Outcome& waiting = send({"SET", "a", "1"});
-  door_.set_state(NodeState::Standby);
+  target_.set_state(NodeState::Standby);
   EXPECT_EQ(waiting.bytes, kRefused);
   EXPECT_EQ(send({"SET", "a", "1"}).bytes, kRefused);
   EXPECT_TRUE(store_.take().empty());
-  door_.set_state(NodeState::Normal);
+  target_.set_state(NodeState::Normal);
   send({"SET", "a", "1"});
   EXPECT_EQ(store_.take(), Texts{"SET a 1"});
   store_.answer("+OK\r\n");
 }
 
 TEST_F(OwnStoreTest, KeepsNoMoreThanItsLimit) {
-  door_.set_state(NodeState::WritesOnly);
+  target_.set_state(NodeState::WritesOnly);
   const std::string large(kBacklogBytesMax - 1000, 'x');
   test::Outcome& first = send({"SET", "a", large});
   EXPECT_FALSE(first.is_done);
   EXPECT_EQ(send({"SET", "b", std::string(2000, 'y')}).bytes, kRefused);
-  door_.shut();
+  target_.shut();
   EXPECT_EQ(first.bytes, kRefused);
 }
 

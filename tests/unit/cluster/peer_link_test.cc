@@ -7,6 +7,7 @@
 
 #include "tests/support/tests_folder.h"
 #include "tests/unit/cluster/peer_rig.h"
+#include "tests/unit/pool/failure_tap.h"
 
 namespace kvferry::cluster::peer_link_test {
 namespace {
@@ -54,7 +55,7 @@ class PeerLinkTest : public testing::TestWithParam<Engine>, public PeerLinkHost 
 
   Outcome& send(std::string_view request, base::Millis time_max = kLong,
                 FrameType type = FrameType::Request) {
-    Outcome& outcome = sink.make();
+    Outcome& outcome = tap.watch(sink.make());
     EXPECT_EQ(link->send(*outcome.call, type, request, time_max), std::nullopt);
     return outcome;
   }
@@ -65,12 +66,31 @@ class PeerLinkTest : public testing::TestWithParam<Engine>, public PeerLinkHost 
   LoopRig rig{GetParam()};
   call::CallPool calls{rig.budget};
   RecordingSink sink{calls, *rig.loop};
+  kvferry::test::FailureTap tap{sink};
   PeerStats stats;
   test::RawPeer raw{rig};
   std::unique_ptr<PeerLink> link;
   int ups = 0;
   std::vector<std::string> reasons;
 };
+
+TEST_P(PeerLinkTest, TellsErrorsOfThePeerFromErrorsOfItsStore) {
+  test::Node node(rig, calls);
+  node.holds = true;
+  connect({.address = node.address()});
+  const Outcome& declined = send(kGet);
+  const Outcome& wrong = send(kGet);
+  const Outcome& late = send(kGet, base::Millis(1));
+  await(late);
+  rig.run_until([&] { return node.held.size() == 3; });
+  node.answer_held(0, "-ERR Storage: Datastore refused connection\r\n");
+  node.answer_held(1, "-WRONGTYPE no\r\n");
+  node.answer_held(2, "+OK\r\n");
+  await(wrong);
+  EXPECT_EQ(peer_failure_of(tap.of(declined)), Failure::Declined);
+  EXPECT_EQ(tap.of(wrong), call::Failure{});
+  EXPECT_EQ(tap.of(late), call::outcome_unknown(call::FailureKind::Timeout));
+}
 
 TEST_P(PeerLinkTest, CarriesRequestsRepliesAndGossipToASession) {
   const auto key = test::open_ring_key(kvferry::test::tests_folder());
