@@ -243,7 +243,6 @@ class Rig final : private lua::PoolMaker,
     return std::make_unique<pool::McpPool>(pool, *mcp_backends_);
   }
   call::Target& find_pool(const std::string& /*name*/) override { std::abort(); }
-  call::Target& find_redis_pool(const std::string& /*name*/) override { std::abort(); }
   void on_script_error(std::string_view /*text*/, std::string_view /*traceback*/) override {
     KVF_CHECK(false);
   }

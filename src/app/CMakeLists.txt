@@ -18,10 +18,9 @@ kvferry_library(app
     node_keeper_gossip.cc
     node_keeper_seeds.cc
     peer_tls.cc
-    pool_doors.cc
+    pool_handles.cc
     pool_keeper.cc
     redis_figures.cc
-    redis_pool_doors.cc
     redis_census.cc
     redis_info.cc
     redis_info_latency.cc
@@ -71,7 +70,7 @@ kvferry_library(app
     node_keeper.h
     plan.h
     peer_tls.h
-    pool_doors.h
+    pool_handles.h
     pool_keeper.h
     rate_meter.h
     redis_census.h
@@ -79,7 +78,6 @@ kvferry_library(app
     redis_info.h
     redis_management.h
     redis_operations.h
-    redis_pool_doors.h
     redis_settings.h
     ring_console.h
     ring_info.h

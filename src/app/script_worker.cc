@@ -27,10 +27,9 @@ ScriptWorker::ScriptWorker(const Setup& setup)
           .profile_name = setup.shared.profiles_memory ? "worker " + std::to_string(setup.index)
                                                        : std::string(),
           .failing_allocation = setup.shared.failing_allocation,
-          .clock = &setup.local,
+          .clock = &setup.local.memcache_server(),
           .near_stores = &setup.near_stores,
           .writes = &setup.writes,
-          .redis_local = &setup.redis_local,
           .redis_clients = this})) {}
 
 void ScriptWorker::keep_house() {
@@ -76,13 +75,8 @@ std::unique_ptr<call::Target> ScriptWorker::make_pool(const lua::ConfigValue::Po
   return std::make_unique<pool::McpPool>(pool, *backends_);
 }
 
-call::Target& ScriptWorker::find_redis_pool(const std::string& name) {
-  return setup_.redis_pools.find(name);
-}
-
-route::RouteChild ScriptWorker::find_ring(bool is_redis, const cluster::LevelOverride& levels) {
-  WorkerNode::Door& door = setup_.node.door(levels);
-  return is_redis ? route::RouteChild{.redis = &door} : route::RouteChild{.target = &door};
+call::Target* ScriptWorker::find_ring(const cluster::LevelOverride& levels) {
+  return &setup_.node.target(levels);
 }
 
 bool ScriptWorker::find_text(std::uint64_t id, Text which, std::string& text) const {

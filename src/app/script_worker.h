@@ -12,8 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "app/pool_doors.h"
-#include "app/redis_pool_doors.h"
+#include "app/pool_handles.h"
 #include "app/worker_redis.h"
 #include "base/log.h"
 #include "call/call.h"
@@ -27,7 +26,7 @@
 #include "pool/mcp_context.h"
 #include "pool/mcp_door.h"
 #include "pool/mcp_stats.h"
-#include "route/store_target.h"
+#include "route/embedded_store.h"
 #include "route/write_generations.h"
 #include "watch/hub.h"
 
@@ -79,10 +78,8 @@ class ScriptWorker final : private lua::PoolMaker,
     std::size_t index;
     net::Loop& loop;
     call::CallPool& calls;
-    route::StoreTarget& local;
-    call::Target& redis_local;
-    PoolDoors& pools;  // Those of the configuration file.
-    RedisPoolDoors& redis_pools;
+    route::EmbeddedStore& local;
+    PoolHandles& pools;
     WorkerNode& node;
     const front::ClientRegistry& clients;
     const WorkerRedis& redis_host;
@@ -115,8 +112,7 @@ class ScriptWorker final : private lua::PoolMaker,
   // lua::PoolMaker
   std::unique_ptr<call::Target> make_pool(const lua::ConfigValue::Pool& pool) override;
   call::Target& find_pool(const std::string& name) override { return setup_.pools.find(name); }
-  call::Target& find_redis_pool(const std::string& name) override;
-  route::RouteChild find_ring(bool is_redis, const cluster::LevelOverride& levels) override;
+  call::Target* find_ring(const cluster::LevelOverride& levels) override;
 
   // lua::RedisClients
   bool find_text(std::uint64_t id, Text which, std::string& text) const override;

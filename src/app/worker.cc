@@ -8,8 +8,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "app/pool_doors.h"
-#include "app/redis_pool_doors.h"
+#include "app/pool_handles.h"
 #include "app/version.h"
 #include "app/worker_node.h"
 #include "app/worker_pools.h"
@@ -17,7 +16,7 @@
 #include "app/worker_routes.h"
 #include "base/check.h"
 #include "pool/redis_pool.h"
-#include "route/redis_store_target.h"
+#include "route/embedded_store.h"
 #include "route/store_hub.h"
 
 namespace kvferry::app {
@@ -64,8 +63,7 @@ struct Worker::Room {
                                    .writes = *worker.setup_.writes,
                                    .near_stores = *worker.setup_.near_stores,
                                    .worker = worker.setup_.index}),
-        doors(pools),
-        redis_doors(redis_pools),
+        pool_handles(pools, redis_pools),
         redis_host(*worker.setup_.redis, redis_pools),
         node(*loop, *worker.setup_.log, *worker.setup_.host, *worker.setup_.clients,
              worker.setup_.index == 0),
@@ -73,36 +71,31 @@ struct Worker::Room {
         house_timer(net::Timer::Callback::to<&Worker::keep_house>(&worker)),
         drain_timer(net::Timer::Callback::to<&Worker::check_drained>(&worker)) {}
 
-  /// The pool `name`; one that no worker has is the embedded store.
-  call::Target& pool_or_store(const std::string& name) const {
+  /// Returns the pool of either protocol with this name, or null.
+  call::Target* find_pool(const std::string& name) const {
     call::Target* const pool = pools.find(name);
-    return pool == nullptr ? *store_target : *pool;
+    return pool != nullptr ? pool : redis_pools.find(name);
   }
-  call::Target& redis_pool_or_store(const std::string& name) const {
-    call::Target* const pool = redis_pools.find(name);
-    return pool == nullptr ? *redis_store_target : *pool;
+  /// A name that belongs to no pool of servers stands for the embedded store.
+  call::Target& pool_or_store(const std::string& name) const {
+    call::Target* const pool = find_pool(name);
+    return pool != nullptr ? *pool : *store;
   }
-  /// What listeners and routes mean by `name`: the same, or the ring.
+  /// Returns what listeners and routes mean by `name`: the ring, a pool or the embedded store.
   call::Target& target(const std::string& name) {
-    call::Target* const ring = node.find_memcache(name);
-    return ring == nullptr ? pool_or_store(name) : *ring;
-  }
-  call::Target& redis_target(const std::string& name) {
     call::Target* const ring = node.find(name);
-    return ring == nullptr ? redis_pool_or_store(name) : *ring;
+    return ring != nullptr ? *ring : pool_or_store(name);
   }
 
   std::unique_ptr<net::Loop> loop;
   call::CallPool calls;
   base::SlabPool sessions;
-  std::unique_ptr<route::StoreTarget> store_target;
   std::unique_ptr<route::StoreHub> store_hub;
-  std::unique_ptr<route::RedisStoreTarget> redis_store_target;
+  std::unique_ptr<route::EmbeddedStore> store;
   WorkerPools<pool::Pool> pools;
   WorkerPools<pool::RedisPool> redis_pools;
   WorkerRoutes routes;
-  PoolDoors doors;
-  RedisPoolDoors redis_doors;
+  PoolHandles pool_handles;
   std::unique_ptr<ScriptWorker> scripts;
   WorkerRedis redis_host;
   WorkerNode node;
@@ -158,36 +151,32 @@ void Worker::run(const std::function<void(base::Result<void>)>& on_started) {
   engine_name_ = loop_->engine_name();
   fallback_reason_ = loop_->fallback_reason();
   if (setup_.store != nullptr) {
-    room_->store_target =
-        std::make_unique<route::StoreTarget>(*setup_.store, *setup_.budget, setup_.store_options);
     room_->store_hub = std::make_unique<route::StoreHub>(
         *setup_.exchange, setup_.index,
         [mailbox = mailbox_](std::function<void()> work) { mailbox->post(std::move(work)); });
-    room_->redis_store_target = std::make_unique<route::RedisStoreTarget>(
-        *setup_.store, *setup_.budget, room_->store_hub.get());
+    room_->store = std::make_unique<route::EmbeddedStore>(
+        *setup_.store, *setup_.budget, setup_.store_options, room_->store_hub.get());
     setup_.registry->add(StatsRegistry::PubsubEntry{.pool = {},
                                                     .stats = room_->store_hub->shared_stats(),
                                                     .counts = setup_.exchange->shared_counts()});
-    setup_.registry->add(room_->store_target->stats());
+    setup_.registry->add(room_->store->memcache_server().stats());
     tick_clock();
   }
   if (setup_.scripts != nullptr) {
-    room_->scripts = std::make_unique<ScriptWorker>(
-        ScriptWorker::Setup{.index = setup_.index,
-                            .loop = *loop_,
-                            .calls = room_->calls,
-                            .local = *room_->store_target,
-                            .redis_local = *room_->redis_store_target,
-                            .pools = room_->doors,
-                            .redis_pools = room_->redis_doors,
-                            .node = room_->node,
-                            .clients = *setup_.clients,
-                            .redis_host = room_->redis_host,
-                            .writes = *setup_.writes,
-                            .near_stores = *setup_.near_stores,
-                            .shared = *setup_.scripts,
-                            .watch = *setup_.watch,
-                            .log = *setup_.log});
+    room_->scripts =
+        std::make_unique<ScriptWorker>(ScriptWorker::Setup{.index = setup_.index,
+                                                           .loop = *loop_,
+                                                           .calls = room_->calls,
+                                                           .local = *room_->store,
+                                                           .pools = room_->pool_handles,
+                                                           .node = room_->node,
+                                                           .clients = *setup_.clients,
+                                                           .redis_host = room_->redis_host,
+                                                           .writes = *setup_.writes,
+                                                           .near_stores = *setup_.near_stores,
+                                                           .shared = *setup_.scripts,
+                                                           .watch = *setup_.watch,
+                                                           .log = *setup_.log});
   }
   loop_->timers().arm(room_->house_timer, loop_->now() + kHouseKeeping);
   // Short sleeps are meant as they are said; the default slack of 50 us would double them.
@@ -195,8 +184,8 @@ void Worker::run(const std::function<void(base::Result<void>)>& on_started) {
   loop_->set_pace(net::Loop::Pace::to<&Worker::pace>(this));
   on_started(base::Result<void>{});
   loop_->run();
-  if (room_->store_target != nullptr) {
-    setup_.registry->remove(room_->store_target->stats());
+  if (room_->store != nullptr) {
+    setup_.registry->remove(room_->store->memcache_server().stats());
   }
   if (has_busy_scripts()) {
     // A function sleeps, or waits for another. Nothing can be taken away from under it, and the
@@ -237,11 +226,7 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
   const auto find_pool = [this](std::string_view name) -> call::Target& {
     return room_->target(std::string(name));
   };
-  const auto find_redis_pool = [this](std::string_view name) -> call::Target& {
-    return room_->redis_target(std::string(name));
-  };
-  room_->routes.apply(plan.routes, {.find = find_pool, .find_redis = find_redis_pool},
-                      *room_->store_target);
+  room_->routes.apply(plan.routes, find_pool, room_->store->memcache_server());
   std::vector<ServiceSlot> before = std::exchange(room_->services, {});
   for (std::size_t i = 0; i < plan.listeners.size(); ++i) {
     const ListenerPlan& listener = plan.listeners[i];
@@ -275,8 +260,7 @@ void Worker::take_over_pools(const Plan& plan) {
       .loop = *loop_, .calls = room_->calls, .budget = *setup_.budget, .events = *this};
   room_->pools.apply(context, plan.pools, pool::Protocol::Memcached);
   room_->redis_pools.apply(context, plan.pools, pool::Protocol::Redis);
-  room_->doors.renew();
-  room_->redis_doors.renew();
+  room_->pool_handles.rebind();
   room_->pools.for_each(
       [this](const pool::Pool& pool) { announce_backends(pool.options(), pool.backends()); });
   room_->redis_pools.for_each([this](pool::RedisPool& pool) {
@@ -287,28 +271,23 @@ void Worker::take_over_pools(const Plan& plan) {
   });
   join_pools();
   if (const cluster::NodeConfig* const node = room_->node.config()) {
-    const std::string& store = node->store_name();
+    call::Target* const store = &room_->pool_or_store(node->store_name());
     room_->node.apply(context, node->protocol == cluster::StoreProtocol::Redis
-                                   ? cluster::OwnStore{.redis = &room_->redis_pool_or_store(store)}
-                                   : cluster::OwnStore{.memcache = &room_->pool_or_store(store)});
+                                   ? cluster::OwnStore{.redis = store}
+                                   : cluster::OwnStore{.memcache = store});
   }
 }
 
 /// What pools are to each other: one stands in for the servers of another, and all have one loop.
 void Worker::join_pools() {
   room_->flush_delay = base::Micros(0);
-  room_->pools.for_each([this](pool::Pool& pool) {
+  const auto connect = [this](auto& pool) {
     room_->flush_delay = std::max(room_->flush_delay, pool.options().flush_delay);
-    const std::string& name = pool.options().gutter.pool;
-    call::Target* const gutter = room_->pools.find(name);
-    pool.set_gutter(name.empty() || gutter != nullptr ? gutter : room_->store_target.get());
-  });
-  room_->redis_pools.for_each([this](pool::RedisPool& pool) {
-    room_->flush_delay = std::max(room_->flush_delay, pool.options().flush_delay);
-    const std::string& name = pool.options().gutter.pool;
-    call::Target* const gutter = room_->redis_pools.find(name);
-    pool.set_gutter(name.empty() || gutter != nullptr ? gutter : room_->redis_store_target.get());
-  });
+    const std::string& gutter = pool.options().gutter.pool;
+    pool.set_gutter(gutter.empty() ? nullptr : &room_->pool_or_store(gutter));
+  };
+  room_->pools.for_each(connect);
+  room_->redis_pools.for_each(connect);
 }
 
 void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
@@ -348,9 +327,9 @@ void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
 void Worker::introduce(ServiceSlot& slot) {
   using Forget = base::Delegate<void(std::string_view)>;
   const bool is_store = slot.pool.empty() && slot.routes.empty();
-  slot.service->set_forget(
-      is_store ? Forget::to<&route::StoreTarget::on_value_too_large>(room_->store_target.get())
-               : Forget());
+  slot.service->set_forget(is_store ? Forget::to<&route::StoreTarget::on_value_too_large>(
+                                          &room_->store->memcache_server())
+                                    : Forget());
   setup_.registry->add(
       StatsRegistry::ServiceEntry{.pool = slot.pool.empty() ? slot.routes : slot.pool,
                                   .address = slot.address.to_string(),
@@ -364,23 +343,13 @@ call::Target& Worker::target_of(const ServiceSlot& slot) {
   if (!slot.routes.empty()) {
     return room_->routes.target(slot.routes);
   }
-  // Of a Redis pool no memcached client is served: whatever is named here is not asked.
   return room_->target(slot.pool);
 }
 
-bool Worker::has_pool(const std::string& name) const {
-  return room_->pools.find(name) != nullptr || room_->redis_pools.find(name) != nullptr;
-}
-
 void Worker::set_target(ServiceSlot& slot, const front::ServiceOptions& options) {
-  slot.service->configure(options, target_of(slot));
-  if (slot.has_scripts) {
-    slot.service->set_redis_target(room_->scripts->hooks().redis_target(slot.tag));
-  } else if (!slot.routes.empty()) {
-    slot.service->set_redis_target(room_->routes.redis_target(slot.routes));
-  } else if (room_->redis_store_target != nullptr) {
-    slot.service->set_redis_target(room_->redis_target(slot.pool));
-  }
+  call::Target& target = target_of(slot);
+  slot.service->configure(options, target);
+  slot.service->set_redis_target(target);
 }
 
 front::ServiceOptions Worker::service_options(const ListenerPlan& listener) {
@@ -424,8 +393,9 @@ void Worker::announce_backends(const pool::PoolOptions& options, const Backends&
 void Worker::sort_lingering() {
   for (ServiceSlot& slot : room_->lingering_services) {
     const bool has_target =
-        slot.has_scripts || (slot.routes.empty() ? slot.pool.empty() || has_pool(slot.pool)
-                                                 : room_->routes.contains(slot.routes));
+        slot.has_scripts ||
+        (slot.routes.empty() ? slot.pool.empty() || room_->find_pool(slot.pool) != nullptr
+                             : room_->routes.contains(slot.routes));
     if (has_target) {
       set_target(slot, slot.service->options());
     } else {
@@ -479,14 +449,14 @@ void Worker::keep_house() {
   }
   room_->calls.trim();
   room_->sessions.trim();
-  if (room_->store_target != nullptr) {
-    room_->store_target->trim();
+  if (room_->store != nullptr) {
+    room_->store->memcache_server().trim();
   }
   loop_->timers().arm(room_->house_timer, loop_->now() + kHouseKeeping);
 }
 
 void Worker::read_clock() {
-  room_->store_target->set_now(setup_.clock->now());
+  room_->store->memcache_server().set_now(setup_.clock->now());
 }
 
 /// The store's clock counts whole seconds: it is set at the beginning of each.
@@ -585,8 +555,10 @@ void Worker::look_at_redis_pools(std::function<void(const WorkerPools<pool::Redi
 }
 
 call::Target* Worker::redis_pool(const std::string& name) {
-  call::Target* const ring = room_->node.find(name);
-  return ring == nullptr ? room_->redis_pools.find(name) : ring;
+  const cluster::NodeConfig* const node = room_->node.config();
+  const bool has_redis_ring = node != nullptr && node->protocol == cluster::StoreProtocol::Redis;
+  call::Target* const ring = has_redis_ring ? room_->node.find(name) : nullptr;
+  return ring != nullptr ? ring : room_->redis_pools.find(name);
 }
 
 void Worker::run_user_file_task(front::UserFileTask task,

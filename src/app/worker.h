@@ -171,7 +171,6 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
   front::ServiceOptions service_options(const ListenerPlan& listener);
   template <typename Backends>
   void announce_backends(const pool::PoolOptions& options, const Backends& backends) const;
-  bool has_pool(const std::string& name) const;
   base::Micros pace();
   void keep_house();
   void tick_clock();

@@ -39,22 +39,28 @@ void WorkerNode::apply(const pool::PoolContext& context, const cluster::OwnStore
   listener_ = std::move(listening).value();
 }
 
-WorkerNode::Door& WorkerNode::door(const cluster::LevelOverride& levels) {
-  return doors_.try_emplace(levels, *this, levels).first->second;
-}
-
-WorkerNode::Door* WorkerNode::find_door(const std::string& name, cluster::StoreProtocol protocol) {
-  const bool is_ring =
-      node_ != nullptr && name == plan_->config.name && protocol == plan_->config.protocol;
-  return is_ring ? &door({}) : nullptr;
+call::Target& WorkerNode::target(const cluster::LevelOverride& levels) {
+  return targets_.try_emplace(levels, *this, levels).first->second;
 }
 
 call::Target* WorkerNode::find(const std::string& name) {
-  return find_door(name, cluster::StoreProtocol::Redis);
+  return node_ != nullptr && name == plan_->config.name ? &target({}) : nullptr;
 }
 
-call::Target* WorkerNode::find_memcache(const std::string& name) {
-  return find_door(name, cluster::StoreProtocol::Memcache);
+void WorkerNode::RingTarget::send(call::Call& call, const memcache::Request& request) {
+  if (owner_.plan_->config.protocol == cluster::StoreProtocol::Memcache) [[likely]] {
+    owner_.node_->send(call, request, levels_);
+  } else {
+    Target::send(call, request);
+  }
+}
+
+void WorkerNode::RingTarget::send(call::Call& call, const redis::Request& request) {
+  if (owner_.plan_->config.protocol == cluster::StoreProtocol::Redis) [[likely]] {
+    owner_.node_->send(call, request, levels_);
+  } else {
+    Target::send(call, request);
+  }
 }
 
 void WorkerNode::keep_house() {

@@ -23,22 +23,6 @@ namespace kvferry::app {
 
 class WorkerNode final : private cluster::LocalNodeHost {
  public:
-  /// A way into the ring, for requests of the protocol of its stores.
-  class Door final : public call::Target {
-   public:
-    Door(WorkerNode& home, const cluster::LevelOverride& levels) : home_(home), levels_(levels) {}
-    void send(call::Call& call, const redis::Request& request) override {
-      home_.node_->send(call, request, levels_);
-    }
-    void send(call::Call& call, const memcache::Request& request) override {
-      home_.node_->send(call, request, levels_);
-    }
-
-   private:
-    WorkerNode& home_;
-    cluster::LevelOverride levels_;
-  };
-
   /// `is_speaker`: of all workers this one tells of connections to other nodes.
   WorkerNode(net::Loop& loop, base::Log& log, WorkerHost& control,
              const front::ClientRegistry& clients, bool is_speaker)
@@ -59,10 +43,9 @@ class WorkerNode final : private cluster::LocalNodeHost {
 
   /// The ring as a target whose requests have `levels`. It lives as long as this. Scripts ask for
   /// it before apply(); nothing may be sent to it until then.
-  Door& door(const cluster::LevelOverride& levels);
-  /// Who takes requests of clients of the pool `name` in its place; null: nobody.
+  call::Target& target(const cluster::LevelOverride& levels);
+  /// Returns the ring if it serves the clients of the pool `name`, and null otherwise.
   call::Target* find(const std::string& name);
-  call::Target* find_memcache(const std::string& name);
 
   /// No more connections are taken, and those of other nodes end.
   void drain();
@@ -73,7 +56,19 @@ class WorkerNode final : private cluster::LocalNodeHost {
   void keep_house();
 
  private:
-  Door* find_door(const std::string& name, cluster::StoreProtocol protocol);
+  /// Sends requests to the ring at fixed consistency levels. It refuses the protocol that the
+  /// ring's stores do not speak.
+  class RingTarget final : public call::Target {
+   public:
+    RingTarget(WorkerNode& owner, const cluster::LevelOverride& levels)
+        : owner_(owner), levels_(levels) {}
+    void send(call::Call& call, const memcache::Request& request) override;
+    void send(call::Call& call, const redis::Request& request) override;
+
+   private:
+    WorkerNode& owner_;
+    cluster::LevelOverride levels_;
+  };
 
   // cluster::LocalNodeHost
   void on_ring_link(const cluster::PeerPlace& peer, std::string_view reason) override;
@@ -95,7 +90,7 @@ class WorkerNode final : private cluster::LocalNodeHost {
   std::shared_ptr<cluster::RingFigures> figures_;
   base::LogThrottle session_throttle_;
   std::unique_ptr<cluster::LocalNode> node_;
-  std::map<cluster::LevelOverride, Door> doors_;
+  std::map<cluster::LevelOverride, RingTarget> targets_;
   std::unique_ptr<net::Listener> listener_;
   std::unordered_map<std::string, base::LogThrottle> throttles_;  // By node.
 };

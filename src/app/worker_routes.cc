@@ -8,19 +8,14 @@
 
 namespace kvferry::app {
 
-void WorkerRoutes::apply(const RoutePlans& plans, const Pools& pools,
+void WorkerRoutes::apply(const RoutePlans& plans, const FindPool& find_pool,
                          const route::StoreTarget& clock) {
   auto before = std::exchange(slots_, {});
   for (const std::shared_ptr<const RoutePlan>& plan : plans) {
-    std::vector<const void*> found;
+    std::vector<const call::Target*> found;
     route::for_each_route(plan->config.spec, [&](const route::RouteSpec& spec) {
-      if (spec.kind != route::RouteKind::Pool) {
-        return;
-      }
-      if (plan->config.is_redis != spec.is_beyond_bridge) {
-        found.push_back(&pools.find_redis(spec.text));
-      } else {
-        found.push_back(&pools.find(spec.text));
+      if (spec.kind == route::RouteKind::Pool) {
+        found.push_back(&find_pool(spec.text));
       }
     });
     const std::string& name = plan->config.name;
@@ -29,7 +24,7 @@ void WorkerRoutes::apply(const RoutePlans& plans, const Pools& pools,
       slots_[name] = std::move(kept->second);
       before.erase(kept);
     } else {
-      slots_[name] = make(plan, pools, std::move(found), clock);
+      slots_[name] = make(plan, find_pool, std::move(found), clock);
     }
   }
   for (auto& [name, slot] : before) {
@@ -38,44 +33,35 @@ void WorkerRoutes::apply(const RoutePlans& plans, const Pools& pools,
 }
 
 WorkerRoutes::Slot WorkerRoutes::make(const std::shared_ptr<const RoutePlan>& plan,
-                                      const Pools& pools, std::vector<const void*> found,
+                                      const FindPool& find_pool,
+                                      std::vector<const call::Target*> found,
                                       const route::StoreTarget& clock) {
   const auto find_counter = [&](std::string_view name) -> base::Counter* {
     const auto counter = plan->counters.find(name);
     return counter == plan->counters.end() ? nullptr : &counter->second->of(setup_.worker);
   };
   std::random_device device;
-  const route::RouteTree::Setup setup{
-      .loop = setup_.loop,
-      .calls = setup_.calls,
-      .budget = setup_.budget,
-      .pool = pools.find,
-      .redis_pool = plan->config.is_redis ? pools.find_redis : decltype(pools.find_redis)(),
-      .bridged_pool = pools.find_redis,
-      .counter = find_counter,
-      .buckets = plan->buckets,
-      .near_spaces = plan->near_spaces,
-      .near_stores = &setup_.near_stores,
-      .clock = &clock,
-      .writes = &setup_.writes,
-      .seed = (std::uint64_t{device()} << 32U) | device()};
+  const route::RouteTree::Setup setup{.loop = setup_.loop,
+                                      .calls = setup_.calls,
+                                      .budget = setup_.budget,
+                                      .pool = find_pool,
+                                      .is_redis = plan->config.is_redis,
+                                      .counter = find_counter,
+                                      .buckets = plan->buckets,
+                                      .near_spaces = plan->near_spaces,
+                                      .near_stores = &setup_.near_stores,
+                                      .clock = &clock,
+                                      .writes = &setup_.writes,
+                                      .seed = (std::uint64_t{device()} << 32U) | device()};
   return Slot{.plan = plan,
               .pools = std::move(found),
               .tree = std::make_unique<route::RouteTree>(setup, plan->config.spec)};
 }
 
-const WorkerRoutes::Slot& WorkerRoutes::slot(const std::string& name) const {
+call::Target& WorkerRoutes::target(const std::string& name) const {
   const auto found = slots_.find(name);
   KVF_CHECK(found != slots_.end());
-  return found->second;
-}
-
-call::Target& WorkerRoutes::target(const std::string& name) const {
-  return *slot(name).tree;
-}
-
-call::Target& WorkerRoutes::redis_target(const std::string& name) const {
-  return slot(name).tree->redis();
+  return *found->second.tree;
 }
 
 void WorkerRoutes::sweep() {

@@ -21,11 +21,8 @@ namespace kvferry::app {
 
 class WorkerRoutes {
  public:
-  /// Finds every pool that the plans name, of either protocol; the embedded store has both.
-  struct Pools {
-    std::function<call::Target&(std::string_view name)> find;
-    std::function<call::Target&(std::string_view name)> find_redis;
-  };
+  /// Returns the target of a pool name that a plan uses.
+  using FindPool = std::function<call::Target&(std::string_view name)>;
 
   /// All outlive it.
   struct Setup {
@@ -40,12 +37,10 @@ class WorkerRoutes {
   explicit WorkerRoutes(const Setup& setup) : setup_(setup) {}
 
   /// The pools of before still exist. `clock` outlives this.
-  void apply(const RoutePlans& plans, const Pools& pools, const route::StoreTarget& clock);
+  void apply(const RoutePlans& plans, const FindPool& find_pool, const route::StoreTarget& clock);
   bool contains(const std::string& name) const { return slots_.contains(name); }
   /// What listeners of the entry `name` send to.
   call::Target& target(const std::string& name) const;
-  /// The same for clients of Redis.
-  call::Target& redis_target(const std::string& name) const;
 
   /// Lets replaced trees go that are done. No session may have one of them as its target.
   void sweep();
@@ -56,13 +51,12 @@ class WorkerRoutes {
  private:
   struct Slot {
     std::shared_ptr<const RoutePlan> plan;
-    std::vector<const void*> pools;  // In the order of the spec.
+    std::vector<const call::Target*> pools;  // In the order of the spec.
     std::unique_ptr<route::RouteTree> tree;
   };
 
-  Slot make(const std::shared_ptr<const RoutePlan>& plan, const Pools& pools,
-            std::vector<const void*> found, const route::StoreTarget& clock);
-  const Slot& slot(const std::string& name) const;
+  Slot make(const std::shared_ptr<const RoutePlan>& plan, const FindPool& find_pool,
+            std::vector<const call::Target*> found, const route::StoreTarget& clock);
 
   Setup setup_;
   std::map<std::string, Slot> slots_;

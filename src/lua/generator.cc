@@ -122,8 +122,7 @@ constexpr luaL_Reg kGeneratorMetamethods[] = {{"__gc", &collect_generator}, {nul
 
 Generator::Generator(WorkerState& state)
     : state_(state),
-      forward_(state.stats(), base::Delegate<void()>::to<&Generator::on_plain_done>(this)),
-      inner_(route::RedisDoor::Serve::to<&Generator::serve>(this)) {}
+      forward_(state.stats(), base::Delegate<void()>::to<&Generator::on_plain_done>(this)) {}
 
 Generator::~Generator() {
   if (!is_closed_) {
@@ -290,14 +289,10 @@ ScriptSlot* Generator::take_slot() {
   return slot;
 }
 
-void Generator::run(Call& call, const memcache::Request& request) {
+void Generator::send(Call& call, const memcache::Request& request) {
   if (!run_plain(call, request)) {
     start(call, request, true);
   }
-}
-
-void Generator::send(Call& call, const memcache::Request& request) {
-  start(call, request, false);
 }
 
 ScriptSlot* Generator::begin(bool is_counted) {
@@ -320,7 +315,7 @@ void Generator::start(Call& call, const memcache::Request& request, bool is_coun
   }
 }
 
-void Generator::run_redis(Call& call, const route::RedisAsk& ask) {
+void Generator::serve(Call& call, const route::RedisAsk& ask) {
   if (!run_plain(call, ask)) {
     start(call, ask, true);
   }
@@ -328,7 +323,7 @@ void Generator::run_redis(Call& call, const route::RedisAsk& ask) {
 
 void Generator::start(Call& call, const route::RedisAsk& ask, bool is_counted) {
   if (ScriptSlot* slot = begin(is_counted)) {
-    ask.send(call, slot->redis());
+    slot->serve(call, ask);
   } else {
     route::answer_redis_error(call, kRedisStartFailure);
   }
@@ -364,18 +359,22 @@ bool Generator::run_plain(Call& call, const route::RedisAsk& ask) {
   if (plain.kind != PlainKind::Forward || !is_unwatched(plain.handle)) {
     return false;
   }
-  call::Target* const target = handles_[plain.handle].child.redis;
-  if (target == nullptr) {
+  const route::RouteChild& child = handles_[plain.handle].child;
+  if (!child.serves_redis()) {
     return false;
   }
   count_active();
-  forward_.send(call, ask, *target);
+  forward_.send(call, ask, *child.target);
   return true;
 }
 
-call::Target* Generator::next_redis(const redis::Command& /*command*/, std::string_view /*key*/) {
+call::Target* Generator::next_target(const redis::Command& /*command*/, std::string_view /*key*/) {
   const ScriptSlot::Plain plain = free_.empty() ? ScriptSlot::Plain{} : free_.back()->plain();
-  return plain.kind == PlainKind::Forward ? handles_[plain.handle].child.redis : nullptr;
+  if (plain.kind != PlainKind::Forward) {
+    return nullptr;
+  }
+  const route::RouteChild& child = handles_[plain.handle].child;
+  return child.serves_redis() ? child.target : nullptr;
 }
 
 bool Generator::is_unwatched(std::uint32_t handle) const {
@@ -385,9 +384,11 @@ bool Generator::is_unwatched(std::uint32_t handle) const {
 }
 
 call::Target* Generator::forwards_to(std::uint32_t handle, const memcache::Request& request) {
+  const route::RouteChild& child = handles_[handle].child;
   // What is counted or logged in a slot needs one.
-  return is_unwatched(handle) && memcache::has_key(request.command) ? handles_[handle].child.target
-                                                                    : nullptr;
+  return child.serves_memcache() && is_unwatched(handle) && memcache::has_key(request.command)
+             ? child.target
+             : nullptr;
 }
 
 Passage Generator::passage(const memcache::Request& request) {

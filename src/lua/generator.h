@@ -49,9 +49,8 @@ struct HandleTarget {
   bool is_mirror = false;          // May get copies of what must not run twice at one place.
 };
 
-class Generator final : public Hookable, public call::Target {
+class Generator final : public Hookable {
  public:
-  using call::Target::send;
   explicit Generator(WorkerState& state);
   ~Generator() override;
 
@@ -64,16 +63,16 @@ class Generator final : public Hookable, public call::Target {
   bool is_ready() const { return is_ready_; }
   bool is_closed() const { return is_closed_; }
 
-  /// Runs a request of a native route that this is a child of.
-  void send(call::Call& call, const memcache::Request& request) override;
-  /// As the child of a native route.
-  route::RouteChild as_child() { return {.target = this, .is_route = true, .redis = &inner_}; }
+  /// Returns this generator as the child of a native route.
+  route::RouteChild as_child() {
+    return {.target = &nested_, .protocols = route::Protocols::Both, .is_route = true};
+  }
 
   // Hookable
-  void run(call::Call& call, const memcache::Request& request) override;
-  void run_redis(call::Call& call, const route::RedisAsk& ask) override;
-  /// Where a function that only forwards does so.
-  call::Target* next_redis(const redis::Command& command, std::string_view key) override;
+  using Hookable::send;
+  /// Answers with an error when no function can be started.
+  void send(call::Call& call, const memcache::Request& request) override;
+  void serve(call::Call& call, const route::RedisAsk& ask) override;
   Passage passage(const memcache::Request& request) override;
   void acquire() override;
   void release() override;
@@ -93,6 +92,27 @@ class Generator final : public Hookable, public call::Target {
   void push_anchors(lua_State* lua) const;
 
  private:
+  /// Receives the sub-requests of native routes. These routes have counted the client's request
+  /// already, so a sub-request does not count as active again.
+  class Nested final : public route::RoutingTarget {
+   public:
+    explicit Nested(Generator& generator) : generator_(generator) {}
+
+    using RoutingTarget::send;
+    void send(call::Call& call, const memcache::Request& request) override {
+      generator_.start(call, request, false);
+    }
+    void serve(call::Call& call, const route::RedisAsk& ask) override {
+      generator_.start(call, ask, false);
+    }
+
+   private:
+    Generator& generator_;
+  };
+
+  /// The next target is known only when the function does nothing but forward.
+  call::Target* next_target(const redis::Command& command, std::string_view key) override;
+
   /// Null with a Lua error value on top of `lua`'s stack.
   std::unique_ptr<ScriptSlot> build_slot(lua_State* lua);
   /// A slot for a parent, which owns it from now on: a free one, else a new one; as build_slot().
@@ -100,7 +120,6 @@ class Generator final : public Hookable, public call::Target {
   /// `is_counted`: as one of the requests that clients have under way.
   void start(call::Call& call, const memcache::Request& request, bool is_counted);
   void start(call::Call& call, const route::RedisAsk& ask, bool is_counted);
-  void serve(call::Call& call, const route::RedisAsk& ask) { start(call, ask, false); }
   /// A free slot for a request that begins; null: there is none.
   ScriptSlot* begin(bool is_counted);
   void add_free(std::unique_ptr<ScriptSlot> slot);
@@ -128,7 +147,7 @@ class Generator final : public Hookable, public call::Target {
   std::vector<std::unique_ptr<ScriptSlot>> slots_;  // All that are not a parent's own.
   std::vector<ScriptSlot*> free_;
   PlainForward forward_;
-  route::RedisDoor inner_;  // For native routes.
+  Nested nested_{*this};
   std::uint32_t objects_max_ = 0;
   std::uint32_t acquired_ = 0;
   std::uint32_t active_ = 0;

@@ -25,15 +25,11 @@ constexpr std::string_view kNoExecRoute =
 }  // namespace
 
 /// What listeners of one tag send to.
-class Hooks::TagTarget final : public call::Target {
+class Hooks::TagTarget final : public route::RoutingTarget {
  public:
-  using call::Target::send;
-  explicit TagTarget(Hooks& hooks)
-      : hooks_(hooks),
-        redis_(route::RedisDoor::Serve::to<&TagTarget::serve>(this),
-               route::RedisDoor::Join::to<&TagTarget::join>(this),
-               route::RedisDoor::Next::to<&TagTarget::next>(this)) {}
+  explicit TagTarget(Hooks& hooks) : hooks_(hooks) {}
 
+  using RoutingTarget::send;
   void send(Call& call, const memcache::Request& request) override {
     Hookable* hook = table_[static_cast<std::size_t>(request.command)];
     if (hook == nullptr) {
@@ -55,23 +51,21 @@ class Hooks::TagTarget final : public call::Target {
     }
     stats.requests.add(1);
     stats.commands[static_cast<std::size_t>(request.command)].add(1);
-    hook->run(call, request);
+    hook->send(call, request);
   }
+  void serve(Call& call, const route::RedisAsk& ask) override;
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
   void set_table(const Table& table) { table_ = table; }
   const Table& table() const { return table_; }
   RedisHooks& redis_hooks() { return redis_hooks_; }
-  call::Target& redis() { return redis_; }
 
  private:
-  void serve(Call& call, const route::RedisAsk& ask);
-  std::string_view join(const redis::Request& request, call::BlockPlace& place);
-  call::Target* next(const redis::Command& command, std::string_view key);
+  call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
   Hooks& hooks_;
   Table table_{};
   RedisHooks redis_hooks_;
-  route::RedisDoor redis_;
 };
 
 void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
@@ -82,11 +76,7 @@ void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
   }
   const RedisHook hook = redis_hooks_.find(ask);
   if (hook.target == nullptr) {
-    if (hooks_.redis_local_ == nullptr) {
-      route::answer_redis_error(call, route::kNoRedisRouteError);
-    } else {
-      ask.send(call, *hooks_.redis_local_);
-    }
+    ask.send(call, hooks_.local_);
     return;
   }
   if (ask.is_block() && !hook.target->is_native() && redis_hooks_.find_exec().target == nullptr) {
@@ -106,7 +96,7 @@ void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
   if (hook.is_split && !ask.is_block()) {
     hooks_.send_each_key(call, *ask.request, *hook.target);
   } else {
-    hook.target->run_redis(call, ask);
+    hook.target->serve(call, ask);
   }
 }
 
@@ -116,20 +106,19 @@ std::string_view Hooks::TagTarget::join(const redis::Request& request, call::Blo
     hook = redis_hooks_.find(route::RedisAsk(request));
   }
   if (hook.target != nullptr) {
-    return hook.target->join_redis(request, place);
+    return hook.target->join(request, place);
   }
-  return hooks_.redis_local_ == nullptr ? route::kNoRedisRouteError
-                                        : hooks_.redis_local_->join(request, place);
+  return hooks_.local_.join(request, place);
 }
 
-call::Target* Hooks::TagTarget::next(const redis::Command& command, std::string_view key) {
+call::Target* Hooks::TagTarget::next_target(const redis::Command& command, std::string_view key) {
   if (&command == &route::publish_command()) {
     if (call::Target* const pool = hooks_.channels_.find(key)) {
       return pool;
     }
   }
   const RedisHook hook = redis_hooks_.find(command);
-  return hook.target != nullptr ? &hook.target->redis() : hooks_.redis_local_;
+  return hook.target != nullptr ? hook.target : &hooks_.local_;
 }
 
 /// Where a script wants the messages of the channel that `ask` publishes to; null: it does not
@@ -144,13 +133,8 @@ call::Target* Hooks::channel_pool_of(const route::RedisAsk& ask) const {
   return publishes && ask.request->args.size() > 1 ? channels_.find(ask.request->args[1]) : nullptr;
 }
 
-Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, call::Target* redis_local,
-             ScriptStats& stats)
-    : calls_(calls),
-      local_(local),
-      redis_local_(redis_local),
-      stats_(stats),
-      passed_gets_(loop, calls, stats) {}
+Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats)
+    : calls_(calls), local_(local), stats_(stats), passed_gets_(loop, calls, stats) {}
 
 Hooks::~Hooks() {
   clear();
@@ -168,8 +152,8 @@ void Hooks::send_wide(Call& call, const memcache::Request& request, Hookable& ho
 
 /// A command that pools divide, as one command for each of its keys.
 void Hooks::send_each_key(Call& call, const redis::Request& request, Hookable& hook) {
-  if (!route::RedisParts::start_each_key(calls_, call, request, hook.redis())) {
-    hook.run_redis(call, route::RedisAsk(request));
+  if (!route::RedisParts::start_each_key(calls_, call, request, hook)) {
+    hook.serve(call, route::RedisAsk(request));
   }
 }
 
@@ -184,10 +168,6 @@ Hooks::TagTarget& Hooks::find_target(const std::string& tag) {
 
 call::Target& Hooks::target(const std::string& tag) {
   return find_target(tag);
-}
-
-call::Target& Hooks::redis_target(const std::string& tag) {
-  return find_target(tag).redis();
 }
 
 const RedisHooks& Hooks::redis_hooks(const std::string& tag) {

@@ -52,9 +52,8 @@ struct RequestLimits {
 
 class Hooks {
  public:
-  /// `redis_local`: the embedded store for clients of Redis; null: there is none.
-  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, call::Target* redis_local,
-        ScriptStats& stats);
+  /// `local` is the embedded store, which serves the commands that have no hook.
+  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats);
   ~Hooks();
   Hooks(const Hooks&) = delete;
   Hooks& operator=(const Hooks&) = delete;
@@ -64,8 +63,7 @@ class Hooks {
   /// Commands without a key that listeners with `tag` are to send to their target.
   std::bitset<memcache::kCommandCount> keyless(const std::string& tag);
 
-  /// For clients of Redis: their target, and what listeners have to know.
-  call::Target& redis_target(const std::string& tag);
+  /// The hooks of Redis commands that are in force for listeners with `tag`.
   const RedisHooks& redis_hooks(const std::string& tag);
 
   /// Puts staged hooks in force, in order; what they replace is released, what no hook of them
@@ -96,7 +94,6 @@ class Hooks {
 
   call::CallPool& calls_;
   call::Target& local_;
-  call::Target* redis_local_;
   ScriptStats& stats_;
   PassedGets passed_gets_;
   RequestLimits limits_;

@@ -171,22 +171,22 @@ std::unique_ptr<route::NativeRoute> NativeHook::make_waiting(std::string_view ki
   return nullptr;
 }
 
-void NativeHook::run(Call& call, const memcache::Request& request) {
+void NativeHook::send(Call& call, const memcache::Request& request) {
   state_.stats().active.add(1);
   hold();
   call.outer_sink = std::exchange(call.sink, this);
   route_->send(call, request);
 }
 
-void NativeHook::run_redis(Call& call, const route::RedisAsk& ask) {
+void NativeHook::serve(Call& call, const route::RedisAsk& ask) {
   state_.stats().active.add(1);
   hold();
   call.outer_sink = std::exchange(call.sink, this);
-  ask.send(call, route_->redis());
+  route_->serve(call, ask);
 }
 
-std::string_view NativeHook::join_redis(const redis::Request& request, call::BlockPlace& place) {
-  return route_->redis().join(request, place);
+std::string_view NativeHook::join(const redis::Request& request, call::BlockPlace& place) {
+  return route_->join(request, place);
 }
 
 Flow NativeHook::on_reply(Call& call, const call::ReplyPart& part) {

@@ -64,12 +64,10 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   const route::RouteChild* child() const { return &own_; }
 
   // Hookable
-  void run(call::Call& call, const memcache::Request& request) override;
-  void run_redis(call::Call& call, const route::RedisAsk& ask) override;
-  std::string_view join_redis(const redis::Request& request, call::BlockPlace& place) override;
-  call::Target* next_redis(const redis::Command& /*command*/, std::string_view /*key*/) override {
-    return &route_->redis();
-  }
+  using Hookable::send;
+  void send(call::Call& call, const memcache::Request& request) override;
+  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
   bool is_native() const override { return true; }
   Passage passage(const memcache::Request& request) override;
   void acquire() override;
@@ -80,6 +78,10 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   void on_blocked(call::Call& call) override;
 
  private:
+  call::Target* next_target(const redis::Command& /*command*/, std::string_view /*key*/) override {
+    return route_.get();
+  }
+
   // route::RouteHost
   void on_logged_reply(const route::RouteReply& reply, const route::RouteRequest& request,
                        int client_fd) override;

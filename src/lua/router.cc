@@ -34,10 +34,7 @@ Hookable* Router::CommandMap::find(memcache::Command command) const {
 }
 
 RedisStripper::RedisStripper(std::string prefix, const RedisAttachments& hooks)
-    : prefix_(std::move(prefix)),
-      hooks_(hooks),
-      door_(route::RedisDoor::Serve::to<&RedisStripper::serve>(this),
-            route::RedisDoor::Join::to<&RedisStripper::join>(this)) {}
+    : prefix_(std::move(prefix)), hooks_(hooks) {}
 
 void RedisStripper::serve(call::Call& call, const route::RedisAsk& ask) {
   const RedisHook hook = hooks_.find(ask.command());
@@ -49,7 +46,7 @@ void RedisStripper::serve(call::Call& call, const route::RedisAsk& ask) {
   }
   // Whoever works on the request of a parent would work on the old names.
   call.shared_request = nullptr;
-  hook.target->run_redis(call, stripped.ask());
+  hook.target->serve(call, stripped.ask());
 }
 
 std::string_view RedisStripper::join(const redis::Request& request, call::BlockPlace& place) {
@@ -59,7 +56,7 @@ std::string_view RedisStripper::join(const redis::Request& request, call::BlockP
   if (hook.target == nullptr || !stripped.rename_keys(prefix_, {})) {
     return route::kNoRedisRouteError;
   }
-  return hook.target->join_redis(*stripped.ask().request, place);
+  return hook.target->join(*stripped.ask().request, place);
 }
 
 Router::Router(WorkerState& state) : state_(state), divider_(state.calls(), *this) {}
@@ -120,20 +117,20 @@ Hookable* Router::select(const memcache::Request& request) const {
   return hook != nullptr ? hook : fallback;
 }
 
-void Router::run(call::Call& call, const memcache::Request& request) {
+void Router::send(call::Call& call, const memcache::Request& request) {
   Hookable* hook = select(request);
   if (hook == nullptr) {
     call::answer(call, kStartFailureLine, memcache::ReplyCode::ServerError);
     return;
   }
-  hook->run(call, request);
+  hook->send(call, request);
 }
 
-void Router::run_redis(call::Call& call, const route::RedisAsk& ask) {
+void Router::serve(call::Call& call, const route::RedisAsk& ask) {
   divider_.send(call, ask);
 }
 
-std::string_view Router::join_redis(const redis::Request& request, call::BlockPlace& place) {
+std::string_view Router::join(const redis::Request& request, call::BlockPlace& place) {
   return divider_.join(request, place);
 }
 
@@ -141,19 +138,18 @@ call::Target* Router::find_way(const redis::Command& command, std::string_view k
   const CommandMap* const entry = key.empty() ? nullptr : find_map(key);
   RedisHook hook = entry == nullptr ? RedisHook() : entry->redis.find(command);
   if (hook.target != nullptr && entry->stripper != nullptr) {
-    return &entry->stripper->target();
+    return entry->stripper.get();
   }
   if (hook.target == nullptr) {
     hook = commands.redis.find(command);
   }
-  Hookable* const found = hook.target != nullptr ? hook.target : redis_fallback;
-  return found == nullptr ? nullptr : &found->redis();
+  return hook.target != nullptr ? hook.target : redis_fallback;
 }
 
 void Router::list_ways(const redis::Command& command, std::vector<call::Target*>& targets) {
   const auto add = [&](Hookable* hook) {
-    if (hook != nullptr && std::ranges::find(targets, &hook->redis()) == targets.end()) {
-      targets.push_back(&hook->redis());
+    if (hook != nullptr && std::ranges::find(targets, hook) == targets.end()) {
+      targets.push_back(hook);
     }
   };
   for (const auto& [text, map] : map_) {

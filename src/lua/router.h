@@ -35,19 +35,17 @@ struct PrefixRule {
 };
 
 /// Takes a beginning off the keys of what clients of Redis ask, before functions get it.
-class RedisStripper {
+class RedisStripper final : public route::RoutingTarget {
  public:
   /// `hooks` outlives it.
   RedisStripper(std::string prefix, const RedisAttachments& hooks);
-  call::Target& target() { return door_; }
+
+  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
  private:
-  void serve(call::Call& call, const route::RedisAsk& ask);
-  std::string_view join(const redis::Request& request, call::BlockPlace& place);
-
   std::string prefix_;
   const RedisAttachments& hooks_;
-  route::RedisDoor door_;
 };
 
 class Router final : public Hookable, private route::RedisWays {
@@ -75,12 +73,10 @@ class Router final : public Hookable, private route::RedisWays {
   void strip();
 
   // Hookable
-  void run(call::Call& call, const memcache::Request& request) override;
-  void run_redis(call::Call& call, const route::RedisAsk& ask) override;
-  std::string_view join_redis(const redis::Request& request, call::BlockPlace& place) override;
-  call::Target* next_redis(const redis::Command& command, std::string_view key) override {
-    return find_way(command, key);
-  }
+  using Hookable::send;
+  void send(call::Call& call, const memcache::Request& request) override;
+  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
   bool is_native() const override { return true; }
   Passage passage(const memcache::Request& request) override;
   void acquire() override;
@@ -93,6 +89,10 @@ class Router final : public Hookable, private route::RedisWays {
       return std::hash<std::string_view>{}(text);
     }
   };
+
+  call::Target* next_target(const redis::Command& command, std::string_view key) override {
+    return find_way(command, key);
+  }
 
   // route::RedisWays
   call::Target* find_way(const redis::Command& command, std::string_view key) override;

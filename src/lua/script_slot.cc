@@ -35,9 +35,10 @@ std::vector<route::RouteChild> targets_of(const Generator& generator,
                                           WorkerState& state) {
   std::vector<route::RouteChild> targets;
   for (std::size_t i = 0; i < generator.handles().size(); ++i) {
-    targets.push_back(children[i] == nullptr ? generator.handles()[i].child
-                                             : route::RouteChild{.target = children[i].get(),
-                                                                 .redis = &children[i]->redis()});
+    targets.push_back(
+        children[i] == nullptr
+            ? generator.handles()[i].child
+            : route::RouteChild{.target = children[i].get(), .protocols = route::Protocols::Both});
   }
   targets.push_back(state.local_child());  // For mcp.internal.
   return targets;
@@ -50,7 +51,6 @@ ScriptSlot::ScriptSlot(Generator& generator, std::vector<std::unique_ptr<ScriptS
                targets_of(generator, children, generator.state())),
       state_(generator.state()),
       generator_(generator),
-      redis_(route::RedisDoor::Serve::to<&ScriptSlot::serve>(this)),
       name_(generator.name()),
       has_callback_(context_.handle_count(), false),
       children_(std::move(children)) {

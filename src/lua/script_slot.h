@@ -25,15 +25,15 @@
 #include "lua/stack.h"
 #include "lua/tickets.h"
 #include "route/context.h"
+#include "route/routing_target.h"
 
 namespace kvferry::lua {
 
 class Generator;
 class WorkerState;
 
-class ScriptSlot final : public call::Target, private route::ContextHost {
+class ScriptSlot final : public route::RoutingTarget, private route::ContextHost {
  public:
-  using call::Target::send;
   /// `children` holds a slot for each handle whose target is a generator.
   ScriptSlot(Generator& generator, std::vector<std::unique_ptr<ScriptSlot>> children);
   ~ScriptSlot() override;
@@ -52,10 +52,11 @@ class ScriptSlot final : public call::Target, private route::ContextHost {
   /// `lua`'s stack.
   bool build(lua_State* lua);
 
+  using RoutingTarget::send;
   /// Runs a request. As a target it serves its parent's handle.
   void send(call::Call& call, const memcache::Request& request) override;
   /// The same for what clients of Redis ask.
-  call::Target& redis() { return redis_; }
+  void serve(call::Call& call, const route::RedisAsk& ask) override;
 
   /// Set by the generator: the request counts as one that a client has under way.
   bool is_counted = false;
@@ -103,7 +104,6 @@ class ScriptSlot final : public call::Target, private route::ContextHost {
   void on_wait_over(bool has_timed_out) override;
   void on_settled() override;
 
-  void serve(call::Call& call, const route::RedisAsk& ask);
   route::RouteRequest* take(call::Call& call);
   void start();
 
@@ -151,7 +151,6 @@ class ScriptSlot final : public call::Target, private route::ContextHost {
   bool is_settled_ = true;  // The context has ended and nothing of it is in flight.
   bool has_callbacks_ = false;
   bool has_made_objects_ = false;
-  route::RedisDoor redis_;
   route::RouteRequest own_request_;
   std::string name_;  // Of the generator, which the collector may destroy before this.
   std::vector<bool> has_callback_;                     // By handle.

@@ -163,14 +163,12 @@ int attach(lua_State* lua) {
 int set_channel_pool(lua_State* lua) {
   const std::string_view beginning =
       lua_isnil(lua, 1) != 0 ? std::string_view() : check_text(lua, 1);
-  const void* const box = luaL_testudata(lua, 2, kPoolType);
-  call::Target* const pool =
-      box == nullptr ? nullptr : static_cast<const PoolBox*>(box)->child.redis;
-  if (pool == nullptr) {
+  const auto* const box = static_cast<const PoolBox*>(luaL_testudata(lua, 2, kPoolType));
+  if (box == nullptr || !box->child.serves_redis()) {
     return raise(lua, "mcp.channel_pool: needs a pool of Redis servers, or mcp.internal_handler");
   }
   lua_settop(lua, 2);
-  state_of(lua).stage_channels(lua, beginning, *pool);
+  state_of(lua).stage_channels(lua, beginning, *box->child.target);
   return 0;
 }
 
@@ -348,8 +346,7 @@ void WorkerState::take_ring_levels(lua_State* lua, int index, int options,
                                    route::RouteChild& child) {
   const auto* const box = static_cast<const PoolBox*>(luaL_testudata(lua, index, kPoolType));
   if (box != nullptr && box->ring != nullptr) {
-    child = setup_.pools.find_ring(box->ring->kind == NamedPool::Kind::RedisRing,
-                                   read_ring_levels(lua, options, box->ring->levels));
+    child.target = setup_.pools.find_ring(read_ring_levels(lua, options, box->ring->levels));
   } else if (read_ring_levels(lua, options, {}) != cluster::LevelOverride()) {
     raise(lua, "read and write are options for handles of a ring only");
   }
@@ -371,23 +368,24 @@ void WorkerState::push_pool(const ConfigValue::Pool& pool) {
 
 void WorkerState::push_redis_pool(const ConfigValue::RedisPool& pool) {
   PoolBox& box = push_pool_box(main());
-  box.child.redis = &setup_.pools.find_redis_pool(pool->name);
+  box.child = {.target = &setup_.pools.find_pool(pool->name), .protocols = route::Protocols::Redis};
   box.redis = pool;
 }
 
 void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
   PoolBox& box = push_pool_box(main());
+  const bool is_redis =
+      pool->kind == NamedPool::Kind::Redis || pool->kind == NamedPool::Kind::RedisRing;
   route::RouteChild& child = box.child;
+  child.protocols = is_redis ? route::Protocols::Redis : route::Protocols::Memcache;
   switch (pool->kind) {
     case NamedPool::Kind::Memcached:
-      child.target = &setup_.pools.find_pool(pool->name);
-      break;
     case NamedPool::Kind::Redis:
-      child.redis = &setup_.pools.find_redis_pool(pool->name);
+      child.target = &setup_.pools.find_pool(pool->name);
       break;
     case NamedPool::Kind::MemcachedRing:
     case NamedPool::Kind::RedisRing:
-      child = setup_.pools.find_ring(pool->kind == NamedPool::Kind::RedisRing, pool->levels);
+      child.target = setup_.pools.find_ring(pool->levels);
       box.ring = pool;
       break;
     case NamedPool::Kind::Store:

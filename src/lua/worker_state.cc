@@ -28,7 +28,7 @@ WorkerState::WorkerState(const Setup& setup)
       local_(setup.local),
       vm_(setup.limits, this),
       globals_(vm_.main()),
-      hooks_(setup.loop, setup.calls, setup.local, setup.redis_local, setup.stats),
+      hooks_(setup.loop, setup.calls, setup.local, setup.stats),
       burial_(net::Task::Callback::to<&WorkerState::empty_graveyard>(this)) {
   if (!setup.profile_name.empty()) {
     vm_.profile_memory(setup.profile_name);

@@ -31,6 +31,7 @@
 #include "lua/vm.h"
 #include "net/loop.h"
 #include "route/route_reply.h"
+#include "route/routing_target.h"
 
 namespace kvferry::route {
 class NearStores;
@@ -103,15 +104,11 @@ class ScriptEvents {
 class PoolMaker {
  public:
   virtual std::unique_ptr<call::Target> make_pool(const ConfigValue::Pool& pool) = 0;
-  /// The pool of memcached servers of this name, and that of Redis servers; both live as long as
-  /// the worker.
+  /// Returns the pool with this name, of either protocol. The result lives as long as the worker.
   virtual call::Target& find_pool(const std::string& name) = 0;
-  virtual call::Target& find_redis_pool(const std::string& name) = 0;
-  /// The ring of the process, for requests of its protocol at `levels`; it lives as long as the
-  /// worker. Asked only where ConfigHost::find_pool() has told of one.
-  virtual route::RouteChild find_ring(bool /*is_redis*/, const cluster::LevelOverride& /*levels*/) {
-    return {};
-  }
+  /// Returns the ring of the process, for requests at `levels`. The result lives as long as the
+  /// worker. This is called only after ConfigHost::find_pool() has reported a ring.
+  virtual call::Target* find_ring(const cluster::LevelOverride& /*levels*/) { return nullptr; }
 
  protected:
   ~PoolMaker() = default;
@@ -134,14 +131,20 @@ class RedisClients {
   ~RedisClients() = default;
 };
 
-/// The local cache as scripts see it.
-class LocalTarget final : public call::Target {
+/// The embedded store as scripts see it: it refuses the memcached commands that they may not run.
+class LocalTarget final : public route::RoutingTarget {
  public:
-  using call::Target::send;
   explicit LocalTarget(call::Target& store) : store_(store) {}
+
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
+  void serve(call::Call& call, const route::RedisAsk& ask) override { ask.send(call, store_); }
 
  private:
+  call::Target* next_target(const redis::Command& /*command*/, std::string_view /*key*/) override {
+    return &store_;
+  }
+
   call::Target& store_;
 };
 
@@ -150,7 +153,7 @@ class WorkerState final : private ConfigObjects {
   struct Setup {
     net::Loop& loop;
     call::CallPool& calls;
-    call::Target& local;
+    call::Target& local;  // The embedded store, for both protocols.
     PoolMaker& pools;
     ScriptEvents& events;
     ScriptStats& stats;
@@ -163,8 +166,7 @@ class WorkerState final : private ConfigObjects {
     const route::StoreTarget* clock = nullptr;
     route::NearStores* near_stores = nullptr;
     route::WriteGenerations* writes = nullptr;
-    // For clients of Redis; null: there are none, or nothing is known of them.
-    call::Target* redis_local = nullptr;
+    // Null when nothing is known about Redis clients.
     const RedisClients* redis_clients = nullptr;
   };
   explicit WorkerState(const Setup& setup);
@@ -192,7 +194,9 @@ class WorkerState final : private ConfigObjects {
   call::CallPool& calls() { return setup_.calls; }
   /// The local cache as a target of scripts.
   call::Target& local() { return local_; }
-  route::RouteChild local_child() { return {.target = &local_, .redis = setup_.redis_local}; }
+  route::RouteChild local_child() {
+    return {.target = &local_, .protocols = route::Protocols::Both};
+  }
   const RedisClients* redis_clients() const { return setup_.redis_clients; }
   RedisScratch& redis_scratch() { return redis_scratch_; }
   /// For near caches; null: there are none.

@@ -37,6 +37,7 @@ kvferry_library(route
     route_request.cc
     route_spec.cc
     route_tree.cc
+    routing_target.cc
     selecting_routes.cc
     split_get.cc
     prefix_stats.cc
@@ -56,6 +57,7 @@ kvferry_library(route
     cache_wish.h
     coalesce_route.h
     context.h
+    embedded_store.h
     failover_routes.h
     reply_text.h
     inspector.h
@@ -84,6 +86,7 @@ kvferry_library(route
     route_request.h
     route_spec.h
     route_tree.h
+    routing_target.h
     selecting_routes.h
     split_get.h
     prefix_stats.h

@@ -22,20 +22,20 @@ constexpr std::size_t kAnswerBytesKept = std::size_t{4} * 1024;
 
 /// Commands of several keys are one for each of them: memcached has no others.
 void BridgeRoute::serve(call::Call& call, const RedisAsk& ask) {
-  const bool is_translated = children().front().redis == nullptr && !ask.is_block();
-  if (!is_translated || !RedisParts::start_each_key(calls(), call, *ask.request, redis())) {
+  const bool is_translated = !children().front().serves_redis() && !ask.is_block();
+  if (!is_translated || !RedisParts::start_each_key(calls(), call, *ask.request, *this)) {
     WaitingRoute::serve(call, ask);
   }
 }
 
 std::string_view BridgeRoute::join(const redis::Request& request, call::BlockPlace& place) {
-  return children().front().redis == nullptr ? kNoTransactions : NativeRoute::join(request, place);
+  return children().front().serves_redis() ? NativeRoute::join(request, place) : kNoTransactions;
 }
 
 void BridgeRoute::start(RouteRun& run) {
   const RouteChild& child = children().front();
   const bool is_understood =
-      run.request().is_redis() ? child.redis != nullptr : child.target != nullptr;
+      run.request().is_redis() ? child.serves_redis() : child.serves_memcache();
   if (is_understood) {
     run.enqueue(0);
     if (run.context().wait_for(0, std::nullopt)) {

@@ -42,7 +42,7 @@ Context::Context(net::Loop& loop, call::CallPool& calls, ContextHost& host,
       far_(children.size() > kHandlesNear ? children.size() - kHandlesNear : 0) {
   for (std::uint32_t i = 0; i < handle_count_; ++i) {
     at(i).target = children[i].target;
-    at(i).redis = children[i].redis;
+    at(i).protocols = children[i].protocols;
   }
 }
 
@@ -52,9 +52,7 @@ Context::~Context() {
 
 void Context::begin(const Call& client, const RedisSession& session) {
   session_ = session;
-  lane_ = client.origin.lane;
-  is_unawaited_ = client.origin.is_unawaited;
-  client_fd_ = client.origin.client_fd;
+  origin_ = client.origin;
   has_ended_ = false;
   ++serial_;
 }
@@ -86,7 +84,7 @@ void Context::send(std::uint32_t index) {
   handle.state = State::Active;
   handle.sent_at = loop_.now();
   ++inflight_;
-  if (handle.request->is_redis() || handle.target == nullptr) [[unlikely]] {
+  if (handle.request->is_redis() || handle.protocols == Protocols::Redis) [[unlikely]] {
     send_other(index);
     return;
   }
@@ -105,11 +103,8 @@ void Context::send(std::uint32_t index) {
 
 Call& Context::make_call(std::uint32_t index) {
   const Handle& handle = at(index);
-  Call& call = calls_.acquire();
-  call.sink = this;
-  call.origin.started = handle.sent_at;
-  call.origin.lane = lane_;
-  call.origin.client_fd = client_fd_;
+  Call& call = calls_.acquire_child(origin_, *this);
+  call.origin.started = handle.sent_at;  // Each sub-request has a timeout of its own.
   call.owner_index = index;
   call.shared_request = handle.request;
   return call;
@@ -122,7 +117,7 @@ void Context::send_other(std::uint32_t index) {
   if (!handle.is_redis) {
     handle.reply.fail();
     complete(index);
-  } else if (handle.redis == nullptr) {
+  } else if (handle.protocols == Protocols::Memcache) {
     handle.reply.refuse(kNoRedisLine);
     complete(index);
   } else {
@@ -130,8 +125,8 @@ void Context::send_other(std::uint32_t index) {
     handle.request->redis()->set_session(session_);
     const RedisAsk ask = handle.request->redis()->ask();
     call.redis_command = ask.command().id;
-    call.origin.is_unawaited = is_unawaited_ || !wait_.is_for_all;
-    ask.send(call, *handle.redis);
+    call.origin.is_unawaited = origin_.is_unawaited || !wait_.is_for_all;
+    ask.send(call, *handle.target);
   }
 }
 

@@ -115,7 +115,7 @@ class Context final : public call::ReplySink {
   /// After the end: all handles are idle again.
   void reset();
   std::uint32_t inflight() const { return inflight_; }
-  int client_fd() const { return client_fd_; }
+  int client_fd() const { return origin_.client_fd; }
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -127,12 +127,12 @@ class Context final : public call::ReplySink {
     call::Target* target = nullptr;
     RouteRequest* request = nullptr;
     base::SteadyTime sent_at{};
+    Protocols protocols = Protocols::Memcache;  // Those that the target serves.
     State state = State::Idle;
     bool is_waited = false;  // Counted by a wait, or looked at by one.
     bool is_redis = false;   // Its request and its reply are of Redis.
     ResultClass result_class = ResultClass::None;
     RouteReply reply;
-    call::Target* redis = nullptr;
   };
   struct Wait {
     enum class Kind : std::uint8_t { None, Handle, Count, Sleep };
@@ -172,17 +172,15 @@ class Context final : public call::ReplySink {
   call::CallPool& calls_;
   ContextHost& host_;
   Wait wait_;
-  std::uint64_t lane_ = 0;
+  call::Origin origin_;  // That of the request that is being served.
   std::uint64_t serial_ =
       0;  // Which request this is: a reply's handling may end it and begin the next.
-  int client_fd_ = 0;
   RedisSession session_;
   std::uint32_t handle_count_;
   std::uint32_t used_ = 0;  // Handles that are not idle.
   std::uint32_t queued_ = 0;
   std::uint32_t inflight_ = 0;
-  bool is_unawaited_ = false;  // As the call of the client.
-  bool is_sending_ = false;    // Replies that come meanwhile are judged by the wait that sends.
+  bool is_sending_ = false;  // Replies that come meanwhile are judged by the wait that sends.
   bool has_ended_ = false;
   net::Timer timer_;
   net::Task next_turn_;

@@ -29,6 +29,10 @@ void NativeRoute::keep_value(Call& call, const Request& request) const {
 }
 
 void NativeRoute::pass(Call& call, const Request& request, const RouteChild& child) {
+  if (!child.serves_memcache()) [[unlikely]] {
+    answer_line(call, request, kBackendFailureLine, memcache::ReplyCode::ServerError);
+    return;
+  }
   if (!child.is_route) {
     keep_value(call, request);
   }
@@ -43,20 +47,22 @@ void NativeRoute::pass(Call& call, const Request& request, const RouteChild& chi
 }
 
 void NativeRoute::pass(Call& call, const RedisAsk& ask, const RouteChild& child) {
-  if (child.redis == nullptr) {
+  if (!child.serves_redis()) {
     answer_redis_error(call, kNoRedisError);
     return;
   }
-  ask.send(call, *child.redis);
+  ask.send(call, *child.target);
 }
 
 std::string_view NativeRoute::join(const redis::Request& request, call::BlockPlace& place) {
-  const bool has_child = !children().empty() && children().front().redis != nullptr;
-  return has_child ? children().front().redis->join(request, place) : std::string_view();
+  const bool has_child = !children().empty() && children().front().serves_redis();
+  return has_child ? children().front().target->join(request, place) : std::string_view();
 }
 
-call::Target* NativeRoute::next(const redis::Command& /*command*/, std::string_view /*key*/) {
-  return children().empty() ? nullptr : children().front().redis;
+call::Target* NativeRoute::next_target(const redis::Command& /*command*/,
+                                       std::string_view /*key*/) {
+  return !children().empty() && children().front().serves_redis() ? children().front().target
+                                                                  : nullptr;
 }
 
 void NativeRoute::answer_null(Call& call, const RedisAsk& ask) {

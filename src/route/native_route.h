@@ -5,7 +5,7 @@
 // already. What a backend or the store gets is always blanked (RouteRequest::wire), so that it
 // answers; whether the client sees the answer is decided by call.quiet, which the route sets.
 //
-// What clients of Redis ask comes through redis(), and to serve(). Nothing of it is silent.
+// Redis commands and transactions arrive at serve(). Their replies are never hidden.
 //
 // Source:    docs/routelib.md.
 // Lifetime:  children and the host outlive the route; it may be destroyed when nothing of it is
@@ -20,11 +20,11 @@
 #include "call/call.h"
 #include "call/target.h"
 #include "net/loop.h"
-#include "route/redis_ask.h"
 #include "route/route_child.h"
 #include "route/route_event.h"
 #include "route/route_reply.h"
 #include "route/route_request.h"
+#include "route/routing_target.h"
 
 namespace kvferry::route {
 
@@ -61,16 +61,12 @@ inline constexpr std::string_view kBackendFailureLine = "SERVER_ERROR backend fa
 inline constexpr std::string_view kNoAnswerLine =
     "-TIMEOUT kvferry: no answer in the time of this route; the command may have run\r\n";
 
-class NativeRoute : public call::Target {
+class NativeRoute : public RoutingTarget {
  public:
-  using call::Target::send;
-  explicit NativeRoute(RouteSetup setup)
-      : setup_(std::move(setup)),
-        redis_(RedisDoor::Serve::to<&NativeRoute::serve>(this),
-               RedisDoor::Join::to<&NativeRoute::join>(this),
-               RedisDoor::Next::to<&NativeRoute::next>(this)) {}
-  NativeRoute(const NativeRoute&) = delete;
-  NativeRoute& operator=(const NativeRoute&) = delete;
+  explicit NativeRoute(RouteSetup setup) : setup_(std::move(setup)) {}
+
+  /// By default a transaction must fit the first child.
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
   /// The child that a request for `key` is handed to without anything else being done; null when
   /// there is more to do, or no child.
@@ -84,19 +80,12 @@ class NativeRoute : public call::Target {
     return &self;
   }
 
-  /// What clients of Redis are to send to.
-  call::Target& redis() { return redis_; }
-  /// As the child of another route, or of a tree.
-  RouteChild as_child() { return {.target = this, .is_route = true, .redis = &redis_}; }
+  /// Returns this route as the child of another route, or as the root of a tree.
+  RouteChild as_child() { return {.target = this, .protocols = Protocols::Both, .is_route = true}; }
 
  protected:
-  /// Answers a client of Redis.
-  virtual void serve(call::Call& call, const RedisAsk& ask) = 0;
-  /// call::Target::join(): a transaction must fit the first child, unless said otherwise.
-  virtual std::string_view join(const redis::Request& request, call::BlockPlace& place);
-
-  /// Where `command` with `key` leads first; null: it is answered here.
-  virtual call::Target* next(const redis::Command& command, std::string_view key);
+  /// The default is the first child.
+  call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
   net::Loop& loop() const { return setup_.loop; }
   call::CallPool& calls() const { return setup_.calls; }
@@ -117,7 +106,6 @@ class NativeRoute : public call::Target {
 
  private:
   RouteSetup setup_;
-  RedisDoor redis_;
   RouteRequest blanked_;  // Used within pass() only.
 };
 

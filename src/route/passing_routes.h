@@ -26,7 +26,7 @@ class DirectRoute final : public NativeRoute {
                          const RouteChild& /*self*/) const override {
     return children().data();
   }
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
@@ -37,7 +37,7 @@ class DirectRoute final : public NativeRoute {
 class NullRoute final : public NativeRoute {
  public:
   using NativeRoute::NativeRoute;
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
@@ -49,7 +49,7 @@ class RandomRoute final : public NativeRoute {
  public:
   RandomRoute(const RouteSetup& setup, std::uint64_t seed)
       : NativeRoute(setup), state_(seed | 1U) {}
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
@@ -69,7 +69,7 @@ class RateLimitRoute final : public NativeRoute {
 
   RateLimitRoute(const RouteSetup& setup, Bucket bucket, bool fails_until_limit)
       : NativeRoute(setup), bucket_(std::move(bucket)), fails_until_limit_(fails_until_limit) {}
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
@@ -89,7 +89,7 @@ class TtlRoute final : public NativeRoute {
   /// `ttl` as a client would write it.
   TtlRoute(const RouteSetup& setup, std::string ttl)
       : NativeRoute(setup), ttl_(std::move(ttl)), flag_("T" + ttl_) {}
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:

@@ -1,5 +1,4 @@
-// RedisAsk: what a client of Redis asks of a route: one command, or a transaction. RedisDoor: the
-// Target that a route is to its callers.
+// RedisAsk: what a Redis client asks of a route: one command, or a transaction.
 //
 // To routes a transaction is one command, EXEC: it writes, and its key is the first one in it.
 //
@@ -10,7 +9,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/delegate.h"
 #include "call/target.h"
 #include "protocol/redis_commands/command.h"
 #include "protocol/redis_commands/request.h"
@@ -66,43 +64,6 @@ struct RedisAsk {
       target.execute(call, *block);
     }
   }
-};
-
-/// Hands what comes to a Target to functions of the object that it belongs to.
-class RedisDoor final : public call::Target {
- public:
-  using call::Target::send;
-  using Serve = base::Delegate<void(call::Call&, const RedisAsk&)>;
-  using Join = base::Delegate<std::string_view(const redis::Request&, call::BlockPlace&)>;
-  /// Where a command with a key, or without one, leads from here; null: nowhere.
-  using Next = base::Delegate<call::Target*(const redis::Command&, std::string_view)>;
-
-  /// `join` is that of call::Target; none: everything may be part of a transaction. `next`:
-  /// where explain() and hub() look; none: requests end here.
-  explicit RedisDoor(Serve serve, Join join = {}, Next next = {})
-      : serve_(serve), join_(join), next_(next) {}
-  RedisDoor(const RedisDoor&) = delete;
-  RedisDoor& operator=(const RedisDoor&) = delete;
-
-  void send(call::Call& call, const redis::Request& request) override {
-    serve_(call, RedisAsk(request));
-  }
-  void execute(call::Call& call, const redis::Block& block) override {
-    serve_(call, RedisAsk(block));
-  }
-  std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
-    return join_ ? join_(request, place) : std::string_view();
-  }
-  call::Explanation explain(const redis::Request& request) override;
-  /// Where all keys lead, those of a transaction as if it were EXEC.
-  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
-  /// That of where PUBLISH leads: a channel goes the way of a key of its name.
-  call::SubscriptionHub* hub(std::string_view channel) override;
-
- private:
-  Serve serve_;
-  Join join_;
-  Next next_;
 };
 
 }  // namespace kvferry::route

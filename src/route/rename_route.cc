@@ -55,16 +55,11 @@ class RenamedPin final : public call::RedisPin {
 
 }  // namespace
 
-/// The child, as those see it who know the keys by their old names.
+/// Renames keys for explain() and pin(). It receives no requests, because the route sends those.
 class RenameRoute::Child final : public call::Target {
  public:
-  using call::Target::send;
   Child(const Renaming& renaming, call::Target& target) : renaming_(renaming), target_(target) {}
 
-  /// The route itself sends.
-  void send(call::Call& call, const redis::Request& /*request*/) override {
-    answer_redis_error(call, kNoRedisRouteError);
-  }
   call::Explanation explain(const redis::Request& request) override {
     RouteCommand renamed;
     renamed.borrow(RedisAsk(request));
@@ -92,14 +87,15 @@ class RenameRoute::Child final : public call::Target {
 
 RenameRoute::RenameRoute(const RouteSetup& setup, std::string from, std::string to)
     : NativeRoute(setup), renaming_{.from = std::move(from), .to = std::move(to)} {
-  if (call::Target* const target = children().front().redis) {
-    child_ = std::make_unique<Child>(renaming_, *target);
+  if (const RouteChild& child = children().front(); child.serves_redis()) {
+    child_ = std::make_unique<Child>(renaming_, *child.target);
   }
 }
 
 RenameRoute::~RenameRoute() = default;
 
-call::Target* RenameRoute::next(const redis::Command& /*command*/, std::string_view /*key*/) {
+call::Target* RenameRoute::next_target(const redis::Command& /*command*/,
+                                       std::string_view /*key*/) {
   return child_.get();
 }
 

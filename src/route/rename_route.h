@@ -26,14 +26,14 @@ class RenameRoute final : public NativeRoute {
   RenameRoute(const RouteSetup& setup, std::string from, std::string to);
   ~RenameRoute() override;
 
+  using RoutingTarget::send;
   /// Clients of memcached get an error: replies to them show the key.
-  using call::Target::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
   void serve(call::Call& call, const RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
-  call::Target* next(const redis::Command& command, std::string_view key) override;
+  call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
   class Child;
 

@@ -1,18 +1,23 @@
-// RouteChild: where a route sends requests.
+// RouteChild: a target that a route sends requests to, and what the route must know about it.
 #pragma once
 
-#include "call/call.h"
+#include <cstdint>
+
 #include "call/target.h"
 
 namespace kvferry::route {
 
+enum class Protocols : std::uint8_t { Memcache, Redis, Both };
+
 struct RouteChild {
-  /// Takes requests of memcached's protocol; null: it speaks another one.
   call::Target* target = nullptr;
-  /// It decides itself what the client sees, and so gets the client's request unchanged.
+  /// A route refuses requests of any other protocol, and a bridge translates them.
+  Protocols protocols = Protocols::Memcache;
+  /// A route decides itself what the client sees, so it receives quiet requests unchanged.
   bool is_route = false;
-  /// Takes those of clients of Redis; null: it speaks another protocol.
-  call::Target* redis = nullptr;
+
+  bool serves_memcache() const noexcept { return protocols != Protocols::Redis; }
+  bool serves_redis() const noexcept { return protocols != Protocols::Memcache; }
 };
 
 }  // namespace kvferry::route

@@ -53,13 +53,10 @@ class RouteTree::Builder {
   Builder(const Setup& setup, RouteTree& tree) : setup_(setup), tree_(tree), seed_(setup.seed) {}
 
   RouteChild build(const RouteSpec& spec) {
-    if (spec.kind == RouteKind::Pool && spec.is_beyond_bridge) {
-      return setup_.redis_pool ? RouteChild{.target = &setup_.pool(spec.text)}
-                               : RouteChild{.redis = &setup_.bridged_pool(spec.text)};
-    }
     if (spec.kind == RouteKind::Pool) {
-      return setup_.redis_pool ? RouteChild{.redis = &setup_.redis_pool(spec.text)}
-                               : RouteChild{.target = &setup_.pool(spec.text)};
+      const bool is_redis = setup_.is_redis != spec.is_beyond_bridge;
+      return {.target = &setup_.pool(spec.text),
+              .protocols = is_redis ? Protocols::Redis : Protocols::Memcache};
     }
     const SharedBucket bucket =
         spec.is_bucket_shared ? setup_.buckets[buckets_used_++] : SharedBucket{};
@@ -131,7 +128,7 @@ class RouteTree::Builder {
       case RouteKind::Error:
         return std::make_unique<ErrorRoute>(setup, spec.text);
       case RouteKind::Commands:
-        if (setup_.redis_pool) {
+        if (setup_.is_redis) {
           return std::make_unique<RedisCommandRoute>(setup, spec.redis_commands);
         }
         return std::make_unique<CommandRoute>(setup, spec.commands);
@@ -177,12 +174,7 @@ std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::Stead
 }
 
 RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
-    : calls_(setup.calls),
-      divider_(setup.calls, *this),
-      redis_(RedisDoor::Serve::to<&RedisDivider::send>(&divider_),
-             RedisDoor::Join::to<&RedisDivider::join>(&divider_),
-             RedisDoor::Next::to<&RouteTree::find_way>(this)),
-      budget_(setup.budget) {
+    : calls_(setup.calls), divider_(setup.calls, *this), budget_(setup.budget) {
   if (spec.kind == RouteKind::Prefixes) {
     prefixes_ = spec.prefixes;
   }
@@ -257,7 +249,7 @@ call::Target* RouteTree::find_way(const redis::Command& command, std::string_vie
     }
     child = next;
   }
-  return child == nullptr ? nullptr : child->redis;
+  return child != nullptr && child->serves_redis() ? child->target : nullptr;
 }
 
 void RouteTree::list_ways(const redis::Command& command, std::vector<call::Target*>& targets) {

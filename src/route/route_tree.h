@@ -43,9 +43,9 @@ using SharedBucket = std::shared_ptr<SharedTokenBucket>;
 /// for_each_route() comes to them.
 std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::SteadyTime now);
 
-class RouteTree final : public call::Target, private call::ReplySink, private RedisWays {
+class RouteTree final : public RoutingTarget, private call::ReplySink, private RedisWays {
  public:
-  using call::Target::send;
+  using RoutingTarget::send;
   /// Used while the tree is made only.
   struct Setup {
     net::Loop& loop;
@@ -53,10 +53,7 @@ class RouteTree final : public call::Target, private call::ReplySink, private Re
     base::MemoryBudget& budget;  // Is charged for what requests under way keep.
     /// The pool of a name that the spec has.
     std::function<call::Target&(std::string_view name)> pool;
-    /// The same for a tree that serves clients of Redis; none: it serves those of memcached.
-    std::function<call::Target&(std::string_view name)> redis_pool{};
-    /// The pool of a name beyond a bridge, for a tree that serves clients of memcached.
-    std::function<call::Target&(std::string_view name)> bridged_pool{};
+    bool is_redis = false;  // The clients of the tree speak Redis, not memcached.
     /// Where a name is counted; null: nowhere.
     std::function<base::Counter*(std::string_view name)> counter;
     std::span<const SharedBucket> buckets;  // Of make_shared_buckets().
@@ -70,14 +67,14 @@ class RouteTree final : public call::Target, private call::ReplySink, private Re
   };
 
   RouteTree(const Setup& setup, const RouteSpec& spec);
-  RouteTree(const RouteTree&) = delete;
-  RouteTree& operator=(const RouteTree&) = delete;
   /// It is idle.
   ~RouteTree() override;
 
   void send(call::Call& call, const memcache::Request& request) override;
-  /// What clients of Redis send to.
-  call::Target& redis() { return redis_; }
+  void serve(call::Call& call, const RedisAsk& ask) override { divider_.send(call, ask); }
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
+    return divider_.join(request, place);
+  }
   /// No request is under way in it, and no sub-request of an answered one.
   bool is_idle() const { return held_ == 0; }
 
@@ -88,6 +85,11 @@ class RouteTree final : public call::Target, private call::ReplySink, private Re
   // call::ReplySink, of requests with noreply.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
+
+  // RoutingTarget
+  call::Target* next_target(const redis::Command& command, std::string_view key) override {
+    return find_way(command, key);
+  }
 
   // RedisWays
   call::Target* find_way(const redis::Command& command, std::string_view key) override;
@@ -105,7 +107,6 @@ class RouteTree final : public call::Target, private call::ReplySink, private Re
   RouteChild root_;
   std::vector<std::string> prefixes_;  // Of the root, and "" for all other keys.
   RedisDivider divider_;
-  RedisDoor redis_;
   std::size_t held_ = 0;
   base::MemoryBudget& budget_;
   std::size_t kept_bytes_ = 0;     // Values and replies of requests that are under way.

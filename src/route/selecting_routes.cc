@@ -33,15 +33,15 @@ std::string_view SelectingRoute::join(const redis::Request& request, call::Block
   RouteCommand view;
   view.borrow(RedisAsk(request));
   const RouteChild* child = pick(exec_command(), view.key(), {});
-  if (child == nullptr || child->redis == nullptr) {
+  if (child == nullptr || !child->serves_redis()) {
     return kNoRedisRouteError;
   }
-  return child->redis->join(request, place);
+  return child->target->join(request, place);
 }
 
-call::Target* SelectingRoute::next(const redis::Command& command, std::string_view key) {
+call::Target* SelectingRoute::next_target(const redis::Command& command, std::string_view key) {
   const RouteChild* child = pick(command, key, {});
-  return child == nullptr ? nullptr : child->redis;
+  return child != nullptr && child->serves_redis() ? child->target : nullptr;
 }
 
 PrefixRoute::PrefixRoute(const RouteSetup& setup, const std::vector<std::string>& prefixes)

@@ -27,13 +27,13 @@ class SelectingRoute : public NativeRoute {
   const RouteChild* pick(const redis::Command& command, std::string_view key,
                          const RouteChild& self) const override = 0;
 
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
   void serve(call::Call& call, const RedisAsk& ask) final;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) final;
-  call::Target* next(const redis::Command& command, std::string_view key) final;
+  call::Target* next_target(const redis::Command& command, std::string_view key) final;
 };
 
 /// By the beginning of the key; the longest one that fits wins.
@@ -115,7 +115,7 @@ class ReadWriteRoute final : public SelectingRoute {
                          const RouteChild& /*self*/) const override {
     return &children()[may_write(command) ? 1 : 0];
   }
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
 };
 
@@ -127,7 +127,7 @@ class ErrorRoute final : public NativeRoute {
       : NativeRoute(setup), line_(std::string("SERVER_ERROR ").append(text).append("\r\n")) {
     append_error_reply(text, redis_line_);
   }
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override {
     answer_line(call, request, line_, memcache::ReplyCode::ServerError);
   }

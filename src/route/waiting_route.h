@@ -102,7 +102,7 @@ class WaitingRoute : public NativeRoute {
   explicit WaitingRoute(const RouteSetup& setup);
   ~WaitingRoute() override;
 
-  using call::Target::send;
+  using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) final;
   std::size_t free_runs_for_test() const { return free_.size(); }
 

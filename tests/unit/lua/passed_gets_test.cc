@@ -133,7 +133,6 @@ class PassedGetsTest : public pool::McpRig, private PoolMaker, private ScriptEve
     return std::make_unique<pool::McpPool>(pool, backends_);
   }
   call::Target& find_pool(const std::string& /*name*/) override { std::abort(); }
-  call::Target& find_redis_pool(const std::string& /*name*/) override { std::abort(); }
   void on_script_error(std::string_view text, std::string_view /*traceback*/) override {
     ADD_FAILURE() << text;
   }

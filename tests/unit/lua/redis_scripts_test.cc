@@ -411,7 +411,7 @@ TEST_F(RedisScriptsTest, ChannelsHavePoolsOfTheirOwn) {
   EXPECT_EQ(rig_.ask("publish news:a x").bytes, ":1\r\n");
   EXPECT_EQ(rig_.ask("spublish news:local:a x").bytes, ":2\r\n");
   EXPECT_EQ(rig_.ask("publish other x").bytes, "+function\r\n");
-  call::Target& target = rig_.state.hooks().redis_target("");
+  call::Target& target = rig_.state.hooks().target("");
   EXPECT_EQ(target.hub("news:a"), &rig_.redis_pools["r"].messages);
   EXPECT_EQ(target.hub("news:local:a"), &rig_.redis_pools["s"].messages);
   EXPECT_EQ(target.hub("other"), nullptr) << "only a function knows where they go";
@@ -423,7 +423,7 @@ TEST_F(RedisScriptsTest, ChannelsHavePoolsOfTheirOwn) {
 
 TEST_F(RedisScriptsTest, AFunctionThatOnlyForwardsLeadsSubscribersToo) {
   load(route("return rctx:enqueue_and_wait(req, r)"));
-  EXPECT_EQ(rig_.state.hooks().redis_target("").hub("c"), &rig_.redis_pools["r"].messages);
+  EXPECT_EQ(rig_.state.hooks().target("").hub("c"), &rig_.redis_pools["r"].messages);
 }
 
 TEST_F(RedisScriptsTest, ABridgeSpeaksToMemcached) {

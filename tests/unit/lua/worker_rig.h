@@ -13,6 +13,26 @@
 
 namespace kvferry::lua {
 
+/// Stands for the embedded store, with one fake for each protocol.
+class FakeStore final : public route::RoutingTarget {
+ public:
+  FakeStore(call::Target& memcache, call::Target& redis) : memcache_(memcache), redis_(redis) {}
+
+  using RoutingTarget::send;
+  void send(call::Call& call, const memcache::Request& request) override {
+    memcache_.send(call, request);
+  }
+  void serve(call::Call& call, const route::RedisAsk& ask) override { ask.send(call, redis_); }
+
+ private:
+  call::Target* next_target(const redis::Command& /*command*/, std::string_view /*key*/) override {
+    return &redis_;
+  }
+
+  call::Target& memcache_;
+  call::Target& redis_;
+};
+
 /// Compiles `code` as the control thread does it.
 inline CompiledFile compiled(const std::string& code) {
   lua_State* lua = luaL_newstate();
@@ -66,14 +86,14 @@ class WorkerRig final : private PoolMaker, private ScriptEvents {
   test::Outcome& ask(std::string_view text, resp::Version version = resp::Version::Two) {
     route::Asked asked(text, version);
     test::Outcome& outcome = client.make();
-    state.hooks().redis_target("").send(*outcome.call, asked.request());
+    state.hooks().target("").send(*outcome.call, asked.request());
     asked.spoil();
     return outcome;
   }
   test::Outcome& run_block(const std::vector<std::string>& texts) {
     route::AskedBlock asked(texts);
     test::Outcome& outcome = client.make();
-    state.hooks().redis_target("").execute(*outcome.call, asked.block());
+    state.hooks().target("").execute(*outcome.call, asked.block());
     asked.spoil();
     return outcome;
   }
@@ -83,6 +103,7 @@ class WorkerRig final : private PoolMaker, private ScriptEvents {
   test::RecordingSink client{calls, *rig.loop};
   route::FakeTarget local;
   route::FakeRedis redis_local;
+  FakeStore store{local, redis_local};
   std::map<std::string, route::FakeTarget> pools;
   std::map<std::string, route::FakeRedis> redis_pools;
   ScriptStats stats;
@@ -111,20 +132,18 @@ class WorkerRig final : private PoolMaker, private ScriptEvents {
   WorkerState::Setup setup() {
     return {.loop = *rig.loop,
             .calls = calls,
-            .local = local,
+            .local = store,
             .pools = *this,
             .events = *this,
             .stats = stats,
             .names = names,
             .start_argument = {},
-            .limits = {},
-            .redis_local = &redis_local};
+            .limits = {}};
   }
   std::unique_ptr<call::Target> make_pool(const ConfigValue::Pool& pool) override {
     return std::make_unique<Forwarder>(pools[pool->prefix]);
   }
-  call::Target& find_pool(const std::string& name) override { return pools[name]; }
-  call::Target& find_redis_pool(const std::string& name) override { return redis_pools[name]; }
+  call::Target& find_pool(const std::string& name) override { return redis_pools[name]; }
   void on_script_error(std::string_view text, std::string_view /*traceback*/) override {
     errors.emplace_back(text);
   }

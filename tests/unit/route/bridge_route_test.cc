@@ -28,7 +28,8 @@ class BridgeTest : public RedisRouteTest {
   /// For clients of memcached, with the Redis pool x.
   std::unique_ptr<BridgeRoute> to_redis(bool keeps_flags = false) {
     return std::make_unique<BridgeRoute>(
-        setup({{.redis = &x_}}), BridgeOptions{.keeps_flags = keeps_flags, .now = &fixed_now});
+        setup({{&x_, Protocols::Redis}}),
+        BridgeOptions{.keeps_flags = keeps_flags, .now = &fixed_now});
   }
   /// For clients of Redis, with the memcached pool a.
   std::unique_ptr<BridgeRoute> to_cache() {
@@ -47,7 +48,7 @@ class BridgeTest : public RedisRouteTest {
     const auto bridge = to_cache();
     for (const Exchange& each : exchanges) {
       a_.answer_at_once = each.reply;
-      const test::Outcome& outcome = ask(bridge->redis(), each.request);
+      const test::Outcome& outcome = ask(*bridge, each.request);
       EXPECT_EQ(outcome.bytes, each.answer) << each.request;
       EXPECT_EQ(a_.take(), each.asked.empty() ? Texts{} : Texts{each.asked}) << each.request;
     }
@@ -168,7 +169,7 @@ TEST_F(BridgeTest, ServesClientsOfRedisFromMemcached) {
 
 TEST_F(BridgeTest, CommandsOfSeveralKeysAreAskedKeyByKey) {
   const auto bridge = to_cache();
-  test::Outcome& values = ask(bridge->redis(), "mget a b c");
+  test::Outcome& values = ask(*bridge, "mget a b c");
   EXPECT_EQ(a_.take(), (Texts{"get a\r\n", "get b\r\n", "get c\r\n"}));
   a_.answer("VALUE a 0 1\r\n1\r\nEND\r\n");
   a_.answer("END\r\n");
@@ -176,12 +177,12 @@ TEST_F(BridgeTest, CommandsOfSeveralKeysAreAskedKeyByKey) {
   a_.answer("VALUE c 0 1\r\n3\r\nEND\r\n");
   EXPECT_EQ(values.bytes, "*3\r\n$1\r\n1\r\n$-1\r\n$1\r\n3\r\n");
   a_.answer_at_once = "DELETED\r\n";
-  EXPECT_EQ(ask(bridge->redis(), "del a b").bytes, ":2\r\n");
+  EXPECT_EQ(ask(*bridge, "del a b").bytes, ":2\r\n");
 }
 
 TEST_F(BridgeTest, ASilentPoolIsAnErrorOfItsOwn) {
   const auto bridge = to_cache();
-  test::Outcome& outcome = ask(bridge->redis(), "get k");
+  test::Outcome& outcome = ask(*bridge, "get k");
   a_.fail();
   EXPECT_EQ(outcome.bytes,
             "-UNAVAIL kvferry: memcached did not answer; the command may have run\r\n");
@@ -190,13 +191,13 @@ TEST_F(BridgeTest, ASilentPoolIsAnErrorOfItsOwn) {
 TEST_F(BridgeTest, WhatItsPoolSpeaksPassesAsItIs) {
   const auto bridge = to_redis();
   x_.answer_at_once = "*0\r\n";
-  EXPECT_EQ(ask(bridge->redis(), "lrange k 0 -1").bytes, "*0\r\n");
+  EXPECT_EQ(ask(*bridge, "lrange k 0 -1").bytes, "*0\r\n");
   EXPECT_EQ(x_.take(), Texts{"lrange k 0 -1"});
 }
 
 TEST_F(BridgeTest, ATransactionIsNoneOfMemcached) {
   const auto bridge = to_cache();
-  EXPECT_EQ(run_block(bridge->redis(), {"set k 1"}).bytes,
+  EXPECT_EQ(run_block(*bridge, {"set k 1"}).bytes,
             "-ERR kvferry: memcached has nothing like 'exec'\r\n");
 }
 

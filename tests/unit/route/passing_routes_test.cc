@@ -40,7 +40,7 @@ TEST_F(PassingRoutesTest, DirectMakesBackendsAnswerQuietRequests) {
 
 TEST_F(PassingRoutesTest, AQuietRequestReachesARouteUnchanged) {
   DirectRoute inner(setup({{&a_}}));
-  DirectRoute outer(setup({{&inner, true}}));
+  DirectRoute outer(setup({inner.as_child()}));
   EXPECT_EQ(quiet_of(outer, "mg k v q\r\n", "EN\r\n"), call::Quiet::Miss);
   EXPECT_EQ(a_.take(), once("mg k v  \r\n"));
 }
@@ -118,7 +118,7 @@ TEST_F(PassingRoutesTest, TtlRewritesWhatStores) {
 
 TEST_F(PassingRoutesTest, TtlGivesRoutesTheEditedRequestWithItsQuietFlag) {
   DirectRoute inner(setup({{&a_}}));
-  TtlRoute route(setup({{&inner, true}}), "30");
+  TtlRoute route(setup({inner.as_child()}), "30");
   EXPECT_EQ(quiet_of(route, "ms k 1 q\r\nx\r\n", "HD\r\n"), call::Quiet::Done);
   EXPECT_EQ(a_.take(), once("ms k 1   T30\r\nx\r\n"));
 }

@@ -174,7 +174,9 @@ class FakeRedis final : public call::Target {
 /// Three children x, y, z that speak Redis, and a client that does.
 class RedisRouteTest : public NativeRouteTest {
  protected:
-  RouteSetup redis_setup() { return setup({{.redis = &x_}, {.redis = &y_}, {.redis = &z_}}); }
+  RouteSetup redis_setup() {
+    return setup({{&x_, Protocols::Redis}, {&y_, Protocols::Redis}, {&z_, Protocols::Redis}});
+  }
   test::Outcome& ask(call::Target& target, std::string_view text,
                      resp::Version version = resp::Version::Two) {
     Asked asked(text, version);

@@ -255,7 +255,7 @@ TEST_F(WaitingRouteTest, TellsWhatTheClientDoesNotWantToSee) {
 
 TEST_F(WaitingRouteTest, RoutesMayBeChildrenOfRoutes) {
   AllSyncRoute inner(setup({{&b_}, {&c_}}));
-  FailoverRoute outer(setup({{&a_}, {&inner, true}}), {.goes_on_after_miss = true});
+  FailoverRoute outer(setup({{&a_}, inner.as_child()}), {.goes_on_after_miss = true});
   test::Outcome& outcome = send(outer, "mg k v q\r\n");
   EXPECT_EQ(a_.take(), once("mg k v  \r\n"));
   a_.answer("EN\r\n");
@@ -267,7 +267,7 @@ TEST_F(WaitingRouteTest, RoutesMayBeChildrenOfRoutes) {
 
 TEST_F(WaitingRouteTest, AChildMayOutlastItsParentsRequest) {
   AllAsyncRoute inner(setup({{&b_}}));
-  SplitRoute outer(setup({{&a_}, {&inner, true}}));
+  SplitRoute outer(setup({{&a_}, inner.as_child()}));
   test::Outcome& outcome = send(outer, "ms k 1\r\nx\r\n");
   a_.answer("HD\r\n");
   EXPECT_EQ(outcome.bytes, "HD\r\n");
@@ -280,7 +280,7 @@ TEST_F(WaitingRouteTest, AChildMayOutlastItsParentsRequest) {
 TEST_F(WaitingRouteTest, ARouteThatEditsGivesOthersTheUneditedRequest) {
   a_.answer_at_once = b_.answer_at_once = "HD\r\n";
   TtlRoute ttl(setup({{&a_}}), "5");
-  AllSyncRoute both(setup({{&ttl, true}, {&b_}}));
+  AllSyncRoute both(setup({ttl.as_child(), {&b_}}));
   EXPECT_EQ(send(both, "ms k 1 T60\r\nx\r\n").bytes, "HD\r\n");
   EXPECT_EQ(a_.take(), once("ms k 1 T5\r\nx\r\n"));
   EXPECT_EQ(b_.take(), once("ms k 1 T60\r\nx\r\n"));
@@ -298,7 +298,7 @@ TEST_F(WaitingRouteTest, AnswersOfAScriptArePassedOnAsTheyAre) {
                                                 .origin = call::ReplyOrigin::Script});
     }
   } script;
-  SplitRoute route(setup({{&script, true}}));
+  SplitRoute route(setup({{.target = &script, .is_route = true}}));
   EXPECT_EQ(send(route, "mg k\r\n").bytes, "whatever\r\n");
 }
 
