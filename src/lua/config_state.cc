@@ -2,6 +2,7 @@
 
 #include "lua/constants.h"
 #include "lua/log_line.h"
+#include "lua/native_hook.h"
 #include "lua/routelib.h"
 #include "lua/stack.h"
 
@@ -59,7 +60,7 @@ base::Result<LoadedScripts> ConfigState::run(base::SteadyTime /*now*/) {
   if (lua_getglobal(lua, "mcp_config_pools") != LUA_TFUNCTION) {
     return failure("Configuration file missing 'mcp_config_pools' function", {});
   }
-  if (auto done = call_protected(1, "Failed to execute mcp_config_pools: "); !done) {
+  if (auto done = call_protected(0, 1, "Failed to execute mcp_config_pools: "); !done) {
     return std::move(done).error();
   }
   base::Result<ConfigValue> value = read_config_value(lua);
@@ -88,20 +89,26 @@ base::Result<CompiledFile> ConfigState::run_file(const std::string& name) {
     return failure("Failed to load proxy_startfile: ", text_of_load_error(lua));
   }
   CompiledFile file{.name = "@" + name, .code = dump_chunk(lua), .is_library = is_library};
-  if (auto done = call_protected(0, "Failed to load data into lua config state: "); !done) {
+  if (is_library) {
+    lua_pushnil(lua);  // Only workers make native routes.
+    push_route_warning_function(lua);
+  }
+  if (auto done =
+          call_protected(is_library ? 2 : 0, 0, "Failed to load data into lua config state: ");
+      !done) {
     return std::move(done).error();
   }
   return file;
 }
 
-/// Calls the function at the top of the stack, without arguments.
-base::Result<void> ConfigState::call_protected(int results, std::string_view what) {
+/// Calls the function that lies below its `arguments` at the top of the stack.
+base::Result<void> ConfigState::call_protected(int arguments, int results, std::string_view what) {
   lua_State* lua = vm_.main();
-  const int function = lua_gettop(lua);
+  const int function = lua_gettop(lua) - arguments;
   lua_pushcfunction(lua, &add_traceback);
   lua_insert(lua, function);
   const Vm::Run run(vm_, lua, Vm::Run::Kind::Load);
-  if (lua_pcall(lua, 0, results, function) != LUA_OK) {
+  if (lua_pcall(lua, arguments, results, function) != LUA_OK) {
     return failure(what, text_of_load_error(lua));
   }
   lua_remove(lua, function);
@@ -168,7 +175,7 @@ ConfigState::CronRuns ConfigState::run_cron(base::SteadyTime now) {
       cron_.erase(found);
     }
     ++runs.runs;
-    if (auto done = call_protected(0, {}); !done) {
+    if (auto done = call_protected(0, 0, {}); !done) {
       ++runs.fails;
       setup_.host->on_cron_error(one_line(done.error().text()));
     }

@@ -125,7 +125,7 @@ class ConfigState {
  private:
   base::Result<LoadedScripts> run(base::SteadyTime now);
   base::Result<CompiledFile> run_file(const std::string& name);
-  base::Result<void> call_protected(int results, std::string_view what);
+  base::Result<void> call_protected(int arguments, int results, std::string_view what);
   void drop_cron(std::map<std::string, CronEntry, std::less<>>& entries);
 
   Setup setup_;

@@ -1,8 +1,8 @@
 #include "lua/native_hook.h"
 
 #include <algorithm>
-#include <chrono>
 #include <memory>
+#include <optional>
 #include <random>
 #include <utility>
 
@@ -11,16 +11,13 @@
 #include "lua/stack.h"
 #include "lua/worker_state.h"
 #include "pool/mcp_pool.h"
-#include "route/bridge_route.h"
-#include "route/coalesce_route.h"
-#include "route/failover_routes.h"
-#include "route/near_route.h"
-#include "route/selecting_routes.h"
+#include "route/replicating_routes.h"
 
 namespace kvferry::lua {
 
 using call::Call;
 using call::Flow;
+using route::RouteKind;
 
 namespace {
 
@@ -64,25 +61,34 @@ route::RouteSetup NativeHook::setup() {
   return setup;
 }
 
-bool NativeHook::build(std::string_view kind) {
-  route_ = make_waiting(kind);
-  if (route_ == nullptr) {
-    // Those that hand calls on see no answers: where these matter, somebody between does.
-    for (Child& child : children_) {
-      if (child.pool != nullptr && is_logged(*child.pool)) {
-        route::RouteSetup watcher = setup();
-        watcher.children = {child.route};
-        watchers_.push_back(std::make_unique<route::SplitRoute>(watcher));
-        child.route = {.target = watchers_.back().get(), .is_route = true};
-        child.pool = nullptr;
-      }
-    }
-    route_ = make_passing(kind);
+bool NativeHook::build() {
+  if (!route::receives_replies(options.spec.kind)) {
+    watch_logged_pools();
   }
+  route_ = route::make_route(options.spec, setup(),
+                             {.seed = draw_seed(),
+                              .bucket = options.shared_bucket,
+                              .near_space = options.near_space,
+                              .near_stores = state_.near_stores(),
+                              .clock = state_.clock(),
+                              .writes = state_.writes()});
   if (route_ != nullptr) {
     own_ = route_->as_child();
   }
   return route_ != nullptr;
+}
+
+/// Puts a route that receives replies in front of each pool whose replies may have to be logged.
+void NativeHook::watch_logged_pools() {
+  for (Child& child : children_) {
+    if (child.pool != nullptr && is_logged(*child.pool)) {
+      route::RouteSetup watcher = setup();
+      watcher.children = {child.route};
+      watchers_.push_back(std::make_unique<route::SplitRoute>(watcher));
+      child.route = {.target = watchers_.back().get(), .is_route = true};
+      child.pool = nullptr;
+    }
+  }
 }
 
 Passage NativeHook::passage(const memcache::Request& request) {
@@ -105,70 +111,6 @@ Passage NativeHook::passage(const memcache::Request& request) {
   }
   passage.is_for_all_keys = passage.is_for_all_keys && children_.size() == 1;
   return passage;
-}
-
-std::unique_ptr<route::NativeRoute> NativeHook::make_passing(std::string_view kind) {
-  if (kind == "direct") {
-    return std::make_unique<route::DirectRoute>(setup());
-  }
-  if (kind == "null") {
-    return std::make_unique<route::NullRoute>(setup());
-  }
-  if (kind == "readwrite" && children_.size() == 2) {
-    return std::make_unique<route::ReadWriteRoute>(setup());
-  }
-  if (kind == "random") {
-    return std::make_unique<route::RandomRoute>(setup(), draw_seed());
-  }
-  if (kind == "ttl") {
-    return std::make_unique<route::TtlRoute>(setup(), options.ttl);
-  }
-  if (kind == "ratelim" && options.bucket) {
-    return std::make_unique<route::RateLimitRoute>(setup(), *std::move(options.bucket),
-                                                   options.fail_until_limit);
-  }
-  return nullptr;
-}
-
-std::unique_ptr<route::NativeRoute> NativeHook::make_waiting(std::string_view kind) {
-  if (kind == "failover") {
-    return std::make_unique<route::FailoverRoute>(
-        setup(), route::FailoverOptions{.goes_on_after_miss = options.miss,
-                                        .tries_max = options.failover_count,
-                                        .shuffles = options.shuffle,
-                                        .fixed_children = options.fixed_children,
-                                        .wait = options.wait,
-                                        .seed = draw_seed()});
-  }
-  if (kind == "zfailover") {
-    return std::make_unique<route::ZoneFailoverRoute>(setup(), options.miss);
-  }
-  if (kind == "allfastest") {
-    return std::make_unique<route::AllFastestRoute>(setup(), options.miss, options.wait);
-  }
-  if (kind == "allsync") {
-    return std::make_unique<route::AllSyncRoute>(setup());
-  }
-  if (kind == "allasync") {
-    return std::make_unique<route::AllAsyncRoute>(setup());
-  }
-  if (kind == "split") {
-    return std::make_unique<route::SplitRoute>(setup(), options.split);
-  }
-  if (kind == "nearcache" && state_.near_stores() != nullptr) {
-    return std::make_unique<route::NearRoute>(
-        setup(), state_.near_stores()->of(options.near_space, options.near_memory_bytes),
-        *state_.clock(), options.near);
-  }
-  if (kind == "bridge") {
-    return std::make_unique<route::BridgeRoute>(
-        setup(), route::BridgeOptions{.keeps_flags = options.keeps_flags,
-                                      .now = &std::chrono::system_clock::now});
-  }
-  if (kind == "coalesce" && state_.writes() != nullptr) {
-    return std::make_unique<route::CoalesceRoute>(setup(), *state_.writes());
-  }
-  return nullptr;
 }
 
 void NativeHook::send(Call& call, const memcache::Request& request) {
@@ -283,6 +225,33 @@ constexpr int kKindPlace = 1;
 constexpr int kFieldsPlace = 2;
 constexpr int kHookPlace = 3;
 
+/// Returns the kind that the route library calls `name`.
+std::optional<RouteKind> find_route_kind(std::string_view name) {
+  constexpr std::pair<std::string_view, RouteKind> kKinds[] = {
+      {"allasync", RouteKind::AllAsync},
+      {"allfastest", RouteKind::AllFastest},
+      {"allsync", RouteKind::AllSync},
+      {"bridge", RouteKind::Bridge},
+      {"coalesce", RouteKind::Coalesce},
+      {"direct", RouteKind::Direct},
+      {"failover", RouteKind::Failover},
+      {"nearcache", RouteKind::NearCache},
+      {"null", RouteKind::Null},
+      {"random", RouteKind::Random},
+      {"ratelim", RouteKind::RateLimit},
+      {"readwrite", RouteKind::ReadWrite},
+      {"split", RouteKind::Split},
+      {"ttl", RouteKind::Ttl},
+      {"zfailover", RouteKind::ZoneFailover},
+  };
+  for (const auto& [word, kind] : kKinds) {
+    if (word == name) {
+      return kind;
+    }
+  }
+  return std::nullopt;
+}
+
 int collect_native_hook(lua_State* lua) {
   std::destroy_at(static_cast<NativeHook*>(lua_touserdata(lua, 1)));
   return 0;
@@ -348,12 +317,12 @@ void read_texts(lua_State* lua, NativeHook& hook) {
     hook.set_name(text_at(lua, -1).substr(0, kGeneratorNameBytesMax));
   }
   if (lua_getfield(lua, kFieldsPlace, "ttl") != LUA_TNIL) {
-    hook.options.ttl.assign(check_text(lua, -1));
+    hook.options.spec.text.assign(check_text(lua, -1));
   }
   if (lua_getfield(lua, kFieldsPlace, "wait") != LUA_TNIL) {
     constexpr lua_Number kWaitMax = 86400.0 * 365;
     const lua_Number seconds = std::min(std::max(luaL_checknumber(lua, -1), 0.0), kWaitMax);
-    hook.options.wait = base::Micros(static_cast<std::int64_t>(seconds * 1e6));
+    hook.options.spec.wait = base::Micros(static_cast<std::int64_t>(seconds * 1e6));
   }
   lua_pop(lua, 3);
 }
@@ -371,18 +340,17 @@ void read_counters(lua_State* lua, NativeHook& hook) {
 }
 
 void read_near(lua_State* lua, NativeHook& hook) {
-  hook.options.near = route::NearOptions{.ttl = base::Millis(read_count(lua, "ttl_ms")),
-                                         .value_bytes_max = read_count(lua, "max_value")};
+  hook.options.spec.near_ttl = base::Millis(read_count(lua, "ttl_ms"));
+  hook.options.spec.near_value_bytes_max = read_count(lua, "max_value");
   hook.options.near_space = {.owner = route::SpaceOwner::Lua, .number = read_count(lua, "space")};
-  hook.options.near_memory_bytes = read_bytes(lua, "memory");
+  hook.options.spec.near_memory_bytes = read_bytes(lua, "memory");
 }
 
-void read_bucket(lua_State* lua, NativeHook& hook, WorkerState& state) {
+void read_bucket(lua_State* lua, NativeHook& hook) {
   if (lua_getfield(lua, kFieldsPlace, "bucket") == LUA_TTABLE) {
-    hook.options.bucket =
-        route::TokenBucket(read_bucket_options(lua, lua_gettop(lua)), state.loop().now());
+    hook.options.spec.bucket = read_bucket_options(lua, lua_gettop(lua));
   } else if (const ConfigValue::Limiter* limiter = shared_limiter_at(lua, -1)) {
-    hook.options.bucket = *limiter;
+    hook.options.shared_bucket = *limiter;
   }
   lua_pop(lua, 1);
 }
@@ -402,8 +370,27 @@ bool read_flag_policy(lua_State* lua, int index) {
   return keeps_flags;
 }
 
-int make_route(lua_State* lua) {
-  const std::string_view kind = check_text(lua, kKindPlace);
+void read_options(lua_State* lua, NativeHook& hook) {
+  read_texts(lua, hook);
+  read_bucket(lua, hook);
+  route::RouteSpec& spec = hook.options.spec;
+  spec.goes_on_after_miss = read_flag(lua, "miss");
+  spec.shuffles = read_flag(lua, "shuffle");
+  spec.fails_until_limit = read_flag(lua, "fail_until_limit");
+  spec.tries_max = read_count(lua, "failover_count");
+  spec.fixed_children = read_count(lua, "fixed_children");
+  if (const std::uint32_t percent = read_count(lua, "percent"); percent != 0) {
+    spec.percent = percent;
+  }
+  spec.writes_only = read_flag(lua, "writes_only");
+  read_counters(lua, hook);
+  read_near(lua, hook);
+  spec.keeps_flags = read_flag_policy(lua, kFieldsPlace);
+}
+
+/// native.route(kind, fields).
+int new_native_route(lua_State* lua) {
+  const std::optional<RouteKind> kind = find_route_kind(check_text(lua, kKindPlace));
   luaL_checktype(lua, kFieldsPlace, LUA_TTABLE);
   lua_settop(lua, kFieldsPlace);
   auto& state = Vm::owner_of<WorkerState>(lua);
@@ -416,24 +403,12 @@ int make_route(lua_State* lua) {
     }
   }
   lua_settop(lua, kHookPlace);
-  read_texts(lua, hook);
-  read_bucket(lua, hook, state);
-  hook.options.miss = read_flag(lua, "miss");
-  hook.options.shuffle = read_flag(lua, "shuffle");
-  hook.options.fail_until_limit = read_flag(lua, "fail_until_limit");
-  hook.options.failover_count = read_count(lua, "failover_count");
-  hook.options.fixed_children = read_count(lua, "fixed_children");
-  if (const std::uint32_t percent = read_count(lua, "percent"); percent != 0) {
-    hook.options.split.percent = percent;
-  }
-  hook.options.split.writes_only = read_flag(lua, "writes_only");
-  read_counters(lua, hook);
-  read_near(lua, hook);
-  hook.options.keeps_flags = read_flag_policy(lua, kFieldsPlace);
-  if (kind != "null" && hook.child_count() == 0) {
+  read_options(lua, hook);
+  if (kind != RouteKind::Null && hook.child_count() == 0) {
     return raise_format(lua, "a route of kind %s needs children", lua_tostring(lua, kKindPlace));
   }
-  if (!hook.build(kind)) {
+  hook.options.spec.kind = kind.value_or(RouteKind::Pool);  // No route is built for a pool.
+  if (!hook.build()) {
     return raise_format(lua, "there is no route of kind %s", lua_tostring(lua, kKindPlace));
   }
   return 1;
@@ -449,11 +424,25 @@ int make_bridge(lua_State* lua) {
   luaL_checktype(lua, kFieldsPlace, LUA_TTABLE);
   auto& state = Vm::owner_of<WorkerState>(lua);
   NativeHook& hook = push_hook(lua, state);
-  hook.options.keeps_flags = read_flag_policy(lua, kFieldsPlace);
+  hook.options.spec.kind = RouteKind::Bridge;
+  hook.options.spec.keeps_flags = read_flag_policy(lua, kFieldsPlace);
   hook.set_name("bridge");
   lua_pushvalue(lua, 1);
   take_child(lua, hook, state);
-  hook.build("bridge");
+  hook.build();
+  return 1;
+}
+
+/// warning_of(kind, child_count).
+int find_route_warning(lua_State* lua) {
+  const std::optional<RouteKind> kind = find_route_kind(check_text(lua, 1));
+  const auto child_count = static_cast<std::size_t>(luaL_checkinteger(lua, 2));
+  const std::string_view warning =
+      kind ? route::route_warning(*kind, child_count, route::RouteLanguage::Lua) : "";
+  if (warning.empty()) {
+    return 0;
+  }
+  push_text(lua, warning);
   return 1;
 }
 
@@ -473,8 +462,12 @@ void define_native_routes(lua_State* lua) {
 
 void push_native_functions(lua_State* lua) {
   lua_newtable(lua);
-  lua_pushcfunction(lua, &make_route);
+  lua_pushcfunction(lua, &new_native_route);
   lua_setfield(lua, -2, "route");
+}
+
+void push_route_warning_function(lua_State* lua) {
+  lua_pushcfunction(lua, &find_route_warning);
 }
 
 }  // namespace kvferry::lua

@@ -9,17 +9,13 @@
 #include <array>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "lua/hookable.h"
 #include "lua/stack.h"
-#include "route/native_route.h"
-#include "route/near_copies.h"
-#include "route/passing_routes.h"
-#include "route/replicating_routes.h"
+#include "route/route_factory.h"
 
 namespace kvferry::lua {
 
@@ -27,23 +23,13 @@ class WorkerState;
 
 inline constexpr const char* kNativeHookType = "mcp.native_route";
 
-/// What the constructors of native routes read; each route takes what it needs.
+/// A native route as a script describes it, apart from its children.
 struct NativeOptions {
-  bool miss = false;
-  bool shuffle = false;
-  bool fail_until_limit = false;
-  std::uint32_t failover_count = 0;
-  std::uint32_t fixed_children = 0;
-  /// The user counters of what it counts, by route::RouteEvent; 0: none.
-  std::array<std::uint32_t, route::kRouteEvents> counters{};
-  route::SplitOptions split;
-  std::optional<base::Micros> wait;
-  std::string ttl;
-  route::NearOptions near;
+  route::RouteSpec spec;
+  route::SharedBucket shared_bucket;  // Null unless a rate limit is global.
   route::NearSpace near_space;
-  std::uint64_t near_memory_bytes = 0;
-  std::optional<route::RateLimitRoute::Bucket> bucket;
-  bool keeps_flags = false;  // Of a bridge.
+  /// The user counter of each route::RouteEvent, or 0 if the event is not counted.
+  std::array<std::uint32_t, route::kRouteEvents> counters{};
 };
 
 class NativeHook final : public Hookable, public call::ReplySink, private route::RouteHost {
@@ -57,8 +43,8 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   /// `hookable` is null for pools and the local cache.
   void add_child(const route::RouteChild& child, Hookable* hookable);
   std::size_t child_count() const { return children_.size(); }
-  /// False when there is no such kind of route.
-  bool build(std::string_view kind);
+  /// Builds the route of `options`. Returns false if this worker cannot provide its kind.
+  bool build();
 
   /// It as a child of others; has nothing before it is built.
   const route::RouteChild* child() const { return &own_; }
@@ -99,8 +85,7 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
     pool::McpPool* pool = nullptr;  // One that nobody has to watch; null otherwise.
   };
 
-  std::unique_ptr<route::NativeRoute> make_passing(std::string_view kind);
-  std::unique_ptr<route::NativeRoute> make_waiting(std::string_view kind);
+  void watch_logged_pools();
   route::RouteSetup setup();
 
   WorkerState& state_;
@@ -119,5 +104,8 @@ NativeHook* native_hook_at(lua_State* lua, int index);
 void define_native_routes(lua_State* lua);
 /// Pushes the table that the route library is given: `route(kind, fields)` makes a native route.
 void push_native_functions(lua_State* lua);
+/// Pushes the function that the route library is given while the configuration is checked:
+/// `warning_of(kind, child_count)` returns the text of route::route_warning(), or nil.
+void push_route_warning_function(lua_State* lua);
 
 }  // namespace kvferry::lua

@@ -33,6 +33,7 @@ kvferry_library(route
     rename_route.cc
     replicating_routes.cc
     route_command.cc
+    route_factory.cc
     route_reply.cc
     route_request.cc
     route_spec.cc
@@ -82,6 +83,7 @@ kvferry_library(route
     route_child.h
     route_command.h
     route_event.h
+    route_factory.h
     route_reply.h
     route_request.h
     route_spec.h
@@ -116,6 +118,7 @@ kvferry_library(route
     redis_reply_test.cc
     redis_routes_test.cc
     route_command_test.cc
+    route_factory_test.cc
     route_reply_test.cc
     route_request_test.cc
     route_tree_test.cc

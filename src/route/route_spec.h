@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
@@ -84,6 +85,20 @@ struct RouteSpec {
 
 /// The name under which `event` of `spec` is counted; empty: it is not.
 std::string counter_name(const RouteSpec& spec, RouteEvent event);
+
+/// The languages in which routes are written. Lua has `route_` before the name of each kind.
+enum class RouteLanguage : std::uint8_t { Yaml, Lua };
+
+/// Returns a warning about a route that is valid but probably not what was meant, or an empty text.
+constexpr std::string_view route_warning(RouteKind kind, std::size_t child_count,
+                                         RouteLanguage language) noexcept {
+  if (child_count == 1 && (kind == RouteKind::Failover || kind == RouteKind::ZoneFailover)) {
+    return language == RouteLanguage::Lua
+               ? "children: there is only one, so route_direct would do the same"
+               : "children: there is only one, so direct would do the same";
+  }
+  return {};
+}
 
 /// `visit(spec)` for it and everything below.
 template <typename Visit>

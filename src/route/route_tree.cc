@@ -2,18 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
 #include <utility>
 
 #include "base/check.h"
 #include "protocol/memcache/token_walker.h"
-#include "route/bridge_route.h"
-#include "route/coalesce_route.h"
-#include "route/failover_routes.h"
-#include "route/near_route.h"
-#include "route/rename_route.h"
-#include "route/replicating_routes.h"
-#include "route/selecting_routes.h"
 #include "route/split_get.h"
 
 namespace kvferry::route {
@@ -58,10 +50,7 @@ class RouteTree::Builder {
       return {.target = &setup_.pool(spec.text),
               .protocols = is_redis ? Protocols::Redis : Protocols::Memcache};
     }
-    const SharedBucket bucket =
-        spec.is_bucket_shared ? setup_.buckets[buckets_used_++] : SharedBucket{};
-    const NearSpace space =
-        spec.kind == RouteKind::NearCache ? setup_.near_spaces[near_spaces_used_++] : NearSpace{};
+    const RouteResources resources = take_resources(spec);
     std::vector<RouteChild> children;
     children.reserve(spec.children.size());
     for (const RouteSpec& child : spec.children) {
@@ -73,13 +62,8 @@ class RouteTree::Builder {
     Host& host = tree_.hosts_.emplace_back(tree_, counters_of(spec));
     const RouteSetup setup{
         .loop = setup_.loop, .calls = setup_.calls, .host = host, .children = std::move(children)};
-    if (spec.kind == RouteKind::NearCache) {
-      tree_.routes_.push_back(std::make_unique<NearRoute>(
-          setup, setup_.near_stores->of(space, spec.near_memory_bytes), *setup_.clock,
-          NearOptions{.ttl = spec.near_ttl, .value_bytes_max = spec.near_value_bytes_max}));
-    } else {
-      tree_.routes_.push_back(make(spec, setup, bucket));
-    }
+    tree_.routes_.push_back(make_route(spec, setup, resources));
+    KVF_CHECK(tree_.routes_.back() != nullptr);
     return tree_.routes_.back()->as_child();
   }
 
@@ -93,64 +77,18 @@ class RouteTree::Builder {
     return counters;
   }
 
-  std::unique_ptr<NativeRoute> make(const RouteSpec& spec, const RouteSetup& setup,
-                                    const SharedBucket& bucket) {
-    switch (spec.kind) {
-      case RouteKind::Failover:
-        return std::make_unique<FailoverRoute>(
-            setup, FailoverOptions{.goes_on_after_miss = spec.goes_on_after_miss,
-                                   .tries_max = spec.tries_max,
-                                   .shuffles = spec.shuffles,
-                                   .fixed_children = spec.fixed_children,
-                                   .wait = spec.wait,
-                                   .seed = next_seed()});
-      case RouteKind::ZoneFailover:
-        return std::make_unique<ZoneFailoverRoute>(setup, spec.goes_on_after_miss);
-      case RouteKind::AllFastest:
-        return std::make_unique<AllFastestRoute>(setup, spec.goes_on_after_miss, spec.wait);
-      case RouteKind::AllSync:
-        return std::make_unique<AllSyncRoute>(setup);
-      case RouteKind::AllAsync:
-        return std::make_unique<AllAsyncRoute>(setup);
-      case RouteKind::Split:
-        return std::make_unique<SplitRoute>(
-            setup, SplitOptions{.percent = spec.percent, .writes_only = spec.writes_only});
-      case RouteKind::Random:
-        return std::make_unique<RandomRoute>(setup, next_seed());
-      case RouteKind::Ttl:
-        return std::make_unique<TtlRoute>(setup, spec.text);
-      case RouteKind::RateLimit:
-        return std::make_unique<RateLimitRoute>(setup,
-                                                bucket != nullptr
-                                                    ? RateLimitRoute::Bucket(bucket)
-                                                    : TokenBucket(spec.bucket, setup_.loop.now()),
-                                                spec.fails_until_limit);
-      case RouteKind::Error:
-        return std::make_unique<ErrorRoute>(setup, spec.text);
-      case RouteKind::Commands:
-        if (setup_.is_redis) {
-          return std::make_unique<RedisCommandRoute>(setup, spec.redis_commands);
-        }
-        return std::make_unique<CommandRoute>(setup, spec.commands);
-      case RouteKind::ReadWrite:
-        return std::make_unique<ReadWriteRoute>(setup);
-      case RouteKind::Rename:
-        return std::make_unique<RenameRoute>(setup, spec.prefixes.front(), spec.text);
-      case RouteKind::Prefixes:
-        return std::make_unique<PrefixRoute>(setup, spec.prefixes);
-      case RouteKind::Coalesce:
-        return std::make_unique<CoalesceRoute>(setup, *setup_.writes);
-      case RouteKind::Bridge:
-        return std::make_unique<BridgeRoute>(
-            setup,
-            BridgeOptions{.keeps_flags = spec.keeps_flags, .now = &std::chrono::system_clock::now});
-      case RouteKind::NearCache:
-      case RouteKind::Null:
-      case RouteKind::Pool:
-      case RouteKind::Direct:
-        break;
-    }
-    return std::make_unique<NullRoute>(setup);
+  /// Buckets and near spaces are listed in the order of for_each_route(), so this must be called
+  /// for a route before it is called for the route's children.
+  RouteResources take_resources(const RouteSpec& spec) {
+    return {.seed = next_seed(),
+            .is_redis = setup_.is_redis,
+            .bucket = spec.is_bucket_shared ? setup_.buckets[buckets_used_++] : nullptr,
+            .near_space = spec.kind == RouteKind::NearCache
+                              ? setup_.near_spaces[near_spaces_used_++]
+                              : NearSpace{},
+            .near_stores = setup_.near_stores,
+            .clock = setup_.clock,
+            .writes = setup_.writes};
   }
 
   /// Routes of one tree draw apart from each other (the multiplier is that of PCG).

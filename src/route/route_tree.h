@@ -28,6 +28,7 @@
 #include "route/near_copies.h"
 #include "route/passing_routes.h"
 #include "route/redis_divider.h"
+#include "route/route_factory.h"
 #include "route/route_spec.h"
 #include "route/write_generations.h"
 
@@ -36,8 +37,6 @@ namespace kvferry::route {
 /// The budget of the process, a word that all workers share, hears of what a tree keeps in steps of
 /// this.
 inline constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
-
-using SharedBucket = std::shared_ptr<SharedTokenBucket>;
 
 /// Buckets for the routes of `spec` that share one over all workers, in the order in which
 /// for_each_route() comes to them.

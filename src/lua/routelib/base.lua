@@ -1,11 +1,12 @@
 -- The route library of kvferry: pools and routes by declaration. See docs/routelib.md.
 --
 -- This text runs at each load, first where the configuration is made and then in each worker. There
--- the library is given `native`, which makes routes that need no Lua for requests.
+-- the library is given `native`, which makes routes that need no Lua for requests. The first run is
+-- given `warning_of` instead, which checks a route by the same rules as a route of a YAML file.
 --
 --   user's file -> routes as tables (routes.lua) -> nodes, which can be copied -> native routes
 
-local native = ...
+local native, warning_of = ...
 
 -- What the parts of the library share. One load, one table.
 local lib = {

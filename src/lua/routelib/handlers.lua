@@ -35,13 +35,6 @@ do
         return nil
     end
 
-    local function warn_if_alone(route, children)
-        if #children.list == 1 then
-            lib.warn(route.where, "%s: children: there is only one, so route_direct would do the same",
-                     route.title)
-        end
-    end
-
     local builtin = {}
 
     builtin.direct = { arguments = { child = "child" } }
@@ -83,7 +76,6 @@ do
         },
         conf = function(route, args, ctx)
             local children = args.children
-            warn_if_alone(route, children)
             if args.failover_count ~= nil and args.failover_count < 1 then
                 lib.fail(route.where, "%s: failover_count must be at least 1", route.title)
             end
@@ -116,7 +108,6 @@ do
             if args.children.keys == nil then
                 lib.fail(route.where, "%s: children must be named by zone", route.title)
             end
-            warn_if_alone(route, args.children)
             put_zone_first(route, args.children, zone, true)
             return {
                 children = args.children.list, miss = args.miss ~= false,
@@ -265,6 +256,10 @@ do
             fields = handler.conf(route, args, ctx)
         else
             fields = { children = args.children and args.children.list or { args.child } }
+        end
+        local warning = warning_of and warning_of(route.name, #fields.children)
+        if warning ~= nil then
+            lib.warn(route.where, "%s: %s", route.title, warning)
         end
         fields.label = ctx:label()
         return { kind = route.name, fields = fields }

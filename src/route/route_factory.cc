@@ -1,0 +1,121 @@
+#include "route/route_factory.h"
+
+#include <chrono>
+
+#include "route/bridge_route.h"
+#include "route/coalesce_route.h"
+#include "route/failover_routes.h"
+#include "route/near_route.h"
+#include "route/passing_routes.h"
+#include "route/rename_route.h"
+#include "route/replicating_routes.h"
+#include "route/selecting_routes.h"
+
+namespace kvferry::route {
+
+namespace {
+
+FailoverOptions failover_options(const RouteSpec& spec, std::uint64_t seed) {
+  return {.goes_on_after_miss = spec.goes_on_after_miss,
+          .tries_max = spec.tries_max,
+          .shuffles = spec.shuffles,
+          .fixed_children = spec.fixed_children,
+          .wait = spec.wait,
+          .seed = seed};
+}
+
+std::unique_ptr<NativeRoute> make_rate_limit(const RouteSpec& spec, const RouteSetup& setup,
+                                             const SharedBucket& shared) {
+  return std::make_unique<RateLimitRoute>(setup,
+                                          shared != nullptr
+                                              ? RateLimitRoute::Bucket(shared)
+                                              : TokenBucket(spec.bucket, setup.loop.now()),
+                                          spec.fails_until_limit);
+}
+
+std::unique_ptr<NativeRoute> make_near_cache(const RouteSpec& spec, const RouteSetup& setup,
+                                             const RouteResources& resources) {
+  if (resources.near_stores == nullptr || resources.clock == nullptr) {
+    return nullptr;
+  }
+  return std::make_unique<NearRoute>(
+      setup, resources.near_stores->of(resources.near_space, spec.near_memory_bytes),
+      *resources.clock,
+      NearOptions{.ttl = spec.near_ttl, .value_bytes_max = spec.near_value_bytes_max});
+}
+
+}  // namespace
+
+std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup& setup,
+                                        const RouteResources& resources) {
+  switch (spec.kind) {
+    case RouteKind::Pool:
+      return nullptr;
+    case RouteKind::Direct:
+      return std::make_unique<DirectRoute>(setup);
+    case RouteKind::Failover:
+      return std::make_unique<FailoverRoute>(setup, failover_options(spec, resources.seed));
+    case RouteKind::ZoneFailover:
+      return std::make_unique<ZoneFailoverRoute>(setup, spec.goes_on_after_miss);
+    case RouteKind::AllFastest:
+      return std::make_unique<AllFastestRoute>(setup, spec.goes_on_after_miss, spec.wait);
+    case RouteKind::AllSync:
+      return std::make_unique<AllSyncRoute>(setup);
+    case RouteKind::AllAsync:
+      return std::make_unique<AllAsyncRoute>(setup);
+    case RouteKind::Split:
+      return std::make_unique<SplitRoute>(
+          setup, SplitOptions{.percent = spec.percent, .writes_only = spec.writes_only});
+    case RouteKind::Random:
+      return std::make_unique<RandomRoute>(setup, resources.seed);
+    case RouteKind::Ttl:
+      return std::make_unique<TtlRoute>(setup, spec.text);
+    case RouteKind::RateLimit:
+      return make_rate_limit(spec, setup, resources.bucket);
+    case RouteKind::Null:
+      return std::make_unique<NullRoute>(setup);
+    case RouteKind::Error:
+      return std::make_unique<ErrorRoute>(setup, spec.text);
+    case RouteKind::Commands:
+      if (resources.is_redis) {
+        return std::make_unique<RedisCommandRoute>(setup, spec.redis_commands);
+      }
+      return std::make_unique<CommandRoute>(setup, spec.commands);
+    case RouteKind::Prefixes:
+      return std::make_unique<PrefixRoute>(setup, spec.prefixes);
+    case RouteKind::NearCache:
+      return make_near_cache(spec, setup, resources);
+    case RouteKind::Coalesce:
+      return resources.writes == nullptr
+                 ? nullptr
+                 : std::make_unique<CoalesceRoute>(setup, *resources.writes);
+    case RouteKind::ReadWrite:
+      return std::make_unique<ReadWriteRoute>(setup);
+    case RouteKind::Rename:
+      return std::make_unique<RenameRoute>(setup, spec.prefixes.front(), spec.text);
+    case RouteKind::Bridge:
+      return std::make_unique<BridgeRoute>(
+          setup,
+          BridgeOptions{.keeps_flags = spec.keeps_flags, .now = &std::chrono::system_clock::now});
+  }
+  return nullptr;
+}
+
+bool receives_replies(RouteKind kind) noexcept {
+  switch (kind) {
+    case RouteKind::Failover:
+    case RouteKind::ZoneFailover:
+    case RouteKind::AllFastest:
+    case RouteKind::AllSync:
+    case RouteKind::AllAsync:
+    case RouteKind::Split:
+    case RouteKind::NearCache:
+    case RouteKind::Coalesce:
+    case RouteKind::Bridge:
+      return true;
+    default:
+      return false;
+  }
+}
+
+}  // namespace kvferry::route
