@@ -26,14 +26,14 @@ class PoolHandles::Handle final : public route::RoutingTarget {
     if (memcache_pool_ != nullptr) [[likely]] {
       memcache_pool_->send(call, request);
     } else {
-      call::answer(call, kGoneLine, memcache::ReplyCode::ServerError);
+      call::fail(call, kGoneLine, call::not_sent(call::FailureKind::Draining));
     }
   }
   void serve(call::Call& call, const route::RedisAsk& ask) override {
     if (redis_pool_ != nullptr) [[likely]] {
       ask.send(call, *redis_pool_);
     } else {
-      route::answer_redis_error(call, kGoneError);
+      route::refuse_redis(call, kGoneError, call::FailureKind::Draining);
     }
   }
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override {

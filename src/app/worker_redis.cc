@@ -34,7 +34,7 @@ void WorkerRedis::ask_backend(const front::RespOptions& asker, std::string_view 
     resp::ReplyWriter(request.version, line)
         .error("ERR kvferry: there is no server '" + std::string(label) +
                "'; KVFERRY BACKENDS names all");
-    call::answer(call, line, memcache::ReplyCode::ServerError);
+    call::fail(call, line, call::not_sent(call::FailureKind::Rejected));
     return;
   }
   const std::uint32_t databases = std::max(1U, asker.databases);

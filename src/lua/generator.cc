@@ -311,7 +311,7 @@ void Generator::start(Call& call, const memcache::Request& request, bool is_coun
   if (ScriptSlot* slot = begin(is_counted)) {
     slot->send(call, request);
   } else {
-    call::answer(call, kStartFailureLine, memcache::ReplyCode::ServerError);
+    call::fail(call, kStartFailureLine, call::not_sent(call::FailureKind::Rejected));
   }
 }
 
@@ -325,7 +325,7 @@ void Generator::start(Call& call, const route::RedisAsk& ask, bool is_counted) {
   if (ScriptSlot* slot = begin(is_counted)) {
     slot->serve(call, ask);
   } else {
-    route::answer_redis_error(call, kRedisStartFailure);
+    route::refuse_redis(call, kRedisStartFailure);
   }
 }
 

@@ -11,7 +11,6 @@ namespace kvferry::lua {
 
 using call::Call;
 using memcache::Command;
-using memcache::ReplyCode;
 
 namespace {
 
@@ -42,11 +41,11 @@ class Hooks::TagTarget final : public route::RoutingTarget {
     }
     ScriptStats& stats = hooks_.stats_;
     if (hooks_.limits_.active_max != 0 && stats.active.get() >= hooks_.limits_.active_max) {
-      call::answer(call, kActiveLimitLine, ReplyCode::ServerError);
+      call::fail(call, kActiveLimitLine, call::not_sent(call::FailureKind::Overload));
       return;
     }
     if (!hooks_.has_buffer_room() && memcache::has_value(request.command)) {
-      call::answer(call, kOutOfMemoryLine, ReplyCode::ServerError);
+      call::fail(call, kOutOfMemoryLine, call::not_sent(call::FailureKind::Overload));
       return;
     }
     stats.requests.add(1);
@@ -80,16 +79,16 @@ void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
     return;
   }
   if (ask.is_block() && !hook.target->is_native() && redis_hooks_.find_exec().target == nullptr) {
-    route::answer_redis_error(call, kNoExecRoute);
+    route::refuse_redis(call, kNoExecRoute);
     return;
   }
   ScriptStats& stats = hooks_.stats_;
   if (hooks_.limits_.active_max != 0 && stats.active.get() >= hooks_.limits_.active_max) {
-    route::answer_redis_error(call, kRedisActiveLimit);
+    route::refuse_redis(call, kRedisActiveLimit, call::FailureKind::Overload);
     return;
   }
   if (!hooks_.has_buffer_room()) {
-    route::answer_redis_error(call, kRedisOutOfMemory);
+    route::refuse_redis(call, kRedisOutOfMemory, call::FailureKind::Overload);
     return;
   }
   stats.requests.add(1);

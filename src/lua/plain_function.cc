@@ -193,7 +193,8 @@ Flow PlainForward::on_reply(Call& call, const ReplyPart& part) {
                                   .code = ReplyCode::ServerError,
                                   .is_first = part.is_first,
                                   .is_last = true,
-                                  .origin = call::ReplyOrigin::Failure});
+                                  .origin = call::ReplyOrigin::Failure,
+                                  .failure = call::outcome_unknown(call::FailureKind::BadReply)});
   } else {
     sink.on_reply(call, part);
   }

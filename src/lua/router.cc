@@ -41,7 +41,7 @@ void RedisStripper::serve(call::Call& call, const route::RedisAsk& ask) {
   route::RouteCommand stripped;
   stripped.borrow(ask);
   if (hook.target == nullptr || !stripped.rename_keys(prefix_, {})) {
-    route::answer_redis_error(call, route::kNoRedisRouteError);
+    route::refuse_redis(call, route::kNoRedisRouteError);
     return;
   }
   // Whoever works on the request of a parent would work on the old names.
@@ -120,7 +120,7 @@ Hookable* Router::select(const memcache::Request& request) const {
 void Router::send(call::Call& call, const memcache::Request& request) {
   Hookable* hook = select(request);
   if (hook == nullptr) {
-    call::answer(call, kStartFailureLine, memcache::ReplyCode::ServerError);
+    call::fail(call, kStartFailureLine, call::not_sent(call::FailureKind::Rejected));
     return;
   }
   hook->send(call, request);

@@ -116,9 +116,13 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   void finish();
   void finish_redis(int result);
   void answer_with(route::RouteReply& reply);
-  void answer_redis(std::string_view reply);
+  void answer_redis(std::string_view reply, call::Failure failure = {});
   void answer_script_error();
-  void answer(std::string_view bytes, memcache::ReplyCode code, call::ReplyOrigin origin);
+  /// Reports that the function failed or returned no usable reply. Only clients see `line`.
+  void answer_unusable(std::string_view line);
+  void answer_failure(std::string_view line, call::Failure failure);
+  void answer(std::string_view bytes, memcache::ReplyCode code, call::ReplyOrigin origin,
+              call::Failure failure = {});
   void end();
   void settle_if_done();
   void charge(std::size_t bytes);

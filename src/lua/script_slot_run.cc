@@ -22,6 +22,9 @@ constexpr std::string_view kBackendFailureLine = "SERVER_ERROR backend failure\r
 constexpr std::string_view kScriptFailureLine = "SERVER_ERROR lua failure\r\n";
 constexpr std::string_view kBadResponseLine = "SERVER_ERROR bad response\r\n";
 
+/// answer() sets may_have_run if the function has sent anything that may have run.
+constexpr call::Failure kScriptFailure = call::not_sent(call::FailureKind::Rejected);
+
 }  // namespace
 
 void ScriptSlot::send(Call& call, const memcache::Request& request) {
@@ -178,10 +181,8 @@ void ScriptSlot::fail(bool is_used_up) {
   }
   if (request_->is_redis()) {
     answer_script_error();
-  } else if (parent_ != nullptr) {
-    answer(kBackendFailureLine, ReplyCode::ServerError, call::ReplyOrigin::Failure);
   } else {
-    answer(kScriptFailureLine, ReplyCode::ServerError, call::ReplyOrigin::Failure);
+    answer_unusable(kScriptFailureLine);
   }
   end();
 }
@@ -197,10 +198,8 @@ void ScriptSlot::finish() {
   } else if (lua_type(thread_, kFirst) == LUA_TSTRING) {
     const std::string_view text = text_at(thread_, kFirst);
     answer(text, ReplyCode::Other, call::ReplyOrigin::Script);
-  } else if (parent_ != nullptr) {
-    answer(kBackendFailureLine, ReplyCode::ServerError, call::ReplyOrigin::Failure);
   } else {
-    answer(kBadResponseLine, ReplyCode::ServerError, call::ReplyOrigin::Failure);
+    answer_unusable(kBadResponseLine);
   }
   lua_settop(thread_, kFunctionPlace);
   end();
@@ -211,7 +210,7 @@ void ScriptSlot::finish_redis(int result) {
   const RouteReply* const reply = reply_at(thread_, result);
   const std::string_view answered = redis_answer_at(thread_, result, context_.session().version);
   if (reply != nullptr && reply->is_redis() && !reply->is_empty() && !reply->bytes().empty()) {
-    answer_redis(reply->bytes());
+    answer_redis(reply->bytes(), reply->failure());
   } else if (!answered.empty()) {
     answer_redis(answered);
   } else if (lua_type(thread_, result) == LUA_TSTRING && is_redis_reply(text_at(thread_, result))) {
@@ -221,39 +220,48 @@ void ScriptSlot::finish_redis(int result) {
   }
 }
 
-void ScriptSlot::answer_redis(std::string_view reply) {
-  answer(reply, call::redis_reply_code(reply[0], reply[1]), call::ReplyOrigin::Answerer);
+void ScriptSlot::answer_redis(std::string_view reply, call::Failure failure) {
+  answer(reply, call::redis_reply_code(reply[0], reply[1]), call::ReplyOrigin::Answerer, failure);
 }
 
 void ScriptSlot::answer_script_error() {
-  answer("-ERR kvferry: script error in route " + name_ + "\r\n", ReplyCode::ServerError,
-         call::ReplyOrigin::Failure);
+  answer_failure("-ERR kvferry: script error in route " + name_ + "\r\n", kScriptFailure);
+}
+
+void ScriptSlot::answer_unusable(std::string_view line) {
+  answer_failure(parent_ == nullptr ? line : kBackendFailureLine, kScriptFailure);
+}
+
+void ScriptSlot::answer_failure(std::string_view line, call::Failure failure) {
+  answer(line, ReplyCode::ServerError, call::ReplyOrigin::Failure, failure);
 }
 
 void ScriptSlot::answer_with(RouteReply& reply) {
   if (reply.is_redis() || reply.is_closed() || reply.is_empty()) {
-    if (parent_ != nullptr) {
-      answer(kBackendFailureLine, ReplyCode::ServerError, call::ReplyOrigin::Failure);
-    } else {
-      answer(kBadResponseLine, ReplyCode::ServerError, call::ReplyOrigin::Failure);
-    }
+    answer_unusable(kBadResponseLine);
     return;
   }
   if (!reply.is_ok() && reply.type() != route::AnswerType::Error) {
-    answer(kBackendFailureLine, ReplyCode::ServerError, call::ReplyOrigin::Failure);
+    answer_failure(kBackendFailureLine, reply.failure()
+                                            ? reply.failure()
+                                            : call::outcome_unknown(call::FailureKind::BadReply));
     return;
   }
-  answer(reply.bytes(), reply.wire_code(), call::ReplyOrigin::Answerer);
+  answer(reply.bytes(), reply.wire_code(), call::ReplyOrigin::Answerer, reply.failure());
 }
 
-void ScriptSlot::answer(std::string_view bytes, ReplyCode code, call::ReplyOrigin origin) {
+void ScriptSlot::answer(std::string_view bytes, ReplyCode code, call::ReplyOrigin origin,
+                        call::Failure failure) {
   Call& call = *std::exchange(call_, nullptr);
   if (parent_ == nullptr && !request_->is_redis()) {
     call.quiet = request_->quietness();
   }
-  call.sink->on_reply(
-      call, call::ReplyPart{
-                .bytes = bytes, .code = code, .is_first = true, .is_last = true, .origin = origin});
+  call.sink->on_reply(call, call::ReplyPart{.bytes = bytes,
+                                            .code = code,
+                                            .is_first = true,
+                                            .is_last = true,
+                                            .origin = origin,
+                                            .failure = context_.overall_failure(failure)});
 }
 
 void ScriptSlot::end() {

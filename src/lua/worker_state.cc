@@ -53,11 +53,13 @@ WorkerState::~WorkerState() {
 
 void LocalTarget::send(call::Call& call, const memcache::Request& request) {
   if (!can_run_locally(request.command)) {
-    call.sink->on_reply(call, call::ReplyPart{.bytes = "SERVER_ERROR backend failure\r\n",
-                                              .code = memcache::ReplyCode::ServerError,
-                                              .is_first = true,
-                                              .is_last = true,
-                                              .origin = call::ReplyOrigin::Failure});
+    call.sink->on_reply(call,
+                        call::ReplyPart{.bytes = "SERVER_ERROR backend failure\r\n",
+                                        .code = memcache::ReplyCode::ServerError,
+                                        .is_first = true,
+                                        .is_last = true,
+                                        .origin = call::ReplyOrigin::Failure,
+                                        .failure = call::not_sent(call::FailureKind::Rejected)});
     return;
   }
   store_.send(call, request);

@@ -119,6 +119,7 @@ kvferry_library(route
     redis_routes_test.cc
     route_command_test.cc
     route_factory_test.cc
+    route_failures_test.cc
     route_reply_test.cc
     route_request_test.cc
     route_tree_test.cc

@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::string_view kNoTransactions = "ERR kvferry: memcached has no transactions";
 constexpr std::string_view kUnwritable = "ERR kvferry: memcached takes no such request";
+constexpr call::Failure kUntranslated = call::not_sent(call::FailureKind::Rejected);
 /// An answer that has grown beyond this gives its room back.
 constexpr std::size_t kAnswerBytesKept = std::size_t{4} * 1024;
 
@@ -75,6 +76,7 @@ bool BridgeRoute::translate_to_redis(const RouteRequest& request, Translation& t
   const std::string_view refusal = read_cache_wish(request, options_.keeps_flags, wish);
   if (!refusal.empty()) {
     translation.answer.assign(refusal);
+    translation.failure = kUntranslated;
     return false;
   }
   command_.compose(wish, options_.keeps_flags, translation.has_whole_script);
@@ -83,14 +85,15 @@ bool BridgeRoute::translate_to_redis(const RouteRequest& request, Translation& t
 }
 
 bool BridgeRoute::translate_to_cache(const RouteCommand& command, Translation& translation) {
-  const std::string refusal = write_cache_request(command, options_.now(), line_, value_);
-  const bool is_written = refusal.empty() && translation.asked.assign(line_, value_);
+  const CommandRefusal refusal = write_cache_request(command, options_.now(), line_, value_);
+  const bool is_written = refusal.error.empty() && translation.asked.assign(line_, value_);
   if (value_.capacity() > kAnswerBytesKept) {
     std::string().swap(value_);
   }
   if (!is_written) {
     resp::ReplyWriter(command.ask().version(), translation.answer)
-        .error(refusal.empty() ? kUnwritable : std::string_view(refusal));
+        .error(refusal.error.empty() ? kUnwritable : std::string_view(refusal.error));
+    translation.failure = refusal.error.empty() ? kUntranslated : refusal.failure;
   }
   return is_written;
 }
@@ -110,7 +113,7 @@ void BridgeRoute::on_wait_over(RouteRun& run) {
   auto& translation = static_cast<Translation&>(*run.note);
   const RouteReply& reply = run.context().reply(0);
   if (const RouteCommand* const command = run.request().redis()) {
-    append_redis_answer(*command, reply, translation.answer);
+    translation.failure = append_redis_answer(*command, reply, translation.answer);
     answer(run, translation);
     return;
   }
@@ -123,6 +126,7 @@ void BridgeRoute::on_wait_over(RouteRun& run) {
   CacheWish wish;
   read_cache_wish(run.request(), options_.keeps_flags, wish);
   append_cache_answer(run.request(), wish, options_.keeps_flags, reply, translation.answer);
+  translation.failure = reply.failure();
   answer(run, translation);
 }
 
@@ -134,7 +138,7 @@ void BridgeRoute::answer(RouteRun& run, Translation& translation) {
   // The answer may begin much, and be the last that this route lives for.
   RouteHost& keeper = host();
   keeper.hold();
-  run.answer_text(text, code);
+  run.answer_text(text, code, translation.failure);
   translation.asked.reset();
   translation.answer.clear();
   if (translation.answer.capacity() > kAnswerBytesKept) {

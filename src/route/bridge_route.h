@@ -38,6 +38,7 @@ class BridgeRoute final : public WaitingRoute {
   struct Translation final : RunNote {
     RouteRequest asked;
     std::string answer;
+    call::Failure failure;  // What `answer` reports, if it is an error of kvferry.
     bool has_whole_script = false;
   };
 

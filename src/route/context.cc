@@ -16,6 +16,9 @@ namespace {
 constexpr std::string_view kNoRedisLine =
     "-ERR kvferry: what this route asks does not speak Redis\r\n";
 
+/// A sub-request is malformed, or its target does not serve its protocol.
+constexpr call::Failure kNotSendable = call::not_sent(call::FailureKind::Rejected);
+
 bool counts(WaitMode mode, ResultClass result_class) {
   switch (mode) {
     case WaitMode::Any:
@@ -54,6 +57,7 @@ void Context::begin(const Call& client, const RedisSession& session) {
   session_ = session;
   origin_ = client.origin;
   has_ended_ = false;
+  reopened_may_have_run_ = false;
   ++serial_;
 }
 
@@ -90,7 +94,7 @@ void Context::send(std::uint32_t index) {
   }
   if (!handle.request->is_consistent()) {
     // Its value has another length than its line says: a server would read the rest as commands.
-    handle.reply.fail();
+    handle.reply.fail(kNotSendable);
     complete(index);
     return;
   }
@@ -104,7 +108,7 @@ void Context::send(std::uint32_t index) {
 Call& Context::make_call(std::uint32_t index) {
   const Handle& handle = at(index);
   Call& call = calls_.acquire_child(origin_, *this);
-  call.origin.started = handle.sent_at;  // Each sub-request has a timeout of its own.
+  call.origin.started = handle.sent_at;  // The backend's latency is measured from here.
   call.owner_index = index;
   call.shared_request = handle.request;
   return call;
@@ -115,10 +119,10 @@ void Context::send_other(std::uint32_t index) {
   Handle& handle = at(index);
   handle.is_redis = handle.request->is_redis();
   if (!handle.is_redis) {
-    handle.reply.fail();
+    handle.reply.fail(kNotSendable);
     complete(index);
   } else if (handle.protocols == Protocols::Memcache) {
-    handle.reply.refuse(kNoRedisLine);
+    handle.reply.refuse(kNoRedisLine, kNotSendable);
     complete(index);
   } else {
     Call& call = make_call(index);
@@ -273,7 +277,25 @@ void Context::cancel_wait() {
 void Context::reopen(std::uint32_t handle) {
   Handle& entry = at(handle);
   KVF_CHECK(entry.state == State::Complete);
+  reopened_may_have_run_ = reopened_may_have_run_ || may_have_run(entry);
   make_idle(entry);
+}
+
+bool Context::may_have_run() const {
+  for (std::uint32_t i = 0; i < handle_count_; ++i) {
+    if (may_have_run(at(i))) {
+      return true;
+    }
+  }
+  return reopened_may_have_run_;
+}
+
+bool Context::may_have_run(const Handle& handle) {
+  if (handle.state != State::Complete) {
+    return handle.state == State::Active;
+  }
+  const call::Failure failure = handle.reply.failure();
+  return !failure || failure.may_have_run;
 }
 
 void Context::make_idle(Handle& handle) {

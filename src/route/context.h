@@ -110,6 +110,15 @@ class Context final : public call::ReplySink {
   /// The worst class, the last one among equals.
   std::optional<std::uint32_t> worst_of(std::span<const std::uint32_t> handles) const;
 
+  /// Returns the failure to report for the whole request when its answer has `cause`, which may be
+  /// no failure. The request may have run if any of its sub-requests may have.
+  call::Failure overall_failure(call::Failure cause) const {
+    if (cause && !cause.may_have_run) [[unlikely]] {
+      cause.may_have_run = may_have_run();
+    }
+    return cause;
+  }
+
   /// The request is answered. on_settled() follows, unless this returns true: nothing is in flight.
   bool end();
   /// After the end: all handles are idle again.
@@ -151,6 +160,8 @@ class Context final : public call::ReplySink {
   const Handle& at(std::uint32_t handle) const {
     return handle < kHandlesNear ? near_[handle] : far_[handle - kHandlesNear];
   }
+  bool may_have_run() const;
+  static bool may_have_run(const Handle& handle);
   void make_idle(Handle& handle);
   void send_queued();
   void send(std::uint32_t index);
@@ -182,6 +193,7 @@ class Context final : public call::ReplySink {
   std::uint32_t inflight_ = 0;
   bool is_sending_ = false;  // Replies that come meanwhile are judged by the wait that sends.
   bool has_ended_ = false;
+  bool reopened_may_have_run_ = false;  // A sub-request that reopen() has dropped may have run.
   net::Timer timer_;
   net::Task next_turn_;
   std::vector<Handle> far_;

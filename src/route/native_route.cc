@@ -10,10 +10,13 @@ using memcache::Request;
 
 namespace {
 
-call::Quiet quietness_of(const Request& request) {
-  RouteRequest view;
-  view.borrow(request);
-  return view.quietness();
+/// Makes `call` hide the replies that a quiet or noreply request does not want to see.
+void apply_quietness(Call& call, const Request& request) {
+  if (request.quiet || request.noreply) {
+    RouteRequest view;
+    view.borrow(request);
+    call.quiet = view.quietness();
+  }
 }
 
 }  // namespace
@@ -30,7 +33,7 @@ void NativeRoute::keep_value(Call& call, const Request& request) const {
 
 void NativeRoute::pass(Call& call, const Request& request, const RouteChild& child) {
   if (!child.serves_memcache()) [[unlikely]] {
-    answer_line(call, request, kBackendFailureLine, memcache::ReplyCode::ServerError);
+    refuse(call, request, kBackendFailureLine);
     return;
   }
   if (!child.is_route) {
@@ -48,7 +51,7 @@ void NativeRoute::pass(Call& call, const Request& request, const RouteChild& chi
 
 void NativeRoute::pass(Call& call, const RedisAsk& ask, const RouteChild& child) {
   if (!child.serves_redis()) {
-    answer_redis_error(call, kNoRedisError);
+    refuse_redis(call, kNoRedisError);
     return;
   }
   ask.send(call, *child.target);
@@ -73,16 +76,19 @@ void NativeRoute::answer_null(Call& call, const RedisAsk& ask) {
 
 void NativeRoute::answer_line(Call& call, const Request& request, std::string_view line,
                               memcache::ReplyCode code) {
-  if (request.quiet || request.noreply) {
-    call.quiet = quietness_of(request);
-  }
+  apply_quietness(call, request);
   call::answer(call, line, code);
+}
+
+void NativeRoute::refuse(Call& call, const Request& request, std::string_view line) {
+  apply_quietness(call, request);
+  call::fail(call, line, call::not_sent(call::FailureKind::Rejected));
 }
 
 void NativeRoute::answer_null(Call& call, const Request& request) {
   const NullAnswer null = null_answer(request.command);
   if (null.line.empty()) {
-    answer_line(call, request, kBackendFailureLine, memcache::ReplyCode::ServerError);
+    refuse(call, request, kBackendFailureLine);
     return;
   }
   answer_line(call, request, null.line, null.code);

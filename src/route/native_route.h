@@ -103,6 +103,8 @@ class NativeRoute : public RoutingTarget {
   /// Answers with a line of the route's own.
   static void answer_line(call::Call& call, const memcache::Request& request, std::string_view line,
                           memcache::ReplyCode code);
+  /// Fails a request that this route cannot serve. `line` is a SERVER_ERROR line.
+  static void refuse(call::Call& call, const memcache::Request& request, std::string_view line);
 
  private:
   RouteSetup setup_;

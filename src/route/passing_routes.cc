@@ -6,7 +6,6 @@ namespace kvferry::route {
 
 using call::Call;
 using memcache::Command;
-using memcache::ReplyCode;
 using memcache::Request;
 
 namespace {
@@ -79,7 +78,7 @@ void RateLimitRoute::serve(Call& call, const RedisAsk& ask) {
   if (lets_pass()) {
     pass(call, ask, children().front());
   } else {
-    answer_redis_error(call, kLimitError);
+    refuse_redis(call, kLimitError, call::FailureKind::Overload);
   }
 }
 
@@ -95,12 +94,12 @@ void TtlRoute::send(Call& call, const Request& request) {
   const Command command = request.command;
   if (command != Command::Ms && command != Command::Set && command != Command::Add &&
       command != Command::Cas) {
-    answer_line(call, request, kWrongCommandLine, ReplyCode::ServerError);
+    refuse(call, request, kWrongCommandLine);
     return;
   }
   edited_.borrow(request);
   if (edit(command) != EditError::None) {
-    answer_line(call, request, kTooLongLine, ReplyCode::ServerError);
+    refuse(call, request, kTooLongLine);
     return;
   }
   // The parent's own request is for its other children too; this child has to take ours.
@@ -119,7 +118,7 @@ void TtlRoute::send(Call& call, const Request& request) {
 }
 
 void TtlRoute::serve(Call& call, const RedisAsk& /*ask*/) {
-  answer_redis_error(call, kNoTtlError);
+  refuse_redis(call, kNoTtlError);
 }
 
 }  // namespace kvferry::route

@@ -160,6 +160,12 @@ void answer_redis_error(call::Call& call, std::string_view text) {
   call::answer(call, line, memcache::ReplyCode::ServerError);
 }
 
+void refuse_redis(call::Call& call, std::string_view text, call::FailureKind kind) {
+  std::string line;
+  resp::ReplyWriter(resp::Version::Two, line).error(text);
+  call::fail(call, line, call::not_sent(kind));
+}
+
 void append_error_reply(std::string_view text, std::string& reply) {
   const std::string_view word = text.substr(0, text.find(' '));
   const bool has_code = word.size() > 1 && word[0] >= 'A' && word[0] <= 'Z' &&

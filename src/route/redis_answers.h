@@ -12,15 +12,19 @@
 
 namespace kvferry::route {
 
-/// Texts for answer_redis_error().
+/// Error texts for the functions below.
 inline constexpr std::string_view kNoRedisError =
     "ERR kvferry: what stands behind this route does not speak Redis";
 inline constexpr std::string_view kNoRedisRouteError = "ERR kvferry: no route for this request";
 inline constexpr std::string_view kApartError =
     "CROSSSLOT Keys in request don't hash to the same slot";
 
-/// Answers with the error `text`, which has no type and no line end.
+/// Answers with an error that a Redis server would give too, such as CROSSSLOT, so it is not marked
+/// as a failure. `text` has no type byte and no line end.
 void answer_redis_error(call::Call& call, std::string_view text);
+/// Answers with an error of kvferry's own, for a request that was not sent to any backend.
+void refuse_redis(call::Call& call, std::string_view text,
+                  call::FailureKind kind = call::FailureKind::Rejected);
 
 /// Appends an error reply. A text whose first word is no code, such as WRONGTYPE, gets ERR in
 /// front.

@@ -29,7 +29,7 @@ bool is_divisible(const redis::Request& request) {
 
 void RedisDivider::send_to(Target* target, Call& call, const RedisAsk& ask) {
   if (target == nullptr) {
-    answer_redis_error(call, kNoRedisRouteError);
+    refuse_redis(call, kNoRedisRouteError);
   } else {
     ask.send(call, *target);
   }
@@ -81,7 +81,7 @@ void RedisDivider::send_apart(Call& call, const redis::Request& request) {
   for (std::uint32_t i = 0; i < keys_.size(); ++i) {
     Target* const target = ways_.find_way(request.command, request.args[keys_.all()[i].index]);
     if (target == nullptr) {
-      answer_redis_error(call, kNoRedisRouteError);
+      refuse_redis(call, kNoRedisRouteError);
       return;
     }
     auto part = std::ranges::find(parts, target, &RedisParts::Way::target);
@@ -101,7 +101,7 @@ void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
     return;
   }
   if (request.command.merge == redis::Merge::Cursor) {
-    answer_redis_error(call, kSeveralPoolsError);
+    refuse_redis(call, kSeveralPoolsError);
     return;
   }
   std::vector<RedisParts::Way> parts;

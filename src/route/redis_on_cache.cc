@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdint>
 #include <limits>
+#include <utility>
 
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/request.h"
@@ -87,13 +88,17 @@ bool read_exptime(std::string_view text, bool is_millis, bool is_instant, base::
   return true;
 }
 
-std::string expire_error(const RouteCommand& command) {
-  return std::string("ERR invalid expire time in '").append(command.name()).append("' command");
+CommandRefusal expire_error(const RouteCommand& command) {
+  return {std::string("ERR invalid expire time in '").append(command.name()).append("' command")};
+}
+
+CommandRefusal untranslatable(std::string error) {
+  return {.error = std::move(error), .failure = call::not_sent(call::FailureKind::Rejected)};
 }
 
 /// The options of SET, from word 3 on.
-std::string read_set_options(const RouteCommand& command, base::WallTime now,
-                             StoreOptions& options) {
+CommandRefusal read_set_options(const RouteCommand& command, base::WallTime now,
+                                StoreOptions& options) {
   const Words words = command.words();
   for (std::size_t i = 3; i < words.size(); ++i) {
     const std::string_view word = words[i];
@@ -108,11 +113,11 @@ std::string read_set_options(const RouteCommand& command, base::WallTime now,
     const bool is_instant = resp::is_word(word, "exat") || resp::is_word(word, "pxat");
     if (!is_instant && !resp::is_word(word, "ex") && !resp::is_word(word, "px")) {
       return resp::is_word(word, "get") || resp::is_word(word, "keepttl")
-                 ? "ERR kvferry: memcached has nothing like this option of SET"
-                 : std::string(kSyntax);
+                 ? untranslatable("ERR kvferry: memcached has nothing like this option of SET")
+                 : CommandRefusal{std::string(kSyntax)};
     }
     if (++i == words.size()) {
-      return std::string(kSyntax);
+      return {std::string(kSyntax)};
     }
     const bool is_millis = resp::small_letter(word.front()) == 'p';
     if (!read_exptime(words[i], is_millis, is_instant, now, options.exptime)) {
@@ -122,15 +127,15 @@ std::string read_set_options(const RouteCommand& command, base::WallTime now,
   return {};
 }
 
-std::string write_store(const RouteCommand& command, base::WallTime now, std::string& line,
-                        std::string& value) {
+CommandRefusal write_store(const RouteCommand& command, base::WallTime now, std::string& line,
+                           std::string& value) {
   const Words words = command.words();
   const std::string_view name = command.command().name;
   StoreOptions options;
   std::string_view stored = words[2];
   if (name == "set") {
-    if (std::string error = read_set_options(command, now, options); !error.empty()) {
-      return error;
+    if (CommandRefusal refusal = read_set_options(command, now, options); !refusal.error.empty()) {
+      return refusal;
     }
   } else if (name == "setnx") {
     options.verb = "add";
@@ -148,12 +153,12 @@ std::string write_store(const RouteCommand& command, base::WallTime now, std::st
 }
 
 /// Memcached counts from 0 on: numbers below it become 0.
-std::string write_count(const RouteCommand& command, std::string& line) {
+CommandRefusal write_count(const RouteCommand& command, std::string& line) {
   const Words words = command.words();
   std::int64_t change = 1;
   if (words.size() > 2 && (!resp::read_integer(words[2], change) ||
                            change == std::numeric_limits<std::int64_t>::min())) {
-    return std::string(kNotANumber);
+    return {std::string(kNotANumber)};
   }
   const bool is_less = command.command().name.starts_with("decr") != (change < 0);
   const std::string amount = std::to_string(change < 0 ? -change : change);
@@ -162,14 +167,14 @@ std::string write_count(const RouteCommand& command, std::string& line) {
   return {};
 }
 
-std::string write_expire(const RouteCommand& command, base::WallTime now, std::string& line) {
+CommandRefusal write_expire(const RouteCommand& command, base::WallTime now, std::string& line) {
   const Words words = command.words();
   std::int64_t seconds = 0;
   if (words.size() > 3) {
-    return "ERR kvferry: memcached has nothing like the options of EXPIRE";
+    return untranslatable("ERR kvferry: memcached has nothing like the options of EXPIRE");
   }
   if (!resp::read_integer(words[2], seconds)) {
-    return std::string(kNotANumber);
+    return {std::string(kNotANumber)};
   }
   if (seconds <= 0) {
     line.assign("delete ").append(words[1]).append("\r\n");
@@ -186,18 +191,19 @@ std::string write_expire(const RouteCommand& command, base::WallTime now, std::s
 
 }  // namespace
 
-std::string write_cache_request(const RouteCommand& command, base::WallTime now, std::string& line,
-                                std::string& value) {
+CommandRefusal write_cache_request(const RouteCommand& command, base::WallTime now,
+                                   std::string& line, std::string& value) {
   value.clear();
   const CacheVerb kind = command.is_block() ? CacheVerb::None : kind_of(command);
   if (kind == CacheVerb::None) {
-    return std::string("ERR kvferry: memcached has nothing like '")
-        .append(command.name())
-        .append("'");
+    return untranslatable(std::string("ERR kvferry: memcached has nothing like '")
+                              .append(command.name())
+                              .append("'"));
   }
   const std::string_view key = command.words()[1];
   if (!is_cache_key(key)) {
-    return "ERR kvferry: memcached takes no such key: it has up to 250 bytes, and no blanks";
+    return untranslatable(
+        "ERR kvferry: memcached takes no such key: it has up to 250 bytes, and no blanks");
   }
   switch (kind) {
     case CacheVerb::Get:
@@ -220,7 +226,7 @@ std::string write_cache_request(const RouteCommand& command, base::WallTime now,
 
 namespace {
 
-void append_failure(const RouteReply& reply, resp::ReplyWriter& writer) {
+call::Failure append_failure(const RouteReply& reply, resp::ReplyWriter& writer) {
   std::string_view line = reply.bytes();
   line = line.substr(0, line.find('\r'));
   if (line.empty()) {
@@ -228,19 +234,15 @@ void append_failure(const RouteReply& reply, resp::ReplyWriter& writer) {
   } else if (reply.wire_code() == ReplyCode::ClientError &&
              line.find("non-numeric") != std::string_view::npos) {
     writer.error(kNotANumber);
+    return {};
   } else {
     writer.error(std::string("ERR kvferry: memcached has answered: ").append(line));
   }
+  return reply.failure() ? reply.failure() : call::outcome_unknown(call::FailureKind::Rejected);
 }
 
-}  // namespace
-
-void append_redis_answer(const RouteCommand& command, const RouteReply& reply, std::string& out) {
-  resp::ReplyWriter writer(command.ask().version(), out);
-  if (!reply.is_ok()) {
-    append_failure(reply, writer);
-    return;
-  }
+void append_success(const RouteCommand& command, const RouteReply& reply,
+                    resp::ReplyWriter& writer) {
   const ReplyCode code = reply.wire_code();
   std::int64_t number = 0;
   switch (kind_of(command)) {
@@ -278,6 +280,18 @@ void append_redis_answer(const RouteCommand& command, const RouteReply& reply, s
       writer.integer(code == ReplyCode::NotFound ? 0 : 1);
       return;
   }
+}
+
+}  // namespace
+
+call::Failure append_redis_answer(const RouteCommand& command, const RouteReply& reply,
+                                  std::string& out) {
+  resp::ReplyWriter writer(command.ask().version(), out);
+  if (!reply.is_ok()) {
+    return append_failure(reply, writer);
+  }
+  append_success(command, reply, writer);
+  return {};
 }
 
 }  // namespace kvferry::route

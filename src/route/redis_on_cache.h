@@ -18,13 +18,20 @@
 
 namespace kvferry::route {
 
-/// Writes what `command` asks for as a line and, where there is one, a value, both with their line
-/// ends. What is returned is empty, or the text of the error that refuses it. `now`: for times that
-/// memcached wants as seconds since 1970.
-std::string write_cache_request(const RouteCommand& command, base::WallTime now, std::string& line,
-                                std::string& value);
+/// Why a command cannot be translated.
+struct CommandRefusal {
+  std::string error;        // The error text, or empty if the command was translated.
+  call::Failure failure{};  // Set unless a Redis server would return the same error.
+};
 
-/// Appends what a client of Redis is told when `reply` has come to that request.
-void append_redis_answer(const RouteCommand& command, const RouteReply& reply, std::string& out);
+/// Translates `command` into a memcached request line and, if it stores, a value. Both get their
+/// line ends. `now` is needed for expiry times that memcached takes as Unix time.
+CommandRefusal write_cache_request(const RouteCommand& command, base::WallTime now,
+                                   std::string& line, std::string& value);
+
+/// Appends the Redis reply for memcached's `reply` to that request. Returns the failure that the
+/// appended reply reports, if any.
+call::Failure append_redis_answer(const RouteCommand& command, const RouteReply& reply,
+                                  std::string& out);
 
 }  // namespace kvferry::route

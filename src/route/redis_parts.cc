@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "pool/merge_failure.h"
 #include "pool/merge_text.h"
 #include "pool/redis_merge.h"
 #include "protocol/resp/array_walker.h"
@@ -11,6 +12,7 @@
 namespace kvferry::route {
 
 using call::Call;
+using call::FailureKind;
 using call::Flow;
 using call::ReplyPart;
 using redis::Merge;
@@ -121,6 +123,10 @@ Flow RedisParts::on_reply(Call& call, const ReplyPart& part) {
   } else {
     reply += part.bytes;
   }
+  if (part.failure) [[unlikely]] {
+    failures_.resize(ways_.size());
+    failures_[call.owner_index] = part.failure;
+  }
   if (part.is_last) {
     calls_.release(call);
     if (--left_ == 0) {
@@ -132,23 +138,34 @@ Flow RedisParts::on_reply(Call& call, const ReplyPart& part) {
 
 void RedisParts::finish() {
   std::string reply;
+  FailureKind kind = FailureKind::None;
   if (kept_bytes_ > kPartsBytesMax) {
     reply = kTooLargeLine;
+    kind = FailureKind::Overload;
   } else if (!merge(reply)) {
-    reply = failure();
+    kind = compose_error(reply);
   }
+  // Without any failed way, every way has run.
+  const call::Failure failure =
+      failures_.empty() ? call::outcome_unknown(kind) : pool::merged_failure(kind, failures_);
   Call& call = call_;
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see start().
   delete this;
-  call::answer(call, reply, call::redis_reply_code(reply[0], reply[1]));
+  if (failure) {
+    call::fail(call, reply, failure);
+  } else {
+    call::answer(call, reply, call::redis_reply_code(reply[0], reply[1]));
+  }
 }
 
 /// False: one is an error, or does not fit.
 bool RedisParts::merge(std::string& merged) const {
   if (command_.merge == Merge::FirstSuccess) {
     const auto found = std::ranges::find_if_not(replies_, pool::is_error_reply);
-    merged = found == replies_.end() ? replies_.front() : *found;
-    return true;
+    if (found != replies_.end()) {
+      merged = *found;
+    }
+    return found != replies_.end();
   }
   if (std::ranges::any_of(replies_, pool::is_error_reply)) {
     return false;
@@ -187,13 +204,17 @@ bool RedisParts::merge_by_key(std::string& merged) const {
   return true;
 }
 
-std::string RedisParts::failure() const {
+FailureKind RedisParts::compose_error(std::string& error) const {
   const auto first = std::ranges::find_if(replies_, pool::is_error_reply);
   if (first == replies_.end()) {
-    return std::string(kMisfitLine);
+    error = kMisfitLine;
+    return FailureKind::BadReply;
   }
-  if (command_.merge == Merge::KeyedArray || says_first_error_) {
-    return *first;
+  const call::Failure cause = failure_of(static_cast<std::size_t>(first - replies_.begin()));
+  if (command_.merge == Merge::KeyedArray || command_.merge == Merge::FirstSuccess ||
+      says_first_error_) {
+    error = *first;
+    return cause.kind;
   }
   pool::PartialResult result{.command = command_.name, .total = replies_.size()};
   result.first_failure = *first;
@@ -204,7 +225,8 @@ std::string RedisParts::failure() const {
       result.counted += pool::read_number_reply(reply, number) ? number : 0;
     }
   }
-  return pool::partial_line(wording(), result);
+  error = pool::partial_line(wording(), result);
+  return pool::partial_kind(cause);
 }
 
 }  // namespace kvferry::route

@@ -55,16 +55,21 @@ class RedisParts final : public call::ReplySink {
   void send(const redis::Request& request);
   void send_part(std::uint32_t index, const redis::Request& request);
   void finish();
+  call::Failure failure_of(std::size_t way) const {
+    return failures_.empty() ? call::Failure{} : failures_[way];
+  }
   bool merge(std::string& merged) const;
   bool merge_by_key(std::string& merged) const;
-  std::string failure() const;
+  /// Composes the error for replies that could not be merged, and returns its kind.
+  call::FailureKind compose_error(std::string& error) const;
 
   call::CallPool& calls_;
   call::Call& call_;
   const redis::Command& command_;
   std::vector<Way> ways_;
-  std::vector<std::string> replies_;  // Of each way.
-  std::size_t left_ = 0;              // Ways that have not answered; one more while sending.
+  std::vector<std::string> replies_;     // Of each way.
+  std::vector<call::Failure> failures_;  // Of each way. Empty until the first way fails.
+  std::size_t left_ = 0;                 // Ways that have not answered; one more while sending.
   std::size_t kept_bytes_ = 0;
   bool says_first_error_;
 };

@@ -59,17 +59,11 @@ bool is_miss(std::string_view reply, const redis::Command& command) {
          (command.sole_key != 0 || command.name == "keys");
 }
 
-/// An error that did not come from a server: kvferry's own have its name in them.
-bool is_own_error(std::string_view reply) {
-  const std::string_view text = head_of(reply);
-  const std::size_t blank = text.find(' ');
-  return blank != std::string_view::npos && text.substr(blank + 1).starts_with("kvferry: ");
-}
-
 }  // namespace
 
-void RouteReply::refuse(std::string_view line) {
+void RouteReply::refuse(std::string_view line, call::Failure failure) {
   reset();
+  failure_ = failure;
   own_bytes_.assign(line);
   bytes_ = own_bytes_;
   is_own_ = true;
@@ -87,10 +81,11 @@ void RouteReply::take(const call::ReplyPart& part, const redis::Command& command
   }
   KVF_DCHECK(!is_complete_);
   if (part.is_broken) {
-    refuse(part.bytes.empty() ? kCutReply : part.bytes);
+    refuse(part.bytes.empty() ? kCutReply : part.bytes, part.failure);
     return;
   }
   origin_ = part.origin;
+  failure_ = part.failure;
   wire_code_ = part.code;
   if (part.is_first && part.is_last) {
     bytes_ = part.bytes;
@@ -101,7 +96,7 @@ void RouteReply::take(const call::ReplyPart& part, const redis::Command& command
     return;
   }
   if (is_closed_) {
-    refuse(kTooLargeReply);
+    refuse(kTooLargeReply, call::outcome_unknown(call::FailureKind::Overload));
     return;
   }
   is_complete_ = true;
@@ -127,7 +122,7 @@ void RouteReply::classify_redis(const redis::Command& command) {
   is_ok_ = type != '-' && type != '!';
   if (!is_ok_) {
     type_ = AnswerType::Error;
-    code_ = is_own_error(bytes_) ? AnswerCode::ServerError : AnswerCode::Error;
+    code_ = failure_ ? AnswerCode::ServerError : AnswerCode::Error;
     return;
   }
   if (is_miss(bytes_, command)) {

@@ -62,34 +62,38 @@ class StorePin final : public call::RedisPin {
 
 }  // namespace
 
-void RedisStoreTarget::run(const redis::Command& command, std::span<const std::string_view> args,
-                           std::int64_t now_ms, resp::ReplyWriter& reply) {
+call::Failure RedisStoreTarget::run(const redis::Command& command,
+                                    std::span<const std::string_view> args, std::int64_t now_ms,
+                                    resp::ReplyWriter& reply) {
   if (hub_ != nullptr && (command.flags & redis::kPubSub) != 0) [[unlikely]] {
-    hub_->run(command, args, reply);
-  } else if (!commands_.run(args, now_ms, reply)) {
+    return hub_->run(command, args, reply);
+  }
+  if (!commands_.run(args, now_ms, reply)) {
     // It is in the table, and the store does not have it: for its clients the same as not being
     // there.
     std::string error;
     redis::append_unknown_command(args, error);
     reply.error(error);
   }
+  return {};
 }
 
 void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
   resp::ReplyWriter reply = begin_reply(request.version);
+  call::Failure failure = call::not_sent(call::FailureKind::Rejected);
   if (request.database != 0 && (request.command.flags & redis::kPubSub) == 0) [[unlikely]] {
     reply.error(kOneDatabaseError);
   } else if (request.is_complete()) {
-    run(request.command, request.args, now_ms(), reply);
+    failure = run(request.command, request.args, now_ms(), reply);
   } else {
     reply.error("ERR kvferry: the value is larger than the store takes");
   }
-  answer(call, reply);
+  answer(call, reply, failure);
 }
 
 void RedisStoreTarget::execute(call::Call& call, const redis::Block& block) {
   if (block.database != 0) [[unlikely]] {
-    answer_redis_error(call, kOneDatabaseError);
+    refuse_redis(call, kOneDatabaseError);
     return;
   }
   execute_if_same(call, block, {});
@@ -170,13 +174,19 @@ resp::ReplyWriter RedisStoreTarget::begin_reply(resp::Version version) {
   return reply;
 }
 
-void RedisStoreTarget::answer(call::Call& call, const resp::ReplyWriter& reply) {
+void RedisStoreTarget::answer(call::Call& call, const resp::ReplyWriter& reply,
+                              call::Failure failure) {
   if (reply.is_cut()) [[unlikely]] {
+    failure = call::outcome_unknown(call::FailureKind::Overload);
     begin_reply(reply.version())
         .error("OVERLOAD kvferry: the command has run, but its reply is larger than " +
                std::to_string(reply_bytes_max()) + " bytes; ask for fewer values at once");
   }
-  call::answer(call, reply_, call::redis_reply_code(reply_[0], reply_[1]));
+  if (failure) [[unlikely]] {
+    call::fail(call, reply_, failure);
+  } else {
+    call::answer(call, reply_, call::redis_reply_code(reply_[0], reply_[1]));
+  }
   if (reply_.capacity() > kRedisReplyBytesKept) [[unlikely]] {
     std::string().swap(reply_);
   }

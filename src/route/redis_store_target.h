@@ -52,11 +52,12 @@ class RedisStoreTarget final : public call::Target {
   void execute_if_same(call::Call& call, const redis::Block& block, const Watches& watches);
 
  private:
-  void run(const redis::Command& command, std::span<const std::string_view> args,
-           std::int64_t now_ms, resp::ReplyWriter& reply);
+  /// Returns the failure that the written reply reports, if any.
+  call::Failure run(const redis::Command& command, std::span<const std::string_view> args,
+                    std::int64_t now_ms, resp::ReplyWriter& reply);
   resp::ReplyWriter begin_reply(resp::Version version);
   std::size_t reply_bytes_max() const;
-  void answer(call::Call& call, const resp::ReplyWriter& reply);
+  void answer(call::Call& call, const resp::ReplyWriter& reply, call::Failure failure = {});
 
   store::Store& store_;
   const base::MemoryBudget& budget_;

@@ -41,7 +41,7 @@ class RenamedPin final : public call::RedisPin {
     RouteCommand renamed;
     renamed.borrow(ask);
     if (!renamed.rename_keys(renaming_.from, renaming_.to)) {
-      answer_redis_error(call, kTooLargeError);
+      refuse_redis(call, kTooLargeError);
     } else if (ask.is_block()) {
       pin_->execute(call, *renamed.ask().block);
     } else {
@@ -71,7 +71,7 @@ class RenameRoute::Child final : public call::Target {
     RouteCommand renamed;
     renamed.borrow(RedisAsk(request));
     if (!renamed.rename_keys(renaming_.from, renaming_.to)) {
-      answer_redis_error(call, kTooLargeError);
+      refuse_redis(call, kTooLargeError);
       return nullptr;
     }
     call::RedisPinPtr pin = target_.pin(call, *renamed.ask().request, use);
@@ -100,7 +100,7 @@ call::Target* RenameRoute::next_target(const redis::Command& /*command*/,
 }
 
 void RenameRoute::send(call::Call& call, const memcache::Request& request) {
-  answer_line(call, request, kNoRenameLine, memcache::ReplyCode::ServerError);
+  refuse(call, request, kNoRenameLine);
 }
 
 void RenameRoute::serve(call::Call& call, const RedisAsk& ask) {
@@ -114,7 +114,7 @@ void RenameRoute::serve(call::Call& call, const RedisAsk& ask) {
     call.shared_request = nullptr;
     pass(call, renamed->ask(), children().front());
   } else {
-    answer_redis_error(call, kTooLargeError);
+    refuse_redis(call, kTooLargeError);
   }
   renamed->reset();
   spare_ = std::move(renamed);

@@ -113,7 +113,7 @@ void RouteReply::take(const call::ReplyPart& part) {
   if (part.is_broken || part.origin == call::ReplyOrigin::Failure) {
     origin_ = call::ReplyOrigin::Failure;
     if (part.is_last) {
-      fail();
+      fail(part.failure);
     }
     return;
   }
@@ -121,6 +121,7 @@ void RouteReply::take(const call::ReplyPart& part) {
     return;
   }
   origin_ = part.origin;
+  failure_ = part.failure;
   wire_code_ = part.code;
   if (part.is_first && part.is_last) {
     bytes_ = part.bytes;
@@ -156,8 +157,9 @@ bool RouteReply::assign(std::string_view line, std::string_view value) {
   return true;
 }
 
-void RouteReply::fail() {
+void RouteReply::fail(call::Failure failure) {
   reset();
+  failure_ = failure;
   is_complete_ = true;
   origin_ = call::ReplyOrigin::Failure;
   wire_code_ = ReplyCode::ServerError;
@@ -193,6 +195,7 @@ void RouteReply::copy_from(const RouteReply& other) {
   type_ = other.type_;
   wire_code_ = other.wire_code_;
   origin_ = other.origin_;
+  failure_ = other.failure_;
 }
 
 void RouteReply::reset() {
@@ -207,6 +210,7 @@ void RouteReply::reset() {
   type_ = AnswerType::None;
   wire_code_ = ReplyCode::None;
   origin_ = call::ReplyOrigin::Answerer;
+  failure_ = {};
   elapsed = {};
   answerer = nullptr;
   own_bytes_.clear();

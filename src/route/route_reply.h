@@ -74,8 +74,8 @@ class RouteReply {
   void take(const call::ReplyPart& part);
   /// The same of the reply to `command` of Redis. Failures are error lines there.
   void take(const call::ReplyPart& part, const redis::Command& command);
-  /// Becomes an error reply of Redis; `line` begins with its type and has a line end.
-  void refuse(std::string_view line);
+  /// Becomes the Redis error `line`, which reports `failure`. The line has its type byte and end.
+  void refuse(std::string_view line, call::Failure failure);
   /// Makes a reply from a line (with "\r\n") and a value (with its line end, or empty) that a
   /// script has composed. False, and nothing has changed, when the line is no answer to a routed
   /// request, when the value is not the one that the line announces, or for VALUE, which scripts
@@ -83,7 +83,7 @@ class RouteReply {
   bool assign(std::string_view line, std::string_view value);
   /// Makes the reply that stands for "nobody answered": status error, code 23, no bytes. A call
   /// that failed before is one as well.
-  void fail();
+  void fail(call::Failure failure = call::outcome_unknown(call::FailureKind::Closed));
   void keep();
   /// Becomes another reply with a copy of its bytes.
   void copy_from(const RouteReply& other);
@@ -96,6 +96,8 @@ class RouteReply {
   bool is_complete() const;
   bool is_closed() const;
   call::ReplyOrigin origin() const;
+  /// Set when kvferry made this reply in place of one from a backend.
+  call::Failure failure() const { return failure_; }
   memcache::ReplyCode wire_code() const;
   /// False for error lines, failures, texts of scripts and words that are no answer.
   bool is_ok() const;
@@ -154,6 +156,7 @@ class RouteReply {
   AnswerType type_ = AnswerType::None;
   memcache::ReplyCode wire_code_ = memcache::ReplyCode::None;
   call::ReplyOrigin origin_ = call::ReplyOrigin::Answerer;
+  call::Failure failure_;
   std::string own_bytes_;
 };
 

@@ -12,7 +12,7 @@ namespace kvferry::route {
 void SelectingRoute::send(call::Call& call, const memcache::Request& request) {
   const RouteChild* child = select(request.command, request.key);
   if (child == nullptr) {
-    answer_line(call, request, kNoRouteLine, memcache::ReplyCode::ServerError);
+    refuse(call, request, kNoRouteLine);
     return;
   }
   pass(call, request, *child);
@@ -23,7 +23,7 @@ void SelectingRoute::serve(call::Call& call, const RedisAsk& ask) {
   view.borrow(ask);
   const RouteChild* child = pick(ask.command(), view.key(), {});
   if (child == nullptr) {
-    answer_redis_error(call, kNoRedisRouteError);
+    refuse_redis(call, kNoRedisRouteError);
     return;
   }
   pass(call, ask, *child);

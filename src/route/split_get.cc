@@ -1,5 +1,6 @@
 #include "route/split_get.h"
 
+#include "pool/merge_failure.h"
 #include "protocol/memcache/token_walker.h"
 
 namespace kvferry::route {
@@ -71,8 +72,7 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
   } else {
     part.bytes.append(reply.bytes);
   }
-  part.code = reply.code;
-  part.origin = reply.origin;
+  part.failure = reply.failure;
   if (reply.is_last) {
     calls_.release(call);
     if (--left_ == 0) {
@@ -84,9 +84,14 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
 
 void SplitGet::finish() {
   std::size_t bytes = kEndLine.size();
+  call::FailureKind kind = call::FailureKind::None;
   for (const Part& part : parts_) {
     bytes += part.bytes.size();
+    if (part.failure && kind == call::FailureKind::None) [[unlikely]] {
+      kind = part.failure.kind;
+    }
   }
+  const call::Failure failure = pool::merged_failure(kind, parts_, &Part::failure);
   std::string whole;
   whole.reserve(bytes);
   for (const Part& part : parts_) {
@@ -101,7 +106,10 @@ void SplitGet::finish() {
   Call& call = call_;
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see start().
   delete this;
-  call::answer(call, whole, code);
+  call.sink->on_reply(
+      call,
+      ReplyPart{
+          .bytes = whole, .code = code, .is_first = true, .is_last = true, .failure = failure});
 }
 
 }  // namespace kvferry::route

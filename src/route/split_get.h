@@ -2,7 +2,8 @@
 // in key order.
 //
 // Routes decide for one key at a time. Each part looks like a request of its own; one that fails
-// puts its error line in its place, and one END closes the whole.
+// puts its error line in its place, and one END closes the whole. The merged reply then carries the
+// failure of the first part that failed.
 // Source:    docs/protocols.md, "Multi-key gets".
 // Lifetime:  owns itself until the last part is answered.
 // Threads:   one worker.
@@ -32,8 +33,7 @@ class SplitGet final : public call::ReplySink {
  private:
   struct Part {
     std::string bytes;
-    call::ReplyOrigin origin = call::ReplyOrigin::Answerer;
-    memcache::ReplyCode code = memcache::ReplyCode::None;
+    call::Failure failure;
   };
 
   SplitGet(call::CallPool& calls, call::Call& call) : calls_(calls), call_(call) {}

@@ -28,32 +28,35 @@ StoreHub::~StoreHub() {
   exchange_.close(worker_);
 }
 
-void StoreHub::run(const redis::Command& command, std::span<const std::string_view> args,
-                   resp::ReplyWriter& reply) {
+call::Failure StoreHub::run(const redis::Command& command, std::span<const std::string_view> args,
+                            resp::ReplyWriter& reply) {
   if (command.name == "publish" || command.name == "spublish") {
-    publish(command.name == "publish" ? ChannelKind::Channel : ChannelKind::Shard, args[1], args[2],
-            reply);
-  } else if (const std::string error = pool::pubsub_error(args); !error.empty()) {
+    return publish(command.name == "publish" ? ChannelKind::Channel : ChannelKind::Shard, args[1],
+                   args[2], reply);
+  }
+  if (const std::string error = pool::pubsub_error(args); !error.empty()) {
     reply.error(error);
   } else {
     const std::lock_guard lock(exchange_.shared_counts()->mutex);
     pool::write_pubsub_reply(exchange_.shared_counts()->counts, command, args, reply);
   }
+  return {};
 }
 
-void StoreHub::publish(ChannelKind kind, std::string_view channel, std::string_view payload,
-                       resp::ReplyWriter& reply) {
+call::Failure StoreHub::publish(ChannelKind kind, std::string_view channel,
+                                std::string_view payload, resp::ReplyWriter& reply) {
   StoreExchange::Messages earlier;
   const auto sessions = exchange_.publish(worker_, kind, channel, payload, earlier);
   deliver_all(earlier);
   if (!sessions) {
     reply.error("OVERLOAD kvferry: subscribers are too far behind with messages");
-    return;
+    return call::not_sent(call::FailureKind::Overload);
   }
   if (*sessions != 0) {
     deliver(kind, channel, payload);
   }
   reply.integer(static_cast<std::int64_t>(*sessions));
+  return {};
 }
 
 void StoreHub::deliver_all(const StoreExchange::Messages& messages) {

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "call/channel_table.h"
+#include "call/failure.h"
 #include "call/subscriptions.h"
 #include "pool/pubsub_stats.h"
 #include "protocol/redis_commands/command_table.h"
@@ -33,9 +34,10 @@ class StoreHub final : public call::SubscriptionHub {
   StoreHub(const StoreHub&) = delete;
   StoreHub& operator=(const StoreHub&) = delete;
 
-  /// Runs PUBLISH, SPUBLISH and PUBSUB, whose counts of arguments are good.
-  void run(const redis::Command& command, std::span<const std::string_view> args,
-           resp::ReplyWriter& reply);
+  /// Runs PUBLISH, SPUBLISH and PUBSUB, whose counts of arguments are good. Returns the failure
+  /// that the written reply reports, if any.
+  call::Failure run(const redis::Command& command, std::span<const std::string_view> args,
+                    resp::ReplyWriter& reply);
 
   // call::SubscriptionHub
   void subscribe(call::Subscriber& subscriber, call::ChannelKind kind,
@@ -47,8 +49,8 @@ class StoreHub final : public call::SubscriptionHub {
   const std::shared_ptr<pool::PubsubStats>& shared_stats() const { return stats_; }
 
  private:
-  void publish(call::ChannelKind kind, std::string_view channel, std::string_view payload,
-               resp::ReplyWriter& reply);
+  call::Failure publish(call::ChannelKind kind, std::string_view channel, std::string_view payload,
+                        resp::ReplyWriter& reply);
   void deliver(call::ChannelKind kind, std::string_view channel, std::string_view payload);
   void deliver_to(const call::Channel& channel, std::span<const std::string_view> words);
   void deliver_all(const StoreExchange::Messages& messages);

@@ -13,6 +13,7 @@
 namespace kvferry::route {
 
 using call::Call;
+using call::FailureKind;
 using call::ReplyOrigin;
 using memcache::ReplyCode;
 using memcache::Request;
@@ -75,7 +76,7 @@ void RouteRun::on_wait_over(bool /*has_timed_out*/) {
 
 void RouteRun::answer_with(std::uint32_t child) {
   if (!context_.is_complete(child)) {
-    answer_failure();
+    answer_failure(call::outcome_unknown(FailureKind::Timeout));
     return;
   }
   answer_like(context_.reply(child));
@@ -85,14 +86,15 @@ void RouteRun::answer_like(const RouteReply& reply) {
   if (reply.origin() == ReplyOrigin::Script) {
     answer(reply.bytes(), ReplyCode::Other, ReplyOrigin::Script);
   } else if (reply.is_empty() || (!reply.is_ok() && reply.type() != AnswerType::Error)) {
-    answer_failure();
+    answer_failure(reply.failure() ? reply.failure()
+                                   : call::outcome_unknown(FailureKind::BadReply));
   } else {
-    answer(reply.bytes(), reply.wire_code(), ReplyOrigin::Answerer);
+    answer(reply.bytes(), reply.wire_code(), ReplyOrigin::Answerer, reply.failure());
   }
 }
 
-void RouteRun::answer_text(std::string_view bytes, ReplyCode code) {
-  answer(bytes, code, ReplyOrigin::Answerer);
+void RouteRun::answer_text(std::string_view bytes, ReplyCode code, call::Failure failure) {
+  answer(bytes, code, ReplyOrigin::Answerer, failure);
 }
 
 void RouteRun::answer_with_best() {
@@ -108,18 +110,19 @@ void RouteRun::answer_null() {
   }
   const NullAnswer null = null_answer(request_.command());
   if (null.line.empty()) {
-    answer_failure();
+    answer_failure(call::not_sent(FailureKind::Rejected));
   } else {
     answer(null.line, null.code, ReplyOrigin::Answerer);
   }
 }
 
-void RouteRun::answer_failure() {
+void RouteRun::answer_failure(call::Failure failure) {
   answer(request_.is_redis() ? kNoAnswerLine : kBackendFailureLine, ReplyCode::ServerError,
-         ReplyOrigin::Failure);
+         ReplyOrigin::Failure, failure);
 }
 
-void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin) {
+void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin,
+                      call::Failure failure) {
   Call& call = *std::exchange(call_, nullptr);
   if (const call::Quiet quiet = request_.quietness(); quiet != call::Quiet::No) {
     call.quiet = quiet;  // Otherwise somebody before may have set it.
@@ -129,9 +132,12 @@ void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin
   if (!is_settled) {
     route_.host().on_lingering();
   }
-  call.sink->on_reply(
-      call, call::ReplyPart{
-                .bytes = bytes, .code = code, .is_first = true, .is_last = true, .origin = origin});
+  call.sink->on_reply(call, call::ReplyPart{.bytes = bytes,
+                                            .code = code,
+                                            .is_first = true,
+                                            .is_last = true,
+                                            .origin = origin,
+                                            .failure = context_.overall_failure(failure)});
   if (is_settled) {
     free();
   }

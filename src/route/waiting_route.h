@@ -60,12 +60,13 @@ class RouteRun final : private ContextHost {
   /// What `reply` says, which may be that of another run.
   void answer_like(const RouteReply& reply);
   /// An answer that the route has composed.
-  void answer_text(std::string_view bytes, memcache::ReplyCode code);
+  void answer_text(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
   /// Context::best_of() all children.
   void answer_with_best();
   /// As if no item existed.
   void answer_null();
-  void answer_failure();
+  /// A generic error line that reports `failure`.
+  void answer_failure(call::Failure failure);
 
   // Notes of the route.
 
@@ -86,7 +87,8 @@ class RouteRun final : private ContextHost {
 
   void start(call::Call& call, std::size_t value_bytes, const RedisSession& session);
   void keep(std::size_t bytes);
-  void answer(std::string_view bytes, memcache::ReplyCode code, call::ReplyOrigin origin);
+  void answer(std::string_view bytes, memcache::ReplyCode code, call::ReplyOrigin origin,
+              call::Failure failure = {});
   void free();
 
   WaitingRoute& route_;

@@ -42,7 +42,7 @@ class FakeTarget final : public call::Target {
     call::answer(call, copy, memcache::find_reply_code(copy));
     std::fill(copy.begin(), copy.end(), '#');
   }
-  void fail() {
+  void fail(call::Failure failure = call::outcome_unknown(call::FailureKind::Closed)) {
     ASSERT_FALSE(waiting_.empty());
     call::Call& call = *waiting_.front();
     waiting_.pop_front();
@@ -50,7 +50,8 @@ class FakeTarget final : public call::Target {
                                               .code = memcache::ReplyCode::ServerError,
                                               .is_first = true,
                                               .is_last = true,
-                                              .origin = call::ReplyOrigin::Failure});
+                                              .origin = call::ReplyOrigin::Failure,
+                                              .failure = failure});
   }
   /// What came since the last time.
   std::vector<std::string> take() { return std::exchange(received, {}); }

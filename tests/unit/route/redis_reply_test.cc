@@ -23,6 +23,7 @@ struct Case {
   ResultClass result_class;
   AnswerCode code;
   std::string_view value = {};
+  call::Failure failure{};
 };
 
 constexpr Case kCases[] = {
@@ -47,14 +48,22 @@ constexpr Case kCases[] = {
     {"mget", "*2\r\n$-1\r\n$1\r\na\r\n", ResultClass::Good, AnswerCode::Ok},
     {"get", "-WRONGTYPE Operation\r\n", ResultClass::Any, AnswerCode::Error},
     {"get", "!5\r\nERR x\r\n", ResultClass::Any, AnswerCode::Error},
-    {"get", "-UNAVAIL kvferry: no usable backend (pool a)\r\n", ResultClass::Any,
-     AnswerCode::ServerError},
+    {"get",
+     "-UNAVAIL kvferry: no usable backend (pool a)\r\n",
+     ResultClass::Any,
+     AnswerCode::ServerError,
+     {},
+     call::not_sent(call::FailureKind::Down)},
+    // The text alone does not make an error one of kvferry.
+    {"get", "-ERR kvferry: said a script on the server\r\n", ResultClass::Any, AnswerCode::Error},
 };
 
 TEST(RedisReply, IsClassifiedByWhatTheCommandMeans) {
   for (const Case& each : kCases) {
     RouteReply reply;
-    reply.take(part_of(each.reply), *redis::find_command(each.command));
+    call::ReplyPart part = part_of(each.reply);
+    part.failure = each.failure;
+    reply.take(part, *redis::find_command(each.command));
     EXPECT_EQ(reply.natural_class(), each.result_class) << each.command << " " << each.reply;
     EXPECT_EQ(reply.code(), each.code) << each.command << " " << each.reply;
     EXPECT_EQ(reply.value(), each.value) << each.reply;

@@ -139,7 +139,8 @@ class FakeRedis final : public call::Target {
     std::fill(copy.begin(), copy.end(), '#');
   }
   /// The oldest call fails, as when its server is gone.
-  void fail(std::string_view line = "-UNAVAIL gone\r\n") {
+  void fail(std::string_view line = "-UNAVAIL gone\r\n",
+            call::Failure failure = call::outcome_unknown(call::FailureKind::Closed)) {
     ASSERT_FALSE(waiting_.empty());
     call::Call& call = *waiting_.front();
     waiting_.pop_front();
@@ -147,7 +148,8 @@ class FakeRedis final : public call::Target {
                                               .code = memcache::ReplyCode::ServerError,
                                               .is_first = true,
                                               .is_last = true,
-                                              .origin = call::ReplyOrigin::Failure});
+                                              .origin = call::ReplyOrigin::Failure,
+                                              .failure = failure});
   }
   std::vector<std::string> take() { return std::exchange(received, {}); }
 
