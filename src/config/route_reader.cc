@@ -210,6 +210,12 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
   if (reader.error_count() != errors_before) {
     return std::nullopt;
   }
+  const std::string_view warning =
+      route::route_warning(kind->kind, draft.spec.children.size(), route::RouteLanguage::Yaml);
+  if (!warning.empty()) {
+    reader.note(Severity::Warning, *entry.key, "W12", kind->word,
+                fmt::format("{}: {}", kind->word, warning));
+  }
   return std::move(draft.spec);
 }
 

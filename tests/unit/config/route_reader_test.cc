@@ -93,6 +93,15 @@ TEST(RouteReader, ReadsTheArgumentsOfEachKind) {
   EXPECT_EQ(default_of("{ratelim: {child: a, limit: 9}}").bucket.tick, base::Millis(1000));
 }
 
+TEST(RouteReader, WarnsOfAFailoverWithOneChild) {
+  const Loaded loaded = load_routes(
+      "    - {listen: \"h:1\", default: {failover: {children: [a]}}, map: {x: b, y: c}}\n");
+  EXPECT_TRUE(loaded.model);
+  EXPECT_NE(loaded.text().find("warning: failover: children: there is only one, so direct would"),
+            std::string::npos)
+      << loaded.text();
+}
+
 constexpr const char* kRedisPools =
     "a:\n  protocol: redis\n  servers: [10.0.0.1:6379:1]\n"
     "m:\n  protocol: memcache\n  listen: h:9\n  servers: [10.0.0.2:11211]\n"
