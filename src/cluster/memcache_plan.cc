@@ -30,7 +30,7 @@ bool counts_on_cas(const memcache::Request& request) noexcept {
 }
 
 Quorum::Terms memcache_terms(const memcache::Request& request, const Levels& levels) noexcept {
-  const bool is_write = memcache::effect_of(request.command, request.line) != base::Effect::Read;
+  const bool is_write = memcache::effect_of(request) != base::Effect::Read;
   return {.level = is_write ? levels.write : levels.read,
           .is_write = is_write,
           .fails_over = levels.fails_over && levels.read == Consistency::DcOne,

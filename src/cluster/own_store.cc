@@ -23,7 +23,7 @@ bool is_write(const redis::Request& request) {
 }
 
 bool is_write(const memcache::Request& request) {
-  return memcache::effect_of(request.command, request.line) != base::Effect::Read;
+  return memcache::effect_of(request) != base::Effect::Read;
 }
 
 }  // namespace

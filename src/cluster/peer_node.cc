@@ -120,7 +120,7 @@ void PeerNode::FrameTarget::send(call::Call& call, const memcache::Request& requ
   if (pool::must_unmute(request)) {
     bytes = pool::unmute(request, node_.scratch_);
   }
-  const bool is_write = memcache::effect_of(request.command, request.line) != base::Effect::Read;
+  const bool is_write = memcache::effect_of(request) != base::Effect::Read;
   node_.send(call, bytes, is_write, type_);
 }
 

@@ -19,19 +19,20 @@ Effect effect_of_sent(Protocol protocol, const Call& call, std::string_view byte
   if (protocol == Protocol::Memcached) {
     return memcache::effect_of(call.command, bytes);
   }
-  redis::Request request{
-      .command = redis::command(call.redis_command), .args = {}, .arg_count = 1, .bytes = bytes};
-  if (redis::effect_of(request) == Effect::Read) {
-    return Effect::Read;  // It is a read whatever its arguments are, so they need no parsing.
+  const redis::Command& command = redis::command(call.redis_command);
+  if (redis::is_always_read(command)) {
+    return Effect::Read;
   }
   resp::RequestParser parser({.stream_bytes_min = bytes.size() + 1});
   const auto parsed = parser.parse(bytes);
   if (!parsed.is_done()) {
     return Effect::Write;
   }
-  request.args = parsed.value().args;
-  request.arg_count = static_cast<std::uint32_t>(request.args.size());
-  return redis::effect_of(request);
+  const auto args = parsed.value().args;
+  return redis::effect_of({.command = command,
+                           .args = args,
+                           .arg_count = static_cast<std::uint32_t>(args.size()),
+                           .bytes = bytes});
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ void CoalesceRoute::start(RouteRun& run) {
     return;
   }
   const std::uint64_t key_hash = key_hash_of(request);
-  if (effect_of(request) != KeyEffect::Changes) {
+  if (key_effect_of(request) != KeyEffect::Changes) {
     start_read(run, key_hash);
     return;
   }
@@ -71,7 +71,7 @@ void CoalesceRoute::on_wait_over(RouteRun& run) {
     return;
   }
   const Request& request = run.request().shown();
-  if (memcache::has_key(request.command) && effect_of(request) == KeyEffect::Changes) {
+  if (memcache::has_key(request.command) && key_effect_of(request) == KeyEffect::Changes) {
     writes_.advance(key_hash_of(request));
   }
   run.answer_with(0);

@@ -34,11 +34,11 @@ KeyEffect effect_of_meta_get(const MetaFlags& flags) noexcept {
 
 }  // namespace
 
-KeyEffect effect_of(const memcache::Request& request, const MetaFlags& flags) noexcept {
+KeyEffect key_effect_of(const memcache::Request& request, const MetaFlags& flags) noexcept {
   if (!memcache::has_key(request.command)) {
     return KeyEffect::Looks;
   }
-  if (memcache::effect_of(request.command, request.line) != base::Effect::Read) {
+  if (memcache::effect_of(request) != base::Effect::Read) {
     return KeyEffect::Changes;
   }
   if (request.command == Command::Mg) {
@@ -47,15 +47,15 @@ KeyEffect effect_of(const memcache::Request& request, const MetaFlags& flags) no
   return request.command == Command::Me ? KeyEffect::Looks : KeyEffect::Reads;
 }
 
-KeyEffect effect_of(const memcache::Request& request) noexcept {
-  return effect_of(
+KeyEffect key_effect_of(const memcache::Request& request) noexcept {
+  return key_effect_of(
       request, request.command == Command::Mg ? memcache::parse_meta_flags(request) : MetaFlags{});
 }
 
 bool may_change(const RouteRequest& request) noexcept {
   const RouteCommand* const command = request.redis();
   return command != nullptr ? may_write(command->command())
-                            : effect_of(request.shown()) == KeyEffect::Changes;
+                            : key_effect_of(request.shown()) == KeyEffect::Changes;
 }
 
 std::string_view plain_key(const memcache::Request& request, KeyBuffer& buffer) noexcept {

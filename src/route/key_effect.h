@@ -22,9 +22,10 @@ enum class KeyEffect : std::uint8_t {
 };
 
 /// `flags` are those of the request, when it is an mg.
-KeyEffect effect_of(const memcache::Request& request, const memcache::MetaFlags& flags) noexcept;
+KeyEffect key_effect_of(const memcache::Request& request,
+                        const memcache::MetaFlags& flags) noexcept;
 /// Reads the flags where it needs them.
-KeyEffect effect_of(const memcache::Request& request) noexcept;
+KeyEffect key_effect_of(const memcache::Request& request) noexcept;
 
 /// Whether the request, of either protocol, may change something.
 bool may_change(const RouteRequest& request) noexcept;

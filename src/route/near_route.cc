@@ -70,7 +70,7 @@ std::optional<NearItem> item_of(const RouteReply& reply) {
 void NearRoute::start(RouteRun& run) {
   const Request& request = run.request().shown();
   const MetaFlags flags = flags_of(request);
-  switch (effect_of(request, flags)) {
+  switch (key_effect_of(request, flags)) {
     case KeyEffect::Reads:
       start_read(run, flags);
       return;
@@ -118,7 +118,7 @@ void NearRoute::on_wait_over(RouteRun& run) {
 
 void NearRoute::take_reply(RouteRun& run) {
   const Request& request = run.request().shown();
-  switch (effect_of(request)) {
+  switch (key_effect_of(request)) {
     case KeyEffect::Looks:
       return;
     case KeyEffect::Changes: {

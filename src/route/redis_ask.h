@@ -11,6 +11,7 @@
 
 #include "call/target.h"
 #include "protocol/redis_commands/command.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/request.h"
 
 namespace kvferry::route {
@@ -22,7 +23,7 @@ const redis::Command& publish_command() noexcept;
 /// Whether a command may change what is stored. What the table does not have is taken for one that
 /// does, and so is a transaction.
 inline bool may_write(const redis::Command& command) noexcept {
-  return (command.flags & redis::kReadonly) == 0;
+  return !redis::is_always_read(command);
 }
 
 /// Who asks, and what the reply has to be in.

@@ -113,7 +113,7 @@ const RouteChild* ReadWriteRoute::select(memcache::Command command,
 }
 
 void ReadWriteRoute::send(call::Call& call, const memcache::Request& request) {
-  pass(call, request, children()[effect_of(request) == KeyEffect::Changes ? 1 : 0]);
+  pass(call, request, children()[key_effect_of(request) == KeyEffect::Changes ? 1 : 0]);
 }
 
 }  // namespace kvferry::route

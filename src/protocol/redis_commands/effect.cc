@@ -39,7 +39,7 @@ bool is_reading_form(const Request& request) {
 }  // namespace
 
 base::Effect effect_of(const Request& request) {
-  if (request.command.retry == Retry::Read || is_reading_form(request)) {
+  if (is_always_read(request.command) || is_reading_form(request)) {
     return base::Effect::Read;
   }
   return request.command.retry == Retry::Idempotent && !may_have_condition(request)

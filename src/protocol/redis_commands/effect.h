@@ -1,4 +1,4 @@
-// Classifies Redis requests as reads and writes, for retries and replication.
+// Classifies Redis requests as reads and writes, for retries, routes and replication.
 //
 // Source:    the columns `flags` and `retry` of the command table.
 // Threads:   pure functions.
@@ -12,6 +12,11 @@ namespace kvferry::redis {
 
 /// Returns the effect of `request`. If some arguments have not arrived, it assumes the worst.
 base::Effect effect_of(const Request& request);
+
+/// Whether effect_of() is Read for `command` whatever its arguments are.
+inline bool is_always_read(const Command& command) noexcept {
+  return command.retry == Retry::Read;
+}
 
 /// Whether `request` is a write that changes stored data. Commands such as PUBLISH and SCRIPT LOAD
 /// are not reads, but leave the data alone.

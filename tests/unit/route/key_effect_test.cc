@@ -46,7 +46,7 @@ TEST(KeyEffect, IsFoundForEachCommand) {
       {"mn\r\n", KeyEffect::Looks},
   };
   for (const auto& each : cases) {
-    EXPECT_EQ(effect_of(parse(each.request)), each.effect) << each.request;
+    EXPECT_EQ(key_effect_of(parse(each.request)), each.effect) << each.request;
   }
 }
 
