@@ -1,10 +1,17 @@
 kvferry_library(app
   SOURCES
+    admin_endpoint.cc
     administration.cc
+    auth_file.cc
+    auto_reload.cc
+    change_user.cc
     cli_check.cc
     cli_config.cc
     command_line.cc
+    config_source.cc
     config_watch.cc
+    control_context.cc
+    control_inbox.cc
     front_sums.cc
     listen_keeper.cc
     memcached_command_line.cc
@@ -14,12 +21,17 @@ kvferry_library(app
     memcached_option_table.cc
     memcached_tls.cc
     metrics.cc
+    metrics_collector.cc
     node_keeper.cc
     node_keeper_gossip.cc
     node_keeper_seeds.cc
+    operator_commands.cc
     peer_tls.cc
+    pid_file.cc
+    plan_publisher.cc
     pool_handles.cc
     pool_keeper.cc
+    pool_set.cc
     redis_figures.cc
     redis_census.cc
     redis_info.cc
@@ -28,34 +40,46 @@ kvferry_library(app
     redis_management.cc
     redis_operations.cc
     redis_settings.cc
+    resource_limits.cc
     ring_console.cc
     ring_info.cc
+    ring_service.cc
     route_plan.cc
     script_control.cc
     script_pools.cc
     script_stats_text.cc
     script_worker.cc
+    serve.cc
     server.cc
-    server_figures.cc
-    server_life.cc
-    server_snapshot.cc
-    server_users.cc
+    shared_store.cc
+    signals.cc
+    stats_command.cc
     stats_lists.cc
     stats_registry.cc
     snapshot_file.cc
     store_clock.cc
     stats_text.cc
+    tls_settings.cc
     tls_watch.cc
+    user_accounts.cc
     worker.cc
     worker_node.cc
     worker_redis.cc
     worker_routes.cc
+    worker_set.cc
   HEADERS
+    admin_endpoint.h
     administration.h
+    auth_file.h
+    auto_reload.h
+    change_user.h
     cli_check.h
     cli_config.h
     command_line.h
+    config_source.h
     config_watch.h
+    control_context.h
+    control_inbox.h
     exit_status.h
     front_sums.h
     listen_keeper.h
@@ -67,11 +91,16 @@ kvferry_library(app
     memcached_options.h
     memcached_tls.h
     metrics.h
+    metrics_collector.h
     node_keeper.h
+    operator_commands.h
+    pid_file.h
     plan.h
     peer_tls.h
+    plan_publisher.h
     pool_handles.h
     pool_keeper.h
+    pool_set.h
     rate_meter.h
     redis_census.h
     redis_figures.h
@@ -79,44 +108,60 @@ kvferry_library(app
     redis_management.h
     redis_operations.h
     redis_settings.h
+    resource_limits.h
     ring_console.h
     ring_info.h
+    ring_service.h
+    route_counter.h
     route_plan.h
     script_control.h
     script_pools.h
     script_stats_text.h
     script_worker.h
+    serve.h
     server.h
+    shared_store.h
+    signals.h
     snapshot_file.h
     stat_line.h
+    stats_command.h
     stats_lists.h
     stats_registry.h
     stats_text.h
     store_clock.h
+    tls_settings.h
     tls_watch.h
+    user_accounts.h
     version.h
     worker.h
     worker_node.h
     worker_pools.h
     worker_redis.h
     worker_routes.h
+    worker_set.h
   DEPS base net memcache http acl call watch front store pool route lua config node_reader local_node discovery admin ring_command
   TESTS
+    admin_endpoint_test.cc
     administration_test.cc
     command_line_test.cc
+    config_source_test.cc
     config_watch_test.cc
     listen_keeper_test.cc
     memcached_command_line_test.cc
     memcached_mode_test.cc
     memcached_tls_test.cc
+    pid_file_test.cc
     pool_keeper_test.cc
     rate_meter_test.cc
     redis_figures_test.cc
     redis_info_test.cc
     redis_settings_test.cc
     redis_census_test.cc
+    resource_limits_test.cc
     ring_info_test.cc
     route_plan_test.cc
+    server_test.cc
+    shared_store_test.cc
     snapshot_file_test.cc
     stats_lists_test.cc
     stats_registry_test.cc

@@ -21,15 +21,15 @@ class Administration {
     StoreClock* clock = nullptr;
     bool allows_shutdown = false;
     bool has_test_hooks = false;
-    std::function<void()> end;             // Ends the process when everything is answered.
+    std::function<void()> end;             // Asks the server to drain.
     std::function<void()> on_clock_moved;  // Workers look at the clock.
     /// Reads certificates anew, for connections from now on; gives what is wrong with them.
     std::function<std::string()> refresh_certificates{};
   };
   explicit Administration(Setup setup) : setup_(std::move(setup)) {}
 
-  /// Appends the reply to `request`; false when this is no command of ours. An empty reply: the
-  /// process ends.
+  /// Appends the reply to `request`; false when this is no command of ours. A successful
+  /// `shutdown` has no reply.
   bool run(const memcache::Request& request, std::string& out);
 
  private:

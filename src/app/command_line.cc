@@ -195,4 +195,19 @@ CommandLine parse_command_line(int argc, char** argv) {
   return line;
 }
 
+ConfigSource config_source_of(const ServerFlags& flags) {
+  const auto apply_flags = [flags](config::Model& model) {
+    config::ProcessOptions& process = model.process;
+    process.workers = flags.workers.value_or(process.workers);
+    process.io = flags.io.value_or(process.io);
+    process.log.file = flags.log_file.value_or(process.log.file);
+    process.log.level = flags.log_level.value_or(process.log.level);
+    process.store.memory_bytes = flags.store_memory_bytes.value_or(process.store.memory_bytes);
+  };
+  return {
+      .paths = flags.config_paths,
+      .model = make_store_model({config::ListenerOptions{.endpoint = flags.listen, .where = {}}}),
+      .apply_overrides = apply_flags};
+}
+
 }  // namespace kvferry::app

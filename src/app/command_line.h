@@ -4,13 +4,29 @@
 // Threads: the main thread, before anything is started.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
+#include <vector>
 
-#include "app/server.h"
+#include "app/config_source.h"
+#include "base/log.h"
+#include "config/model.h"
 
 namespace kvferry::app {
+
+/// The flags for serving. A flag takes precedence over the same option in a file.
+struct ServerFlags {
+  std::vector<std::string> config_paths;  // If empty, the embedded store is served on `listen`.
+  config::Endpoint listen{.host = "127.0.0.1", .port = 11211, .path = {}, .mode = {}};
+  std::optional<std::uint64_t> store_memory_bytes;
+  std::optional<std::uint32_t> workers;
+  std::optional<config::IoEngine> io;
+  std::optional<std::string> log_file;
+  std::optional<base::LogLevel> log_level;
+  std::string pid_file;
+  std::string idle_flags;  // Flags of other programs that have no effect here, such as "-s -i".
+};
 
 /// What to do.
 struct CommandLine {
@@ -18,9 +34,12 @@ struct CommandLine {
   Action action = Action::Serve;
   int exit_status = 0;  // Of Exit: the text has been printed.
   bool is_daemon = false;
-  ServerOptions server;
+  ServerFlags server;
 };
 
 CommandLine parse_command_line(int argc, char** argv);
+
+/// Returns the configuration that `flags` describe.
+ConfigSource config_source_of(const ServerFlags& flags);
 
 }  // namespace kvferry::app

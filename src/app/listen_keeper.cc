@@ -10,6 +10,7 @@
 #include "config/access_reader.h"
 #include "config/secret.h"
 #include "front/cluster_face.h"
+#include "pool/mcp_failure.h"
 
 namespace kvferry::app {
 namespace {
@@ -117,6 +118,32 @@ front::OutputLimit limit_of(const config::ClientOutputLimit& limit) {
       .hard_bytes = limit.hard_bytes, .soft_bytes = limit.soft_bytes, .soft_time = limit.soft_time};
 }
 
+/// memcached's -R counts only requests with values, whereas our limit for one event-loop iteration
+/// counts all requests. Our limit is therefore this multiple of -R.
+constexpr std::uint32_t kRequestsPerEventFactor = 16;
+
+/// Makes a listener of the embedded store behave like memcached, or like its proxy if there are
+/// scripts.
+void imitate_memcached(const config::MemcachedCompat& memcached, bool has_scripts,
+                       front::ServiceOptions& options) {
+  options.allows_watch = memcached.allows_watch;
+  options.quits_with_words = true;
+  options.serves_text = memcached.protocol != config::ClientProtocol::Binary;
+  options.serves_binary = memcached.protocol != config::ClientProtocol::Ascii;
+  options.requests_per_turn = memcached.requests_per_event * kRequestsPerEventFactor;
+  if (!has_scripts) {
+    return;
+  }
+  options.words = memcache::ErrorWords::Proxy;
+  // Scripts receive whole requests, and the backends validate the command lines.
+  options.parser.value_bytes_max = memcache::kValueBytesMax;
+  options.parser.stream_bytes_min = memcache::kValueBytesMax;
+  options.parser.close_on_long_line = false;
+  options.judges_lines = false;
+  options.serves_binary = false;  // Hooks handle only the text protocol.
+  options.cut_line = pool::kMcpFailureLine;
+}
+
 front::ServiceOptions service_options(const config::Model& model, const config::PoolConfig& pool,
                                       const config::ListenerOptions& listener) {
   front::ServiceOptions options;
@@ -139,6 +166,9 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.body_timeout = pool.options.body_timeout;
   options.reply_buffer_bytes = pool.options.reply_buffer;
   options.idle_timeout = std::chrono::ceil<base::Seconds>(pool.client_idle_timeout);
+  if (model.process.memcached) {
+    imitate_memcached(*model.process.memcached, model.process.lua.has_value(), options);
+  }
   return options;
 }
 
@@ -209,17 +239,17 @@ base::Result<void> ask_for_password(const config::Secret& secret, const std::str
 }
 
 /// Sets the TLS of `service`, where `listener` speaks it.
-base::Result<void> secure(const config::ListenerOptions& listener, const TlsSources& sources,
+base::Result<void> secure(const config::ListenerOptions& listener, const ListenerSources& sources,
                           front::ServiceOptions& service) {
   if (!listener.tls) {
     return {};
   }
   const std::string label = "listener " + listener.endpoint.to_string();
-  if (sources.ready != nullptr && sources.ready->options() == *listener.tls) {
-    service.tls = sources.ready->for_place(label, sources.monitor);
+  if (sources.preloaded_tls != nullptr && sources.preloaded_tls->options() == *listener.tls) {
+    service.tls = sources.preloaded_tls->for_place(label, sources.tls_monitor);
     return {};
   }
-  auto opened = net::TlsContext::open(*listener.tls, label, sources.monitor);
+  auto opened = net::TlsContext::open(*listener.tls, label, sources.tls_monitor);
   if (auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
     return base::Error(base::ErrorCode::InvalidInput, label + ": tls: " + problem->text);
   }
@@ -240,7 +270,7 @@ ListenSet::~ListenSet() {
 }
 
 base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t workers,
-                                        const ListenSet& before, const TlsSources& tls) {
+                                        const ListenSet& before, const ListenerSources& sources) {
   ListenSet made;
   for (const config::PoolConfig& pool : model.pools) {
     for (const config::ListenerOptions& listener : pool.listeners) {
@@ -250,16 +280,17 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
       }
       plan.pool = pool.protocol == config::PoolProtocol::Store ? std::string{} : pool.name;
       plan.routes.clear();
-      plan.has_scripts = false;
+      plan.has_scripts = model.process.memcached && model.process.lua;
       plan.tag = listener.tag;
       plan.service = service_options(model, pool, listener);
+      plan.service.credentials = sources.credentials;
       const config::Secret password =
           plan.service.resp.passes_logins ? config::Secret() : pool.redis_auth;
       if (auto known = ask_for_password(password, "pool '" + pool.name + "'", plan.service);
           !known) {
         return std::move(known).error();
       }
-      if (auto secured = secure(listener, tls, plan.service); !secured) {
+      if (auto secured = secure(listener, sources, plan.service); !secured) {
         return std::move(secured).error();
       }
       made.plans_.push_back(std::move(plan));
@@ -280,7 +311,7 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
           !known) {
         return std::move(known).error();
       }
-      if (auto secured = secure(listener, tls, plan.service); !secured) {
+      if (auto secured = secure(listener, sources, plan.service); !secured) {
         return std::move(secured).error();
       }
       made.plans_.push_back(std::move(plan));
@@ -297,7 +328,7 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
       plan.has_scripts = true;
       plan.tag = listener.tag;
       plan.service = service_options(model, listener);
-      if (auto secured = secure(listener, tls, plan.service); !secured) {
+      if (auto secured = secure(listener, sources, plan.service); !secured) {
         return std::move(secured).error();
       }
       made.plans_.push_back(std::move(plan));

@@ -12,15 +12,18 @@
 #include "app/plan.h"
 #include "base/result.h"
 #include "config/model.h"
+#include "front/credentials.h"
 #include "net/tls_context.h"
 
 namespace kvferry::app {
 
-/// Where the TLS of listeners comes from.
-struct TlsSources {
-  net::TlsMonitor* monitor = nullptr;  // Outlives the plans.
-  /// Taken for listeners with these options; certificates are read anew for all others.
-  net::TlsContextPtr ready{};
+/// What listeners need besides the model.
+struct ListenerSources {
+  net::TlsMonitor* tls_monitor = nullptr;  // Outlives the plans.
+  /// Listeners with the same TLS options use this context. All others read their certificates.
+  net::TlsContextPtr preloaded_tls{};
+  /// The content of memcached's authentication file, or null if there is none.
+  std::shared_ptr<const front::Credentials> credentials{};
 };
 
 /// Listeners of one configuration, with the sockets that workers have not been given yet.
@@ -39,10 +42,10 @@ class ListenSet {
   /// that it has over.
   static base::Result<ListenSet> open(const config::Model& model, std::size_t workers,
                                       const ListenSet& before) {
-    return open(model, workers, before, TlsSources{});
+    return open(model, workers, before, ListenerSources{});
   }
   static base::Result<ListenSet> open(const config::Model& model, std::size_t workers,
-                                      const ListenSet& before, const TlsSources& tls);
+                                      const ListenSet& before, const ListenerSources& sources);
 
   const std::vector<ListenerPlan>& plans() const { return plans_; }
   /// The configuration was accepted: its limits hold from now on, for kept listeners too.

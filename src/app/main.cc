@@ -4,7 +4,6 @@
 #include <string>
 #include <string_view>
 #include <unistd.h>
-#include <utility>
 #include <vector>
 
 #include "app/cli_check.h"
@@ -13,7 +12,7 @@
 #include "app/command_line.h"
 #include "app/memcached_mode.h"
 #include "app/ring_command.h"
-#include "app/server.h"
+#include "app/serve.h"
 
 namespace {
 
@@ -53,7 +52,7 @@ int main(int argc, char** argv) {
       return *status;
     }
   }
-  kvferry::app::CommandLine line = kvferry::app::parse_command_line(argc, argv);
+  const kvferry::app::CommandLine line = kvferry::app::parse_command_line(argc, argv);
   switch (line.action) {
     case kvferry::app::CommandLine::Action::Exit:
       return line.exit_status;
@@ -67,5 +66,7 @@ int main(int argc, char** argv) {
     std::perror("kvferry: cannot run in the background");
     return 1;
   }
-  return kvferry::app::Server(std::move(line.server)).run();
+  return kvferry::app::serve({.server = {.config = kvferry::app::config_source_of(line.server)},
+                              .pid_file = line.server.pid_file,
+                              .ignored_flags = line.server.idle_flags});
 }

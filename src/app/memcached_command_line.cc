@@ -241,10 +241,10 @@ bool Reader::take_listening(char letter, std::string_view value) {
     case 'b':
       return take_number("-b", value, 1, kNumberMax, backlog_);
     case 'B':
-      made_.protocol = value == "binary"  ? ClientProtocol::Binary
-                       : value == "ascii" ? ClientProtocol::Ascii
-                                          : ClientProtocol::Auto;
-      return value == "auto" || made_.protocol != ClientProtocol::Auto ||
+      made_.protocol = value == "binary"  ? config::ClientProtocol::Binary
+                       : value == "ascii" ? config::ClientProtocol::Ascii
+                                          : config::ClientProtocol::Auto;
+      return value == "auto" || made_.protocol != config::ClientProtocol::Auto ||
              refuse_value("-B", "auto, ascii or binary", value);
     default: {
       std::string error;
@@ -443,7 +443,7 @@ void Reader::place_listeners() {
 }
 
 void Reader::finish() {
-  if (made_.protocol == ClientProtocol::Binary && !made_.lua_files.empty()) {
+  if (made_.protocol == config::ClientProtocol::Binary && !made_.lua_files.empty()) {
     refuse("-B binary and -o proxy_config do not go together");
     return;
   }

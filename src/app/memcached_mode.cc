@@ -1,32 +1,25 @@
 #include "app/memcached_mode.h"
 
-#include <cerrno>
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
-#include <fstream>
-#include <grp.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <pwd.h>
-#include <sstream>
 #include <string_view>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <utility>
 #include <variant>
 
+#include "app/change_user.h"
+#include "app/config_source.h"
 #include "app/memcached_command_line.h"
-#include "app/server.h"
+#include "app/serve.h"
 #include "net/socket.h"
-#include "pool/mcp_failure.h"
+#include "net/tls_context.h"
 
 namespace kvferry::app {
 namespace {
-
-/// Requests of one client that are started in one turn, as a multiple of -R: there they are those
-/// with values, here they are all.
-constexpr std::uint32_t kTurnsPerLimit = 16;
 
 bool has_ipv6() {
   const net::Fd probe(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -79,24 +72,6 @@ base::LogLevel log_level_of(std::uint32_t verbosity) {
                           : base::LogLevel::Debug;
 }
 
-/// Becomes `user` when root started us. A value says why that cannot be.
-std::string become(const std::string& user) {
-  if (user.empty() || geteuid() != 0) {
-    return {};
-  }
-  const passwd* const entry = getpwnam(user.c_str());  // NOLINT(concurrency-mt-unsafe): no thread
-  if (entry == nullptr) {
-    return "there is no user '" + user + "'";
-  }
-  if (entry->pw_uid == 0) {
-    return {};
-  }
-  if (setgroups(0, nullptr) != 0 || setgid(entry->pw_gid) != 0 || setuid(entry->pw_uid) != 0) {
-    return "cannot become user '" + user + "'";
-  }
-  return {};
-}
-
 std::string_view environment(const char* name) {
   const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no thread yet
   return value == nullptr ? std::string_view{} : std::string_view(value);
@@ -111,20 +86,30 @@ void take_test_hooks(ServerOptions& server) {
   }
 }
 
-void let_scripts_decide(front::ServiceOptions& service) {
-  service.words = memcache::ErrorWords::Proxy;
-  // Scripts see requests whole, and backends judge their lines.
-  service.parser.value_bytes_max = memcache::kValueBytesMax;
-  service.parser.stream_bytes_min = memcache::kValueBytesMax;
-  service.parser.close_on_long_line = false;
-  service.judges_lines = false;
-  service.serves_binary = false;  // Hooks see lines.
-  service.cut_line = pool::kMcpFailureLine;
+config::StoreOptions store_options_of(const MemcachedOptions& options) {
+  return {.memory_bytes = options.memory_bytes,
+          .item_bytes_max = options.item_bytes_max,
+          .snapshot = options.snapshot_file,
+          // memcached starts empty if it cannot use the file that it finds.
+          .on_bad_snapshot = config::OnBadSnapshot::StartEmpty,
+          .is_evicting = options.is_evicting,
+          .has_cas = options.has_cas,
+          .allows_flush = options.allows_flush,
+          .allows_dump = options.allows_dump,
+          .counts_prefixes = options.counts_prefixes,
+          .prefix_delimiter = options.prefix_delimiter};
 }
 
-int fail_start(const std::string& text) {
-  static_cast<void>(std::fprintf(stderr, "kvferry: %s\n", text.c_str()));
-  return 1;
+config::MemcachedCompat compat_options_of(const MemcachedOptions& options) {
+  return {.protocol = options.protocol,
+          .requests_per_event = options.requests_per_turn,
+          .allows_watch = options.allows_watch,
+          .auth_file = options.auth_file,
+          .has_tls = options.has_tls,
+          .tls = options.tls,
+          .verbosity = options.verbosity,
+          .tls_buffer_kilobytes = options.tls_buffer_kilobytes,
+          .wants_kernel_tls = options.wants_kernel_tls};
 }
 
 }  // namespace
@@ -147,57 +132,26 @@ base::Result<std::vector<config::ListenerOptions>> resolve_listeners(
 }
 
 config::Model memcached_model(const MemcachedOptions& options) {
-  config::Model model;
-  model.process.workers = options.workers;
-  model.process.store.memory_bytes = options.memory_bytes;
-  model.process.store.item_bytes_max = options.item_bytes_max;
-  model.process.store.snapshot = options.snapshot_file;
-  // memcached begins anew when it cannot use what it finds.
-  model.process.store.on_bad_snapshot = config::OnBadSnapshot::StartEmpty;
-  model.process.log.level = log_level_of(options.verbosity);
-  model.process.io = options.io;
-  config::PoolConfig pool;
-  pool.name = "store";
-  pool.options.name = "store";
-  pool.protocol = config::PoolProtocol::Store;
+  config::Model model = make_store_model(options.listeners);
+  config::PoolConfig& pool = model.pools.front();
   pool.client_idle_timeout = base::Seconds(options.idle_timeout_seconds);
-  pool.listeners = options.listeners;
   for (config::ListenerOptions& listener : pool.listeners) {
-    listener.protocol = config::ListenerProtocol::Memcache;  // As memcached, which has no other.
+    listener.protocol = config::ListenerProtocol::Memcache;
   }
-  model.pools.push_back(std::move(pool));
+  config::ProcessOptions& process = model.process;
+  process.workers = options.workers;
+  process.io = options.io;
+  process.log.level = log_level_of(options.verbosity);
+  process.store = store_options_of(options);
+  process.clients_max = options.clients_max;
+  process.allows_shutdown = options.allows_shutdown;
+  process.memcached = compat_options_of(options);
+  if (!options.lua_files.empty()) {
+    process.lua = config::LuaOptions{.files = options.lua_files,
+                                     .argument = options.proxy_arg,
+                                     .profiles_memory = options.traces_lua_memory};
+  }
   return model;
-}
-
-void adjust_listeners(const MemcachedOptions& options,
-                      const std::shared_ptr<const front::Credentials>& credentials,
-                      std::vector<ListenerPlan>& listeners) {
-  for (ListenerPlan& listener : listeners) {
-    listener.service.credentials = credentials;
-    listener.service.allows_watch = options.allows_watch;
-    listener.service.quits_with_words = true;
-    listener.service.serves_text = options.protocol != ClientProtocol::Binary;
-    listener.service.serves_binary = options.protocol != ClientProtocol::Ascii;
-    if (!options.lua_files.empty()) {
-      let_scripts_decide(listener.service);
-      listener.has_scripts = true;
-    }
-    listener.service.requests_per_turn = options.requests_per_turn * kTurnsPerLimit;
-  }
-}
-
-base::Result<std::shared_ptr<const front::Credentials>> read_credentials(const std::string& path) {
-  const std::ifstream file(path);
-  std::stringstream text;
-  if (!file || !(text << file.rdbuf())) {
-    return base::Error(base::ErrorCode::System, "cannot read the authentication file " + path);
-  }
-  auto credentials = front::Credentials::parse(text.str());
-  if (!credentials) {
-    return base::Error(base::ErrorCode::InvalidInput,
-                       "authentication file " + path + " must have lines of user:password");
-  }
-  return std::make_shared<const front::Credentials>(*std::move(credentials));
 }
 
 int run_memcached(const std::vector<std::string>& arguments) {
@@ -227,23 +181,20 @@ int run_memcached(const std::vector<std::string>& arguments) {
       static_cast<void>(std::fprintf(stderr, "kvferry: warning: %s\n", warning.c_str()));
     }
   }
-  if (const std::string problem = become(options.user); !problem.empty()) {
-    return fail_start(problem);
+  if (auto changed = change_user(options.user); !changed) {
+    return fail_start(changed.error().text());
   }
   if (options.is_daemon && daemon(1, 0) != 0) {
     return fail_start("cannot run in the background");
   }
-  ServerOptions server;
-  take_test_hooks(server);
-  server.tls = std::move(tls);
-  server.pid_file = options.pid_file;
-  server.lua_files = options.lua_files;
-  server.proxy_arg = options.proxy_arg;
+  ServeOptions process{.pid_file = options.pid_file};
+  process.server.config.model = memcached_model(options);
+  process.server.preloaded_tls = std::move(tls);
+  take_test_hooks(process.server);
   for (const std::string& option : options.ignored) {
-    server.idle_flags += (server.idle_flags.empty() ? "" : ", ") + option;
+    process.ignored_flags += (process.ignored_flags.empty() ? "" : ", ") + option;
   }
-  server.memcached = std::move(options);
-  return Server(std::move(server)).run();
+  return serve(std::move(process));
 }
 
 }  // namespace kvferry::app

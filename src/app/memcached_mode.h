@@ -1,17 +1,14 @@
 // `kvferry memcached ...`: from memcached's options to a running server.
 //
-// Threads: the main thread before the start; adjust_listeners() on control.
+// Threads: the main thread.
 #pragma once
 
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "app/memcached_options.h"
-#include "app/plan.h"
 #include "base/result.h"
 #include "config/model.h"
-#include "front/credentials.h"
 
 namespace kvferry::app {
 
@@ -20,16 +17,9 @@ namespace kvferry::app {
 base::Result<std::vector<config::ListenerOptions>> resolve_listeners(
     const std::vector<config::ListenerOptions>& listeners);
 
-/// The configuration that `options` mean: one pool, the store. Its listeners are resolved.
+/// Lowers `options` into the configuration model, as one pool that is the embedded store. The
+/// listeners must already be resolved.
 config::Model memcached_model(const MemcachedOptions& options);
-
-/// What a configuration file has no word for.
-void adjust_listeners(const MemcachedOptions& options,
-                      const std::shared_ptr<const front::Credentials>& credentials,
-                      std::vector<ListenerPlan>& listeners);
-
-/// Reads an authentication file: lines of user:password. Errors: System, InvalidInput.
-base::Result<std::shared_ptr<const front::Credentials>> read_credentials(const std::string& path);
 
 /// The whole program; gives the exit status.
 int run_memcached(const std::vector<std::string>& arguments);

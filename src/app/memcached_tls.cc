@@ -5,19 +5,14 @@
 #include <charconv>
 #include <optional>
 
-#include "app/stat_line.h"
+#include "app/tls_settings.h"
 
 namespace kvferry::app {
 namespace {
 
 using net::TlsKeyFormat;
-using net::TlsVerify;
 using net::TlsVersion;
 
-/// By memcached's numbers.
-constexpr std::array kVerifyModes = {TlsVerify::None, TlsVerify::Request, TlsVerify::Require,
-                                     TlsVerify::Once};
-constexpr std::array<std::string_view, 4> kVersions = {"tlsv1.0", "tlsv1.1", "tlsv1.2", "tlsv1.3"};
 /// OpenSSL's numbers of the forms of keys, which memcached takes, and the words of its help.
 constexpr std::array<std::string_view, 2> kKeyFormats = {"PEM", "DER"};
 constexpr std::uint32_t kBufferKilobytesMax = 1024 * 1024;
@@ -43,19 +38,6 @@ std::optional<std::size_t> find(const std::array<std::string_view, Size>& words,
   return is_one ? std::optional<std::size_t>(*number - first) : std::nullopt;
 }
 
-std::string_view yes_no(bool flag) {
-  return flag ? "yes" : "no";
-}
-
-std::string_view or_null(const std::string& text, std::string_view null) {
-  return text.empty() ? null : std::string_view(text);
-}
-
-std::size_t verify_number(TlsVerify verify) {
-  const auto* const mode = std::find(kVerifyModes.begin(), kVerifyModes.end(), verify);
-  return static_cast<std::size_t>(mode - kVerifyModes.begin());
-}
-
 }  // namespace
 
 std::string_view take_tls_suboption(std::string_view name, std::string_view value,
@@ -75,10 +57,10 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
     options.wants_kernel_tls = !name.starts_with("no_");
   } else if (name == "ssl_verify_mode") {
     const auto mode = read_tls_number(value);
-    if (!mode || *mode >= kVerifyModes.size()) {
+    if (!mode || *mode >= kMemcachedVerifyModes.size()) {
       return "0 (none), 1 (request), 2 (require) or 3 (once)";
     }
-    tls.verify = kVerifyModes[*mode];
+    tls.verify = kMemcachedVerifyModes[*mode];
   } else if (name == "ssl_keyformat") {
     const auto format = find(kKeyFormats, value, 1);
     if (!format) {
@@ -86,7 +68,7 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
     }
     tls.key_format = static_cast<TlsKeyFormat>(*format);
   } else if (name == "ssl_min_version") {
-    const auto version = find(kVersions, value, 0);
+    const auto version = find(kMemcachedTlsVersions, value, 0);
     if (!version) {
       return "0 (tlsv1.0), 1 (tlsv1.1), 2 (tlsv1.2) or 3 (tlsv1.3)";
     }
@@ -99,22 +81,6 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
     options.tls_buffer_kilobytes = *kilobytes;
   }
   return {};
-}
-
-void append_tls_settings(const MemcachedOptions& options, std::string& out) {
-  const net::TlsOptions& tls = options.tls;
-  stat_line(out, "ssl_enabled", yes_no(options.has_tls));
-  stat_line(out, "ssl_chain_cert", or_null(tls.cert, "(null)"));
-  stat_line(out, "ssl_key", or_null(tls.key, "(null)"));
-  stat_line(out, "ssl_verify_mode", std::to_string(verify_number(tls.verify)));
-  stat_line(out, "ssl_keyformat", std::to_string(static_cast<int>(tls.key_format) + 1));
-  stat_line(out, "ssl_ciphers", or_null(tls.ciphers, "NULL"));
-  stat_line(out, "ssl_ca_cert", or_null(tls.ca, "NULL"));
-  stat_line(out, "ssl_wbuf_size",
-            std::to_string(std::uint64_t{options.tls_buffer_kilobytes} * 1024));
-  stat_line(out, "ssl_session_cache", yes_no(tls.has_session_cache));
-  stat_line(out, "ssl_kernel_tls", yes_no(options.wants_kernel_tls));
-  stat_line(out, "ssl_min_version", kVersions[static_cast<std::size_t>(tls.min_version)]);
 }
 
 }  // namespace kvferry::app

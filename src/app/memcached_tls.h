@@ -16,7 +16,4 @@ namespace kvferry::app {
 std::string_view take_tls_suboption(std::string_view name, std::string_view value,
                                     MemcachedOptions& options);
 
-/// Appends the lines of `stats settings`.
-void append_tls_settings(const MemcachedOptions& options, std::string& out);
-
 }  // namespace kvferry::app

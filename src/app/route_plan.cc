@@ -6,11 +6,9 @@
 namespace kvferry::app {
 namespace {
 
-using Counters = std::map<std::string, std::shared_ptr<RouteCounter>, std::less<>>;
-
 /// Adds what routes count that `known` does not have yet.
-Counters counters_of(const route::RouteSpec& spec, Counters& known, std::size_t workers) {
-  Counters counters;
+RouteCounters counters_of(const route::RouteSpec& spec, RouteCounters& known, std::size_t workers) {
+  RouteCounters counters;
   route::for_each_route(spec, [&](const route::RouteSpec& each) {
     for (std::size_t i = 0; i < route::kRouteEvents; ++i) {
       const std::string name = route::counter_name(each, static_cast<route::RouteEvent>(i));
@@ -60,21 +58,18 @@ route::NearSpace NearSpaces::of(const route::RouteSpec& cache) {
   return {.owner = route::SpaceOwner::Yaml, .number = found->number};
 }
 
-std::uint64_t RouteCounter::sum() const {
-  std::uint64_t sum = 0;
-  for (const base::Counter& counter : by_worker_) {
-    sum += counter.get();
+RouteCounters all_route_counters(const RoutePlans& plans) {
+  RouteCounters counters;
+  for (const auto& plan : plans) {
+    counters.insert(plan->counters.begin(), plan->counters.end());
   }
-  return sum;
+  return counters;
 }
 
 RoutePlans make_route_plans(const std::vector<config::RouteConfig>& entries,
                             const RoutePlans& before, std::size_t workers, base::SteadyTime now,
                             NearSpaces& spaces) {
-  Counters known;
-  for (const auto& plan : before) {
-    known.insert(plan->counters.begin(), plan->counters.end());
-  }
+  RouteCounters known = all_route_counters(before);
   spaces.begin();
   RoutePlans plans;
   for (const config::RouteConfig& entry : entries) {

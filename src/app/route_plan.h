@@ -4,40 +4,28 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <memory>
-#include <string>
 #include <vector>
 
+#include "app/route_counter.h"
 #include "base/clock.h"
-#include "base/counter.h"
 #include "config/model.h"
 #include "route/route_tree.h"
 
 namespace kvferry::app {
 
-/// What routes count under one name: further tries of a failover, requests that a limit has
-/// refused. Each worker writes its own; any thread reads the sum.
-class RouteCounter {
- public:
-  explicit RouteCounter(std::size_t workers) : by_worker_(workers) {}
-  base::Counter& of(std::size_t worker) { return by_worker_[worker]; }
-  std::uint64_t sum() const;
-
- private:
-  std::vector<base::Counter> by_worker_;
-};
-
 struct RoutePlan {
   config::RouteConfig config;
   std::vector<route::SharedBucket> buckets;
   /// By the names that its routes count under.
-  std::map<std::string, std::shared_ptr<RouteCounter>, std::less<>> counters;
+  RouteCounters counters;
   /// Of its near caches, in the order in which route::for_each_route() comes to them.
   std::vector<route::NearSpace> near_spaces;
 };
 using RoutePlans = std::vector<std::shared_ptr<const RoutePlan>>;
+
+/// Returns the counters of all `plans`. Plans that use the same name share one counter.
+RouteCounters all_route_counters(const RoutePlans& plans);
 
 /// Numbers the spaces of near caches. Two that stand before equal children, with the same memory,
 /// share their copies and find them again after a reload; no number is ever given to others.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <condition_variable>
-#include <cstdio>
 #include <fmt/format.h>
 
 #include "app/worker.h"
@@ -26,6 +25,10 @@ std::uint32_t share_of(std::uint32_t limit, std::size_t workers) {
   return limit > 2 * count ? limit / count : limit;
 }
 
+lua::StartArgument start_argument_of(const config::LuaOptions& options) {
+  return lua::StartArgument::parse(options.argument ? &*options.argument : nullptr);
+}
+
 }  // namespace
 
 /// One load on its way through the workers.
@@ -41,16 +44,16 @@ struct ScriptControl::Load {
 
 ScriptControl::ScriptControl(Setup setup)
     : setup_(std::move(setup)),
-      config_(lua::ConfigState::Setup{
-          .files = setup_.files,
-          .start_argument = lua::StartArgument::parse(setup_.proxy_argument),
-          .host = this,
-          .limits = {},
-          .profile_name = setup_.profiles_memory ? "config" : "",
-          .tls_monitor = setup_.tls_monitor}) {
-  shared_.profiles_memory = setup_.profiles_memory;
+      config_(
+          lua::ConfigState::Setup{.files = setup_.options.files,
+                                  .start_argument = start_argument_of(setup_.options),
+                                  .host = this,
+                                  .limits = {},
+                                  .profile_name = setup_.options.profiles_memory ? "config" : "",
+                                  .tls_monitor = setup_.tls_monitor}) {
+  shared_.profiles_memory = setup_.options.profiles_memory;
   shared_.failing_allocation = setup_.failing_allocation;
-  shared_.start_argument = lua::StartArgument::parse(setup_.proxy_argument);
+  shared_.start_argument = start_argument_of(setup_.options);
   if (setup_.has_test_hooks) {
     shared_.shrink = kTestShrink;
   }
@@ -201,7 +204,7 @@ void ScriptControl::report_failure(const std::string& text) {
     const std::lock_guard<std::mutex> guard(figures_mutex_);
     ++counts_.reload_fails;
   }
-  static_cast<void>(std::fprintf(stderr, "%s\n", text.c_str()));
+  setup_.diagnostics(text + "\n");
   write_event("type=proxy_error msg=" + lua::one_line(text));
   write_event("type=proxy_conf status=failed");
   setup_.log.write(base::LogLevel::Error, "lua",
@@ -274,6 +277,22 @@ void ScriptControl::on_cron_error(std::string_view text) {
 
 bool ScriptControl::compose_stats(std::string_view words, std::string& out) {
   return setup_.compose_stats(words, out);
+}
+
+/// Implements mcp.named_pool and mcp.ring. memcached's proxy has no pools that scripts can name.
+lua::NamedPool::Kind ScriptControl::find_pool(const std::string& name) const {
+  using Kind = lua::NamedPool::Kind;
+  const config::PoolConfig* const pool =
+      setup_.model.process.memcached ? nullptr : setup_.model.find_pool(name);
+  if (pool == nullptr) {
+    return Kind::None;
+  }
+  if (pool->is_ring()) {
+    return pool->is_redis() ? Kind::RedisRing : Kind::MemcachedRing;
+  }
+  return pool->protocol == config::PoolProtocol::Store ? Kind::Store
+         : pool->is_redis()                            ? Kind::Redis
+                                                       : Kind::Memcached;
 }
 
 void ScriptControl::write_event(std::string_view fields) {

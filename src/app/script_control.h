@@ -15,6 +15,8 @@
 #include "app/script_worker.h"
 #include "base/log.h"
 #include "base/result.h"
+#include "base/text_sink.h"
+#include "config/model.h"
 #include "lua/config_state.h"
 #include "net/loop.h"
 #include "net/resolver.h"
@@ -27,21 +29,20 @@ class Worker;
 class ScriptControl final : private lua::ConfigHost {
  public:
   struct Setup {
-    std::vector<std::string> files;
-    const std::string* proxy_argument = nullptr;  // Null: none was given.
+    config::LuaOptions options;
+    const config::Model& model;  // The running configuration, whose pools scripts may name.
     std::size_t workers = 0;
     bool has_test_hooks = false;
-    bool profiles_memory = false;          // What Lua allocates is printed once a second.
     std::uint64_t failing_allocation = 0;  // ServerOptions::failing_allocation.
     net::Loop& loop;
     net::Resolver& resolver;
     watch::Hub& watch;
     base::Log& log;
+    base::TextSink
+        diagnostics;  // Receives failed reloads and memory profiles, as memcached prints them.
     std::function<bool(std::string_view words, std::string& out)> compose_stats;
     /// Opens pools of Redis servers, and tells the workers of them.
     std::function<base::Result<void>(const std::vector<lua::ConfigValue::RedisPool>&)> open_pools;
-    /// A pool of the YAML file, by its name.
-    std::function<lua::NamedPool::Kind(const std::string&)> find_pool;
     net::TlsMonitor* tls_monitor = nullptr;
   };
   explicit ScriptControl(Setup setup);
@@ -49,7 +50,7 @@ class ScriptControl final : private lua::ConfigHost {
   ScriptControl& operator=(const ScriptControl&) = delete;
 
   ScriptShared& shared() { return shared_; }
-  /// The first load; waits for the workers. An error ends the process.
+  /// The first load; waits for the workers. After an error the server cannot start.
   base::Result<void> load_first(const std::vector<std::unique_ptr<Worker>>& workers);
   /// A later load; ends some turns later. During one it is remembered, and follows.
   void reload(const std::vector<std::unique_ptr<Worker>>& workers);
@@ -78,9 +79,7 @@ class ScriptControl final : private lua::ConfigHost {
   void on_message(std::string_view text) override;
   void on_cron_error(std::string_view text) override;
   bool compose_stats(std::string_view words, std::string& out) override;
-  lua::NamedPool::Kind find_pool(const std::string& name) const override {
-    return setup_.find_pool(name);
-  }
+  lua::NamedPool::Kind find_pool(const std::string& name) const override;
 
   base::Result<std::shared_ptr<Load>> begin(std::size_t workers);
   void finish(const std::shared_ptr<Load>& load,

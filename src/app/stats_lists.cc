@@ -7,8 +7,8 @@
 #include <memory>
 #include <sys/socket.h>
 
-#include "app/memcached_tls.h"
 #include "app/stat_line.h"
+#include "app/tls_settings.h"
 #include "net/address.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
@@ -75,13 +75,13 @@ struct ItemList {
 };
 
 /// As memcached names what -B says.
-std::string_view protocol_name(const MemcachedOptions& options) {
-  switch (options.protocol) {
-    case ClientProtocol::Ascii:
+std::string_view protocol_name(config::ClientProtocol protocol) {
+  switch (protocol) {
+    case config::ClientProtocol::Ascii:
       return "ascii";
-    case ClientProtocol::Binary:
+    case config::ClientProtocol::Binary:
       return "binary";
-    case ClientProtocol::Auto:
+    case config::ClientProtocol::Auto:
       break;
   }
   return "auto-negotiate";
@@ -100,12 +100,16 @@ std::string_view find_stats_list(std::string_view word) noexcept {
 }
 
 void append_settings(const StatsSources& sources, std::string& out) {
-  const MemcachedOptions& options = sources.options;
+  // Rows that describe memcached's command line show its defaults if the server has none.
+  const config::ProcessOptions& process = sources.settings.process;
+  const bool is_memcached = process.memcached.has_value();
+  const config::MemcachedCompat options = process.memcached.value_or(config::MemcachedCompat{});
+  const config::PoolConfig pool =
+      is_memcached ? sources.settings.pools.at(0) : config::PoolConfig{};
   const store::StoreConfig& store = sources.store.config();
   stat_line(out, "maxbytes", sources.store.limit_bytes());
   stat_line(out, "maxconns", sources.clients.max());
-  stat_line(out, "tcpport",
-            options.listeners.empty() ? 0U : options.listeners.front().endpoint.port);
+  stat_line(out, "tcpport", pool.listeners.empty() ? 0U : pool.listeners.front().endpoint.port);
   stat_line(out, "udpport", 0);
   stat_line(out, "inter", std::string_view("NULL"));
   stat_line(out, "verbosity", options.verbosity);
@@ -117,12 +121,12 @@ void append_settings(const StatsSources& sources, std::string& out) {
   stat_line(out, "growth_factor", std::string_view("1.00"));
   stat_line(out, "num_threads", sources.threads);
   stat_line(out, "num_threads_per_udp", 0);
-  stat_line(out, "stat_key_prefix", std::string_view(&options.prefix_delimiter, 1));
+  stat_line(out, "stat_key_prefix", std::string_view(&process.store.prefix_delimiter, 1));
   flag(out, "detail_enabled", sources.prefixes.is_on());
-  stat_line(out, "reqs_per_event", options.requests_per_turn);
+  stat_line(out, "reqs_per_event", options.requests_per_event);
   flag(out, "cas_enabled", store.has_cas);
-  stat_line(out, "tcp_backlog", options.listeners.empty() ? 0U : options.listeners.front().backlog);
-  stat_line(out, "binding_protocol", protocol_name(options));
+  stat_line(out, "tcp_backlog", pool.listeners.empty() ? 0U : pool.listeners.front().backlog);
+  stat_line(out, "binding_protocol", protocol_name(options.protocol));
   flag(out, "auth_enabled_sasl", false);
   flag(out, "auth_enabled_ascii", !options.auth_file.empty());
   stat_line(out, "item_size_max", store.item_bytes_max);
@@ -135,20 +139,21 @@ void append_settings(const StatsSources& sources, std::string& out) {
   stat_line(out, "lru_crawler_sleep", 0);
   stat_line(out, "lru_crawler_tocrawl", 0);
   stat_line(out, "tail_repair_time", 0);
-  flag(out, "flush_enabled", options.allows_flush);
-  flag(out, "dump_enabled", options.allows_dump);
+  flag(out, "flush_enabled", process.store.allows_flush);
+  flag(out, "dump_enabled", process.store.allows_dump);
   stat_line(out, "hash_algorithm", std::string_view("xxh3"));
   flag(out, "lru_maintainer_thread", false);
   flag(out, "lru_segmented", true);
   stat_line(out, "hot_lru_pct", 10);
-  stat_line(out, "idle_timeout", options.idle_timeout_seconds);
+  stat_line(out, "idle_timeout",
+            static_cast<std::uint64_t>(pool.client_idle_timeout / base::Seconds(1)));
   flag(out, "track_sizes", false);
   flag(out, "inline_ascii_response", false);
-  flag(out, "shutdown_command", options.allows_shutdown);
+  flag(out, "shutdown_command", process.allows_shutdown);
   flag(out, "watch_enabled", options.allows_watch);
   append_tls_settings(options, out);
-  flag(out, "proxy_enabled", !options.lua_files.empty());
-  flag(out, "proxy_uring_enabled", options.io == config::IoEngine::Uring);
+  flag(out, "proxy_enabled", is_memcached && process.lua);
+  flag(out, "proxy_uring_enabled", is_memcached && process.io == config::IoEngine::Uring);
 }
 
 void append_items(const StatsSources& sources, std::string& out) {
@@ -268,7 +273,7 @@ void answer_detail(const StatsSources& sources, std::string_view words, std::str
 void answer_cachedump(const StatsSources& sources, std::string_view words, std::string& out) {
   std::uint32_t number = 0;
   std::uint32_t limit = 0;
-  if (!sources.options.allows_dump) {
+  if (!sources.settings.process.store.allows_dump) {
     out += "CLIENT_ERROR stats cachedump not allowed\r\n";
     return;
   }

@@ -1,6 +1,7 @@
 #include "app/stats_registry.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace kvferry::app {
 
@@ -86,18 +87,16 @@ void StatsRegistry::reset_store_totals() {
   stores_before_ = sum_stores();
 }
 
-void StatsRegistry::set_routes(const RoutePlans& routes) {
+void StatsRegistry::set_route_counters(RouteCounters counters) {
   const std::lock_guard lock(mutex_);
-  routes_ = routes;
+  route_counters_ = std::move(counters);
 }
 
 std::map<std::string, std::uint64_t> StatsRegistry::route_counts() {
   const std::lock_guard lock(mutex_);
   std::map<std::string, std::uint64_t> counts;
-  for (const auto& routes : routes_) {
-    for (const auto& [name, counter] : routes->counters) {
-      counts[name] = counter->sum();
-    }
+  for (const auto& [name, counter] : route_counters_) {
+    counts[name] = counter->sum();
   }
   return counts;
 }

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "app/route_plan.h"
+#include "app/route_counter.h"
 #include "front/service_stats.h"
 #include "pool/health.h"
 #include "pool/options.h"
@@ -63,7 +63,7 @@ class StatsRegistry {
   void reset_store_totals();
 
   /// What native routes of YAML count, by name; of the configuration that was set last.
-  void set_routes(const RoutePlans& routes);
+  void set_route_counters(RouteCounters counters);
   std::map<std::string, std::uint64_t> route_counts();
 
   /// Everything that is alive now, in the order it was added.
@@ -96,7 +96,7 @@ class StatsRegistry {
   std::vector<WeakService> services_;
   std::vector<WeakBackend> backends_;
   std::vector<WeakPubsub> pubsubs_;
-  RoutePlans routes_;
+  RouteCounters route_counters_;
   route::StoreCommandTotals sum_stores() const;
 
   std::vector<const route::StoreCommandStats*> stores_;

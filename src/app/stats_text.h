@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "app/memcached_options.h"
 #include "app/stats_registry.h"
 #include "base/memory_budget.h"
+#include "config/model.h"
 #include "front/service.h"
 #include "route/prefix_stats.h"
 #include "store/store.h"
@@ -22,7 +22,7 @@ struct StatsSources {
   const base::MemoryBudget& budget;
   std::size_t threads = 0;
   const front::ClientLimit& clients;
-  const MemcachedOptions& options;  // The defaults where there is no memcached command line.
+  const config::Model& settings;  // A copy that no reload changes.
   route::PrefixStats& prefixes;
   watch::Hub& watch;
   store::Instant now;

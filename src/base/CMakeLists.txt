@@ -29,6 +29,7 @@ kvferry_library(base
     result.h
     slab_pool.h
     strong.h
+    text_sink.h
   TESTS
     byte_chain_test.cc
     carry_buffer_test.cc

@@ -18,6 +18,7 @@ namespace {
 constexpr std::array<std::string_view, 5> kLevelNames = {"error", "warning", "notice", "info",
                                                          "debug"};
 constexpr unsigned kLogFileMode = 0640;
+constexpr int kNoFile = -1;
 
 void append_padded(std::string& out, unsigned value, std::size_t width) {
   std::array<char, 10> digits{};
@@ -147,10 +148,10 @@ void compose_json(std::string& out, const LogLine& line) {
   out += "}\n";
 }
 
-/// Opens `file` for appending; standard error when it is empty.
-Result<int> open_sink(const std::string& file) {
+/// Opens `file` for appending. Returns kNoFile if the name is empty.
+Result<int> open_log_file(const std::string& file) {
   if (file.empty()) {
-    return STDERR_FILENO;
+    return kNoFile;
   }
   const int fd =
       ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, kLogFileMode);
@@ -160,7 +161,7 @@ Result<int> open_sink(const std::string& file) {
   return fd;
 }
 
-/// False when the sink refuses; what came out before that stays.
+/// False when the file refuses; what came out before that stays.
 bool write_all(int fd, std::string_view bytes) noexcept {
   while (!bytes.empty()) {
     const ssize_t written = ::write(fd, bytes.data(), bytes.size());
@@ -177,13 +178,13 @@ bool write_all(int fd, std::string_view bytes) noexcept {
 
 class QueuedLog final : public Log {
  public:
-  QueuedLog(LogOptions options, int fd)
-      : options_(std::move(options)), level_(options_.level), fd_(fd) {}
+  QueuedLog(LogOptions options, int fd, TextSink sink)
+      : options_(std::move(options)), sink_(std::move(sink)), level_(options_.level), fd_(fd) {}
   QueuedLog(const QueuedLog&) = delete;
   QueuedLog& operator=(const QueuedLog&) = delete;
   ~QueuedLog() override {
     write_out();
-    close_sink();
+    close_file();
   }
 
   void write(LogLevel level, std::string_view room, std::string_view message,
@@ -219,11 +220,11 @@ class QueuedLog final : public Log {
 
   Result<void> reopen() override {
     write_out();
-    Result<int> opened = open_sink(options_.file);
+    Result<int> opened = open_log_file(options_.file);
     if (!opened) {
       return std::move(opened).error();
     }
-    close_sink();
+    close_file();
     fd_ = *opened;
     return {};
   }
@@ -254,19 +255,23 @@ class QueuedLog final : public Log {
                         .message = "lines were lost",
                         .fields = {&field, 1}});
     }
-    if (write_all(fd_, writing_)) {
+    if (writing_.empty()) {
+      return;
+    }
+    if (fd_ == kNoFile ? sink_(writing_) : write_all(fd_, writing_)) {
       lost_told_ = lost;
     } else {
       lost_.fetch_add(lines, std::memory_order_relaxed);
     }
   }
-  void close_sink() const noexcept {
-    if (fd_ != STDERR_FILENO) {
+  void close_file() const noexcept {
+    if (fd_ != kNoFile) {
       ::close(fd_);
     }
   }
 
   const LogOptions options_;
+  const TextSink sink_;  // Used if there is no file.
   std::atomic<LogLevel> level_;
   std::atomic<std::uint64_t> lost_{0};
   std::mutex mutex_;
@@ -300,12 +305,12 @@ void compose_log_line(std::string& out, LogFormat format, const LogLine& line) {
   }
 }
 
-Result<std::unique_ptr<Log>> Log::open(const LogOptions& options) {
-  Result<int> fd = open_sink(options.file);
+Result<std::unique_ptr<Log>> Log::open(const LogOptions& options, TextSink sink) {
+  Result<int> fd = open_log_file(options.file);
   if (!fd) {
     return std::move(fd).error();
   }
-  return std::unique_ptr<Log>(std::make_unique<QueuedLog>(options, *fd));
+  return std::unique_ptr<Log>(std::make_unique<QueuedLog>(options, *fd, std::move(sink)));
 }
 
 }  // namespace kvferry::base

@@ -23,6 +23,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "base/text_sink.h"
 
 namespace kvferry::base {
 
@@ -57,7 +58,7 @@ struct LogLine {
 };
 
 struct LogOptions {
-  std::string file;  // Empty: standard error.
+  std::string file;  // If empty, lines go to the sink that Log::open() is given.
   LogLevel level = LogLevel::Info;
   LogFormat format = LogFormat::Text;
 };
@@ -67,8 +68,9 @@ void compose_log_line(std::string& out, LogFormat format, const LogLine& line);
 
 class Log {
  public:
-  /// The file is opened for appending and made with mode 0640. Errors: System.
-  static Result<std::unique_ptr<Log>> open(const LogOptions& options);
+  /// The file is opened for appending and made with mode 0640. If `options` name no file, flush()
+  /// passes the lines to `sink`. Errors: System.
+  static Result<std::unique_ptr<Log>> open(const LogOptions& options, TextSink sink = discard_text);
   virtual ~Log() = default;
 
   /// `room` names the part of the program ("pool", "front"); `message` is a sentence without a

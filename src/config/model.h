@@ -178,6 +178,7 @@ struct LuaOptions {
   std::vector<std::string> files;         // Paths; "routelib" is the built-in library.
   std::optional<std::string> argument{};  // None: none was given.
   std::vector<ListenerOptions> listeners{};
+  bool profiles_memory = false;  // Report Lua's allocations once a second (-o proxy_memprofile).
 
   friend bool operator==(const LuaOptions&, const LuaOptions&) = default;
 };
@@ -204,6 +205,14 @@ struct StoreOptions {
   OnBadSnapshot on_bad_snapshot = OnBadSnapshot::Refuse;
   base::Millis snapshot_timeout{60000};  // Of reading it, and of writing it.
 
+  // Only memcached's command line sets these. They have no key in a file.
+  bool is_evicting = true;       // If false, a full store refuses writes (-M).
+  bool has_cas = true;           // -C clears this.
+  bool allows_flush = true;      // -F clears this.
+  bool allows_dump = true;       // -X clears this.
+  bool counts_prefixes = false;  // `stats detail` is on from the start (-D).
+  char prefix_delimiter = ':';
+
   friend bool operator==(const StoreOptions&, const StoreOptions&) = default;
 };
 
@@ -216,6 +225,28 @@ struct UserLine {
   friend bool operator==(const UserLine& left, const UserLine& right) {
     return left.text == right.text;
   }
+};
+
+/// The memcached protocols that clients may use (-B).
+enum class ClientProtocol : std::uint8_t { Auto, Ascii, Binary };
+
+/// The options of a server that stands in for memcached. They apply to the listeners of the model's
+/// one pool, the embedded store. If the model has scripts, those handle that pool's requests. The
+/// defaults are memcached's.
+struct MemcachedCompat {
+  ClientProtocol protocol = ClientProtocol::Auto;
+  std::uint32_t requests_per_event = 20;  // -R
+  bool allows_watch = true;               // -W clears this.
+  std::string auth_file;                  // If empty, clients need no password (-Y).
+  bool has_tls = false;                   // -Z
+  net::TlsOptions tls{.has_session_cache = false};
+
+  // `stats settings` reports these. Nothing else reads them.
+  std::uint32_t verbosity = 0;
+  std::uint32_t tls_buffer_kilobytes = 16;
+  bool wants_kernel_tls = false;
+
+  friend bool operator==(const MemcachedCompat&, const MemcachedCompat&) = default;
 };
 
 /// What holds for the whole process: the mapping `kvferry:`.
@@ -236,6 +267,11 @@ struct ProcessOptions {
   std::optional<LuaOptions> lua;  // None: no scripts.
   std::vector<UserLine> users;    // Of Redis clients.
   std::string acl_file;           // The file of users in place of that list; empty: none.
+
+  // Only memcached's command line sets these. They have no key in a file.
+  std::optional<std::uint32_t> clients_max;  // Connections over all listeners (-c).
+  bool allows_shutdown = false;              // The `shutdown` command drains the server (-A).
+  std::optional<MemcachedCompat> memcached;
 
   friend bool operator==(const ProcessOptions& left, const ProcessOptions& right);
 };

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "app/auth_file.h"
 #include "tests/support/temp_folder.h"
 
 namespace kvferry::app::memcached_mode_test {
@@ -46,6 +47,22 @@ TEST(MemcachedMode, MakesOneStoreOfTheOptions) {
   EXPECT_EQ(model.pools.front().protocol, config::PoolProtocol::Store);
   EXPECT_EQ(model.pools.front().client_idle_timeout, base::Seconds(7));
   EXPECT_EQ(model.pools.front().listeners, options.listeners);
+}
+
+TEST(MemcachedMode, DefaultOptionsMatchTheDefaultsOfTheModel) {
+  const config::ProcessOptions process = memcached_model(MemcachedOptions{}).process;
+  EXPECT_EQ(process.memcached, config::MemcachedCompat{});
+  EXPECT_EQ(process.clients_max, 1024U);
+  EXPECT_FALSE(process.lua.has_value());
+}
+
+TEST(MemcachedMode, LowersTheOptionsOfTheProxy) {
+  MemcachedOptions options;
+  options.lua_files = {"a.lua"};
+  options.proxy_arg = "x";
+  options.traces_lua_memory = true;
+  const config::LuaOptions expected{.files = {"a.lua"}, .argument = "x", .profiles_memory = true};
+  EXPECT_EQ(memcached_model(options).process.lua, expected);
 }
 
 TEST(MemcachedMode, ReadsCredentials) {

@@ -6,6 +6,8 @@
 #include <gtest/gtest.h>
 
 #include "app/memcached_command_line.h"
+#include "app/memcached_mode.h"
+#include "app/tls_settings.h"
 
 namespace kvferry::app::memcached_tls_test {
 namespace {
@@ -108,9 +110,13 @@ TEST(MemcachedTls, IsOffWithoutZ) {
   EXPECT_EQ(options.listeners.at(0).tls, std::nullopt);
 }
 
+config::MemcachedCompat lowered(const MemcachedOptions& options) {
+  return memcached_model(options).process.memcached.value_or(config::MemcachedCompat{});
+}
+
 TEST(MemcachedTls, SettingsReadAsThoseOfMemcached) {
   std::string out;
-  append_tls_settings(MemcachedOptions{}, out);
+  append_tls_settings(lowered(MemcachedOptions{}), out);
   EXPECT_EQ(out,
             "STAT ssl_enabled no\r\nSTAT ssl_chain_cert (null)\r\nSTAT ssl_key (null)\r\n"
             "STAT ssl_verify_mode 0\r\nSTAT ssl_keyformat 1\r\nSTAT ssl_ciphers NULL\r\n"
@@ -118,10 +124,10 @@ TEST(MemcachedTls, SettingsReadAsThoseOfMemcached) {
             "STAT ssl_kernel_tls no\r\nSTAT ssl_min_version tlsv1.2\r\n");
   out.clear();
   append_tls_settings(
-      accepted({"-Z", "-o",
-                "ssl_chain_cert=c,ssl_key=k,ssl_ca_cert=a,ssl_ciphers=X,ssl_verify_mode=3,"
-                "ssl_keyformat=2,ssl_min_version=3,ssl_wbuf_size=1,ssl_session_cache,"
-                "ssl_kernel_tls"}),
+      lowered(accepted({"-Z", "-o",
+                        "ssl_chain_cert=c,ssl_key=k,ssl_ca_cert=a,ssl_ciphers=X,ssl_verify_mode=3,"
+                        "ssl_keyformat=2,ssl_min_version=3,ssl_wbuf_size=1,ssl_session_cache,"
+                        "ssl_kernel_tls"})),
       out);
   EXPECT_EQ(out,
             "STAT ssl_enabled yes\r\nSTAT ssl_chain_cert c\r\nSTAT ssl_key k\r\n"

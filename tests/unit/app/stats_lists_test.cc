@@ -25,7 +25,7 @@ class StatsLists : public testing::Test {
                                .budget = budget_,
                                .threads = 3,
                                .clients = clients_,
-                               .options = options_,
+                               .settings = settings_,
                                .prefixes = prefixes_,
                                .watch = watch_,
                                .now = kNow};
@@ -40,7 +40,7 @@ class StatsLists : public testing::Test {
   store::Store store_{store::StoreConfig{}};
   base::MemoryBudget budget_{0};
   front::ClientLimit clients_{77};
-  MemcachedOptions options_;
+  config::Model settings_;
   route::PrefixStats prefixes_{':', false};
   watch::Hub watch_{clock_at_five};
 };
@@ -67,12 +67,24 @@ TEST_F(StatsLists, PlainStatsHaveWhatMonitoringReads) {
 }
 
 TEST_F(StatsLists, SettingsFollowTheOptions) {
-  options_.idle_timeout_seconds = 9;
-  options_.allows_dump = false;
+  settings_.process.memcached.emplace();
+  settings_.pools.emplace_back().client_idle_timeout = base::Seconds(9);
+  settings_.process.store.allows_dump = false;
   const std::string all = stats("settings");
   for (const char* name :
        {"maxbytes 67108864", "maxconns 77", "num_threads 3", "idle_timeout 9", "dump_enabled no",
         "flush_enabled yes", "evictions on", "proxy_enabled no"}) {
+    EXPECT_THAT(all, HasSubstr("STAT " + std::string(name) + "\r\n"));
+  }
+}
+
+TEST_F(StatsLists, SettingsOfAConfigurationFileShowMemcachedsDefaults) {
+  settings_.pools.emplace_back().client_idle_timeout = base::Seconds(9);
+  settings_.process.lua.emplace();
+  settings_.process.io = config::IoEngine::Uring;
+  const std::string all = stats("settings");
+  for (const char* name : {"idle_timeout 0", "tcpport 0", "reqs_per_event 20", "proxy_enabled no",
+                           "proxy_uring_enabled no"}) {
     EXPECT_THAT(all, HasSubstr("STAT " + std::string(name) + "\r\n"));
   }
 }
@@ -101,7 +113,7 @@ TEST_F(StatsLists, CachedumpListsItems) {
   EXPECT_EQ(stats("cachedump 1"), "CLIENT_ERROR bad command line\r\n");
   EXPECT_EQ(stats("cachedump 1 x"), "CLIENT_ERROR bad command line format\r\n");
   EXPECT_EQ(stats("cachedump 64 1"), "CLIENT_ERROR Illegal slab id\r\n");
-  options_.allows_dump = false;
+  settings_.process.store.allows_dump = false;
   EXPECT_EQ(stats("cachedump 1 1"), "CLIENT_ERROR stats cachedump not allowed\r\n");
 }
 

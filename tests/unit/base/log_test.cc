@@ -218,6 +218,23 @@ TEST(Log, CountsLinesThatTheDiskRefuses) {
   EXPECT_EQ(log.value()->lost_lines(), 2U);
 }
 
+TEST(Log, WithoutAFileLinesGoToTheSink) {
+  std::string text;
+  bool accepts = true;
+  const auto sink = [&](std::string_view lines) {
+    text += lines;
+    return accepts;
+  };
+  const auto log = Log::open(LogOptions{}, sink).value();
+  log->write(LogLevel::Info, "app", "one");
+  EXPECT_TRUE(log->reopen().has_value());
+  EXPECT_TRUE(text.ends_with(" info app: one\n")) << text;
+  accepts = false;
+  log->write(LogLevel::Info, "app", "two");
+  log->flush();
+  EXPECT_EQ(log->lost_lines(), 1U);
+}
+
 TEST(Log, ReportsAFileThatCannotBeOpened) {
   const Result<std::unique_ptr<Log>> log = Log::open(LogOptions{.file = "/nonexistent/x.log"});
   ASSERT_FALSE(log.has_value());

@@ -1,0 +1,15 @@
+// Reads memcached's authentication file (-Y).
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "base/result.h"
+#include "front/credentials.h"
+
+namespace kvferry::app {
+
+/// The file must consist of lines of the form user:password. Errors: System, InvalidInput.
+base::Result<std::shared_ptr<const front::Credentials>> read_credentials(const std::string& path);
+
+}  // namespace kvferry::app

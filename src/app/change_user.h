@@ -1,0 +1,16 @@
+// Drops root privileges, for memcached's -u.
+//
+// Threads: call it before any other thread starts.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+
+namespace kvferry::app {
+
+/// Makes the process run as `user`. It does nothing if `user` is empty or the process is not root.
+/// Errors: NotFound, System.
+base::Result<void> change_user(const std::string& user);
+
+}  // namespace kvferry::app
