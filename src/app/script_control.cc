@@ -52,6 +52,7 @@ ScriptControl::ScriptControl(Setup setup)
                                   .profile_name = setup_.options.profiles_memory ? "config" : "",
                                   .tls_monitor = setup_.tls_monitor}) {
   shared_.profiles_memory = setup_.options.profiles_memory;
+  shared_.diagnostics = setup_.diagnostics;
   shared_.failing_allocation = setup_.failing_allocation;
   shared_.start_argument = start_argument_of(setup_.options);
   if (setup_.has_test_hooks) {
@@ -217,7 +218,7 @@ void ScriptControl::tick(const std::vector<std::unique_ptr<Worker>>& workers) {
     return;
   }
   next_cron_ = now + kCronTick;
-  print_profile(config_.take_profile_line());
+  shared_.report_profile(config_.take_profile_line());
   const lua::ConfigState::CronRuns runs = config_.run_cron(now);
   {
     const std::lock_guard<std::mutex> guard(figures_mutex_);

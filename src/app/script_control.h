@@ -78,6 +78,7 @@ class ScriptControl final : private lua::ConfigHost {
   bool wants_messages() const override;
   void on_message(std::string_view text) override;
   void on_cron_error(std::string_view text) override;
+  void on_warning(std::string_view line) override { setup_.diagnostics(line); }
   bool compose_stats(std::string_view words, std::string& out) override;
   lua::NamedPool::Kind find_pool(const std::string& name) const override;
 

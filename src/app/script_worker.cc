@@ -1,6 +1,5 @@
 #include "app/script_worker.h"
 
-#include <cstdio>
 #include <fmt/format.h>
 
 #include "app/worker_node.h"
@@ -34,7 +33,7 @@ ScriptWorker::ScriptWorker(const Setup& setup)
 
 void ScriptWorker::keep_house() {
   state_->keep_house();
-  print_profile(state_->take_profile_line());
+  setup_.shared.report_profile(state_->take_profile_line());
 }
 
 pool::McpContext ScriptWorker::backend_context() {
@@ -194,9 +193,9 @@ std::string uri_encode(std::string_view bytes) {
   return text;
 }
 
-void print_profile(const std::string& line) {
+void ScriptShared::report_profile(const std::string& line) const {
   if (!line.empty()) {
-    static_cast<void>(std::fputs(line.c_str(), stderr));
+    diagnostics(line);
   }
 }
 

@@ -15,6 +15,7 @@
 #include "app/pool_handles.h"
 #include "app/worker_redis.h"
 #include "base/log.h"
+#include "base/text_sink.h"
 #include "call/call.h"
 #include "call/target.h"
 #include "front/client_registry.h"
@@ -47,6 +48,11 @@ class ScriptShared {
   using Resolve = std::function<void(const std::string& host, std::uint16_t port,
                                      std::function<void(const net::Address&)> on_resolved)>;
 
+  /// Writes a Lua state's memory profile (`-o proxy_memprofile`) to `diagnostics`, unless it is
+  /// empty. As in memcached, it does not go to the log.
+  void report_profile(const std::string& line) const;
+
+  base::TextSink diagnostics = base::discard_text;
   lua::StartArgument start_argument;
   lua::SlotShrink shrink;
   lua::NameCounts names;
@@ -62,10 +68,6 @@ class ScriptShared {
 inline constexpr base::Seconds kTracebackPause{60};
 /// Texts of errors that are remembered for that.
 inline constexpr std::size_t kTracebackTextsMax = 256;
-
-/// Prints what a state of Lua has allocated (`-o proxy_memprofile`), as memcached does: on standard
-/// error, whatever the log is.
-void print_profile(const std::string& line);
 
 class ScriptWorker final : private lua::PoolMaker,
                            private lua::RedisClients,

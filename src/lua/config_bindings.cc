@@ -1,7 +1,6 @@
 // What `mcp` has in the configuration state beside backends and pools: tunables, counters, cron.
 #include <array>
 #include <cmath>
-#include <cstdio>
 #include <limits>
 #include <memory>
 
@@ -108,9 +107,8 @@ int set_buffer_limit(lua_State* lua) {
 int set_stat_limit(lua_State* lua) {
   const lua_Integer limit = luaL_checkinteger(lua, 1);
   if (limit > static_cast<lua_Integer>(kUserCountersDefault)) {
-    static_cast<void>(std::fprintf(
-        stderr,
-        "PROXY WARNING: setting ustats limit above default may cause performance problems\n"));
+    config_state_of(lua).host().on_warning(
+        "PROXY WARNING: setting ustats limit above default may cause performance problems\n");
   }
   config_state_of(lua).settings().user_counter_limit =
       limit <= 0 ? kUserCountersDefault : static_cast<std::size_t>(limit);

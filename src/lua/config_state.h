@@ -36,6 +36,8 @@ class ConfigHost {
   virtual bool wants_messages() const = 0;
   virtual void on_message(std::string_view text) = 0;
   virtual void on_cron_error(std::string_view text) = 0;
+  /// Receives a warning about a script's settings, as a whole line with its line end.
+  virtual void on_warning(std::string_view /*line*/) {}
   /// Appends what `stats <words>` answers; false when the words are unknown.
   virtual bool compose_stats(std::string_view words, std::string& out) = 0;
   /// The pool of this name that scripts may use without having made it.
