@@ -85,16 +85,27 @@ class FileSink final : public store::SnapshotSink {
   std::uint64_t bytes_ = 0;
 };
 
-/// A file beyond the limit of its size ends in an error then, and not in our end.
+/// While this exists, a write beyond the file size limit fails instead of ending the process. It
+/// masks SIGXFSZ in this thread only, because the process's signal handlers are not ours to change.
 class WithoutSizeSignal {
  public:
-  WithoutSizeSignal() : before_(std::signal(SIGXFSZ, SIG_IGN)) {}
+  WithoutSizeSignal() {
+    sigemptyset(&masked_);
+    sigaddset(&masked_, SIGXFSZ);
+    static_cast<void>(pthread_sigmask(SIG_BLOCK, &masked_, &before_));
+  }
   WithoutSizeSignal(const WithoutSizeSignal&) = delete;
   WithoutSizeSignal& operator=(const WithoutSizeSignal&) = delete;
-  ~WithoutSizeSignal() { static_cast<void>(std::signal(SIGXFSZ, before_)); }
+  ~WithoutSizeSignal() {
+    // A failed write leaves the signal pending, and restoring the mask would deliver it.
+    const timespec no_wait{};
+    static_cast<void>(sigtimedwait(&masked_, nullptr, &no_wait));
+    static_cast<void>(pthread_sigmask(SIG_SETMASK, &before_, nullptr));
+  }
 
  private:
-  void (*before_)(int);
+  sigset_t masked_{};
+  sigset_t before_{};
 };
 
 std::string snapshot_folder_of(const std::string& path) {
