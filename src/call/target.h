@@ -13,7 +13,6 @@
 #include "call/call.h"
 #include "call/explanation.h"
 #include "call/redis_pin.h"
-#include "call/target.h"
 
 namespace kvferry::redis {
 struct Block;
