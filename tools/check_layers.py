@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks the form of src/ against docs/style.md: which room includes which, sizes, and a few forbidden words.
+"""Checks the form of src/ against docs/style.md: which module includes which, sizes, and a few forbidden words.
 
 Usage: check_layers.py [ROOT]
 
@@ -15,10 +15,11 @@ from pathlib import Path
 FILE_LINES_MAX = 1000
 FILE_LINES_GOOD = 500
 README_LINES_MAX = 40
+FOLDER_FILES_MAX = 60
 SOURCE_SUFFIXES = {".h", ".cc"}
-# Folders whose C++ files get the checks that do not depend on rooms.
+# Folders whose C++ files get the checks that do not depend on modules.
 CODE_FOLDERS = ["src", "tests", "fuzz", "bench"]
-GROUPS = ["protocol"]  # Folders of src/ that hold rooms and are none themselves.
+GROUPS = ["protocol", "ring"]  # Folders of src/ that hold modules and are none themselves.
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
 USING_NAMESPACE = re.compile(r"^\s*using\s+namespace\b")
@@ -33,91 +34,91 @@ DECLARED_NAME = re.compile(r"^(?:struct|class|enum class|enum) (\w+)|(?<![:\w])(
 
 
 class TableError(Exception):
-    """The table of rooms is missing or cannot be read."""
+    """The table of modules is missing or cannot be read."""
 
 
 def read_table(text):
-    """Returns {room: set of names}, in the order of the table; a name is a room, a group, a header or "all"."""
+    """Returns {module: set of names}, in the order of the table; a name is a module, a group, a header or "all"."""
     begin, end = text.find("<!-- layers: begin -->"), text.find("<!-- layers: end -->")
     if begin < 0 or end < begin:
         raise TableError("docs/style.md: no table between the markers 'layers: begin' and 'layers: end'")
     table = {}
     for line in text[begin:end].splitlines():
         cells = [cell.strip() for cell in line.strip().strip("|").split("|")]
-        if not line.startswith("| `") or len(cells) < 3:
+        if not line.startswith("| `") or len(cells) < 2:
             continue
-        room = CODE_SPAN.findall(cells[0])[0]
-        if room in table:
-            raise TableError(f"docs/style.md: room {room} has two rows")
-        table[room] = {"all"} if cells[1] == "all" else set(CODE_SPAN.findall(cells[1]))
+        module = CODE_SPAN.findall(cells[0])[0]
+        if module in table:
+            raise TableError(f"docs/style.md: module {module} has two rows")
+        table[module] = {"all"} if cells[1] == "all" else set(CODE_SPAN.findall(cells[1]))
     if not table:
-        raise TableError("docs/style.md: the table of rooms has no rows")
+        raise TableError("docs/style.md: the table of modules has no rows")
     return table
 
 
 def find_cycle(table):
-    """Returns the rooms of one cycle of the table, or an empty list. A single header counts as its room."""
-    def below(room):
-        names = set(table) - {room} if "all" in table[room] else table[room]
+    """Returns the modules of one cycle of the table, or an empty list. A single header counts as its module."""
+    def below(module):
+        names = set(table) - {module} if "all" in table[module] else table[module]
         return {other for name in names for other in table
-                if other != room and (other == name or other.startswith(name + "/") or name.startswith(other + "/"))}
+                if other != module and (other == name or other.startswith(name + "/") or name.startswith(other + "/"))}
 
     done, path = set(), []
 
-    def visit(room):
-        if room in path:
-            return path[path.index(room):] + [room]
-        if room in done:
+    def visit(module):
+        if module in path:
+            return path[path.index(module):] + [module]
+        if module in done:
             return []
-        path.append(room)
-        for other in sorted(below(room)):
+        path.append(module)
+        for other in sorted(below(module)):
             cycle = visit(other)
             if cycle:
                 return cycle
         path.pop()
-        done.add(room)
+        done.add(module)
         return []
 
-    for room in table:
-        cycle = visit(room)
+    for module in table:
+        cycle = visit(module)
         if cycle:
             return cycle
     return []
 
 
-def room_of(path):
-    """Returns the room of a path relative to src/, or "" for what lies in none."""
+def module_of(path):
+    """Returns the module of a path relative to src/, or "" for what lies in none."""
     parts = path.split("/")
     count = 2 if parts[0] in GROUPS else 1
     return "/".join(parts[:count]) if len(parts) > count else ""
 
 
-def is_allowed(room, included, table):
-    """Tells whether a file of `room` may include the header `included` (a path relative to src/)."""
-    allowed = table[room]
-    target = room_of(included)
-    return ("all" in allowed or target == room or target in allowed or included in allowed
+def is_allowed(module, included, table):
+    """Tells whether a file of `module` may include the header `included` (a path relative to src/)."""
+    allowed = table[module]
+    target = module_of(included)
+    return ("all" in allowed or target == module or target in allowed or included in allowed
             or any(target.startswith(name + "/") for name in allowed))
 
 
 def check_includes(path, lines, table):
-    room = room_of(path)
-    if not room:
-        yield 1, "lies in no room"
+    module = module_of(path)
+    if not module:
+        yield 1, "lies in no module"
         return
-    if room not in table:
-        yield 1, f"room {room} has no row in the table of docs/style.md"
+    if module not in table:
+        yield 1, f"module {module} has no row in the table of docs/style.md"
         return
     for number, line in enumerate(lines, 1):
         match = INCLUDE.match(line)
         if not match:
             continue
-        target = room_of(match[1])
+        target = module_of(match[1])
         if not target:
             yield number, f'include "{match[1]}" by its path below src/, or with <> when it is not ours'
-        elif not is_allowed(room, match[1], table):
-            allowed = " ".join(sorted(table[room])) or "nothing of ours"
-            yield number, f'{room} may not include "{match[1]}"; it may include: {allowed}'
+        elif not is_allowed(module, match[1], table):
+            allowed = " ".join(sorted(table[module])) or "nothing of ours"
+            yield number, f'{module} may not include "{match[1]}"; it may include: {allowed}'
 
 
 def check_text(path, lines):
@@ -142,31 +143,39 @@ def private_names(text):
 
 
 def check_private_names(root):
-    """Sources of a room are compiled in batches, where two functions of one name would be overloads of each other."""
+    """Sources of a module are compiled in batches, where two functions of one name would be overloads of each other."""
     owners = {}
     for file in sorted((root / "src").rglob("*.cc")):
+        module = module_of(file.relative_to(root / "src").as_posix())
         for number, name in private_names(file.read_text(encoding="utf-8")):
-            owner = owners.setdefault((file.parent, name), file)
+            owner = owners.setdefault((module, name), file)
             if owner != file:
                 yield f"{file.relative_to(root)}:{number}: {owner.name} has a {name} too; share it, or rename one"
 
 
-def check_rooms(src, table):
-    """Every room has code, a row and a short README.md."""
+def check_modules(src, table):
+    """Checks that the modules of the tree are those of the table."""
     folders = {path.relative_to(src).as_posix() for path in src.glob("*") if path.is_dir()}
     folders -= set(GROUPS)
     for group in GROUPS:
         folders |= {path.relative_to(src).as_posix() for path in (src / group).glob("*") if path.is_dir()}
-    for room in sorted(folders - set(table)):
-        yield f"src/{room}:1: has no row in the table of docs/style.md"
-    for room in sorted(set(table) - folders):
-        yield f"docs/style.md:1: the table names room {room}, which does not exist"
-    for room in sorted(folders):
-        readme = src / room / "README.md"
+    for module in sorted(folders - set(table)):
+        yield f"src/{module}:1: has no row in the table of docs/style.md"
+    for module in sorted(set(table) - folders):
+        yield f"docs/style.md:1: the table names module {module}, which does not exist"
+
+
+def check_folders(root):
+    """Checks that every folder below src/ has a short README.md and few enough files to survey."""
+    for folder in sorted(path for path in (root / "src").rglob("*") if path.is_dir()):
+        name = folder.relative_to(root).as_posix()
+        readme = folder / "README.md"
         if not readme.is_file():
-            yield f"src/{room}/README.md:1: is missing"
+            yield f"{name}/README.md:1: is missing"
         elif (count := len(readme.read_text(encoding="utf-8").splitlines())) > README_LINES_MAX:
-            yield f"src/{room}/README.md:{count}: {count} lines; the limit is {README_LINES_MAX}"
+            yield f"{name}/README.md:{count}: {count} lines; the limit is {README_LINES_MAX}"
+        if (count := sum(path.is_file() for path in folder.iterdir())) > FOLDER_FILES_MAX:
+            yield f"{name}:1: {count} files; the limit is {FOLDER_FILES_MAX}, so split the folder"
 
 
 def check_tree(root):
@@ -178,8 +187,9 @@ def check_tree(root):
         return [str(error)], []
     cycle = find_cycle(table)
     if cycle:
-        problems.append(f"docs/style.md:1: the table of rooms has a cycle: {' -> '.join(cycle)}")
-    problems += check_rooms(root / "src", table)
+        problems.append(f"docs/style.md:1: the table of modules has a cycle: {' -> '.join(cycle)}")
+    problems += check_modules(root / "src", table)
+    problems += check_folders(root)
     problems += check_private_names(root)
     for folder in CODE_FOLDERS:
         for file in sorted((root / folder).rglob("*")):

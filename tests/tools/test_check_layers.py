@@ -12,7 +12,7 @@ import check_layers  # noqa: E402
 TABLE = """
 <!-- layers: begin -->
 
-| room | may include | must not know |
+| module | may include | must not know |
 |---|---|---|
 | `base` | | everything |
 | `protocol/memcache` | `base` | |
@@ -23,7 +23,7 @@ TABLE = """
 
 <!-- layers: end -->
 """
-ROOMS = ["base", "protocol/memcache", "call", "pool", "config", "app"]
+MODULES = ["base", "protocol/memcache", "call", "pool", "config", "app"]
 
 
 @pytest.fixture
@@ -31,10 +31,11 @@ def tree(tmp_path):
     """A small tree without problems; tests add one and look for it."""
     (tmp_path / "docs").mkdir()
     (tmp_path / "docs/style.md").write_text(TABLE)
-    for room in ROOMS:
-        folder = tmp_path / "src" / room
+    for module in MODULES:
+        folder = tmp_path / "src" / module
         folder.mkdir(parents=True)
-        (folder / "README.md").write_text("# room\n")
+        (folder / "README.md").write_text("# module\n")
+    (tmp_path / "src/protocol/README.md").write_text("# protocol\n")
     return tmp_path
 
 
@@ -70,7 +71,7 @@ def test_a_forbidden_include_is_named_with_its_line(tree, path, include):
         or "nothing of ours" in found[0]
 
 
-def test_an_include_without_its_room_is_a_problem(tree):
+def test_an_include_without_its_module_is_a_problem(tree):
     put(tree, "src/base/x.cc", '#include "a.h"\n')
     assert "by its path below src/" in problems(tree)[0]
 
@@ -106,14 +107,14 @@ def test_a_readme_is_there_and_short(tree):
     assert "is missing" in problems(tree)[0]
 
 
-def test_rooms_and_rows_match(tree):
+def test_modules_and_rows_match(tree):
     put(tree, "src/extra/README.md", "# extra\n")
     assert "src/extra:1: has no row" in problems(tree)[0]
 
 
-def test_a_row_without_a_room_is_a_problem(tree):
+def test_a_row_without_a_module_is_a_problem(tree):
     (tree / "docs/style.md").write_text(TABLE.replace("| `app` | all | |", "| `app` | all | |\n| `gone` | `base` | |"))
-    assert "names room gone" in problems(tree)[0]
+    assert "names module gone" in problems(tree)[0]
 
 
 def test_a_cycle_of_the_table_is_found(tree):
@@ -133,10 +134,28 @@ def test_tests_are_checked_for_words_but_not_for_includes(tree):
 
 @pytest.mark.parametrize("declaration", [
     "int twice(int number) {", "constexpr std::array<int, 2> twice = {1, 2};", "struct twice {", "constexpr int twice[] = {1};"])
-def test_a_private_name_is_one_of_its_room(tree, declaration):
+def test_a_private_name_is_one_of_its_module(tree, declaration):
     text = f"namespace {{\n{declaration}\n}}  // namespace\n"
     put(tree, "src/pool/a.cc", text)
     put(tree, "src/call/a.cc", text)
     assert problems(tree) == []
     put(tree, "src/pool/b.cc", text)
     assert problems(tree) == ["src/pool/b.cc:2: a.cc has a twice too; share it, or rename one"]
+
+
+def test_a_sub_folder_belongs_to_its_module(tree):
+    private = "namespace {\nint twice = 2;\n}  // namespace\n"
+    put(tree, "src/pool/a.cc", '#include "pool/redis/b.h"\n' + private)
+    put(tree, "src/pool/redis/b.cc", '#include "config/x.h"\n' + private)
+    missing, repeated, upward = problems(tree)
+    assert missing == "src/pool/redis/README.md:1: is missing"
+    assert "a.cc has a twice too" in repeated
+    assert 'pool may not include "config/x.h"' in upward
+
+
+def test_a_folder_holds_at_most_sixty_files(tree):
+    for number in range(59):
+        put(tree, f"src/pool/{number}.cc", "")
+    assert problems(tree) == []
+    put(tree, "src/pool/last.cc", "")
+    assert problems(tree) == ["src/pool:1: 61 files; the limit is 60, so split the folder"]
