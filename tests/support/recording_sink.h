@@ -20,6 +20,7 @@ struct Outcome {
   std::string bytes;
   memcache::ReplyCode code = memcache::ReplyCode::None;
   call::Quiet quiet = call::Quiet::No;  // As it was when the answer came.
+  call::Failure failure{};              // That of the last part.
   int parts = 0;
   int pauses_left = 0;  // Says Pause to so many parts.
   bool is_paused = false;
@@ -84,6 +85,7 @@ class RecordingSink final : public call::ReplySink, public call::BodySource {
     outcome.bytes += part.bytes;
     outcome.code = part.code;
     outcome.is_broken = part.is_broken;
+    outcome.failure = part.failure;
     ++outcome.parts;
     if (part.is_last) {
       outcome.is_done = true;

@@ -13,7 +13,6 @@
 #include "tests/unit/cluster/fake_replica.h"
 #include "tests/unit/cluster/ring_data.h"
 #include "tests/unit/cluster/ring_request.h"
-#include "tests/unit/pool/failure_tap.h"
 #include "tests/unit/route/redis_rig.h"
 
 namespace kvferry::cluster::coordinator_test {
@@ -64,7 +63,7 @@ class CoordinatorTest : public ::testing::Test {
   }
   test::Outcome& send(std::string_view text) {
     route::Asked asked(text);
-    test::Outcome& outcome = tap_.watch(client_.make());
+    test::Outcome& outcome = client_.make();
     coordinator_->send(*outcome.call, asked.request());
     asked.spoil();
     return outcome;
@@ -83,7 +82,6 @@ class CoordinatorTest : public ::testing::Test {
   test::LoopRig rig_{test::kEpoll};
   call::CallPool calls_{rig_.budget};
   test::RecordingSink client_{calls_, *rig_.loop};
-  test::FailureTap tap_{client_};
   RequestPlanner planner_;
   FakeNodes nodes_;
   std::unique_ptr<Coordinator> coordinator_;
@@ -167,12 +165,12 @@ TEST_F(CoordinatorTest, AFailedWriteMayHaveRunIfAnyReplicaMayHaveRunIt) {
   test::Outcome& lone = send("INCR " + key_at(kA2));
   // The quorum is lost with the first failure, while the other replica is still working.
   nodes_.stores[kA2].fail(kRefused);
-  EXPECT_EQ(tap_.of(racing), call::outcome_unknown(call::FailureKind::ConnectRefused));
+  EXPECT_EQ(racing.failure, call::outcome_unknown(call::FailureKind::ConnectRefused));
   nodes_.stores[kB2].fail(kRefused);
   nodes_.stores[kA2].fail(kRefused);
-  EXPECT_TRUE(tap_.of(lone).may_have_run) << "it was decided while a replica had the request";
+  EXPECT_TRUE(lone.failure.may_have_run) << "it was decided while a replica had the request";
   nodes_.down[kA2] = Failure::NotConnected;
-  EXPECT_EQ(tap_.of(send("INCR " + key_at(kA2))), kRefused);
+  EXPECT_EQ(send("INCR " + key_at(kA2)).failure, kRefused);
 }
 
 TEST_F(CoordinatorTest, AReadThatNoReplicaReceivedIsNotSent) {
@@ -181,7 +179,7 @@ TEST_F(CoordinatorTest, AReadThatNoReplicaReceivedIsNotSent) {
   test::Outcome& read = send("GET " + key_at(kA2));
   nodes_.stores[kA2].fail(kDown);
   nodes_.stores[kB2].fail(kDown);
-  EXPECT_EQ(tap_.of(read), kDown);
+  EXPECT_EQ(read.failure, kDown);
 }
 
 TEST_F(CoordinatorTest, CopiesSpopAsSremBeforeLaterRequests) {

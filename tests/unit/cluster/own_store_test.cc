@@ -9,7 +9,6 @@
 #include "tests/support/recording_sink.h"
 #include "tests/unit/cluster/fake_replica.h"
 #include "tests/unit/cluster/ring_request.h"
-#include "tests/unit/pool/failure_tap.h"
 
 namespace kvferry::cluster::own_store_test {
 namespace {
@@ -24,7 +23,7 @@ class OwnStoreTest : public ::testing::Test {
  protected:
   test::Outcome& send(const std::vector<std::string>& words) {
     const RingRequest asked(words);
-    test::Outcome& outcome = tap_.watch(client_.make());
+    test::Outcome& outcome = client_.make();
     target_.send(*outcome.call, asked.request());
     return outcome;
   }
@@ -32,7 +31,6 @@ class OwnStoreTest : public ::testing::Test {
   test::LoopRig rig_{test::kEpoll};
   call::CallPool calls_{rig_.budget};
   test::RecordingSink client_{calls_, *rig_.loop};
-  test::FailureTap tap_{client_};
   FakeReplica store_;
   OwnStoreTarget target_{OwnStore{.redis = &store_}};
 };
@@ -44,8 +42,8 @@ TEST_F(OwnStoreTest, TellsFailuresInTheWordsOfTheRing) {
   test::Outcome& refused = send({"GET", "a"});
   store_.fail(call::not_sent(FailureKind::Down));
   EXPECT_EQ(refused.bytes, lost.bytes);
-  EXPECT_EQ(tap_.of(lost), call::outcome_unknown(FailureKind::Closed));
-  EXPECT_EQ(tap_.of(refused), call::not_sent(FailureKind::Down));
+  EXPECT_EQ(lost.failure, call::outcome_unknown(FailureKind::Closed));
+  EXPECT_EQ(refused.failure, call::not_sent(FailureKind::Down));
   test::Outcome& other = send({"GET", "a"});
   store_.fail(call::not_sent(FailureKind::Rejected), "-ERR kvferry: not like this\r\n");
   EXPECT_EQ(other.bytes, "-ERR kvferry: not like this\r\n");

@@ -7,7 +7,6 @@
 
 #include "tests/support/tests_folder.h"
 #include "tests/unit/cluster/peer_rig.h"
-#include "tests/unit/pool/failure_tap.h"
 
 namespace kvferry::cluster::peer_link_test {
 namespace {
@@ -55,7 +54,7 @@ class PeerLinkTest : public testing::TestWithParam<Engine>, public PeerLinkHost 
 
   Outcome& send(std::string_view request, base::Millis time_max = kLong,
                 FrameType type = FrameType::Request) {
-    Outcome& outcome = tap.watch(sink.make());
+    Outcome& outcome = sink.make();
     EXPECT_EQ(link->send(*outcome.call, type, request, time_max), std::nullopt);
     return outcome;
   }
@@ -66,7 +65,6 @@ class PeerLinkTest : public testing::TestWithParam<Engine>, public PeerLinkHost 
   LoopRig rig{GetParam()};
   call::CallPool calls{rig.budget};
   RecordingSink sink{calls, *rig.loop};
-  kvferry::test::FailureTap tap{sink};
   PeerStats stats;
   test::RawPeer raw{rig};
   std::unique_ptr<PeerLink> link;
@@ -87,9 +85,9 @@ TEST_P(PeerLinkTest, TellsErrorsOfThePeerFromErrorsOfItsStore) {
   node.answer_held(1, "-WRONGTYPE no\r\n");
   node.answer_held(2, "+OK\r\n");
   await(wrong);
-  EXPECT_EQ(peer_failure_of(tap.of(declined)), Failure::Declined);
-  EXPECT_EQ(tap.of(wrong), call::Failure{});
-  EXPECT_EQ(tap.of(late), call::outcome_unknown(call::FailureKind::Timeout));
+  EXPECT_EQ(peer_failure_of(declined.failure), Failure::Declined);
+  EXPECT_EQ(wrong.failure, call::Failure{});
+  EXPECT_EQ(late.failure, call::outcome_unknown(call::FailureKind::Timeout));
 }
 
 TEST_P(PeerLinkTest, CarriesRequestsRepliesAndGossipToASession) {

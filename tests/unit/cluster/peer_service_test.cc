@@ -11,7 +11,6 @@
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_writer.h"
 #include "tests/unit/cluster/peer_rig.h"
-#include "tests/unit/pool/failure_tap.h"
 
 namespace kvferry::cluster::peer_service_test {
 namespace {
@@ -80,7 +79,7 @@ class PeerServiceTest : public testing::TestWithParam<Engine>,
   Outcome& send(const Words& words, bool is_forward = false, std::uint64_t lane = 1) {
     std::string bytes;
     resp::append_request(words, bytes);
-    Outcome& outcome = tap.watch(sink.make(memcache::Command::Get, lane));
+    Outcome& outcome = sink.make(memcache::Command::Get, lane);
     node->target(is_forward)
         .send(*outcome.call, {.command = *redis::resolve(words).command,
                               .args = words,
@@ -97,7 +96,6 @@ class PeerServiceTest : public testing::TestWithParam<Engine>,
   LoopRig rig{GetParam()};
   call::CallPool calls{rig.budget};
   RecordingSink sink{calls, *rig.loop};
-  kvferry::test::FailureTap tap{sink};
   PeerStats stats;
   PeerStats served;
   FakeStore store{"store"};
@@ -143,7 +141,7 @@ TEST_P(PeerServiceTest, TellsWhyANodeCannotBeAsked) {
   node->set_down(true);
   EXPECT_EQ(node->failure(), Failure::Down);
   EXPECT_EQ(ask({"GET", "a"}), "-ERR Peer: Peer Node is down\r\n");
-  EXPECT_EQ(tap.of(send({"GET", "a"})), call::not_sent(call::FailureKind::Down));
+  EXPECT_EQ(send({"GET", "a"}).failure, call::not_sent(call::FailureKind::Down));
   node->set_down(false);
   EXPECT_EQ(ask({"GET", "a"}), "+store\r\n");
   listener.reset();
@@ -176,9 +174,9 @@ TEST_P(PeerServiceTest, GivesAPlainMetaGetTheReadTimeout) {
   node->start();
   ASSERT_TRUE(rig.run_until([&] { return node->failure() == Failure::None; }));
   const Outcome& touching = sink.send(node->target(false), "mg a v T30\r\n");
-  const Outcome& plain = tap.watch(sink.send(node->target(false), "mg a v\r\n"));
+  const Outcome& plain = sink.send(node->target(false), "mg a v\r\n");
   ASSERT_TRUE(rig.run_until([&] { return plain.is_done; }));
-  EXPECT_EQ(tap.of(plain), call::outcome_unknown(call::FailureKind::Timeout));
+  EXPECT_EQ(plain.failure, call::outcome_unknown(call::FailureKind::Timeout));
   EXPECT_FALSE(touching.is_done);
 }
 

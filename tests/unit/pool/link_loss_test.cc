@@ -193,8 +193,8 @@ TEST_P(LinkLossTest, WhenTheServerIsNoLongerAwaitedTheyFail) {
   host_.awaits = false;
   ASSERT_TRUE(run_until([&] { return late.is_done; }));
   EXPECT_EQ(read.bytes, kLostLine) << "it had been sent";
-  EXPECT_EQ(tap_.of(read), call::outcome_unknown(FailureKind::Closed));
-  EXPECT_EQ(tap_.of(late), call::not_sent(FailureKind::ConnectRefused));
+  EXPECT_EQ(read.failure, call::outcome_unknown(FailureKind::Closed));
+  EXPECT_EQ(late.failure, call::not_sent(FailureKind::ConnectRefused));
   EXPECT_EQ(late.bytes,
             "SERVER_ERROR kvferry: could not connect to backend: Connection refused (pool p, "
             "backend b)\r\n");

@@ -26,7 +26,7 @@ class LinkRig : public PoolRig {
     link_->follow_options();
     const auto refusal = link_->admit();
     EXPECT_FALSE(refusal.has_value()) << failure_name(*refusal);
-    test::Outcome& outcome = tap_.watch(sink_.make(command, lane));
+    test::Outcome& outcome = sink_.make(command, lane);
     link_->write(request);
     link_->commit(*outcome.call);
     return outcome;

@@ -124,7 +124,7 @@ TEST_P(McpLinkTest, ARefusedConnectionIsTriedAgainUntilTheLimit) {
   EXPECT_EQ(stats_->bad_links().size(), 1U);
   EXPECT_EQ(link().phase(), McpLink::Phase::Resting);
   EXPECT_TRUE(ask("b").is_done);
-  EXPECT_EQ(tap_.of(a), call::not_sent(call::FailureKind::ConnectRefused));
+  EXPECT_EQ(a.failure, call::not_sent(call::FailureKind::ConnectRefused));
 }
 
 TEST_P(McpLinkTest, AConnectionThatTakesTooLongIsConntimeout) {
@@ -391,7 +391,7 @@ TEST_P(McpLinkTest, SilenceFailsAllCallsAndLateRepliesReachNobody) {
   ASSERT_TRUE(run_until([&] { return b.is_done; }));
   EXPECT_EQ(a.bytes, kFailureText);
   EXPECT_EQ(recorder_.errors, (std::vector{Error{McpFailure::Timeout, 2, ""}}));
-  EXPECT_EQ(tap_.of(a), call::outcome_unknown(call::FailureKind::Timeout));
+  EXPECT_EQ(a.failure, call::outcome_unknown(call::FailureKind::Timeout));
   if (peer().stream) {
     peer().send("VA 5\r\nwrong\r\nHD\r\n");
   }

@@ -103,7 +103,7 @@ class McpRig : public PoolRig {
   }
   /// Sends "mg <key> v".
   test::Outcome& ask(std::string_view key) {
-    test::Outcome& outcome = tap_.watch(sink_.make(memcache::Command::Mg));
+    test::Outcome& outcome = sink_.make(memcache::Command::Mg);
     backend_->forward(*outcome.call, "mg " + std::string(key) + " v\r\n");
     return outcome;
   }

@@ -34,7 +34,7 @@ class MultiGetRig : public PlacedRig {
     line += "\r\n";
     const auto parsed = memcache::RequestParser(memcache::ParserLimits{}).parse(line);
     KVF_CHECK(parsed.is_done());
-    test::Outcome& outcome = tap_.watch(sink_.make(parsed.value().command));
+    test::Outcome& outcome = sink_.make(parsed.value().command);
     pool_->send(*outcome.call, parsed.value());
     return outcome;
   }

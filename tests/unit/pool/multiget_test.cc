@@ -293,7 +293,7 @@ TEST_P(MultiGetTest, AllPartsFailingAtOnceAnswerFromWithinSend) {
   EXPECT_EQ(
       outcome.bytes,
       "SERVER_ERROR kvferry: the name of the backend has no address (pool p, backend b0)\r\n");
-  EXPECT_EQ(tap_.of(outcome), call::not_sent(FailureKind::Unresolved));
+  EXPECT_EQ(outcome.failure, call::not_sent(FailureKind::Unresolved));
 }
 
 TEST_P(MultiGetTest, KeysThatWereNotAskedForFailThePart) {
@@ -305,7 +305,7 @@ TEST_P(MultiGetTest, KeysThatWereNotAskedForFailThePart) {
   reply(1, item("stranger", "secret") + item(key(1), "B") + "END\r\n");
   ASSERT_TRUE(wait_for(outcome));
   EXPECT_EQ(outcome.bytes, "SERVER_ERROR kvferry: backend sent a key that was not asked for\r\n");
-  EXPECT_EQ(tap_.of(outcome), call::outcome_unknown(FailureKind::BadReply));
+  EXPECT_EQ(outcome.failure, call::outcome_unknown(FailureKind::BadReply));
 }
 
 TEST_P(MultiGetTest, AKeyThatWasNotAskedForMakesNoMissesOfThoseThatWere) {

@@ -16,7 +16,6 @@
 #include "tests/support/fake_backend.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
-#include "tests/unit/pool/failure_tap.h"
 
 namespace kvferry::pool {
 
@@ -97,7 +96,6 @@ class PoolRig : public testing::TestWithParam<test::Engine> {
   test::LoopRig rig_;
   call::CallPool calls_;
   test::RecordingSink sink_;
-  test::FailureTap tap_{sink_};
 };
 
 }  // namespace kvferry::pool

@@ -82,7 +82,7 @@ class RedisPoolRig : public PlacedRig {
                                  .bytes = bytes,
                                  .version = version_,
                                  .database = database_};
-    test::Outcome& outcome = tap_.watch(sink_.make(memcache::Command::Unknown, lane_));
+    test::Outcome& outcome = sink_.make(memcache::Command::Unknown, lane_);
     pool_->send(*outcome.call, request);
     return outcome;
   }

@@ -144,7 +144,7 @@ TEST_P(RedisSplitTest, APartThatFailsFailsTheWhole) {
   ASSERT_TRUE(wait_for(get));
   EXPECT_EQ(get.bytes, failed_line());
   EXPECT_EQ(get.code, ReplyCode::ServerError);
-  EXPECT_EQ(tap_.of(get), call::outcome_unknown(FailureKind::Closed));
+  EXPECT_EQ(get.failure, call::outcome_unknown(FailureKind::Closed));
 }
 
 TEST_P(RedisSplitTest, UnderElementFailedKeysAreErrorsInTheArray) {
@@ -219,7 +219,7 @@ TEST_P(RedisSplitTest, AnMsetThatFailedInPartIsNeverOk) {
   EXPECT_EQ(set.bytes,
             "-PARTIAL kvferry: MSET finished on 1 of 2 shards (2 counted); first failure: OOM "
             "command not allowed when used memory > 'maxmemory'.\r\n");
-  EXPECT_EQ(tap_.of(set), call::outcome_unknown(FailureKind::Rejected));
+  EXPECT_EQ(set.failure, call::outcome_unknown(FailureKind::Rejected));
 }
 
 TEST_P(RedisSplitTest, TwemproxySaysInvalidArgument) {
@@ -319,8 +319,8 @@ TEST_P(RedisSplitTest, AllBackendsRefusingAnswersAtOnce) {
             "kvferry: could not connect to backend: Connection refused (pool p)\r\n");
   Outcome& second = send({"DEL", key(0), key(1)});
   EXPECT_TRUE(second.is_done);
-  EXPECT_EQ(tap_.of(first), call::not_sent(FailureKind::ConnectRefused));
-  EXPECT_EQ(tap_.of(second), call::not_sent(FailureKind::Down));
+  EXPECT_EQ(first.failure, call::not_sent(FailureKind::ConnectRefused));
+  EXPECT_EQ(second.failure, call::not_sent(FailureKind::Down));
 }
 
 TEST_P(RedisSplitTest, VeryManyKeysAreSplitAndTheirMemoryIsGivenBack) {
