@@ -271,10 +271,8 @@ void Worker::take_over_pools(const Plan& plan) {
   });
   join_pools();
   if (const cluster::NodeConfig* const node = room_->node.config()) {
-    call::Target* const store = &room_->pool_or_store(node->store_name());
-    room_->node.apply(context, node->protocol == cluster::StoreProtocol::Redis
-                                   ? cluster::OwnStore{.redis = store}
-                                   : cluster::OwnStore{.memcache = store});
+    room_->node.apply(
+        context, {.target = room_->pool_or_store(node->store_name()), .protocol = node->protocol});
   }
 }
 
@@ -349,7 +347,6 @@ call::Target& Worker::target_of(const ServiceSlot& slot) {
 void Worker::set_target(ServiceSlot& slot, const front::ServiceOptions& options) {
   call::Target& target = target_of(slot);
   slot.service->configure(options, target);
-  slot.service->set_redis_target(target);
 }
 
 front::ServiceOptions Worker::service_options(const ListenerPlan& listener) {

@@ -29,7 +29,7 @@ bool is_write(const memcache::Request& request) {
 }  // namespace
 
 OwnStoreTarget::OwnStoreTarget(const OwnStore& store)
-    : store_(&store.target()), is_redis_(store.redis != nullptr) {}
+    : store_(&store.target), is_redis_(store.protocol == StoreProtocol::Redis) {}
 
 /// A call can be intercepted only once. If a route has done so already, that route receives the
 /// pool's own error text.

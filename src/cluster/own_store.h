@@ -19,6 +19,7 @@
 #include "call/target.h"
 #include "cluster/failure.h"
 #include "cluster/membership_states.h"
+#include "cluster/node_config.h"
 #include "route/route_request.h"
 
 namespace kvferry::cluster {
@@ -26,12 +27,10 @@ namespace kvferry::cluster {
 /// Bytes of writes that wait; further ones are refused.
 inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 
-/// The store itself: one of the two, as the ring's protocol is.
+/// This node's store, and the protocol that it and the ring speak.
 struct OwnStore {
-  call::Target* redis = nullptr;
-  call::Target* memcache = nullptr;
-
-  call::Target& target() const noexcept { return redis != nullptr ? *redis : *memcache; }
+  call::Target& target;
+  StoreProtocol protocol;
 };
 
 class OwnStoreTarget final : public call::Target, public call::ReplySink {
@@ -40,7 +39,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
   explicit OwnStoreTarget(const OwnStore& store);
 
   /// For the requests that follow; it speaks the same protocol as the one before.
-  void set_store(const OwnStore& store) noexcept { store_ = &store.target(); }
+  void set_store(const OwnStore& store) noexcept { store_ = &store.target; }
   void set_state(NodeState state);
   /// Whether the state of this node keeps reads, or writes, from it.
   bool is_refused(bool is_write) const noexcept {

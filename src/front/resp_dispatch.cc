@@ -47,7 +47,7 @@ bool is_queued(const Command& command) {
 }  // namespace
 
 call::Target& RespClient::target() const {
-  return own_target_ == nullptr ? *session_.service_.redis_target_ : *own_target_;
+  return own_target_ == nullptr ? *session_.service_.target_ : *own_target_;
 }
 
 void RespClient::dispatch(Args args, std::string_view bytes) {
@@ -160,7 +160,7 @@ class RespClient::Control final : public ConnectionControl {
       return [login = client_.server_login_->held()] { return &login->target(); };
     }
     if (client_.own_target_ == nullptr) {
-      return [&service] { return service.redis_target_; };
+      return [&service] { return service.target_; };
     }
     return [&service, pool = client_.access_.user().additions().pool] {
       return service.context_.commands.redis_pool(pool);

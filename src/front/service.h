@@ -167,9 +167,6 @@ class Service final : public net::AcceptHandler {
 
   /// Requests that come from now on go to `target` and follow `options`.
   void configure(const ServiceOptions& options, call::Target& target);
-  /// Where requests of clients of Redis go from now on; none are served before. It outlives the
-  /// service, or is replaced.
-  void set_redis_target(call::Target& target) { redis_target_ = &target; }
   const ServiceOptions& options() const { return options_; }
   /// Where the old item of a value that was refused as too large is dropped; none for pools.
   void set_forget(base::Delegate<void(std::string_view)> forget) { forget_ = forget; }
@@ -202,7 +199,6 @@ class Service final : public net::AcceptHandler {
   ServiceContext context_;
   ServiceOptions options_;
   call::Target* target_;
-  call::Target* redis_target_ = nullptr;
   ClientLimit& process_limit_;
   std::shared_ptr<ClientLimit> listener_limit_;
   std::shared_ptr<ServiceStats> stats_;

@@ -283,7 +283,8 @@ void Session::refuse_packet(const memcache_binary::Request& packet, Status statu
 
 void Session::answer_packet_stats(const memcache_binary::Request& packet) {
   std::string reply;
-  if (!service_.context_.commands.stats(packet.key, reply) || reply.starts_with("CLIENT_ERROR")) {
+  if (!service_.context_.commands.stats(packet.key, reply) ||
+      memcache::is_error(memcache::find_reply_code(reply))) {
     refuse_packet(packet, Status::NotFound);
     return;
   }

@@ -94,7 +94,8 @@ bool Session::administer(const memcache::Request& request) {
     return false;
   }
   if (!request.noreply && !reply.empty()) {
-    answer_with(reply, reply.starts_with("OK") ? ReplyCode::Ok : ReplyCode::Error);
+    answer_with(reply, memcache::find_reply_code(reply) == ReplyCode::Ok ? ReplyCode::Ok
+                                                                         : ReplyCode::Error);
   }
   return true;
 }
@@ -121,10 +122,11 @@ void Session::authenticate(const memcache::Request& request) {
 
 void Session::answer_stats(std::string_view words) {
   std::string reply;
-  if (!service_.context_.commands.stats(words, reply)) {
-    reply = kErrorLine;
+  if (service_.context_.commands.stats(words, reply)) {
+    answer_with(reply, ReplyCode::Other);
+  } else {
+    answer_with(kErrorLine, ReplyCode::Error);
   }
-  answer_with(reply, reply == kErrorLine ? ReplyCode::Error : ReplyCode::Other);
 }
 
 void Session::set_verbosity(const memcache::Request& request) {

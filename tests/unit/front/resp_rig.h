@@ -20,7 +20,13 @@ namespace kvferry::front {
 
 class HeldRedisTarget final : public call::Target, public call::ReplySource, public call::BodySink {
  public:
-  using call::Target::send;
+  /// Memcached requests, which a listener for both protocols may receive, go to `memcache`.
+  explicit HeldRedisTarget(call::Target* memcache = nullptr) : memcache_(memcache) {}
+  void send(call::Call& call, const memcache::Request& request) override {
+    ASSERT_NE(memcache_, nullptr);
+    memcache_->send(call, request);
+  }
+
   struct Held {
     call::Call* call = nullptr;
     std::string bytes;
@@ -167,6 +173,8 @@ class HeldRedisTarget final : public call::Target, public call::ReplySource, pub
     ADD_FAILURE() << "asked about a call that is not outstanding";
     return held.front();
   }
+
+  call::Target* memcache_;
 };
 
 /// Knows little of a process, and keeps what it was told to do.
@@ -244,10 +252,10 @@ class RespRig : public SessionRig {
                                                         .users = &users_,
                                                         .console = &console_,
                                                         .redis_host = &host_},
-                                         options_, target_, process_limit_, limit_);
-    service_->set_redis_target(redis_);
+                                         options_, redis_, process_limit_, limit_);
     listener_ = rig_.loop->listen(test::LoopRig::loopback(), {}, *service_).value();
   }
+  void configure() { service_->configure(options_, redis_); }
   bool wait_for_redis(std::size_t count) {
     return run_until([&] { return redis_.held.size() >= count; });
   }
@@ -263,7 +271,7 @@ class RespRig : public SessionRig {
   watch::Hub hub_{&base::WallTime::clock::now};
   Console console_;
   FakeRedisHost host_;
-  HeldRedisTarget redis_;
+  HeldRedisTarget redis_{&target_};
 };
 
 /// A request as clients write it.
