@@ -372,7 +372,6 @@ constexpr Key<Draft> kBridgeKeys[] = {
      {[](Draft& draft, const Value& value, Reader& reader) {
         RouteDraft beyond = draft;
         beyond.is_redis = !draft.is_redis;
-        beyond.is_beyond_bridge = !draft.is_beyond_bridge;
         if (auto child = read_route(*value.node, beyond, reader)) {
           draft.spec.children.push_back(*std::move(child));
         }

@@ -186,7 +186,6 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
     return std::nullopt;
   }
   RouteDraft draft{.is_redis = outer.is_redis,
-                   .is_beyond_bridge = outer.is_beyond_bridge,
                    .prefix = outer.prefix,
                    .node = &arguments,
                    .label = outer.label,
@@ -334,7 +333,6 @@ std::optional<RouteSpec> read_route(const Node& node, const RouteDraft& draft, R
     reader.refer_to_pool(node, draft.is_redis);
     RouteSpec spec;
     spec.text = node.text;
-    spec.is_beyond_bridge = draft.is_beyond_bridge;
     return spec;
   }
   if (!node.is_mapping() || node.entries.size() != 1) {

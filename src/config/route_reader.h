@@ -45,8 +45,7 @@ struct RouteEntryDraft {
 /// One route while its arguments are being read.
 struct RouteDraft {
   route::RouteSpec spec{};
-  bool is_redis = false;  // What the children speak: as the entry says, or a bridge.
-  bool is_beyond_bridge = false;
+  bool is_redis = false;              // What the children speak: as the entry says, or a bridge.
   std::string_view prefix{};          // How the keys that come here begin; empty: anyhow.
   const Node* node = nullptr;         // The arguments.
   std::string* label = nullptr;       // What it is called where it counts.

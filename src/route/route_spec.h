@@ -76,8 +76,6 @@ struct RouteSpec {
   std::size_t near_value_bytes_max = kNearValueBytesDefault;  // NearCache.
   std::uint64_t near_memory_bytes = kNearMemoryBytesDefault;  // NearCache: of all its copies.
   bool keeps_flags = false;                                   // Bridge.
-  /// Pool: it does not speak what the clients of the tree do; a bridge stands above it.
-  bool is_beyond_bridge = false;
   std::string counter;  // What it counts is found under this name; empty: nowhere.
 
   friend bool operator==(const RouteSpec&, const RouteSpec&) = default;

@@ -44,17 +44,17 @@ class RouteTree::Builder {
  public:
   Builder(const Setup& setup, RouteTree& tree) : setup_(setup), tree_(tree), seed_(setup.seed) {}
 
-  RouteChild build(const RouteSpec& spec) {
+  /// `is_redis` is the protocol of the requests that reach `spec`. Each bridge above it flips that.
+  RouteChild build(const RouteSpec& spec, bool is_redis) {
     if (spec.kind == RouteKind::Pool) {
-      const bool is_redis = setup_.is_redis != spec.is_beyond_bridge;
-      return {.target = &setup_.pool(spec.text),
-              .protocols = is_redis ? Protocols::Redis : Protocols::Memcache};
+      return {.target = &setup_.pool(spec.text), .protocols = only(is_redis)};
     }
-    const RouteResources resources = take_resources(spec);
+    const RouteResources resources = take_resources(spec, is_redis);
     std::vector<RouteChild> children;
     children.reserve(spec.children.size());
     for (const RouteSpec& child : spec.children) {
-      children.push_back(build(child));
+      children.push_back(spec.kind == RouteKind::Bridge ? build_bridged(child, !is_redis)
+                                                        : build(child, is_redis));
     }
     if (spec.kind == RouteKind::Direct) {
       return children.front();
@@ -68,6 +68,16 @@ class RouteTree::Builder {
   }
 
  private:
+  static Protocols only(bool is_redis) { return is_redis ? Protocols::Redis : Protocols::Memcache; }
+
+  /// A route accepts both protocols, but the pools below a bridge speak one. The bridge translates
+  /// only if its child reports that.
+  RouteChild build_bridged(const RouteSpec& spec, bool is_redis) {
+    RouteChild child = build(spec, is_redis);
+    child.protocols = only(is_redis);
+    return child;
+  }
+
   Host::Counters counters_of(const RouteSpec& spec) const {
     Host::Counters counters{};
     for (std::size_t i = 0; i < kRouteEvents; ++i) {
@@ -79,9 +89,9 @@ class RouteTree::Builder {
 
   /// Buckets and near spaces are listed in the order of for_each_route(), so this must be called
   /// for a route before it is called for the route's children.
-  RouteResources take_resources(const RouteSpec& spec) {
+  RouteResources take_resources(const RouteSpec& spec, bool is_redis) {
     return {.seed = next_seed(),
-            .is_redis = setup_.is_redis,
+            .is_redis = is_redis,
             .bucket = spec.is_bucket_shared ? setup_.buckets[buckets_used_++] : nullptr,
             .near_space = spec.kind == RouteKind::NearCache
                               ? setup_.near_spaces[near_spaces_used_++]
@@ -117,7 +127,7 @@ RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
     prefixes_ = spec.prefixes;
   }
   prefixes_.emplace_back();
-  root_ = Builder(setup, *this).build(spec);
+  root_ = Builder(setup, *this).build(spec, setup.is_redis);
   if (!root_.is_route) {
     // A pool alone takes no requests whose answer is not wanted; a route makes them plain.
     Host& host = hosts_.emplace_back(*this, Host::Counters{});

@@ -121,3 +121,23 @@ items: {protocol: memcache, timeout: 2s, servers: ["127.0.0.1:%d"]}
     client.send(request("SET", "k", "y") + request("GET", "k"))
     assert [value_of(client.receive_reply()) for _ in range(2)] == [b"OK", b"y"]
     wire(items.port).ask(b"get k\r\n", value_reply("k", b"y") + b"END\r\n")
+
+
+@pytest.mark.parametrize("kind", ["random", "failover", "allsync"])
+def test_a_bridge_translates_for_a_child_that_is_a_route(kvferry, memcached, redis_server, wire, redis_wire, kind):
+    objects, items = redis_server(), memcached()
+    proxy = kvferry("""kvferry:
+  routes:
+    - {name: one, listen: "127.0.0.1:0", default: {bridge: {child: {%s: {children: [objects, objects]}}}}}
+    - {name: two, listen: "127.0.0.1:0", protocol: redis, default: {bridge: {child: {%s: {children: [items, items]}}}}}
+objects: {protocol: redis, timeout: 5s, servers: ["127.0.0.1:%d"]}
+items: {protocol: memcache, timeout: 5s, servers: ["127.0.0.1:%d"]}
+""" % (kind, kind, objects.port, items.port))
+    cache, client = wire(proxy.port("one")), redis_wire(proxy.port("two"))
+    cache.ask(b"set k 0 0 1\r\nx\r\n", b"STORED\r\n")
+    cache.ask(b"get k\r\n", value_reply("k", b"x") + b"END\r\n")
+    with objects.client() as direct:
+        assert direct.value("GET", "k") == b"x"
+    client.send(request("SET", "k", "y") + request("GET", "k"))
+    assert [value_of(client.receive_reply()) for _ in range(2)] == [b"OK", b"y"]
+    wire(items.port).ask(b"get k\r\n", value_reply("k", b"y") + b"END\r\n")
