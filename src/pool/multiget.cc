@@ -24,7 +24,6 @@ using memcache::ScanEvent;
 
 namespace {
 
-constexpr std::string_view kEndLine = "END\r\n";
 /// In the place of kMergeBufferBytes while the memory limit is reached.
 constexpr std::size_t kScarceBufferBytes = std::size_t{16} * 1024;
 /// Of one run of memory; the processor follows a longer one by itself.
@@ -68,7 +67,7 @@ Flow MultiGet::on_reply(Call& call, const ReplyPart& reply) {
   part.is_direct = parts_left_ == 1 && reply.is_first && reply.is_last && !is_starting_ &&
                    is_of_items(reply.code);
   if (part.is_direct && part_count_ == 1 && !is_row() && !is_discarding_ &&
-      reply.bytes.ends_with(kEndLine)) {
+      reply.bytes.ends_with(memcache::kEndLine)) {
     // It answers for all keys: nothing is to be merged.
     finish_part(part);
     finish(reply.bytes, reply.code);
@@ -162,7 +161,7 @@ void MultiGet::take(Part& part, const ReplyPart& reply) {
 std::string_view MultiGet::take_whole(Part& part, std::string_view reply) {
   std::string_view rest = reply;
   std::uint32_t taken = 0;
-  while (rest.size() > kEndLine.size()) {
+  while (rest.size() > memcache::kEndLine.size()) {
     const memcache::ItemHeader header = memcache::peek_item_header(rest);
     const std::size_t bytes = header.line_bytes + header.value_bytes + base::kLineEnd.size();
     if (header.line_bytes == 0 || bytes > rest.size()) {
@@ -183,7 +182,7 @@ std::string_view MultiGet::take_whole(Part& part, std::string_view reply) {
   if (!part.is_direct) {
     keep(part, reply.substr(0, taken));
   }
-  if (rest != kEndLine) {
+  if (rest != memcache::kEndLine) {
     return rest;
   }
   ++whole_parts_;
@@ -323,7 +322,8 @@ bool MultiGet::pass_on() {
     }
     return false;
   }
-  if (whole_parts_ == part_count_ && whole_bytes_ + kEndLine.size() <= kJoinBytesMax) [[likely]] {
+  if (whole_parts_ == part_count_ && whole_bytes_ + memcache::kEndLine.size() <= kJoinBytesMax)
+      [[likely]] {
     pass_joined();
     return true;
   }
@@ -377,8 +377,8 @@ void MultiGet::pass_joined() {
       end += key.item_left;
     }
   }
-  std::memcpy(end, kEndLine.data(), kEndLine.size());
-  finish({text.data(), whole_bytes_ + kEndLine.size()},
+  std::memcpy(end, memcache::kEndLine.data(), memcache::kEndLine.size());
+  finish({text.data(), whole_bytes_ + memcache::kEndLine.size()},
          whole_bytes_ == 0 ? ReplyCode::End : ReplyCode::Value);
 }
 
@@ -434,7 +434,7 @@ void MultiGet::finish_all() {
     finish_failed(*failed);
     return;
   }
-  finish(kEndLine, ReplyCode::End);
+  finish(memcache::kEndLine, ReplyCode::End);
 }
 
 void MultiGet::give_up() {

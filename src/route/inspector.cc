@@ -12,7 +12,7 @@ namespace {
 
 using ValueKind = InspectValue::Kind;
 
-InspectValue boolean(bool is_true) {
+InspectValue boolean_result(bool is_true) {
   return {.kind = ValueKind::Boolean, .is_true = is_true};
 }
 
@@ -40,14 +40,14 @@ std::string_view find_piece(std::string_view key, char separator, std::int64_t p
 }
 
 InspectValues inspect_flag(const InspectStep& step, const FlagToken& flag) {
-  InspectValues values{boolean(flag.is_found), InspectValue{}};
+  InspectValues values{boolean_result(flag.is_found), InspectValue{}};
   if (!flag.is_found) {
     return values;
   }
   if (step.kind == InspectKind::FlagToken) {
     values[1] = text_value(flag.text);
   } else if (step.kind == InspectKind::FlagIs) {
-    values[1] = boolean(flag.text == step.text);
+    values[1] = boolean_result(flag.text == step.text);
   } else if (step.kind == InspectKind::FlagInteger &&
              memcache::read_number(flag.text, values[1].integer)) {
     values[1].kind = ValueKind::Integer;
@@ -58,9 +58,9 @@ InspectValues inspect_flag(const InspectStep& step, const FlagToken& flag) {
 InspectValue inspect_key(const InspectStep& step, std::string_view key) {
   switch (step.kind) {
     case InspectKind::KeyBegins:
-      return boolean(key.size() > step.text.size() && key.starts_with(step.text));
+      return boolean_result(key.size() > step.text.size() && key.starts_with(step.text));
     case InspectKind::KeyIs:
-      return boolean(key == step.text);
+      return boolean_result(key == step.text);
     default:
       break;
   }
@@ -74,7 +74,7 @@ std::size_t word_count(const RouteRequest& request) {
 }
 
 /// Token `number`, which there is.
-std::string_view word_at(const RouteRequest& request, std::size_t number) {
+std::string_view line_word_at(const RouteRequest& request, std::size_t number) {
   const RouteCommand* const command = request.redis();
   return command != nullptr ? command->words()[number - 1] : request.token(number);
 }
@@ -92,7 +92,7 @@ bool is_command(const RouteRequest& request, std::string_view text) {
 
 bool has_word(const RouteRequest& request, std::string_view text) {
   for (std::size_t number = 2; number <= word_count(request); ++number) {
-    if (std::ranges::equal(word_at(request, number), text, {}, &resp::small_letter,
+    if (std::ranges::equal(line_word_at(request, number), text, {}, &resp::small_letter,
                            &resp::small_letter)) {
       return true;
     }
@@ -102,23 +102,23 @@ bool has_word(const RouteRequest& request, std::string_view text) {
 
 InspectValues inspect_words(const InspectStep& step, const RouteRequest& request) {
   if (step.kind == InspectKind::CommandIs) {
-    return {boolean(is_command(request, step.text)), InspectValue{}};
+    return {boolean_result(is_command(request, step.text)), InspectValue{}};
   }
   if (step.kind == InspectKind::HasWord) {
-    return {boolean(has_word(request, step.text)), InspectValue{}};
+    return {boolean_result(has_word(request, step.text)), InspectValue{}};
   }
   const auto number = static_cast<std::size_t>(step.position);
   if (step.position < 1 || number > word_count(request)) {
-    return {boolean(false), InspectValue{}};
+    return {boolean_result(false), InspectValue{}};
   }
-  const std::string_view word = word_at(request, number);
+  const std::string_view word = line_word_at(request, number);
   if (step.kind == InspectKind::WordIs) {
-    return {boolean(word == step.text), InspectValue{}};
+    return {boolean_result(word == step.text), InspectValue{}};
   }
   if (step.kind == InspectKind::WordBegins) {
-    return {boolean(word.starts_with(step.text)), InspectValue{}};
+    return {boolean_result(word.starts_with(step.text)), InspectValue{}};
   }
-  InspectValues values{boolean(true), InspectValue{}};
+  InspectValues values{boolean_result(true), InspectValue{}};
   if (resp::read_integer(word, values[1].integer)) {
     values[1].kind = ValueKind::Integer;
   }
@@ -133,7 +133,7 @@ InspectValue inspect_redis_reply(const InspectStep& step, const RouteReply& repl
   }
   if (step.kind == InspectKind::ReplyError) {
     const std::string_view text = text_of_reply(bytes);
-    return boolean(type == RedisType::Error && text.substr(0, text.find(' ')) == step.text);
+    return boolean_result(type == RedisType::Error && text.substr(0, text.find(' ')) == step.text);
   }
   InspectValue value;
   if (type == RedisType::Integer &&

@@ -23,7 +23,7 @@ std::int64_t now_ms() {
   return std::chrono::duration_cast<base::Millis>(now).count();
 }
 
-store::Instant instant_of(std::int64_t now_ms) {
+store::Instant second_of(std::int64_t now_ms) {
   return store::Instant{static_cast<std::uint32_t>(now_ms / 1000)};
 }
 
@@ -114,7 +114,7 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
     const store::StoreHold hold(store_, shards);
     const std::int64_t now = now_ms();
     const bool has_changed = std::ranges::any_of(watches, [&](const store::KeyWatch& watch) {
-      return store_.has_changed(watch, instant_of(now));
+      return store_.has_changed(watch, second_of(now));
     });
     if (has_changed) {
       reply.null_array();
@@ -139,7 +139,7 @@ call::RedisPinPtr RedisStoreTarget::pin(call::Call& call, const redis::Request& 
 }
 
 void RedisStoreTarget::watch(const redis::Request& request, Watches& watches) {
-  const store::Instant now = instant_of(now_ms());
+  const store::Instant now = second_of(now_ms());
   for (const std::string_view key : request.args.subspan(1)) {
     // The store has no other keys, so nothing becomes of them.
     if (!key.empty() && key.size() <= store::kKeyBytesMax) {

@@ -12,7 +12,6 @@ using memcache::ReplyCode;
 
 namespace {
 
-constexpr std::string_view kEndLine = "END\r\n";
 /// In place of a reply that a backend has not sent to its end.
 constexpr std::string_view kCutLine = "SERVER_ERROR backend failure\r\n";
 constexpr std::string_view kKeyTooLongLine = "CLIENT_ERROR key too long\r\n";
@@ -83,7 +82,7 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
 }
 
 void SplitGet::finish() {
-  std::size_t bytes = kEndLine.size();
+  std::size_t bytes = memcache::kEndLine.size();
   call::FailureKind kind = call::FailureKind::None;
   for (const Part& part : parts_) {
     bytes += part.bytes.size();
@@ -96,13 +95,14 @@ void SplitGet::finish() {
   whole.reserve(bytes);
   for (const Part& part : parts_) {
     std::string_view text = part.bytes;
-    if (text.ends_with(kEndLine)) {
-      text.remove_suffix(kEndLine.size());
+    if (text.ends_with(memcache::kEndLine)) {
+      text.remove_suffix(memcache::kEndLine.size());
     }
     whole.append(text);
   }
-  whole.append(kEndLine);
-  const ReplyCode code = whole.size() == kEndLine.size() ? ReplyCode::End : ReplyCode::Value;
+  whole.append(memcache::kEndLine);
+  const ReplyCode code =
+      whole.size() == memcache::kEndLine.size() ? ReplyCode::End : ReplyCode::Value;
   Call& call = call_;
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see start().
   delete this;

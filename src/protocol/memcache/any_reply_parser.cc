@@ -12,7 +12,6 @@
 namespace kvferry::memcache {
 namespace {
 
-constexpr std::string_view kEndLine = "END\r\n";
 constexpr std::string_view kStatWord = "STAT ";
 /// Any length that a number can say: one that is too large is told from one that is none.
 constexpr std::uint64_t kAnyLength = std::numeric_limits<std::uint64_t>::max() / 16;

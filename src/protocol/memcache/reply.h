@@ -55,6 +55,9 @@ inline bool is_meta(ReplyCode code) noexcept {
   return code >= ReplyCode::MetaHd && code <= ReplyCode::MetaMe;
 }
 
+/// The line that ends the reply to a classic retrieval command.
+inline constexpr std::string_view kEndLine = "END\r\n";
+
 /// Code of a reply line by its first word; None when it begins as no reply of memcached does.
 /// `line` may hold its line end.
 ReplyCode find_reply_code(std::string_view line) noexcept;
