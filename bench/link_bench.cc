@@ -10,9 +10,9 @@
 
 #include <benchmark/benchmark.h>
 
+#include "backend/backend.h"
 #include "call/call.h"
 #include "net/loop.h"
-#include "pool/backend.h"
 
 namespace kvferry::pool {
 namespace {

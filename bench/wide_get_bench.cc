@@ -19,9 +19,9 @@
 #include "lua/config_state.h"
 #include "lua/worker_state.h"
 #include "net/loop.h"
-#include "pool/mcp_backends.h"
-#include "pool/mcp_pool.h"
-#include "pool/pool.h"
+#include "pool/mcp/mcp_backends.h"
+#include "pool/mcp/mcp_pool.h"
+#include "pool/memcache/pool.h"
 #include "protocol/memcache/request_parser.h"
 #include "protocol/memcache/token_walker.h"
 

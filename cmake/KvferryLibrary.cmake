@@ -1,8 +1,8 @@
-# kvferry_library(<room> SOURCES ... HEADERS ... DEPS ... LIBS ... TESTS ...)
+# kvferry_library(<module> SOURCES ... HEADERS ... DEPS ... LIBS ... TESTS ... TEST_DEPS ...)
 #
-# Makes target kvf_<room> of one room of src/, with our warnings, and, when tests are built, the binary
-# <room>_test from tests/unit/<path of the room>. DEPS are rooms (the include table of docs/style.md section 2), LIBS are
-# libraries from outside that only this room's sources need.
+# Defines the library kvf_<module> for one module of src/ and, when tests are built, the program <module>_test from the
+# same path below tests/unit/. DEPS are other modules (docs/style.md says which are allowed), LIBS are external libraries
+# that only this module's sources need, and TEST_DEPS are modules that only its tests need.
 include(GoogleTest)
 
 if(KVFERRY_TESTS)
@@ -12,7 +12,7 @@ if(KVFERRY_TESTS)
 endif()
 
 # Compiles the sources of <target> in batches, each as one unit. The templates and inline functions that the sources of a
-# room share are then made once a batch, and that is most of the work. tools/check_layers.py sees to it that sources mean the
+# module share are then made once a batch, and that is most of the work. tools/check_layers.py sees to it that sources mean the
 # same either way.
 function(kvferry_batched target)
   if(KVFERRY_BATCH GREATER 1)
@@ -22,9 +22,9 @@ function(kvferry_batched target)
   endif()
 endfunction()
 
-function(kvferry_library room)
-  cmake_parse_arguments(arg "" "" "SOURCES;HEADERS;DEPS;LIBS;TESTS" ${ARGN})
-  set(target kvf_${room})
+function(kvferry_library module)
+  cmake_parse_arguments(arg "" "" "SOURCES;HEADERS;DEPS;LIBS;TESTS;TEST_DEPS" ${ARGN})
+  set(target kvf_${module})
   set(deps ${arg_DEPS})
   list(TRANSFORM deps PREPEND kvf_)
   if(arg_SOURCES)
@@ -43,15 +43,16 @@ function(kvferry_library room)
     target_sources(${target} ${scope} FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/src" FILES ${arg_HEADERS})
   endif()
   if(KVFERRY_TESTS AND arg_TESTS)
-    file(RELATIVE_PATH room_path "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
-    set(test_dir "${PROJECT_SOURCE_DIR}/tests/unit/${room_path}")
+    file(RELATIVE_PATH module_path "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
+    set(test_dir "${PROJECT_SOURCE_DIR}/tests/unit/${module_path}")
     list(TRANSFORM arg_TESTS PREPEND "${test_dir}/")
-    add_executable(${room}_test ${arg_TESTS})
-    target_include_directories(${room}_test PRIVATE "${PROJECT_SOURCE_DIR}")
-    target_link_libraries(${room}_test PRIVATE ${target} kvf_tests_folder GTest::gtest GTest::gmock GTest::gtest_main Threads::Threads)
-    target_compile_options(${room}_test PRIVATE ${KVFERRY_TEST_OPTIONS})
-    kvferry_precompiled(${room}_test kvf_test_headers)
-    kvferry_batched(${room}_test)
-    gtest_discover_tests(${room}_test TEST_PREFIX "${room}." DISCOVERY_TIMEOUT 60)
+    list(TRANSFORM arg_TEST_DEPS PREPEND kvf_)
+    add_executable(${module}_test ${arg_TESTS})
+    target_include_directories(${module}_test PRIVATE "${PROJECT_SOURCE_DIR}")
+    target_link_libraries(${module}_test PRIVATE ${target} ${arg_TEST_DEPS} kvf_tests_folder GTest::gtest GTest::gmock GTest::gtest_main Threads::Threads)
+    target_compile_options(${module}_test PRIVATE ${KVFERRY_TEST_OPTIONS})
+    kvferry_precompiled(${module}_test kvf_test_headers)
+    kvferry_batched(${module}_test)
+    gtest_discover_tests(${module}_test TEST_PREFIX "${module}." DISCOVERY_TIMEOUT 60)
   endif()
 endfunction()

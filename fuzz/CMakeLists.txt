@@ -3,7 +3,7 @@
 # kvferry_fuzz_target(<name> SOURCES ... DEPS ...)
 #
 # Makes <name>_fuzz from its LLVMFuzzerTestOneInput. With KVFERRY_FUZZ it explores (libFuzzer); otherwise it replays files.
-# Either way CTest runs it over corpus/<name>. Words for libFuzzer are in <name>.dict. DEPS are rooms.
+# Either way CTest runs it over corpus/<name>. Words for libFuzzer are in <name>.dict. DEPS are modules.
 function(kvferry_fuzz_target name)
   cmake_parse_arguments(arg "" "" "SOURCES;DEPS" ${ARGN})
   set(target ${name}_fuzz)
@@ -44,6 +44,6 @@ kvferry_fuzz_target(reply_parser SOURCES reply_parser_fuzz.cc DEPS memcache)
 kvferry_fuzz_target(request_parser SOURCES request_parser_fuzz.cc DEPS memcache)
 kvferry_fuzz_target(resp_reply_scanner SOURCES resp_reply_scanner_fuzz.cc DEPS resp)
 kvferry_fuzz_target(resp_request_parser SOURCES resp_request_parser_fuzz.cc DEPS resp)
-kvferry_fuzz_target(seed_answers SOURCES seed_answers_fuzz.cc DEPS discovery)
+kvferry_fuzz_target(seed_answers SOURCES seed_answers_fuzz.cc DEPS ring_discovery)
 kvferry_fuzz_target(snapshot SOURCES snapshot_fuzz.cc DEPS store)
 kvferry_fuzz_target(store_model SOURCES store_model_fuzz.cc DEPS store)

@@ -3,9 +3,9 @@
 #include <string_view>
 #include <tuple>
 
-#include "discovery/claims.h"
-#include "discovery/seed_overlay.h"
 #include "fuzz/fuzz_support.h"
+#include "ring/discovery/claims.h"
+#include "ring/discovery/seed_overlay.h"
 
 namespace {
 

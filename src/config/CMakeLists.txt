@@ -3,23 +3,16 @@ kvferry_library(config
     access_reader.cc
     address_text.cc
     document.cc
-    listener_keys.cc
     loader.cc
     lua_reader.cc
     model.cc
     output_limit_text.cc
-    pool_command_keys.cc
-    pool_guard_keys.cc
-    pool_keys.cc
-    pool_link_keys.cc
     pool_reader.cc
     pool_writer.cc
     problem.cc
-    process_keys.cc
     reader.cc
-    redis_reader.cc
     redis_command_reader.cc
-    route_keys.cc
+    redis_reader.cc
     route_reader.cc
     route_writer.cc
     rules.cc
@@ -33,13 +26,25 @@ kvferry_library(config
     writer.cc
     yaml_text.cc
     yaml_tree.cc
+    keys/listener_keys.cc
+    keys/pool_command_keys.cc
+    keys/pool_guard_keys.cc
+    keys/pool_keys.cc
+    keys/pool_link_keys.cc
+    keys/process_keys.cc
+    keys/route_keys.cc
+    ring/dynomite_keys.cc
+    ring/dynomite_reader.cc
+    ring/dynomite_writer.cc
+    ring/peer_reader.cc
+    ring/seed_reader.cc
+    ring/server_loader.cc
   HEADERS
     access_reader.h
     address_text.h
     choices.h
     document.h
     field.h
-    key_table.h
     loader.h
     lua_reader.h
     model.h
@@ -49,8 +54,8 @@ kvferry_library(config
     pool_writer.h
     problem.h
     reader.h
-    redis_reader.h
     redis_command_reader.h
+    redis_reader.h
     route_reader.h
     route_writer.h
     rules.h
@@ -64,21 +69,26 @@ kvferry_library(config
     writer.h
     yaml_text.h
     yaml_tree.h
-  DEPS base net memcache redis_commands acl placement command_choice
+    keys/key_table.h
+    ring/dynomite_reader.h
+    ring/dynomite_writer.h
+    ring/peer_reader.h
+    ring/seed_reader.h
+    ring/server_loader.h
+  DEPS base net redis_commands acl placement backend route ring_membership
   LIBS PkgConfig::yaml
   TESTS
     access_reader_test.cc
     address_text_test.cc
     damage_test.cc
     errors_test.cc
-    key_table_test.cc
     loader_test.cc
     output_limit_text_test.cc
     problem_test.cc
-    redis_reader_test.cc
     redis_command_reader_test.cc
-    route_reader_test.cc
+    redis_reader_test.cc
     round_trip_test.cc
+    route_reader_test.cc
     scalar_test.cc
     secret_test.cc
     show_test.cc
@@ -86,26 +96,9 @@ kvferry_library(config
     suggest_test.cc
     tls_test.cc
     yaml_text_test.cc
-    yaml_tree_test.cc)
-
-# Files of nodes of a ring.
-kvferry_library(node_reader
-  SOURCES
-    dynomite_keys.cc
-    dynomite_reader.cc
-    dynomite_writer.cc
-    peer_reader.cc
-    seed_reader.cc
-    server_loader.cc
-  HEADERS
-    dynomite_reader.h
-    dynomite_writer.h
-    peer_reader.h
-    seed_reader.h
-    server_loader.h
-  DEPS config node_config
-  TESTS
-    dynomite_reader_test.cc
-    dynomite_writer_test.cc
-    seed_reader_test.cc
-    server_loader_test.cc)
+    yaml_tree_test.cc
+    keys/key_table_test.cc
+    ring/dynomite_reader_test.cc
+    ring/dynomite_writer_test.cc
+    ring/seed_reader_test.cc
+    ring/server_loader_test.cc)

@@ -13,7 +13,7 @@
 #include "acl/command_rules.h"
 #include "acl/user_list.h"
 #include "base/result.h"
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/problem.h"
 

@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/lua_reader.h"
 #include "config/reader.h"
 #include "config/redis_command_reader.h"

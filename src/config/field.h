@@ -15,7 +15,7 @@
 #include <type_traits>
 
 #include "base/clock.h"
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/pool_draft.h"
 #include "config/writer.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/result.h"
 #include "config/access_reader.h"
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/lua_reader.h"
 #include "config/pool_reader.h"
 #include "config/route_reader.h"

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/pool_draft.h"
 #include "config/reader.h"
 #include "config/rules.h"

@@ -10,11 +10,11 @@
 #include <string_view>
 #include <vector>
 
+#include "backend/options.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "config/problem.h"
 #include "net/tls_options.h"
-#include "pool/options.h"
 #include "protocol/redis_commands/extra_commands.h"
 #include "route/route_spec.h"
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/pool_draft.h"
 #include "config/reader.h"
 #include "config/yaml_tree.h"

@@ -4,7 +4,7 @@
 #include <fmt/ranges.h>
 #include <string_view>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 
 namespace kvferry::config {
 namespace {

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/problem.h"
 #include "config/source.h"

@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/model.h"
 #include "protocol/redis_commands/extra_commands.h"
 

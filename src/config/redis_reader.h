@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "config/key_table.h"
+#include "backend/options.h"
+#include "config/keys/key_table.h"
 #include "config/reader.h"
-#include "pool/options.h"
 
 namespace kvferry::config {
 

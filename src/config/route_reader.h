@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/pool_draft.h"
 #include "config/reader.h"
 #include "config/rules.h"

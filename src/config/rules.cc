@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "config/choices.h"
-#include "config/key_table.h"
-#include "pool/placement.h"
-#include "pool/server_label.h"
+#include "config/keys/key_table.h"
+#include "placement/placement.h"
+#include "placement/server_label.h"
 
 namespace kvferry::config {
 namespace {

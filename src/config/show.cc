@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/pool_writer.h"
 #include "config/writer.h"
 

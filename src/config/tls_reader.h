@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/problem.h"
 #include "net/tls_options.h"
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/yaml_text.h"
 

@@ -2,32 +2,9 @@ kvferry_library(front
   SOURCES
     binary_refusal.cc
     binary_reply.cc
-    client_list.cc
-    client_registry.cc
-    cluster_face.cc
     credentials.cc
     error_counts.cc
-    latency_events.cc
     peer.cc
-    request_log.cc
-    resp_acl_commands.cc
-    resp_client.cc
-    resp_client_commands.cc
-    resp_cluster_commands.cc
-    resp_connection_commands.cc
-    resp_console.cc
-    resp_dispatch.cc
-    resp_handlers.cc
-    resp_latency_commands.cc
-    resp_login.cc
-    resp_operator_commands.cc
-    resp_permissions.cc
-    resp_pins.cc
-    resp_server_commands.cc
-    resp_subscriber.cc
-    resp_subscriber_commands.cc
-    resp_transaction.cc
-    server_login.cc
     service.cc
     session.cc
     session_binary.cc
@@ -35,82 +12,105 @@ kvferry_library(front
     session_input.cc
     session_replies.cc
     session_watch.cc
-    shown_request.cc
-    slot_scan.cc
-    slow_log.cc
-    unblocking.cc
     watcher.cc
+    redis/client_list.cc
+    redis/client_registry.cc
+    redis/commands/cluster_face.cc
+    redis/commands/resp_acl_commands.cc
+    redis/commands/resp_client_commands.cc
+    redis/commands/resp_cluster_commands.cc
+    redis/commands/resp_handlers.cc
+    redis/commands/resp_latency_commands.cc
+    redis/commands/resp_operator_commands.cc
+    redis/commands/resp_server_commands.cc
+    redis/commands/slot_scan.cc
+    redis/latency_events.cc
+    redis/request_log.cc
+    redis/resp_client.cc
+    redis/resp_connection_commands.cc
+    redis/resp_console.cc
+    redis/resp_dispatch.cc
+    redis/resp_login.cc
+    redis/resp_permissions.cc
+    redis/resp_pins.cc
+    redis/resp_subscriber.cc
+    redis/resp_subscriber_commands.cc
+    redis/resp_transaction.cc
+    redis/server_login.cc
+    redis/shown_request.cc
+    redis/slow_log.cc
+    redis/unblocking.cc
   HEADERS
     binary_refusal.h
     binary_reply.h
-    client_list.h
-    client_pause.h
-    client_registry.h
-    cluster_face.h
-    console.h
     credentials.h
     error_counts.h
-    latency_events.h
-    later_reply.h
     output_limit.h
     output_room.h
     peer.h
-    redis_host.h
-    request_log.h
-    resp_access.h
-    resp_acl_commands.h
-    resp_client.h
-    resp_client_commands.h
-    resp_cluster_commands.h
-    resp_command_context.h
-    resp_handlers.h
-    resp_latency_commands.h
-    resp_lookup.h
-    resp_operator_commands.h
     resp_options.h
-    resp_pins.h
-    resp_server_commands.h
     resp_stats.h
-    resp_subscriber.h
-    resp_transaction.h
-    resp_words.h
-    server_login.h
     service.h
     service_stats.h
     session.h
-    shown_request.h
-    slot_scan.h
-    slow_lane.h
-    slow_log.h
-    unblocking.h
     watcher.h
-  DEPS base net memcache memcache_binary redis_commands resp acl call watch
+    redis/client_list.h
+    redis/client_pause.h
+    redis/client_registry.h
+    redis/commands/cluster_face.h
+    redis/commands/resp_acl_commands.h
+    redis/commands/resp_client_commands.h
+    redis/commands/resp_cluster_commands.h
+    redis/commands/resp_command_context.h
+    redis/commands/resp_handlers.h
+    redis/commands/resp_latency_commands.h
+    redis/commands/resp_operator_commands.h
+    redis/commands/resp_server_commands.h
+    redis/commands/slot_scan.h
+    redis/console.h
+    redis/latency_events.h
+    redis/later_reply.h
+    redis/redis_host.h
+    redis/request_log.h
+    redis/resp_access.h
+    redis/resp_client.h
+    redis/resp_lookup.h
+    redis/resp_pins.h
+    redis/resp_subscriber.h
+    redis/resp_transaction.h
+    redis/resp_words.h
+    redis/server_login.h
+    redis/shown_request.h
+    redis/slow_lane.h
+    redis/slow_log.h
+    redis/unblocking.h
+  DEPS base net memcache memcache_binary resp redis_commands acl call watch
   LIBS OpenSSL::Crypto
   TESTS
     binary_refusal_test.cc
-    client_list_test.cc
-    client_pause_test.cc
-    cluster_face_test.cc
     credentials_test.cc
     error_counts_test.cc
-    latency_events_test.cc
     output_limit_test.cc
     output_room_test.cc
     peer_test.cc
-    resp_client_test.cc
-    resp_console_test.cc
-    resp_handlers_test.cc
-    resp_pins_test.cc
-    resp_requests_test.cc
-    resp_server_commands_test.cc
-    resp_subscriber_test.cc
-    resp_users_test.cc
-    server_login_test.cc
     service_test.cc
     session_binary_test.cc
     session_flow_test.cc
     session_test.cc
     session_watch_test.cc
-    shown_request_test.cc
-    slow_lane_test.cc
-    slow_log_test.cc)
+    redis/client_list_test.cc
+    redis/client_pause_test.cc
+    redis/commands/cluster_face_test.cc
+    redis/commands/resp_handlers_test.cc
+    redis/commands/resp_server_commands_test.cc
+    redis/latency_events_test.cc
+    redis/resp_client_test.cc
+    redis/resp_console_test.cc
+    redis/resp_pins_test.cc
+    redis/resp_requests_test.cc
+    redis/resp_subscriber_test.cc
+    redis/resp_users_test.cc
+    redis/server_login_test.cc
+    redis/shown_request_test.cc
+    redis/slow_lane_test.cc
+    redis/slow_log_test.cc)

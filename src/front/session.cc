@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "front/resp_client.h"
+#include "front/redis/resp_client.h"
 
 namespace kvferry::front {
 

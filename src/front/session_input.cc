@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "front/binary_refusal.h"
-#include "front/resp_client.h"
+#include "front/redis/resp_client.h"
 #include "front/session.h"
 #include "protocol/memcache/base64.h"
 #include "protocol/memcache/meta_flags.h"

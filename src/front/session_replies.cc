@@ -2,7 +2,7 @@
 #include <limits>
 #include <utility>
 
-#include "front/resp_client.h"
+#include "front/redis/resp_client.h"
 #include "front/session.h"
 
 namespace kvferry::front {

@@ -15,94 +15,101 @@ file(COPY_FILE "${routelib_source}.new" "${routelib_source}" ONLY_IF_DIFFERENT)
 
 kvferry_library(lua
   SOURCES
-    backend_bindings.cc
     channel_pools.cc
-    config_bindings.cc
     config_state.cc
     config_value.cc
-    constants.cc
-    context_binding.cc
     generator.cc
     globals.cc
     hooks.cc
-    inspector_binding.cc
     log_line.cc
     memory_profile.cc
-    mutator_binding.cc
-    named_pools.cc
     native_hook.cc
     passed_gets.cc
     plain_function.cc
-    redis_answer_binding.cc
-    redis_building.cc
-    redis_constants.cc
     redis_cover.cc
     redis_hooks.cc
-    redis_pools.cc
-    redis_request_binding.cc
-    redis_value.cc
-    reply_binding.cc
-    request_binding.cc
-    ring_levels.cc
     router.cc
     script_slot.cc
     script_slot_run.cc
     stack.cc
-    step_reader.cc
     tickets.cc
-    tls_binding.cc
     vm.cc
     watchdog.cc
-    worker_bindings.cc
     worker_state.cc
+    bindings/backend_bindings.cc
+    bindings/config_bindings.cc
+    bindings/constants.cc
+    bindings/context_binding.cc
+    bindings/inspector.cc
+    bindings/inspector_binding.cc
+    bindings/mutator.cc
+    bindings/mutator_binding.cc
+    bindings/mutator_redis.cc
+    bindings/named_pools.cc
+    bindings/redis_answer_binding.cc
+    bindings/redis_building.cc
+    bindings/redis_constants.cc
+    bindings/redis_pools.cc
+    bindings/redis_request_binding.cc
+    bindings/redis_value.cc
+    bindings/reply_binding.cc
+    bindings/request_binding.cc
+    bindings/ring_levels.cc
+    bindings/step_reader.cc
+    bindings/tls_binding.cc
+    bindings/worker_bindings.cc
     ${routelib_source}
   HEADERS
     box_type.h
     boxes.h
     channel_pools.h
-    config_numbers.h
     config_state.h
     config_value.h
-    constants.h
     generator.h
     globals.h
     hookable.h
     hooks.h
     log_line.h
     memory_profile.h
-    named_pools.h
     native_hook.h
     passed_gets.h
-    routelib.h
     plain_function.h
     redis_cover.h
     redis_hooks.h
-    redis_objects.h
-    redis_pools.h
-    ring_levels.h
+    routelib.h
     router.h
     script_slot.h
     script_stats.h
     stack.h
-    step_reader.h
     tickets.h
     vm.h
     watchdog.h
     worker_state.h
-  DEPS base net memcache call pool store redis redis_commands ring route
+    bindings/config_numbers.h
+    bindings/constants.h
+    bindings/inspector.h
+    bindings/mutator.h
+    bindings/named_pools.h
+    bindings/redis_objects.h
+    bindings/redis_pools.h
+    bindings/ring_levels.h
+    bindings/step_reader.h
+  DEPS base net memcache resp redis_commands call placement request fanout pool route ring_topology
   TESTS
     allocation_failure_test.cc
     config_state_test.cc
-    constants_test.cc
-    inspector_binding_test.cc
     memory_profile_test.cc
-    mutator_binding_test.cc
     passed_gets_test.cc
     plain_function_test.cc
     redis_scripts_test.cc
-    reply_binding_test.cc
-    request_binding_test.cc
     tickets_test.cc
     vm_test.cc
-    worker_state_test.cc)
+    worker_state_test.cc
+    bindings/constants_test.cc
+    bindings/inspector_binding_test.cc
+    bindings/inspector_test.cc
+    bindings/mutator_binding_test.cc
+    bindings/mutator_test.cc
+    bindings/reply_binding_test.cc
+    bindings/request_binding_test.cc)
 target_link_libraries(kvf_lua PUBLIC kvf_liblua)

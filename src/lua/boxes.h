@@ -7,8 +7,8 @@
 #pragma once
 
 #include "lua/stack.h"
-#include "route/route_reply.h"
-#include "route/route_request.h"
+#include "request/route_reply.h"
+#include "request/route_request.h"
 
 namespace kvferry::lua {
 

@@ -1,6 +1,6 @@
 #include "lua/config_state.h"
 
-#include "lua/constants.h"
+#include "lua/bindings/constants.h"
 #include "lua/log_line.h"
 #include "lua/native_hook.h"
 #include "lua/routelib.h"

@@ -22,7 +22,7 @@
 #include "lua/vm.h"
 #include "lua/worker_state.h"
 #include "net/tls_context.h"
-#include "pool/mcp_options.h"
+#include "pool/mcp/mcp_options.h"
 
 namespace kvferry::lua {
 

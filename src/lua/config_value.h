@@ -14,8 +14,8 @@
 #include <lua.hpp>
 
 #include "base/result.h"
-#include "cluster/consistency.h"
-#include "pool/mcp_options.h"
+#include "pool/mcp/mcp_options.h"
+#include "ring/topology/consistency.h"
 #include "route/token_bucket.h"
 
 namespace kvferry::lua {

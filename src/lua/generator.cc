@@ -9,8 +9,8 @@
 #include "lua/native_hook.h"
 #include "lua/script_slot.h"
 #include "lua/worker_state.h"
-#include "pool/mcp_pool.h"
-#include "route/redis_answers.h"
+#include "pool/mcp/mcp_pool.h"
+#include "request/redis_answers.h"
 
 namespace kvferry::lua {
 

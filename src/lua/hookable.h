@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "call/call.h"
-#include "pool/multiget.h"
+#include "fanout/multiget.h"
 #include "protocol/memcache/request.h"
 #include "route/routing_target.h"
 

@@ -2,10 +2,10 @@
 
 #include <utility>
 
+#include "fanout/redis_parts.h"
+#include "fanout/split_get.h"
 #include "protocol/redis_commands/command_table.h"
-#include "route/redis_answers.h"
-#include "route/redis_parts.h"
-#include "route/split_get.h"
+#include "request/redis_answers.h"
 
 namespace kvferry::lua {
 

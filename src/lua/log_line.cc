@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "call/answerer.h"
-#include "lua/redis_objects.h"
+#include "lua/bindings/redis_objects.h"
 
 namespace kvferry::lua {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "route/route_reply.h"
-#include "route/route_request.h"
+#include "request/route_reply.h"
+#include "request/route_request.h"
 
 namespace kvferry::lua {
 

@@ -10,7 +10,7 @@
 #include "lua/generator.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
-#include "pool/mcp_pool.h"
+#include "pool/mcp/mcp_pool.h"
 #include "route/replicating_routes.h"
 
 namespace kvferry::lua {

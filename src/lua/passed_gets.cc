@@ -1,7 +1,7 @@
 #include "lua/passed_gets.h"
 
+#include "fanout/split_get.h"
 #include "protocol/memcache/token_walker.h"
-#include "route/split_get.h"
 
 namespace kvferry::lua {
 

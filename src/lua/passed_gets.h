@@ -9,7 +9,7 @@
 #include "lua/hookable.h"
 #include "lua/script_stats.h"
 #include "net/loop.h"
-#include "pool/mcp_gets.h"
+#include "pool/mcp/mcp_gets.h"
 
 namespace kvferry::lua {
 

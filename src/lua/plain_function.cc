@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "route/route_request.h"
+#include "request/route_request.h"
 
 namespace kvferry::lua {
 

@@ -21,7 +21,7 @@
 #include "call/target.h"
 #include "lua/script_stats.h"
 #include "lua/stack.h"
-#include "route/redis_ask.h"
+#include "request/redis_ask.h"
 
 namespace kvferry::lua {
 

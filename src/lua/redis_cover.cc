@@ -5,8 +5,8 @@
 #include "lua/stack.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
+#include "request/redis_ask.h"
 #include "route/command_choice.h"
-#include "route/redis_ask.h"
 
 namespace kvferry::lua {
 

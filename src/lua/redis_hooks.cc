@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "protocol/redis_commands/command_table.h"
-#include "route/route_command.h"
+#include "request/route_command.h"
 
 namespace kvferry::lua {
 

@@ -12,7 +12,7 @@
 
 #include "lua/hookable.h"
 #include "lua/redis_cover.h"
-#include "route/redis_ask.h"
+#include "request/redis_ask.h"
 
 namespace kvferry::lua {
 

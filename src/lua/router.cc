@@ -9,8 +9,8 @@
 #include "lua/redis_cover.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
-#include "route/redis_answers.h"
-#include "route/route_command.h"
+#include "request/redis_answers.h"
+#include "request/route_command.h"
 
 namespace kvferry::lua {
 

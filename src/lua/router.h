@@ -13,10 +13,10 @@
 #include <unordered_map>
 #include <vector>
 
+#include "fanout/redis_divider.h"
 #include "lua/generator.h"
 #include "lua/hookable.h"
 #include "lua/redis_hooks.h"
-#include "route/redis_divider.h"
 
 namespace kvferry::lua {
 

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "lua/bindings/redis_objects.h"
 #include "lua/generator.h"
-#include "lua/redis_objects.h"
 #include "lua/script_slot.h"
 #include "lua/worker_state.h"
 

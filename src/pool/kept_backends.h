@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "pool/backend.h"
-#include "pool/backoff.h"
+#include "backend/backend.h"
+#include "backend/backoff.h"
 #include "pool/pool_context.h"
 #include "pool/snapshot.h"
 

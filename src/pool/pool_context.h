@@ -1,9 +1,9 @@
 // What a worker lends its pools.
 #pragma once
 
+#include "backend/backend.h"
 #include "call/call.h"
 #include "net/loop.h"
-#include "pool/backend.h"
 
 namespace kvferry::pool {
 

@@ -7,14 +7,14 @@
 #include <memory>
 #include <vector>
 
+#include "backend/connect_rate.h"
+#include "backend/health.h"
+#include "backend/options.h"
+#include "backend/stats.h"
 #include "net/address.h"
 #include "net/tls_context.h"
-#include "pool/connect_rate.h"
-#include "pool/health.h"
-#include "pool/options.h"
-#include "pool/placement.h"
-#include "pool/redis_shared.h"
-#include "pool/stats.h"
+#include "placement/placement.h"
+#include "pool/redis/redis_shared.h"
 
 namespace kvferry::pool {
 

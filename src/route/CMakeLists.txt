@@ -1,137 +1,62 @@
-# What words mean in rules about commands of Redis; the configuration room reads them, too.
-kvferry_library(command_choice
-  SOURCES command_choice.cc
-  HEADERS command_choice.h
-  DEPS redis_commands
-  TESTS command_choice_test.cc)
-
 kvferry_library(route
   SOURCES
-    bridge_route.cc
-    cache_on_redis.cc
-    cache_wish.cc
     coalesce_route.cc
+    command_choice.cc
     context.cc
     failover_routes.cc
-    inspector.cc
-    key_effect.cc
-    mutator.cc
-    mutator_redis.cc
     native_route.cc
     near_copies.cc
     near_route.cc
-    near_stores.cc
     passing_routes.cc
-    redis_answers.cc
-    redis_ask.cc
-    redis_divider.cc
-    redis_on_cache.cc
-    redis_parts.cc
-    redis_reply.cc
-    redis_store_target.cc
-    redis_type.cc
     rename_route.cc
     replicating_routes.cc
-    route_command.cc
     route_factory.cc
-    route_reply.cc
-    route_request.cc
     route_spec.cc
     route_tree.cc
     routing_target.cc
     selecting_routes.cc
-    split_get.cc
-    prefix_stats.cc
-    store_command_stats.cc
-    store_dump.cc
-    store_events.cc
-    store_exchange.cc
-    store_hub.cc
-    store_meta.cc
-    store_reports.cc
-    store_target.cc
-    store_transfers.cc
     waiting_route.cc
+    bridge/bridge_route.cc
+    bridge/cache_on_redis.cc
+    bridge/cache_wish.cc
+    bridge/redis_on_cache.cc
   HEADERS
-    bridge_route.h
-    cache_on_redis.h
-    cache_wish.h
     coalesce_route.h
+    command_choice.h
     context.h
-    embedded_store.h
     failover_routes.h
-    reply_text.h
-    inspector.h
-    key_effect.h
-    meta_exptime.h
-    mutator.h
     native_route.h
     near_copies.h
     near_route.h
-    near_stores.h
-    null_answer.h
     passing_routes.h
-    redis_answers.h
-    redis_ask.h
-    redis_divider.h
-    redis_on_cache.h
-    redis_parts.h
-    redis_store_target.h
-    redis_type.h
     rename_route.h
     replicating_routes.h
     route_child.h
-    route_command.h
     route_event.h
     route_factory.h
-    route_reply.h
-    route_request.h
     route_spec.h
     route_tree.h
     routing_target.h
     selecting_routes.h
-    split_get.h
-    prefix_stats.h
-    store_command_stats.h
-    store_dump.h
-    store_events.h
-    store_exchange.h
-    store_hub.h
-    store_replies.h
-    store_target.h
-    store_transfers.h
     token_bucket.h
     waiting_route.h
     write_generations.h
-  DEPS command_choice base net memcache call pool store redis redis_commands watch
+    bridge/bridge_route.h
+    bridge/cache_on_redis.h
+    bridge/cache_wish.h
+    bridge/redis_on_cache.h
+  DEPS base net memcache resp redis_commands call store request fanout pool local
   TESTS
-    bridge_route_test.cc
     coalesce_route_test.cc
+    command_choice_test.cc
     context_test.cc
-    inspector_test.cc
-    key_effect_test.cc
-    mutator_test.cc
     near_route_test.cc
     passing_routes_test.cc
-    redis_store_target_test.cc
-    redis_answers_test.cc
-    redis_reply_test.cc
     redis_routes_test.cc
-    route_command_test.cc
     route_factory_test.cc
     route_failures_test.cc
-    route_reply_test.cc
-    route_request_test.cc
     route_tree_test.cc
     selecting_routes_test.cc
-    store_hub_test.cc
-    store_reports_test.cc
-    store_target_test.cc
-    store_transfers_test.cc
     token_bucket_test.cc
-    waiting_routes_test.cc)
-
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # g++ 12 takes a string that is moved there for a write behind another one.
-  set_source_files_properties(store_dump.cc PROPERTIES COMPILE_OPTIONS "-Wno-array-bounds;-Wno-stringop-overflow")
-endif()
+    waiting_routes_test.cc
+    bridge/bridge_route_test.cc)

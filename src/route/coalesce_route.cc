@@ -1,7 +1,7 @@
 #include "route/coalesce_route.h"
 
 #include "base/check.h"
-#include "route/key_effect.h"
+#include "request/key_effect.h"
 #include "store/key.h"
 
 namespace kvferry::route {

@@ -4,7 +4,7 @@
 
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
-#include "route/redis_ask.h"
+#include "request/redis_ask.h"
 
 namespace kvferry::route {
 

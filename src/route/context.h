@@ -24,10 +24,10 @@
 #include "call/target.h"
 #include "net/loop.h"
 #include "net/timer.h"
-#include "route/redis_ask.h"
+#include "request/redis_ask.h"
+#include "request/route_reply.h"
+#include "request/route_request.h"
 #include "route/route_child.h"
-#include "route/route_reply.h"
-#include "route/route_request.h"
 
 namespace kvferry::route {
 

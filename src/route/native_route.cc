@@ -1,7 +1,7 @@
 #include "route/native_route.h"
 
-#include "route/null_answer.h"
-#include "route/redis_answers.h"
+#include "request/null_answer.h"
+#include "request/redis_answers.h"
 
 namespace kvferry::route {
 

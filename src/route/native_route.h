@@ -20,10 +20,10 @@
 #include "call/call.h"
 #include "call/target.h"
 #include "net/loop.h"
+#include "request/route_reply.h"
+#include "request/route_request.h"
 #include "route/route_child.h"
 #include "route/route_event.h"
-#include "route/route_reply.h"
-#include "route/route_request.h"
 #include "route/routing_target.h"
 
 namespace kvferry::route {

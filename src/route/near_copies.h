@@ -21,8 +21,8 @@
 #include <utility>
 
 #include "base/clock.h"
-#include "route/near_stores.h"
-#include "route/store_target.h"
+#include "local/near_stores.h"
+#include "local/store_target.h"
 #include "store/item_ref.h"
 
 namespace kvferry::route {

@@ -5,7 +5,7 @@
 
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
-#include "route/key_effect.h"
+#include "request/key_effect.h"
 
 namespace kvferry::route {
 

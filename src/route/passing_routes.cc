@@ -1,6 +1,6 @@
 #include "route/passing_routes.h"
 
-#include "route/redis_answers.h"
+#include "request/redis_answers.h"
 
 namespace kvferry::route {
 

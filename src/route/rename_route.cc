@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "route/redis_answers.h"
-#include "route/route_command.h"
+#include "request/redis_answers.h"
+#include "request/route_command.h"
 
 namespace kvferry::route {
 

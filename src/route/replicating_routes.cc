@@ -1,6 +1,6 @@
 #include "route/replicating_routes.h"
 
-#include "route/key_effect.h"
+#include "request/key_effect.h"
 #include "store/key.h"
 
 namespace kvferry::route {

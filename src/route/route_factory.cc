@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "route/bridge_route.h"
+#include "route/bridge/bridge_route.h"
 #include "route/coalesce_route.h"
 #include "route/failover_routes.h"
 #include "route/near_route.h"

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <memory>
 
+#include "local/near_stores.h"
 #include "route/native_route.h"
-#include "route/near_stores.h"
 #include "route/route_spec.h"
 #include "route/token_bucket.h"
 

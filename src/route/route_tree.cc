@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "fanout/split_get.h"
 #include "protocol/memcache/token_walker.h"
-#include "route/split_get.h"
 
 namespace kvferry::route {
 

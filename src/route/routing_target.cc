@@ -1,7 +1,7 @@
 #include "route/routing_target.h"
 
 #include "protocol/redis_commands/key_places.h"
-#include "route/redis_answers.h"
+#include "request/redis_answers.h"
 
 namespace kvferry::route {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "call/target.h"
-#include "route/redis_ask.h"
+#include "request/redis_ask.h"
 
 namespace kvferry::route {
 

@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "protocol/redis_commands/command_table.h"
+#include "request/key_effect.h"
 #include "route/command_choice.h"
-#include "route/key_effect.h"
 
 namespace kvferry::route {
 

@@ -10,9 +10,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "request/redis_answers.h"
 #include "route/command_choice.h"
 #include "route/native_route.h"
-#include "route/redis_answers.h"
 
 namespace kvferry::route {
 

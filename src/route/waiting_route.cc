@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "call/answerer.h"
-#include "route/null_answer.h"
-#include "route/redis_answers.h"
+#include "request/null_answer.h"
+#include "request/redis_answers.h"
 
 namespace kvferry::route {
 

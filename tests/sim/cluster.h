@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "base/memory_budget.h"
-#include "cluster/coordinator.h"
+#include "ring/replication/coordinator.h"
 #include "tests/sim/gossip_ring.h"
 
 namespace kvferry::sim {

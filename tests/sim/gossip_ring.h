@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/gossip.h"
-#include "cluster/membership.h"
+#include "ring/membership/gossip.h"
+#include "ring/membership/membership.h"
 #include "tests/sim/network.h"
 #include "tests/sim/world.h"
 

@@ -11,7 +11,7 @@
 
 #include <gtest/gtest.h>
 
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/loader.h"
 #include "config/lua_reader.h"
 #include "config/redis_command_reader.h"

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "config/document.h"
-#include "config/key_table.h"
+#include "config/keys/key_table.h"
 #include "config/loader.h"
 #include "config/text_file.h"
 #include "tests/support/tests_folder.h"

@@ -3,8 +3,8 @@
 #include <memory>
 #include <string>
 
+#include "tests/unit/local/store_conversation.h"
 #include "tests/unit/route/native_rig.h"
-#include "tests/unit/route/store_conversation.h"
 
 namespace kvferry::route::near_route_test {
 namespace {

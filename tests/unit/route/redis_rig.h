@@ -16,7 +16,7 @@
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_parser.h"
 #include "protocol/resp/request_writer.h"
-#include "route/route_command.h"
+#include "request/route_command.h"
 #include "tests/unit/route/native_rig.h"
 
 namespace kvferry::route {

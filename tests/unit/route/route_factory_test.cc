@@ -1,6 +1,6 @@
 #include "route/route_factory.h"
 
-#include "route/store_target.h"
+#include "local/store_target.h"
 #include "route/waiting_route.h"
 #include "route/write_generations.h"
 #include "tests/unit/route/native_rig.h"

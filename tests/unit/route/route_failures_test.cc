@@ -2,12 +2,12 @@
 #include <chrono>
 #include <utility>
 
-#include "route/bridge_route.h"
+#include "fanout/redis_parts.h"
+#include "fanout/split_get.h"
+#include "route/bridge/bridge_route.h"
 #include "route/failover_routes.h"
 #include "route/passing_routes.h"
-#include "route/redis_parts.h"
 #include "route/replicating_routes.h"
-#include "route/split_get.h"
 #include "tests/unit/route/redis_rig.h"
 
 namespace kvferry::route::route_failures_test {

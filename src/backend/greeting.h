@@ -1,0 +1,63 @@
+// Greeting: what a fresh connection to a Redis server says before its first call, and what the
+// answers mean.
+//
+//   AUTH [user] password    when the pool has a password
+//   HELLO 3                 on lanes of version 3
+//   SELECT n                unless n is 0
+//   PING                    after the server was lost, or the connection long unused
+//
+// AUTH comes first so that servers without HELLO (before 6.0) are authenticated nevertheless; such
+// a lane stays in version 2, which clients of version 3 can read.
+//
+// Errors:    refusals are constants: the line of the server may name what clients must not see.
+// Threads:   values and pure functions.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "backend/options.h"
+#include "protocol/resp/reply_writer.h"
+
+namespace kvferry::pool {
+
+struct Greeting {
+  enum class Step : std::uint8_t { Auth, Hello, Select, Ping };
+  static constexpr std::size_t kStepsMax = 4;
+
+  std::string bytes;  // Empty: nothing is said. Holds the password.
+  std::array<Step, kStepsMax> steps{};
+  std::uint8_t step_count = 0;  // As many replies are expected.
+
+  bool empty() const noexcept { return step_count == 0; }
+  friend bool operator==(const Greeting&, const Greeting&) = default;
+};
+
+/// `database` is the backend's.
+Greeting redis_greeting(const RedisOptions& options, resp::Version version, std::uint32_t database);
+
+/// Why a server's reply to the greeting ends the connection.
+enum class GreetingRefusal : std::uint8_t {
+  None,
+  Connection,   // The server accepts no more clients, or none from this address.
+  NotReady,     // The server has no data to serve yet.
+  Credentials,  // The user name or password is wrong or missing.
+  Permission,   // The user may not run a command of the greeting.
+  Database,
+  Version,
+};
+
+/// Classifies the reply to `step`, which begins with `line`.
+GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept;
+
+/// Returns the words for `refusal` in errors and logs.
+std::string_view refusal_text(GreetingRefusal refusal) noexcept;
+
+/// Whether the server will keep refusing until its users or our credentials change.
+constexpr bool is_lockout(GreetingRefusal refusal) noexcept {
+  return refusal == GreetingRefusal::Credentials || refusal == GreetingRefusal::Permission;
+}
+
+}  // namespace kvferry::pool

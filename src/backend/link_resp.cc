@@ -1,0 +1,72 @@
+// Link: replies of Redis servers, which are framed rather than read.
+#include <utility>
+
+#include "backend/link.h"
+#include "base/check.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+
+std::size_t Link::deliver_resp(std::string_view bytes) {
+  RespReader& reader = *resp_;
+  std::size_t taken = 0;
+  while (taken < bytes.size()) {
+    if ((obstacles_ & (kCut | kPaused)) != 0) [[unlikely]] {
+      return (obstacles_ & kCut) != 0 ? bytes.size() : taken;
+    }
+    const std::string_view rest = bytes.substr(taken);
+    Call* const call = calls_.front();
+    const bool is_other = (obstacles_ & (kGreet | kLate)) != 0;
+    const bool is_for_nobody = call == nullptr && !is_other;
+    if (is_for_nobody && reader.is_between() && rest.front() != '>') [[unlikely]] {
+      // At its first byte already: the rest of it must not answer a call that comes meanwhile.
+      fail_as_stray(rest);
+      return bytes.size();
+    }
+    const RespReader::Outcome parsed = reader.next(rest);
+    if (parsed.is_need_more()) {
+      break;
+    }
+    if (parsed.is_failed()) {
+      fail(Failure{.kind = FailureKind::BadReply,
+                   .error = 0,
+                   .may_have_run = !is_other,
+                   .evidence = rest},
+           !is_other);
+      return bytes.size();
+    }
+    const RespChunk& chunk = parsed.value();
+    taken += chunk.size_bytes;
+    if (chunk.is_push) [[unlikely]] {
+      continue;
+    }
+    memcache::ReplyChunk handed{.size_bytes = chunk.size_bytes,
+                                .code = chunk.code,
+                                .is_first = chunk.is_first,
+                                .is_last = chunk.is_last};
+    if (is_other) [[unlikely]] {
+      take_other(handed, rest.substr(0, chunk.size_bytes));
+      continue;
+    }
+    KVF_CHECK(call != nullptr);  // Without one only pushes begin.
+    if (chunk.is_first) {
+      is_in_reply_ = true;
+      is_passed_on_ = false;
+    }
+    const bool is_end_of_one = chunk.is_last && call->reply_count != 1;
+    if (is_end_of_one) [[unlikely]] {
+      // More replies to the same call follow; its sink sees by the count which one has ended.
+      handed.is_last = false;
+      --call->reply_count;
+      call->repeats = kNeverAgain;  // All of its requests would run again, for fewer replies.
+    }
+    hand_over(*call, handed, rest.substr(0, chunk.size_bytes));
+    if (is_end_of_one) [[unlikely]] {
+      is_in_reply_ = false;
+    }
+  }
+  return taken;
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,43 @@
+// SentRequests: what the requests that a connection has taken would do if they were sent again on
+// another one.
+//
+// Threads: one worker. Made when a connection is lost or blocked, never for an ordinary request.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "backend/options.h"
+#include "base/byte_chain.h"
+#include "base/effect.h"
+#include "call/call.h"
+
+namespace kvferry::pool {
+
+/// Takes all bytes of `chain` out of it.
+std::string take_all(base::ByteChain& chain);
+
+class SentRequests {
+ public:
+  /// `bytes` begin with the request of `front`, which begins at `begin` of all that was written.
+  SentRequests(Protocol protocol, const call::Call* front, std::uint64_t begin,
+               std::string_view bytes);
+
+  /// How many of the calls were sent whole.
+  std::size_t size() const { return effects_.size(); }
+  /// Returns the effect of sending request `number`, of the session `lane`, again. A read that its
+  /// session has followed with a write counts as a write, because it would see that write.
+  base::Effect effect(std::size_t number, std::uint64_t lane) const;
+  /// Whether the session `lane` has sent anything that changes data, or may.
+  bool has_write(std::uint64_t lane) const { return last_writes_.contains(lane); }
+
+ private:
+  std::vector<base::Effect> effects_;
+  std::unordered_map<std::uint64_t, std::size_t> last_writes_;  // By session; counted from 1.
+};
+
+}  // namespace kvferry::pool

@@ -1,0 +1,67 @@
+#include "backend/server_watch.h"
+
+#include <algorithm>
+
+namespace kvferry::pool {
+
+using base::Millis;
+using base::SteadyTime;
+
+ServerWatch::Change ServerWatch::on_failures(SteadyTime now) noexcept {
+  return state_ == State::In ? fall(now) : Change::None;
+}
+
+ServerWatch::Change ServerWatch::fall(SteadyTime now) noexcept {
+  const bool is_soon = out_time_.count() != 0 && now - since_ < out_time_;
+  const Millis most = std::max(rules_.out, kOutMax);
+  out_time_ = is_soon ? std::min(out_time_ * 2, most) : rules_.out;
+  state_ = State::Out;
+  since_ = checked_at_ = now;
+  out_until_ = now + out_time_;
+  in_a_row_ = 0;
+  return Change::Fallen;
+}
+
+ServerWatch::Change ServerWatch::on_checked(bool is_well, SteadyTime now) noexcept {
+  checked_at_ = now;
+  if (state_ == State::In) {
+    in_a_row_ = is_well ? 0 : in_a_row_ + 1;
+    return in_a_row_ >= rules_.fall ? fall(now) : Change::None;
+  }
+  if (!is_well) {
+    in_a_row_ = 0;
+    state_ = State::Out;  // It has to be well anew before it is held.
+    return Change::None;
+  }
+  ++in_a_row_;
+  // Without regular checks each one stands for a whole time out.
+  const std::uint32_t rise = rules_.interval.count() == 0 ? 1 : rules_.rise;
+  if (state_ == State::Out && in_a_row_ >= rise && now >= out_until_) {
+    state_ = State::Held;
+    since_ = now;
+  }
+  return state_ == State::Held && now - since_ >= rules_.hold ? Change::Ready : Change::None;
+}
+
+void ServerWatch::on_returned(SteadyTime now) noexcept {
+  state_ = State::In;
+  since_ = now;
+  in_a_row_ = 0;
+}
+
+std::optional<SteadyTime> ServerWatch::next_check(SteadyTime now) const noexcept {
+  if (rules_.interval.count() != 0) {
+    return std::max(now, checked_at_ + rules_.interval);
+  }
+  switch (state_) {
+    case State::In:
+      return std::nullopt;
+    case State::Out:
+      return std::max(now, checked_at_ + out_time_);
+    case State::Held:
+      return std::max(now, since_ + rules_.hold);
+  }
+  return std::nullopt;
+}
+
+}  // namespace kvferry::pool

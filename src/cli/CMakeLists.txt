@@ -1,0 +1,53 @@
+kvferry_library(cli
+  SOURCES
+    change_user.cc
+    cli_check.cc
+    cli_config.cc
+    cli_explain.cc
+    command_line.cc
+    key_explainer.cc
+    memcached_command_line.cc
+    memcached_help.cc
+    memcached_listen.cc
+    memcached_mode.cc
+    memcached_option_table.cc
+    memcached_tls.cc
+    pid_file.cc
+    resource_limits.cc
+    ring_command.cc
+    serve.cc
+    signals.cc
+  HEADERS
+    change_user.h
+    cli_check.h
+    cli_config.h
+    cli_explain.h
+    command_line.h
+    exit_status.h
+    key_explainer.h
+    memcached_command_line.h
+    memcached_help.h
+    memcached_listen.h
+    memcached_mode.h
+    memcached_option_table.h
+    memcached_options.h
+    memcached_tls.h
+    pid_file.h
+    resource_limits.h
+    ring_command.h
+    serve.h
+    signals.h
+  DEPS base net placement ring_topology ring_membership config stats runtime
+  TESTS
+    command_line_test.cc
+    memcached_command_line_test.cc
+    memcached_mode_test.cc
+    memcached_tls_test.cc
+    pid_file_test.cc
+    resource_limits_test.cc
+    ring_command_test.cc)
+
+add_executable(kvferry main.cc)
+target_link_libraries(kvferry PRIVATE kvf_cli)
+kvferry_precompiled(kvferry kvf_common_headers)
+set_target_properties(kvferry PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")

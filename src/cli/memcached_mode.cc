@@ -1,0 +1,200 @@
+#include "cli/memcached_mode.h"
+
+#include <charconv>
+#include <cstdio>
+#include <cstdlib>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <string_view>
+#include <sys/socket.h>
+#include <unistd.h>
+#include <utility>
+#include <variant>
+
+#include "cli/change_user.h"
+#include "cli/memcached_command_line.h"
+#include "cli/serve.h"
+#include "net/socket.h"
+#include "net/tls_context.h"
+#include "runtime/config_source.h"
+
+namespace kvferry::app {
+namespace {
+
+bool has_ipv6() {
+  const net::Fd probe(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  sockaddr_in6 address{};
+  address.sin6_family = AF_INET6;
+  address.sin6_addr = in6addr_any;
+  return probe.get() >= 0 &&
+         bind(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+}
+
+/// The addresses of `host` as text.
+std::vector<std::string> addresses_of(const std::string& host) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_ADDRCONFIG;
+  addrinfo* list = nullptr;
+  std::vector<std::string> found;
+  if (getaddrinfo(host.c_str(), nullptr, &hints, &list) != 0) {
+    return found;
+  }
+  for (const addrinfo* each = list; each != nullptr; each = each->ai_next) {
+    char text[NI_MAXHOST];
+    if (getnameinfo(each->ai_addr, each->ai_addrlen, text, sizeof(text), nullptr, 0,
+                    NI_NUMERICHOST) == 0) {
+      found.emplace_back(text);
+    }
+  }
+  freeaddrinfo(list);
+  return found;
+}
+
+std::vector<std::string> hosts_of(const config::Endpoint& endpoint) {
+  if (endpoint.is_unix() || net::Address::from_ip(endpoint.host, endpoint.port)) {
+    return {endpoint.host};
+  }
+  if (!endpoint.host.empty()) {
+    return addresses_of(endpoint.host);
+  }
+  std::vector<std::string> hosts{"0.0.0.0"};
+  // With any free port each family would get another one, so only one is listened on.
+  if (endpoint.port != 0 && has_ipv6()) {
+    hosts.emplace_back("::");
+  }
+  return hosts;
+}
+
+base::LogLevel log_level_of(std::uint32_t verbosity) {
+  return verbosity == 0   ? base::LogLevel::Notice
+         : verbosity == 1 ? base::LogLevel::Info
+                          : base::LogLevel::Debug;
+}
+
+std::string_view environment(const char* name) {
+  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no thread yet
+  return value == nullptr ? std::string_view{} : std::string_view(value);
+}
+
+void take_test_hooks(ServerOptions& server) {
+  server.has_test_hooks = environment("KVFERRY_TEST_HOOKS") == "1";
+  if (server.has_test_hooks) {
+    const std::string_view count = environment("KVFERRY_TEST_FAIL_ALLOCATION");
+    const char* const begin = count.data();
+    std::from_chars(begin, begin + count.size(), server.failing_allocation);
+  }
+}
+
+config::StoreOptions store_options_of(const MemcachedOptions& options) {
+  return {.memory_bytes = options.memory_bytes,
+          .item_bytes_max = options.item_bytes_max,
+          .snapshot = options.snapshot_file,
+          // memcached starts empty if it cannot use the file that it finds.
+          .on_bad_snapshot = config::OnBadSnapshot::StartEmpty,
+          .is_evicting = options.is_evicting,
+          .has_cas = options.has_cas,
+          .allows_flush = options.allows_flush,
+          .allows_dump = options.allows_dump,
+          .counts_prefixes = options.counts_prefixes,
+          .prefix_delimiter = options.prefix_delimiter};
+}
+
+config::MemcachedCompat compat_options_of(const MemcachedOptions& options) {
+  return {.protocol = options.protocol,
+          .requests_per_event = options.requests_per_turn,
+          .allows_watch = options.allows_watch,
+          .auth_file = options.auth_file,
+          .has_tls = options.has_tls,
+          .tls = options.tls,
+          .verbosity = options.verbosity,
+          .tls_buffer_kilobytes = options.tls_buffer_kilobytes,
+          .wants_kernel_tls = options.wants_kernel_tls};
+}
+
+}  // namespace
+
+base::Result<std::vector<config::ListenerOptions>> resolve_listeners(
+    const std::vector<config::ListenerOptions>& listeners) {
+  std::vector<config::ListenerOptions> resolved;
+  for (const config::ListenerOptions& listener : listeners) {
+    const std::vector<std::string> hosts = hosts_of(listener.endpoint);
+    if (hosts.empty()) {
+      return base::Error(base::ErrorCode::NotFound,
+                         "cannot listen on '" + listener.endpoint.host + "': unknown host");
+    }
+    for (const std::string& host : hosts) {
+      resolved.push_back(listener);
+      resolved.back().endpoint.host = host;
+    }
+  }
+  return resolved;
+}
+
+config::Model memcached_model(const MemcachedOptions& options) {
+  config::Model model = make_store_model(options.listeners);
+  config::PoolConfig& pool = model.pools.front();
+  pool.client_idle_timeout = base::Seconds(options.idle_timeout_seconds);
+  for (config::ListenerOptions& listener : pool.listeners) {
+    listener.protocol = config::ListenerProtocol::Memcache;
+  }
+  config::ProcessOptions& process = model.process;
+  process.workers = options.workers;
+  process.io = options.io;
+  process.log.level = log_level_of(options.verbosity);
+  process.store = store_options_of(options);
+  process.clients_max = options.clients_max;
+  process.allows_shutdown = options.allows_shutdown;
+  process.memcached = compat_options_of(options);
+  if (!options.lua_files.empty()) {
+    process.lua = config::LuaOptions{.files = options.lua_files,
+                                     .argument = options.proxy_arg,
+                                     .profiles_memory = options.traces_lua_memory};
+  }
+  return model;
+}
+
+int run_memcached(const std::vector<std::string>& arguments) {
+  MemcachedCommandLine line = parse_memcached_command_line(arguments);
+  if (line.action == MemcachedCommandLine::Action::Print) {
+    static_cast<void>(std::fputs(line.text.c_str(), stdout));
+    return 0;
+  }
+  if (line.action == MemcachedCommandLine::Action::Refuse) {
+    static_cast<void>(std::fputs(line.text.c_str(), stderr));
+    return 1;
+  }
+  MemcachedOptions& options = line.options;
+  auto listeners = resolve_listeners(options.listeners);
+  if (!listeners) {
+    return fail_start(listeners.error().text());
+  }
+  options.listeners = std::move(listeners).value();
+  net::TlsContextPtr tls;
+  if (options.has_tls) {
+    auto opened = net::TlsContext::open(options.tls, "-Z", nullptr);
+    if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
+      return fail_start("-Z: " + problem->text);
+    }
+    tls = std::get<net::TlsContextPtr>(std::move(opened));
+    if (const std::string warning = tls->validity_warning(); !warning.empty()) {
+      static_cast<void>(std::fprintf(stderr, "kvferry: warning: %s\n", warning.c_str()));
+    }
+  }
+  if (auto changed = change_user(options.user); !changed) {
+    return fail_start(changed.error().text());
+  }
+  if (options.is_daemon && daemon(1, 0) != 0) {
+    return fail_start("cannot run in the background");
+  }
+  ServeOptions process{.pid_file = options.pid_file};
+  process.server.config.model = memcached_model(options);
+  process.server.preloaded_tls = std::move(tls);
+  take_test_hooks(process.server);
+  for (const std::string& option : options.ignored) {
+    process.ignored_flags += (process.ignored_flags.empty() ? "" : ", ") + option;
+  }
+  return serve(std::move(process));
+}
+
+}  // namespace kvferry::app

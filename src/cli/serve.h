@@ -1,0 +1,24 @@
+// Runs a Server as the whole process, with signals, resource limits, a pid file and standard error.
+//
+// Threads: the main thread.
+#pragma once
+
+#include <string>
+
+#include "runtime/server.h"
+
+namespace kvferry::app {
+
+struct ServeOptions {
+  ServerOptions server{};  // serve() sets clients_max, diagnostics and is_interrupted.
+  std::string pid_file{};
+  std::string ignored_flags{};  // Flags of other programs that have no effect, for a warning.
+};
+
+/// Serves until a signal or the `shutdown` command ends the server. Returns the exit status.
+int serve(ServeOptions options);
+
+/// Prints why the server cannot start to standard error, and returns the exit status for that.
+int fail_start(const std::string& reason);
+
+}  // namespace kvferry::app

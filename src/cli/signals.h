@@ -1,0 +1,43 @@
+// Signals: turns the signals of the process into requests to its server.
+//
+//   SIGTERM, SIGINT   Drain. A second one closes the remaining connections at once.
+//   SIGHUP            Reopen the log, then reload unless `reload_on_hup` is false.
+//   SIGUSR1           Reopen the log. Under `kvferry memcached -e FILE` drain instead, because
+//                     memcached shuts down for a warm restart at this signal.
+//
+// Threads: the server's control thread.
+#pragma once
+
+#include <memory>
+
+#include "base/result.h"
+#include "net/loop.h"
+#include "net/socket.h"
+#include "runtime/server.h"
+
+namespace kvferry::app {
+
+class Signals {
+ public:
+  /// Blocks the signals and receives them on the control loop. Call this before Server::start(), so
+  /// that the workers inherit the signal mask. `server` must outlive the result.
+  static base::Result<std::unique_ptr<Signals>> watch(Server& server);
+
+  /// Returns true if a SIGTERM or SIGINT has arrived that the control loop has not yet received.
+  static bool is_termination_pending();
+
+  Signals(const Signals&) = delete;
+  Signals& operator=(const Signals&) = delete;
+
+ private:
+  Signals(Server& server, int fd) : server_(server), fd_(fd) {}
+
+  void on_readable(unsigned events);
+  void on_signal(int signal);
+
+  Server& server_;
+  net::Fd fd_;
+  std::unique_ptr<net::FdWatch> watch_;
+};
+
+}  // namespace kvferry::app

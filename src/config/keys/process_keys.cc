@@ -1,0 +1,290 @@
+// The tables of `kvferry:` and of the mappings inside it.
+#include <cstdint>
+#include <vector>
+
+#include "config/access_reader.h"
+#include "config/choices.h"
+#include "config/field.h"
+#include "config/keys/key_table.h"
+#include "config/lua_reader.h"
+#include "config/reader.h"
+#include "config/route_writer.h"
+#include "config/scalar.h"
+
+namespace kvferry::config {
+namespace {
+
+using Process = ProcessOptions;
+
+constexpr std::int64_t kKilobyte = 1 << 10;
+constexpr std::int64_t kWorkersMax = 256;
+
+void set_workers(Process& process, const Value& value, Reader& reader) {
+  if (value.text == "auto") {
+    process.workers = 0;
+    return;
+  }
+  const WholeNumber number = parse_whole(value.text);
+  if (number.state != WholeNumber::State::Good || number.value < 1 || number.value > kWorkersMax) {
+    reader.fail_value(value, "E-range",
+                      "'workers' must be auto or from 1 to 256, found '" + value.text + "'");
+    return;
+  }
+  process.workers = static_cast<std::uint32_t>(number.value);
+}
+
+/// How messages call a mapping and its keys.
+struct GroupName {
+  std::string_view noun;
+  std::string_view path;
+};
+
+template <typename Target>
+void read_group(const Value& value, Reader& reader, std::span<const Key<Target>> keys,
+                const GroupName& name, Target& target, std::span<const ReservedKey> reserved = {}) {
+  reader.read_mapping(
+      *value.node, keys,
+      {.noun = name.noun, .path = name.path, .reserved = reserved, .is_process = true}, target);
+}
+
+void set_admin(Process& process, const Value& value, Reader& reader) {
+  if (!process.admin) {
+    process.admin.emplace();
+  }
+  read_group(value, reader, admin_keys(), {"'admin'", "admin."}, *process.admin);
+}
+
+YamlValue write_admin(const Process& process, const Writer& writer) {
+  return process.admin ? writer.block_mapping(admin_keys(), *process.admin) : YamlValue();
+}
+
+YamlValue write_users(const Process& process, const Writer& writer) {
+  std::vector<YamlValue> items;
+  items.reserve(process.users.size());
+  for (const UserLine& line : process.users) {
+    items.push_back(yaml_scalar(writer.user_text(line)));
+  }
+  return yaml_block_list(items);
+}
+
+constexpr Key<Process> kProcessKeys[] = {
+    {{.name = "workers",
+      .type = ValueType::Text,
+      .default_text = "auto",
+      .doc = "`auto` (one per processor) or 1 to 256 threads that serve clients."},
+     {set_workers,
+      [](const Process& process, const Writer& writer) {
+        return process.workers == 0 ? yaml_plain("auto") : writer.value(process.workers);
+      }}},
+    {{.name = "io",
+      .type = ValueType::Enum,
+      .default_text = "auto",
+      .doc = "How workers wait for the kernel; auto takes io_uring where it works, else epoll.",
+      .choices = kIoWords},
+     kField<Process, &Process::io>},
+    {{.name = "memory_limit",
+      .type = ValueType::Bytes,
+      .least = 16 * kMegabyte,
+      .most = 1024 * kGigabyte,
+      .default_text = "1gb",
+      .doc = "Memory for requests and replies in flight. Near it, new requests are refused early. "
+             "The embedded store counts apart."},
+     kField<Process, &Process::memory_limit_bytes>},
+    {{.name = "item_size_max",
+      .type = ValueType::Bytes,
+      .least = kKilobyte,
+      .most = kGigabyte,
+      .default_text = "1gb",
+      .doc = "Largest value that passes through a pool. Servers have limits of their own."},
+     kField<Process, &Process::item_bytes_max>},
+    {{.name = "log", .type = ValueType::Mapping, .doc = "See the table \"Log\"."},
+     {[](Process& process, const Value& value, Reader& reader) {
+        read_group(value, reader, log_keys(), {"'log'", "log."}, process.log);
+      },
+      [](const Process& process, const Writer& writer) {
+        return writer.block_mapping(log_keys(), process.log);
+      }}},
+    {{.name = "admin",
+      .type = ValueType::Mapping,
+      .doc =
+          "The HTTP endpoint with metrics and reports; see the table \"Admin\". Off without this "
+          "key."},
+     {set_admin, write_admin}},
+    {{.name = "store",
+      .type = ValueType::Mapping,
+      .doc = "The embedded store; see the table \"Store\"."},
+     {[](Process& process, const Value& value, Reader& reader) {
+        read_group(value, reader, store_keys(), {"'store'", "store."}, process.store,
+                   reserved_store_keys());
+      },
+      [](const Process& process, const Writer& writer) {
+        return writer.block_mapping(store_keys(), process.store);
+      }}},
+    {{.name = "slowlog_us",
+      .type = ValueType::Int,
+      .least = -1,
+      .most = kHourMillis * 1000,
+      .default_text = "10000",
+      .doc =
+          "Requests of Redis clients that take so many microseconds are shown by SLOWLOG GET; 0: "
+          "all of them, -1: none."},
+     kField<Process, &Process::slowlog_us>},
+    {{.name = "monitor_rate",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = 1000000,
+      .default_text = "1",
+      .doc = "MONITOR of Redis clients shows one request in so many."},
+     kField<Process, &Process::monitor_rate>},
+    {{.name = "drain_timeout",
+      .type = ValueType::Duration,
+      .most = kHourMillis,
+      .default_text = "30s",
+      .doc = "How long requests in flight may take to end when the program stops or a pool goes."},
+     kField<Process, &Process::drain_timeout>},
+    {{.name = "watch",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Reload when a configuration file changes."},
+     kField<Process, &Process::watch>},
+    {{.name = "reload_on_hup",
+      .type = ValueType::Bool,
+      .default_text = "true",
+      .doc = "SIGHUP opens the log file anew and reloads the configuration; with false it does the "
+             "former only, as twemproxy does."},
+     kField<Process, &Process::reload_on_hup>},
+    {{.name = "routes",
+      .type = ValueType::List,
+      .hint = "each entry begins with - and has the keys listen, map and default",
+      .doc = "Listeners whose requests native routes decide on; see the table \"Routes\"."},
+     // The loader reads this key and `lua`, since it knows which addresses are taken.
+     {[](Process&, const Value&, Reader&) {},
+      [](const Process& process, const Writer& writer) {
+        return write_routes(process.routes, writer);
+      }}},
+    {{.name = "lua",
+      .type = ValueType::Mapping,
+      .doc = "Listeners whose requests Lua scripts decide on; see the table \"Lua\"."},
+     {[](Process&, const Value&, Reader&) {},
+      [](const Process& process, const Writer& writer) {
+        return process.lua ? writer.block_mapping(lua_keys(), *process.lua) : YamlValue();
+      }}},
+    {{.name = "users",
+      .type = ValueType::List,
+      .hint = "each entry is a text such as \"user app on >secret ~app:* +@all\"",
+      .doc = "Who Redis clients may be, and what they may do then: a list of texts with the rules "
+             "of `ACL SETUSER`, and kvferry's own (`role`, `pool`, `rps`, `max_clients`); see "
+             "[redis.md](redis.md#users). A password may stand elsewhere: `>file:/path`, "
+             "`>env:NAME`."},
+     {[](Process& process, const Value& value, Reader& reader) {
+        reader.remember_users(*value.key_node);
+        read_users(value, reader, process.users);
+      },
+      write_users}},
+    {{.name = "acl_file",
+      .type = ValueType::Text,
+      .doc = "A file of users in the place of `users`, as redis-server has them. `ACL LOAD` reads "
+             "it again, as each reload does, and `ACL SAVE` writes it."},
+     {[](Process& process, const Value& value, Reader& reader) {
+        reader.remember_users(*value.key_node);
+        process.acl_file = value.text;
+      },
+      write_field<Process, &Process::acl_file>}},
+};
+
+constexpr Key<base::LogOptions> kLogKeys[] = {
+    {{.name = "file",
+      .type = ValueType::Text,
+      .doc = "Path of the log file. Without it the log goes to standard error."},
+     kField<base::LogOptions, &base::LogOptions::file>},
+    {{.name = "level",
+      .type = ValueType::Enum,
+      .default_text = "info",
+      .doc = "The least important lines that are written.",
+      .choices = kLogLevelWords},
+     kField<base::LogOptions, &base::LogOptions::level>},
+    {{.name = "format",
+      .type = ValueType::Enum,
+      .default_text = "default",
+      .doc = "default: text for people. json: one object a line.",
+      .choices = kLogFormatWords},
+     kField<base::LogOptions, &base::LogOptions::format>},
+};
+
+constexpr Key<AdminOptions> kAdminKeys[] = {
+    {{.name = "listen",
+      .type = ValueType::Endpoint,
+      .doc = "Address of the endpoint, such as `127.0.0.1:9115`. Required inside `admin`."},
+     kField<AdminOptions, &AdminOptions::endpoint>},
+    {{.name = "token",
+      .type = ValueType::Secret,
+      .least = 1,
+      .most = 512,
+      .doc = "Secret that requests which change something must carry."},
+     kField<AdminOptions, &AdminOptions::token>},
+};
+
+constexpr Key<StoreOptions> kStoreKeys[] = {
+    {{.name = "memory",
+      .type = ValueType::Bytes,
+      .least = kMegabyte,
+      .most = 1024 * kGigabyte,
+      .default_text = "64mb",
+      .doc = "Memory for items. When it is full, old ones go."},
+     kField<StoreOptions, &StoreOptions::memory_bytes>},
+    {{.name = "item_size_max",
+      .type = ValueType::Bytes,
+      .least = kKilobyte,
+      .most = kGigabyte,
+      .default_text = "1mb",
+      .doc = "Largest value that the store takes."},
+     kField<StoreOptions, &StoreOptions::item_bytes_max>},
+    {{.name = "snapshot",
+      .type = ValueType::Text,
+      .doc =
+          "A file that items are written to at a clean end, and read from at the next start; see "
+          "[operations](operations.md#warm-start)."},
+     kField<StoreOptions, &StoreOptions::snapshot>},
+    {{.name = "on_bad_snapshot",
+      .type = ValueType::Enum,
+      .default_text = "refuse",
+      .doc =
+          "Whether kvferry starts without items when the snapshot cannot be read, or not at all.",
+      .choices = kOnBadSnapshotWords},
+     kField<StoreOptions, &StoreOptions::on_bad_snapshot>},
+    {{.name = "snapshot_timeout",
+      .type = ValueType::Duration,
+      .least = 1,
+      .most = 24 * kHourMillis,
+      .default_text = "1m",
+      .doc =
+          "How long the start may wait for items, which are fewer then; and how long the end may, "
+          "which leaves no snapshot then."},
+     kField<StoreOptions, &StoreOptions::snapshot_timeout>},
+};
+
+constexpr ReservedKey kReservedStoreKeys[] = {{"flash"}};
+
+}  // namespace
+
+std::span<const Key<ProcessOptions>> process_keys() {
+  return kProcessKeys;
+}
+
+std::span<const Key<base::LogOptions>> log_keys() {
+  return kLogKeys;
+}
+
+std::span<const Key<AdminOptions>> admin_keys() {
+  return kAdminKeys;
+}
+
+std::span<const Key<StoreOptions>> store_keys() {
+  return kStoreKeys;
+}
+
+std::span<const ReservedKey> reserved_store_keys() {
+  return kReservedStoreKeys;
+}
+
+}  // namespace kvferry::config

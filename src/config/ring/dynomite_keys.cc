@@ -1,0 +1,600 @@
+// The table of the keys of a node of a ring.
+#include <array>
+#include <cstdint>
+#include <string_view>
+
+#include "config/field.h"
+#include "config/keys/key_table.h"
+#include "config/pool_reader.h"
+#include "config/reader.h"
+#include "config/ring/dynomite_reader.h"
+#include "config/ring/dynomite_writer.h"
+#include "config/ring/seed_reader.h"
+
+namespace kvferry::config {
+namespace {
+
+using cluster::NodeConfig;
+
+constexpr std::int64_t kBytesMax = std::int64_t{1} << 40;
+constexpr std::int64_t kPathBytesMax = 4096;
+
+// In the order of cluster::KeyHash.
+constexpr std::array<std::string_view, 14> kNodeHashWords = {
+    "one_at_a_time", "md5",      "crc16", "crc32",  "crc32a",  "fnv1_64", "fnv1a_64",
+    "fnv1_32",       "fnv1a_32", "hsieh", "murmur", "jenkins", "murmur3", "murmur3_x64_64"};
+// The first two in the order of cluster::Distribution; what follows are other names for them.
+constexpr std::array<std::string_view, 6> kNodeDistributionWords = {
+    "vnode", "random_slicing", "random-slicing", "ketama", "modula", "random"};
+constexpr std::size_t kFirstLegacyWord = 3;
+constexpr std::array<std::string_view, 6> kDataStoreWords = {"0", "redis",    "valkey",
+                                                             "1", "memcache", "memcached"};
+constexpr std::size_t kFirstMemcacheWord = 3;
+constexpr std::array<std::string_view, 3> kLaterDataStoreWords = {"2", "noxu", "dyniak"};
+// In the order of cluster::SeedProvider.
+constexpr std::array<std::string_view, 5> kSeedProviderWords = {
+    "simple_provider", "florida_provider", "dns_provider", "file_provider", "etcd_provider"};
+// In the order of cluster::SecureOption.
+constexpr std::array<std::string_view, 4> kSecureWords = {"none", "rack", "datacenter", "all"};
+constexpr std::array<std::string_view, 5> kNodeLogWords = {"default", "rfc5424", "rfc3164", "json",
+                                                           "ndjson"};
+constexpr std::size_t kFirstJsonWord = 3;
+constexpr std::array<std::string_view, 1> kTransportWords = {"tcp"};
+constexpr std::array<std::string_view, 1> kLaterTransportWords = {"quic"};
+constexpr std::array<std::string_view, 1> kMembershipWords = {"gossip"};
+constexpr std::array<std::string_view, 1> kLaterMembershipWords = {"swim"};
+constexpr std::array<std::string_view, 2> kReadFailoverWords = {"local_dc", "off"};
+constexpr std::array<std::string_view, 2> kGossipCompatWords = {"none", "c"};
+constexpr std::array<std::string_view, 2> kPeerAuthWords = {"none", "strict"};
+constexpr std::array<std::string_view, 1> kNodeDialectWords = {"dynomite"};
+
+NodeConfig& config(NodeDraft& draft) {
+  return draft.file.node;
+}
+
+void set_address(const Value& value, Reader& reader, cluster::NodeAddress& address) {
+  const Endpoint& endpoint = value.endpoint;
+  if (!endpoint.is_unix() && endpoint.port == 0) {
+    reader.fail(*value.node, "E-addr", value.info->name, "port must be from 1 to 65535, found 0");
+    return;
+  }
+  address = {.host = endpoint.host, .port = endpoint.port, .path = endpoint.path};
+}
+
+cluster::Distribution distribution_of(const Value& value, Reader& reader) {
+  if (value.choice >= kFirstLegacyWord) {
+    reader.note(Severity::Notice, *value.node, "N03", value.info->name,
+                "'" + value.text + "' is an old name here, and means vnode");
+    return cluster::Distribution::Vnode;
+  }
+  return value.choice == 0 ? cluster::Distribution::Vnode : cluster::Distribution::RandomSlicing;
+}
+
+void ignore_key(NodeDraft& /*draft*/, const Value& value, Reader& reader) {
+  reader.note(Severity::Notice, *value.key_node, "N04", value.info->name,
+              "'" + std::string(value.info->name) + "' has no effect");
+}
+
+constexpr Binding<NodeDraft> kIgnored{ignore_key, kNotWritten};
+
+template <auto... Path>
+constexpr Binding<NodeDraft> kNodeField = kField<NodeDraft, &RingNodeFile::node, Path...>;
+
+constexpr Key<NodeDraft> kNodeKeys[] = {
+    {{.name = "dialect",
+      .type = ValueType::Enum,
+      .doc = "Says that this is a node of a ring.",
+      .choices = kNodeDialectWords},
+     {[](NodeDraft&, const Value&, Reader&) {},
+      [](const RingNodeFile&, const Writer&) { return yaml_plain(kNodeDialectWords.front()); }}},
+    {{.name = "listen", .type = ValueType::Endpoint, .doc = "Where clients connect. Required."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        set_address(value, reader, config(draft).listen);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.listen);
+      }}},
+    {{.name = "dyn_listen",
+      .type = ValueType::Endpoint,
+      .doc = "Where the other nodes connect. Required as soon as there are any."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        set_address(value, reader, config(draft).peer_listen);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.peer_listen);
+      }}},
+    {{.name = "advertise",
+      .type = ValueType::Text,
+      .doc = "Where the other nodes reach `dyn_listen`: `host` or `host:port`."},
+     // complete_advertised() reads this key.
+     {[](NodeDraft&, const Value&, Reader&) {},
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.advertised);
+      }}},
+    {{.name = "gossip_compat",
+      .type = ValueType::Enum,
+      .default_text = "none",
+      .doc = "`c` refuses what nodes of Dynomite's C implementation do not accept.",
+      .choices = kGossipCompatWords},
+     kNodeField<&NodeConfig::has_c_nodes>},
+    {{.name = "peer_auth",
+      .type = ValueType::Enum,
+      .default_text = "none",
+      .doc = "`strict` serves only nodes that have a certificate, or the key of the ring.",
+      .choices = kPeerAuthWords},
+     kNodeField<&NodeConfig::has_strict_peer_auth>},
+    {{.name = "stats_listen",
+      .type = ValueType::Endpoint,
+      .default_text = "127.0.0.1:22222",
+      .doc = "Where operators connect."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        set_address(value, reader, config(draft).admin_listen);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return write_node_address(file.node.admin_listen);
+      }}},
+    {{.name = "stats_interval",
+      .type = ValueType::Millis,
+      .least = 1,
+      .most = kDayMillis,
+      .default_text = "30s",
+      .doc = "No effect: figures are summed up when they are asked for."},
+     kIgnored},
+    {{.name = "servers",
+      .type = ValueType::Servers,
+      .doc = "The store of this node: one `host:port:weight [name]` or `/path:weight [name]`. The "
+             "weight means nothing. Required unless `store` is given."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_store(value, reader, draft);
+      },
+      write_store}},
+    {{.name = "store",
+      .type = ValueType::Text,
+      .doc = "In place of `servers`: the pool of this file that is the store of this node."},
+     kNodeField<&NodeConfig::store_pool>},
+    {{.name = "data_store",
+      .type = ValueType::Enum,
+      .default_text = "0",
+      .doc = "What the store and the clients speak: 0 or redis, 1 or memcache.",
+      .choices = kDataStoreWords,
+      .later_choices = kLaterDataStoreWords},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).protocol = value.choice < kFirstMemcacheWord
+                                     ? cluster::StoreProtocol::Redis
+                                     : cluster::StoreProtocol::Memcache;
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(file.node.protocol == cluster::StoreProtocol::Redis ? "redis"
+                                                                              : "memcache");
+      }}},
+    {{.name = "redis_requirepass",
+      .type = ValueType::Secret,
+      .least = 1,
+      .most = 512,
+      .doc = "Password towards the store."},
+     kField<NodeDraft, &RingNodeFile::store_password>},
+    {{.name = "datacenter",
+      .type = ValueType::Text,
+      .default_text = "localdc",
+      .doc = "Where the node is. Other nodes have to call it the same."},
+     kNodeField<&NodeConfig::datacenter>},
+    {{.name = "rack",
+      .type = ValueType::Text,
+      .default_text = "localrack",
+      .doc = "The rack of the node in its datacenter. Each rack has one copy of every key."},
+     kNodeField<&NodeConfig::rack>},
+    {{.name = "tokens",
+      .type = ValueType::Text,
+      .hint = "write numbers from 0 to 4294967295 with commas between them, in quotes",
+      .doc = "The places on the ring where the node's parts end: numbers from 0 to 4294967295 with "
+             "commas between them. Required as soon as there are other nodes."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_tokens(value, reader, draft);
+      },
+      write_tokens}},
+    {{.name = "hash",
+      .type = ValueType::Enum,
+      .default_text = "murmur",
+      .doc = "Function that turns a key into a place on the ring. All nodes have the same.",
+      .choices = kNodeHashWords},
+     kNodeField<&NodeConfig::ring, &cluster::RingOptions::hash>},
+    {{.name = "hash_tag",
+      .type = ValueType::TwoBytes,
+      .hint = "write the opening and the closing byte in quotes, such as \"{}\"",
+      .doc =
+          "Two bytes. Only what stands between the first of each in a key is hashed, if it is not "
+          "empty."},
+     kNodeField<&NodeConfig::ring, &cluster::RingOptions::hash_tag>},
+    {{.name = "distribution",
+      .type = ValueType::Enum,
+      .default_text = "vnode",
+      .doc =
+          "vnode: by tokens. random_slicing: each node of a rack has a part of one size. ketama, "
+          "modula and random mean vnode.",
+      .choices = kNodeDistributionWords},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        config(draft).ring.distribution = distribution_of(value, reader);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.ring.distribution);
+      }}},
+    {{.name = "distribution_shadow",
+      .type = ValueType::Enum,
+      .doc = "A second distribution, of which only is counted how often it differs.",
+      .choices = kNodeDistributionWords},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        config(draft).shadow_distribution = distribution_of(value, reader);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.shadow_distribution);
+      }}},
+    {{.name = "dyn_seeds",
+      .type = ValueType::List,
+      .hint = "write \"- 10.0.0.2:8101:rack:datacenter:0\" below it",
+      .doc = "The other nodes, or some of them: `host:port:rack:datacenter:tokens [name]`."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_seeds(value, reader, draft);
+      },
+      write_seeds}},
+    {{.name = "dyn_seed_provider",
+      .type = ValueType::Enum,
+      .default_text = "simple_provider",
+      .doc = "Who tells of other nodes: `dyn_seeds` alone, an HTTP service, DNS, a file, or etcd.",
+      .choices = kSeedProviderWords},
+     kNodeField<&NodeConfig::seed_provider>},
+    {{.name = "dyn_seed_options",
+      .type = ValueType::Mapping,
+      .doc = "Where that provider is, and how it is asked."},
+     {read_seed_options, write_seed_options}},
+    {{.name = "dyn_port",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = 65535,
+      .doc = "Port of nodes that a provider names without one."},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).peer_port = static_cast<std::uint16_t>(value.number);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return file.node.peer_port == 0 ? YamlValue() : writer.value(file.node.peer_port);
+      }}},
+    {{.name = "enable_gossip",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Nodes tell each other about the nodes that they know."},
+     kNodeField<&NodeConfig::has_gossip>},
+    {{.name = "gos_interval",
+      .type = ValueType::Millis,
+      .least = 1,
+      .most = kDayMillis,
+      .default_text = "30s",
+      .doc = "Time between two such talks."},
+     kNodeField<&NodeConfig::gossip_interval>},
+    {{.name = "env",
+      .type = ValueType::Text,
+      .default_text = "aws",
+      .doc = "Where the node runs; decides from where it learns its own address."},
+     kNodeField<&NodeConfig::environment>},
+    {{.name = "read_consistency",
+      .type = ValueType::Text,
+      .default_text = "DC_ONE",
+      .doc = "How many copies are asked for a read: DC_ONE, DC_QUORUM, DC_SAFE_QUORUM, "
+             "DC_EACH_SAFE_QUORUM."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_consistency(value, reader, config(draft).read_consistency);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(cluster::name_of(file.node.read_consistency));
+      }}},
+    {{.name = "write_consistency",
+      .type = ValueType::Text,
+      .default_text = "DC_ONE",
+      .doc = "How many copies have to confirm a write. All get it in any case."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_consistency(value, reader, config(draft).write_consistency);
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(cluster::name_of(file.node.write_consistency));
+      }}},
+    {{.name = "bucket_types",
+      .type = ValueType::List,
+      .hint = "an entry is a mapping with name, read_consistency, write_consistency and n_val",
+      .doc = "Levels of their own for keys that begin with `name/`."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_bucket_types(value, reader, draft);
+      },
+      write_bucket_types}},
+    {{.name = "default_bucket_type",
+      .type = ValueType::Text,
+      .doc = "The entry of `bucket_types` for all other keys."},
+     kNodeField<&NodeConfig::default_bucket_type>},
+    {{.name = "timeout",
+      .type = ValueType::Millis,
+      .least = 1,
+      .most = kDayMillis,
+      .default_text = "5s",
+      .doc = "How long the store may take. Other nodes get more."},
+     kNodeField<&NodeConfig::timeout>},
+    {{.name = "dyn_read_timeout",
+      .type = ValueType::Millis,
+      .least = 1,
+      .most = kDayMillis,
+      .doc = "How long another node may take for a read. Unless given: `timeout` and 200 ms more, "
+             "or 5 s more in another datacenter."},
+     kNodeField<&NodeConfig::peer_read_timeout>},
+    {{.name = "dyn_write_timeout",
+      .type = ValueType::Millis,
+      .least = 1,
+      .most = kDayMillis,
+      .doc = "How long another node may take for a write. Unless given: 20 s more than that."},
+     kNodeField<&NodeConfig::peer_write_timeout>},
+    {{.name = "conn_msg_rate",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kInt32Max,
+      .doc = "Most requests that go to other datacenters in a second. Unless given: no limit."},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).remote_messages_per_second = to_u32(value);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        const std::uint32_t rate = file.node.remote_messages_per_second;
+        return rate == 0 ? YamlValue() : writer.value(rate);
+      }}},
+    {{.name = "backlog",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = 65535,
+      .default_text = "512",
+      .doc = "Connections that the kernel keeps until they are accepted."},
+     kNodeField<&NodeConfig::backlog>},
+    {{.name = "client_connections",
+      .type = ValueType::Int,
+      .most = kMillion,
+      .default_text = "0",
+      .doc = "Most clients; 0: no limit. Dynomite reads this key and ignores it."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        config(draft).clients_max = to_u32(value);
+        note_client_connections(value, reader);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.clients_max);
+      }}},
+    {{.name = "datastore_connections",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = 255,
+      .default_text = "1",
+      .doc = "Connections to the store."},
+     kNodeField<&NodeConfig::store_connections>},
+    {{.name = "local_peer_connections",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = 255,
+      .default_text = "1",
+      .doc = "Connections to each other node of the datacenter."},
+     kNodeField<&NodeConfig::local_peer_connections>},
+    {{.name = "remote_peer_connections",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = 255,
+      .default_text = "1",
+      .doc = "Connections to each node of other datacenters."},
+     kNodeField<&NodeConfig::remote_peer_connections>},
+    {{.name = "read_failover",
+      .type = ValueType::Enum,
+      .default_text = "local_dc",
+      .doc = "Whether other racks answer a read at DC_ONE that the own one cannot.",
+      .choices = kReadFailoverWords},
+     {[](NodeDraft& draft, const Value& value, Reader&) {
+        config(draft).has_read_failover = value.choice == 0;
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(!file.node.has_read_failover);
+      }}},
+    {{.name = "client_idle_timeout",
+      .type = ValueType::Duration,
+      .most = kDayMillis,
+      .default_text = "0s",
+      .doc = "As the key of a pool."},
+     kNodeField<&NodeConfig::client_idle_timeout>},
+    {{.name = "preconnect",
+      .type = ValueType::Bool,
+      .default_text = "true",
+      .doc = "Connect to the store at start. Other nodes are always connected to."},
+     kNodeField<&NodeConfig::preconnect>},
+    {{.name = "auto_eject_hosts",
+      .type = ValueType::Bool,
+      .default_text = "true",
+      .doc = "A store that fails again and again is left alone for a while; such a node gets no "
+             "reads."},
+     kNodeField<&NodeConfig::ejects>},
+    {{.name = "server_retry_timeout",
+      .type = ValueType::Millis,
+      .least = 1,
+      .most = kDayMillis,
+      .default_text = "10s",
+      .doc = "How long a store that fails again and again is left alone."},
+     kNodeField<&NodeConfig::retry_timeout>},
+    {{.name = "server_failure_limit",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kMillion,
+      .default_text = "3",
+      .doc = "After so many failures in a row."},
+     kNodeField<&NodeConfig::failure_limit>},
+    {{.name = "secure_server_option",
+      .type = ValueType::Enum,
+      .default_text = "none",
+      .doc =
+          "Which connections between nodes are encrypted the way of Dynomite: none, those to other "
+          "racks, to other datacenters, or all.",
+      .choices = kSecureWords},
+     kNodeField<&NodeConfig::secure>},
+    {{.name = "pem_key_file",
+      .type = ValueType::Text,
+      .most = kPathBytesMax,
+      .default_text = "conf/dynomite.pem",
+      .doc = "The private key that all nodes share for that."},
+     kNodeField<&NodeConfig::pem_key_file>},
+    {{.name = "recon_key_file",
+      .type = ValueType::Text,
+      .most = kPathBytesMax,
+      .default_text = "conf/recon_key.pem",
+      .doc = "No effect: nodes do not compare their copies."},
+     kIgnored},
+    {{.name = "recon_iv_file",
+      .type = ValueType::Text,
+      .most = kPathBytesMax,
+      .default_text = "conf/recon_iv.pem",
+      .doc = "No effect: the same."},
+     kIgnored},
+    {{.name = "peer_tls_cert",
+      .type = ValueType::Text,
+      .most = kPathBytesMax,
+      .doc = "Certificate for TLS between nodes."},
+     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::cert>},
+    {{.name = "peer_tls_key",
+      .type = ValueType::Text,
+      .most = kPathBytesMax,
+      .doc = "Its private key."},
+     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::key>},
+    {{.name = "peer_tls_ca",
+      .type = ValueType::Text,
+      .most = kPathBytesMax,
+      .doc = "The authority of the other nodes' certificates."},
+     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::ca>},
+    {{.name = "peer_tls_profiles",
+      .type = ValueType::Mapping,
+      .hint = "write the name of a datacenter, and below it cert, key and ca",
+      .doc = "The same for single datacenters: `{east: {cert: ..., key: ..., ca: ...}}`."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        read_peer_profiles(value, reader, draft);
+      },
+      write_peer_profiles}},
+    {{.name = "mbuf_size",
+      .type = ValueType::Int,
+      .least = 512,
+      .most = 512'000,
+      .default_text = "16384",
+      .doc = "A multiple of 16. Encrypted messages are cut into pieces of this size, so all nodes "
+             "need "
+             "the same one."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        if (value.number % 16 != 0) {
+          reader.fail_value(value, "E-range",
+                            "'mbuf_size' must be a multiple of 16, found " + value.text);
+        }
+        config(draft).buffer_bytes = to_u32(value);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return writer.value(file.node.buffer_bytes);
+      }}},
+    {{.name = "max_msgs",
+      .type = ValueType::Int,
+      .least = 100'000,
+      .most = kMillion,
+      .default_text = "200000",
+      .doc = "No effect: memory is limited by bytes here."},
+     kIgnored},
+    {{.name = "read_repairs_enabled",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Copies that a read finds to be old are mended."},
+     kNodeField<&NodeConfig::repairs_reads>},
+    {{.name = "enable_hinted_handoff",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Writes that a node has missed are kept for it."},
+     kNodeField<&NodeConfig::has_hints>},
+    {{.name = "hint_ttl_seconds",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kInt32Max,
+      .default_text = "86400",
+      .doc = "No effect: no hints are kept."},
+     kIgnored},
+    {{.name = "hint_store_max_bytes",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kBytesMax,
+      .default_text = "67108864",
+      .doc = "No effect: the same."},
+     kIgnored},
+    {{.name = "hint_drain_interval_ms",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kDayMillis,
+      .default_text = "30000",
+      .doc = "No effect: the same."},
+     kIgnored},
+    {{.name = "recon_interval_seconds",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kInt32Max,
+      .default_text = "300",
+      .doc = "No effect: nodes do not compare their copies."},
+     kIgnored},
+    {{.name = "dyn_connections",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kInt32Max,
+      .default_text = "100",
+      .doc = "No effect: Dynomite ignores it too."},
+     kIgnored},
+    {{.name = "server_connections",
+      .type = ValueType::Int,
+      .most = kInt32Max,
+      .doc = "No effect; `datastore_connections` took its place."},
+     kIgnored},
+    {{.name = "log_format",
+      .type = ValueType::Enum,
+      .default_text = "default",
+      .doc = "json and ndjson: one JSON object a line. The formats of syslog have no effect.",
+      .choices = kNodeLogWords},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        draft.file.logs_json = value.choice >= kFirstJsonWord;
+        if (value.choice != 0 && !draft.file.logs_json) {
+          ignore_key(draft, value, reader);
+        }
+      },
+      [](const RingNodeFile& file, const Writer&) {
+        return yaml_plain(file.logs_json ? "json" : "default");
+      }}},
+    {{.name = "transport",
+      .type = ValueType::Enum,
+      .doc = "Between nodes.",
+      .choices = kTransportWords,
+      .later_choices = kLaterTransportWords},
+     {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
+    {{.name = "membership",
+      .type = ValueType::Enum,
+      .doc = "How nodes learn of each other.",
+      .choices = kMembershipWords,
+      .later_choices = kLaterMembershipWords},
+     {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
+    {{.name = "hint_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
+    {{.name = "search_index_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
+    {{.name = "observability", .type = ValueType::Mapping, .doc = "No effect."}, kIgnored},
+    {{.name = "noxu_path",
+      .type = ValueType::Text,
+      .most = kPathBytesMax,
+      .doc = "No effect: the path of a store that is not here."},
+     kIgnored},
+    {{.name = "riak",
+      .type = ValueType::Mapping,
+      .doc = "Only an empty mapping: its protocol is not here."},
+     {[](NodeDraft&, const Value& value, Reader& reader) {
+        if (!value.node->entries.empty()) {
+          reader.fail(*value.node, "E-unsupported", "riak",
+                      "'riak' is a protocol of another store, which is not here", "remove the key");
+        }
+      },
+      kNotWritten}},
+};
+
+}  // namespace
+
+std::span<const Key<NodeDraft>> node_keys() {
+  return kNodeKeys;
+}
+
+}  // namespace kvferry::config

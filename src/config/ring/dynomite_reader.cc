@@ -1,0 +1,507 @@
+#include "config/ring/dynomite_reader.h"
+
+#include <algorithm>
+#include <array>
+#include <fmt/format.h>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "config/address_text.h"
+#include "config/keys/key_table.h"
+#include "config/pool_reader.h"
+#include "config/ring/peer_reader.h"
+#include "config/ring/seed_reader.h"
+#include "config/scalar.h"
+#include "config/source.h"
+#include "config/text_file.h"
+
+namespace kvferry::config {
+namespace {
+
+using cluster::Consistency;
+using cluster::NodeConfig;
+using cluster::Token;
+
+constexpr std::array<std::string_view, 4> kBucketKeys = {"name", "read_consistency",
+                                                         "write_consistency", "n_val"};
+constexpr std::array<std::string_view, 3> kProfileKeys = {"cert", "key", "ca"};
+
+/// What an entry of a small mapping says; null when the key is not there.
+const Node* value_of(const Node& mapping, std::string_view key) {
+  const Node::Entry* const entry = mapping.find(key);
+  return entry == nullptr ? nullptr : entry->value;
+}
+
+/// Complains of keys of `mapping` that are not among `known`, and of values that are not one text.
+bool check_small_mapping(const Node& mapping, std::string_view owner,
+                         std::span<const std::string_view> known, Reader& reader) {
+  if (!mapping.is_mapping()) {
+    reader.fail(
+        mapping, "E-type", owner,
+        fmt::format("an entry of '{}' must be a mapping, found {}", owner, mapping.kind_text()));
+    return false;
+  }
+  const std::size_t errors = reader.error_count();
+  for (const Node::Entry& entry : mapping.entries) {
+    if (std::ranges::find(known, entry.key->text) == known.end()) {
+      reader.fail(*entry.key, "E-unknown", entry.key->text,
+                  fmt::format("unknown key '{}'; the keys of an entry of '{}' are {}",
+                              printable(entry.key->text, 80), owner, join(known)));
+    } else if (!entry.value->is_scalar() || entry.value->is_absent()) {
+      reader.fail(*entry.key, "E-empty", entry.key->text,
+                  fmt::format("'{}' has no value", entry.key->text));
+    }
+  }
+  return errors == reader.error_count();
+}
+
+void fail_level(const Node& node, std::string_view key, Reader& reader) {
+  reader.fail(node, "E-enum", key,
+              fmt::format("'{}' must be one of {}, found '{}'", key,
+                          join(cluster::kConsistencyWords), printable(node.text, 80)));
+}
+
+std::optional<Consistency> read_level(const Node* node, std::string_view key, Reader& reader) {
+  if (node == nullptr) {
+    return std::nullopt;
+  }
+  const std::optional<Consistency> level = cluster::find_consistency(node->text);
+  if (!level) {
+    fail_level(*node, key, reader);
+  }
+  return level;
+}
+
+/// Weights mean nothing here, and 0 stands in files that have worked for years.
+std::string with_good_weight(std::string text) {
+  constexpr std::string_view kZero = ":0";
+  const std::size_t end = std::min(text.find(' '), text.size());
+  if (std::string_view(text).substr(0, end).ends_with(kZero)) {
+    text[end - 1] = '1';
+  }
+  return text;
+}
+
+void check_pair(const cluster::PeerTls& tls, const Node& node, std::string_view key,
+                Reader& reader) {
+  if (tls.cert.empty() != tls.key.empty()) {
+    reader.fail(node, "E-missing", key,
+                fmt::format("a certificate needs its key: {} is missing",
+                            tls.cert.empty() ? "the certificate" : "the key"));
+  } else if (!tls.ca.empty() && tls.cert.empty()) {
+    reader.fail(node, "E-missing", key, "an authority needs a certificate and its key beside it");
+  }
+}
+
+/// The store is one server, with keys of the node for it, or a pool, which has its own.
+void check_node_store(const NodeDraft& draft, Reader& reader) {
+  const std::string& pool = draft.file.node.store_pool;
+  const bool has_servers = draft.node->find("servers") != nullptr;
+  if (pool.empty()) {
+    if (!has_servers) {
+      reader.fail(*draft.name_node, "E-missing", "servers", "'servers' is missing",
+                  "add the store of this node, such as \"- 127.0.0.1:6379:1\", or store: POOL");
+    }
+    return;
+  }
+  if (has_servers) {
+    reader.fail(place_of(draft, "store"), "E-dup", "store",
+                "'store' and 'servers' both name the store of this node", "remove one of them");
+  }
+  for (const std::string_view key : kStoreServerKeys) {
+    if (const Node::Entry* const entry = draft.node->find(key)) {
+      reader.note(Severity::Notice, *entry->key, "N04", key,
+                  fmt::format("'{}' has no effect beside 'store': the keys of pool '{}' hold", key,
+                              printable(pool, 80)));
+    }
+  }
+}
+
+void check_required(const NodeDraft& draft, Reader& reader) {
+  if (draft.node->find("listen") == nullptr) {
+    reader.fail(*draft.name_node, "E-missing", "listen", "'listen' is missing",
+                "add the address for clients, such as listen: 127.0.0.1:8102");
+  }
+  check_node_store(draft, reader);
+  const bool has_others = draft.node->find("dyn_seeds") != nullptr || draft.file.node.has_gossip ||
+                          draft.file.node.seed_provider != cluster::SeedProvider::Simple;
+  if (has_others && draft.node->find("dyn_listen") == nullptr) {
+    reader.fail(*draft.name_node, "E-missing", "dyn_listen",
+                "'dyn_listen' is missing; the other nodes could not reach this one",
+                "add an address such as dyn_listen: 10.0.0.1:8101");
+  }
+  if (has_others && draft.node->find("tokens") == nullptr) {
+    reader.fail(*draft.name_node, "E-missing", "tokens",
+                "'tokens' is missing; a node in a ring of several needs its place",
+                "add a number from 0 to 4294967295, such as tokens: '0'");
+  }
+}
+
+void check_addresses(const NodeDraft& draft, Reader& reader) {
+  const NodeConfig& node = draft.file.node;
+  const std::array<std::pair<std::string_view, const cluster::NodeAddress*>, 3> listeners = {
+      {{"listen", &node.listen},
+       {"dyn_listen", &node.peer_listen},
+       {"stats_listen", &node.admin_listen}}};
+  std::map<std::string, std::string_view> taken;
+  for (const auto& [key, address] : listeners) {
+    if (!address->is_set()) {
+      continue;
+    }
+    const auto [other, is_new] = taken.emplace(address->to_string(), key);
+    if (!is_new) {
+      reader.fail(place_of(draft, key), "E-dup", key,
+                  fmt::format("address {} is already used by '{}'", other->first, other->second));
+    }
+  }
+}
+
+/// Two nodes of one rack cannot have the same token. The node may be among its own seeds.
+void check_tokens(const NodeDraft& draft, Reader& reader) {
+  const NodeConfig& node = draft.file.node;
+  const std::string own = node.label();
+  std::map<std::tuple<std::string_view, std::string_view, Token>, std::string> owners;
+  for (const Token& token : node.tokens) {
+    if (!owners.try_emplace({node.datacenter, node.rack, token}, own).second) {
+      reader.fail(place_of(draft, "tokens"), "E-dup", "tokens",
+                  fmt::format("token {} is given twice", token.magnitude));
+    }
+  }
+  using Rack = std::pair<std::string_view, std::string_view>;
+  std::map<std::string, Rack> racks{{own, {node.datacenter, node.rack}}};
+  for (std::size_t at = 0; at < node.seeds.size(); ++at) {
+    const cluster::Seed& seed = node.seeds[at];
+    const std::string name = cluster::NodeAddress{.host = seed.host, .port = seed.port}.to_string();
+    if (const Rack rack(seed.datacenter, seed.rack);
+        racks.try_emplace(name, rack).first->second != rack) {
+      reader.fail(*draft.seed_nodes[at], "E-dup", "dyn_seeds", name + " is named in two racks",
+                  "it would get each write twice; remove one of the lines");
+    }
+    for (const Token& token : seed.tokens) {
+      const auto [owner, is_new] = owners.try_emplace({seed.datacenter, seed.rack, token}, name);
+      if (!is_new && owner->second != name) {
+        reader.fail(*draft.seed_nodes[at], "E-dup", "dyn_seeds",
+                    fmt::format("token {} of rack '{}' in datacenter '{}' belongs to {} already",
+                                token.magnitude, seed.rack, seed.datacenter, owner->second),
+                    "each node of a rack needs tokens of its own");
+      }
+    }
+  }
+}
+
+void check_ring(const NodeDraft& draft, Reader& reader) {
+  const NodeConfig& node = draft.file.node;
+  const auto is_sliced = [](std::optional<cluster::Distribution> distribution) {
+    return distribution == cluster::Distribution::RandomSlicing;
+  };
+  if ((is_sliced(node.ring.distribution) || is_sliced(node.shadow_distribution)) &&
+      !cluster::is_wide(node.ring.hash)) {
+    reader.fail(
+        place_of(draft, is_sliced(node.ring.distribution) ? "distribution" : "distribution_shadow"),
+        "E-range", "distribution",
+        "random_slicing needs a hash of 64 bits; all keys would have one owner",
+        "write hash: murmur3_x64_64");
+  }
+  if (node.ring.hash == cluster::KeyHash::Murmur3 ||
+      node.ring.hash == cluster::KeyHash::Murmur3X64) {
+    reader.note(Severity::Warning, place_of(draft, "hash"), "W22", "hash",
+                "nodes of Dynomite's C implementation place keys otherwise with this hash");
+  }
+  std::set<std::string_view> racks{node.rack};
+  for (const cluster::Seed& seed : node.seeds) {
+    if (seed.datacenter == node.datacenter) {
+      racks.insert(seed.rack);
+    }
+  }
+  const bool has_quorum =
+      node.read_consistency != Consistency::DcOne || node.write_consistency != Consistency::DcOne;
+  if (has_quorum && racks.size() < 2 && !node.seeds.empty() &&
+      node.seed_provider == cluster::SeedProvider::Simple) {
+    reader.note(Severity::Warning, *draft.name_node, "W21", "rack",
+                fmt::format("datacenter '{}' has one rack, so there is one copy of each key, and "
+                            "nothing to agree with",
+                            node.datacenter));
+  }
+}
+
+void check_buckets(const NodeDraft& draft, Reader& reader) {
+  const NodeConfig& node = draft.file.node;
+  const bool is_there = std::ranges::any_of(
+      node.bucket_types, [&](const auto& type) { return type.name == node.default_bucket_type; });
+  if (!node.default_bucket_type.empty() && !is_there) {
+    reader.fail(
+        place_of(draft, "default_bucket_type"), "E-range", "default_bucket_type",
+        fmt::format("'bucket_types' has no entry '{}'", printable(node.default_bucket_type, 80)));
+  }
+}
+
+/// Reads the files one after the other; each is about one node.
+class NodesLoading {
+ public:
+  void read(std::string name, std::string text) {
+    const Source source(std::move(name), std::move(text));
+    TreeOutcome outcome = parse_tree(source);
+    if (!outcome.tree) {
+      state_.problems.add(std::move(outcome.problem).value_or(Problem{}));
+      return;
+    }
+    Reader reader(source, state_);
+    const Node* const root = outcome.tree->root();
+    if (root != nullptr && root->is_mapping()) {
+      read_pools(*root, reader);
+    }
+    if (!has_node_) {
+      fail_file(source.name(), "E-root", "this file is about no node of a ring",
+                "it needs a pool with keys such as dyn_listen and tokens");
+    }
+    has_node_ = false;
+  }
+
+  void fail_file(const std::string& path, std::string_view code, std::string message,
+                 std::string_view hint = {}) {
+    Problem problem;
+    problem.code = std::string(code);
+    problem.where.file = path;
+    problem.message = std::move(message);
+    problem.hint = std::string(hint);
+    state_.problems.add(std::move(problem));
+  }
+
+  LoadedNodes finish() {
+    if (state_.problems.has_errors()) {
+      loaded_.nodes.clear();
+    }
+    loaded_.problems = state_.problems.take();
+    return std::move(loaded_);
+  }
+
+ private:
+  void read_pools(const Node& root, Reader& reader) {
+    for (const Node::Entry& entry : root.entries) {
+      if (entry.key->text == kProcessKey || !entry.value->is_mapping()) {
+        continue;
+      }
+      const DialectChoice choice = choose_dialect(*entry.value);
+      if (choice.dialect != Dialect::Dynomite) {
+        continue;
+      }
+      loaded_.has_ring = true;
+      reader.enter_pool(entry.key->text, choice.dialect, entry.value->find("dialect") != nullptr);
+      if (std::exchange(has_node_, true)) {
+        reader.fail(*entry.key, "E-dup", "",
+                    "a file has one node of a ring, and this is the second one");
+        continue;
+      }
+      read_node(entry, reader);
+    }
+  }
+
+  void read_node(const Node::Entry& entry, Reader& reader) {
+    const std::size_t errors = reader.error_count();
+    NodeDraft draft;
+    draft.name_node = entry.key;
+    draft.node = entry.value;
+    draft.file.where = reader.position(*entry.key);
+    draft.file.node.name = entry.key->text;
+    draft.file.node.admin_listen = {.host = "127.0.0.1", .port = 22222};
+    reader.read_mapping(*entry.value, node_keys(),
+                        {.noun = "a node of a ring", .path = {}, .reserved = {}}, draft);
+    if (errors == reader.error_count()) {
+      check_node(draft, reader);
+    }
+    loaded_.nodes.push_back(std::move(draft.file));
+  }
+
+  LoadState state_;
+  LoadedNodes loaded_;
+  bool has_node_ = false;  // The file that is being read has one.
+};
+
+}  // namespace
+
+void read_store(const Value& value, Reader& reader, NodeDraft& draft) {
+  const Node& list = *value.node;
+  if (list.items.size() != 1) {
+    reader.fail(list, "E-range", "servers",
+                fmt::format("a node of a ring has exactly one store; {} given", list.items.size()),
+                "for several servers declare a pool beside the node, and write store: POOL");
+    return;
+  }
+  const Node& item = *list.items.front();
+  if (!item.is_scalar()) {
+    reader.fail(item, "E-type", "servers",
+                fmt::format("an entry of 'servers' must be text, found {}", item.kind_text()));
+    return;
+  }
+  pool::ServerOptions server;
+  bool has_weight = false;
+  const AddressError error = parse_server(with_good_weight(item.text), {}, server, has_weight);
+  if (error.is_set()) {
+    reader.fail(item, error.code, "servers", error.message);
+    return;
+  }
+  cluster::NodeAddress& store = draft.file.node.store;
+  (server.is_unix ? store.path : store.host) = server.host;
+  store.port = server.port;
+}
+
+void read_tokens(const Value& value, Reader& reader, NodeDraft& draft) {
+  std::string_view rest = value.text;
+  draft.file.node.tokens.clear();
+  for (bool goes_on = true; goes_on;) {
+    const std::string_view text = rest.substr(0, rest.find(','));
+    const std::optional<Token> token = cluster::parse_token(text);
+    if (!token) {
+      reader.fail_value(value, "E-token",
+                        fmt::format("token must be a number from 0 to 4294967295, found '{}'",
+                                    printable(text, 80)));
+      return;
+    }
+    draft.file.node.tokens.push_back(*token);
+    goes_on = text.size() < rest.size();
+    rest.remove_prefix(std::min(rest.size(), text.size() + 1));
+  }
+  draft.has_tokens = true;
+}
+
+void read_seeds(const Value& value, Reader& reader, NodeDraft& draft) {
+  const Node& list = *value.node;
+  if (list.items.size() > kNodeSeedsMax) {
+    reader.fail(
+        list, "E-range", "dyn_seeds",
+        fmt::format("'dyn_seeds' may have {} entries, found {}", kNodeSeedsMax, list.items.size()));
+    return;
+  }
+  for (const Node* item : list.items) {
+    if (reader.is_full()) {
+      return;
+    }
+    if (!item->is_scalar()) {
+      reader.fail(*item, "E-type", "dyn_seeds",
+                  fmt::format("an entry of 'dyn_seeds' must be text, found {}", item->kind_text()));
+      continue;
+    }
+    base::Result<cluster::Seed> seed = cluster::parse_seed(item->text);
+    if (!seed) {
+      reader.fail(*item, "E-seed", "dyn_seeds", seed.error().text());
+      continue;
+    }
+    draft.file.node.seeds.push_back(std::move(*seed));
+    draft.seed_nodes.push_back(item);
+  }
+}
+
+void read_consistency(const Value& value, Reader& reader, Consistency& level) {
+  level = read_level(value.node, value.info->name, reader).value_or(level);
+}
+
+void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft) {
+  constexpr std::int64_t kCopiesMax = 255;
+  std::set<std::string_view> names;
+  for (const Node* item : value.node->items) {
+    if (!check_small_mapping(*item, "bucket_types", kBucketKeys, reader)) {
+      continue;
+    }
+    const Node* const name = value_of(*item, "name");
+    if (name == nullptr || name->text.empty() || !names.insert(name->text).second) {
+      reader.fail(name == nullptr ? *item : *name, name == nullptr ? "E-missing" : "E-dup", "name",
+                  "each entry of 'bucket_types' needs a name of its own");
+      continue;
+    }
+    if (name->text.find('/') != std::string::npos) {
+      reader.fail(*name, "E-range", "name", "no key has a bucket with '/' in its name",
+                  "write only what stands before the first '/' of the keys");
+      continue;
+    }
+    cluster::BucketType type{.name = name->text};
+    type.levels.read = read_level(value_of(*item, "read_consistency"), "read_consistency", reader);
+    type.levels.write =
+        read_level(value_of(*item, "write_consistency"), "write_consistency", reader);
+    if (const Node* const copies = value_of(*item, "n_val")) {
+      const WholeNumber number = parse_whole(copies->text);
+      if (number.state != WholeNumber::State::Good || number.value < 0 ||
+          number.value > kCopiesMax) {
+        reader.fail(*copies, "E-range", "n_val",
+                    fmt::format("'n_val' must be from 0 to {}, found {}", kCopiesMax,
+                                printable(copies->text, 80)));
+        continue;
+      }
+      type.copies_max = static_cast<std::uint32_t>(number.value);
+    }
+    draft.file.node.bucket_types.push_back(std::move(type));
+  }
+}
+
+void read_peer_profiles(const Value& value, Reader& reader, NodeDraft& draft) {
+  const auto text_of = [](const Node* node) {
+    return node == nullptr ? std::string() : node->text;
+  };
+  for (const Node::Entry& entry : value.node->entries) {
+    if (!check_small_mapping(*entry.value, "peer_tls_profiles", kProfileKeys, reader)) {
+      continue;
+    }
+    cluster::PeerTls tls{.cert = text_of(value_of(*entry.value, "cert")),
+                         .key = text_of(value_of(*entry.value, "key")),
+                         .ca = text_of(value_of(*entry.value, "ca"))};
+    check_pair(tls, *entry.key, "peer_tls_profiles", reader);
+    draft.file.node.peer_tls_profiles.emplace_back(entry.key->text, std::move(tls));
+  }
+}
+
+const Node& place_of(const NodeDraft& draft, std::string_view key) {
+  const Node* const value = value_of(*draft.node, key);
+  return value == nullptr ? *draft.name_node : *value;
+}
+
+void check_node(NodeDraft& draft, Reader& reader) {
+  NodeConfig& node = draft.file.node;
+  if (node.datacenter.empty() || node.rack.empty()) {
+    const std::string_view key = node.rack.empty() ? "rack" : "datacenter";
+    reader.fail(place_of(draft, key), "E-empty", key, fmt::format("'{}' is empty", key));
+  }
+  check_required(draft, reader);
+  check_addresses(draft, reader);
+  check_pair(node.peer_tls, *draft.name_node, "peer_tls_cert", reader);
+  check_buckets(draft, reader);
+  if (!draft.has_tokens) {
+    node.tokens = {Token{.sign = Token::Sign::Zero}};  // Alone it has all keys.
+  }
+  complete_advertised(draft, reader);
+  check_peer_options(draft, reader);
+  check_tokens(draft, reader);
+  check_ring(draft, reader);
+  complete_seed_options(draft, reader);
+}
+
+std::string LoadedNodes::errors_text() const {
+  std::string out;
+  for (const Problem& problem : problems) {
+    if (problem.severity == Severity::Error) {
+      out += to_text(problem);
+    }
+  }
+  return out;
+}
+
+LoadedNodes load_node_text(std::string name, std::string text) {
+  NodesLoading loading;
+  loading.read(std::move(name), std::move(text));
+  return loading.finish();
+}
+
+LoadedNodes load_nodes(const std::vector<std::string>& paths) {
+  NodesLoading loading;
+  for (const std::string& path : paths) {
+    base::Result<std::string> text = read_text_file(path, kFileBytesMax + 1);
+    if (text) {
+      loading.read(path, std::move(*text));
+    } else {
+      loading.fail_file(path, "E-file", text.error().text());
+    }
+  }
+  return loading.finish();
+}
+
+}  // namespace kvferry::config

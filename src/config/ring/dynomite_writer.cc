@@ -1,0 +1,88 @@
+#include "config/ring/dynomite_writer.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <optional>
+#include <vector>
+
+#include "config/show.h"
+
+namespace kvferry::config {
+namespace {
+
+std::string join_tokens(const std::vector<cluster::Token>& tokens) {
+  std::string out;
+  for (const cluster::Token& token : tokens) {
+    out += fmt::format("{}{}", out.empty() ? "" : ",", token.magnitude);
+  }
+  return out;
+}
+
+YamlValue write_level(std::optional<cluster::Consistency> level) {
+  return level ? yaml_plain(cluster::name_of(*level)) : YamlValue();
+}
+
+}  // namespace
+
+std::string node_to_yaml(const RingNodeFile& file, Model model) {
+  std::vector<Key<NodeDraft>> keys(node_keys().begin(), node_keys().end());
+  if (!file.node.store_pool.empty()) {
+    std::erase_if(keys, [](const Key<NodeDraft>& key) {
+      return std::ranges::count(kStoreServerKeys, key.info.name) != 0;
+    });
+  }
+  const Writer writer(YamlForm::Everything, Secrets::Hidden);
+  const YamlValue node = writer.block_mapping<NodeDraft>(keys, file);
+  std::erase_if(model.pools, [](const PoolConfig& pool) { return pool.is_ring(); });
+  return fmt::format("{}\n{}", yaml_block_mapping({{file.node.name, node}}).text,
+                     to_yaml(model, YamlForm::Everything));
+}
+
+YamlValue write_node_address(const cluster::NodeAddress& address) {
+  return address.is_set() ? yaml_scalar(address.to_string()) : YamlValue();
+}
+
+YamlValue write_store(const RingNodeFile& file, const Writer& /*writer*/) {
+  const cluster::NodeAddress& store = file.node.store;
+  return store.is_set() ? yaml_block_list({yaml_scalar(store.to_string() + ":1")}) : YamlValue();
+}
+
+YamlValue write_tokens(const RingNodeFile& file, const Writer& /*writer*/) {
+  return yaml_scalar(join_tokens(file.node.tokens));
+}
+
+YamlValue write_seeds(const RingNodeFile& file, const Writer& /*writer*/) {
+  std::vector<YamlValue> items;
+  items.reserve(file.node.seeds.size());
+  for (const cluster::Seed& seed : file.node.seeds) {
+    const cluster::NodeAddress address{.host = seed.host, .port = seed.port};
+    items.push_back(yaml_scalar(fmt::format("{}:{}:{}:{}{}{}", address.to_string(), seed.rack,
+                                            seed.datacenter, join_tokens(seed.tokens),
+                                            seed.name.empty() ? "" : " ", seed.name)));
+  }
+  return yaml_block_list(items);
+}
+
+YamlValue write_bucket_types(const RingNodeFile& file, const Writer& writer) {
+  std::vector<YamlValue> items;
+  items.reserve(file.node.bucket_types.size());
+  for (const cluster::BucketType& type : file.node.bucket_types) {
+    items.push_back(yaml_flow_mapping({{"name", yaml_scalar(type.name)},
+                                       {"read_consistency", write_level(type.levels.read)},
+                                       {"write_consistency", write_level(type.levels.write)},
+                                       {"n_val", writer.value(type.copies_max)}}));
+  }
+  return yaml_block_list(items);
+}
+
+YamlValue write_peer_profiles(const RingNodeFile& file, const Writer& writer) {
+  YamlEntries profiles;
+  for (const auto& [datacenter, tls] : file.node.peer_tls_profiles) {
+    profiles.emplace_back(datacenter, yaml_flow_mapping({{"cert", writer.value(tls.cert)},
+                                                         {"key", writer.value(tls.key)},
+                                                         {"ca", writer.value(tls.ca)}}));
+  }
+  return yaml_block_mapping(profiles);
+}
+
+}  // namespace kvferry::config

@@ -1,0 +1,206 @@
+#include "config/ring/seed_reader.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <fmt/format.h>
+#include <optional>
+
+#include "config/address_text.h"
+#include "config/field.h"
+#include "config/scalar.h"
+
+namespace kvferry::config {
+namespace {
+
+using cluster::SeedOptions;
+using cluster::SeedProvider;
+
+constexpr std::int64_t kSeedMillisMax = 3'600'000;
+
+/// "http://host:port", "https://host:port" or "host:port".
+std::optional<cluster::SeedEndpoint> parse_seed_endpoint(std::string_view text) {
+  const bool has_tls = text.starts_with("https://");
+  if (has_tls || text.starts_with("http://")) {
+    text.remove_prefix(text.find("//") + 2);
+  }
+  Endpoint endpoint;
+  if (text.find('/') != std::string_view::npos || parse_endpoint(text, {}, endpoint).is_set()) {
+    return std::nullopt;
+  }
+  return cluster::SeedEndpoint{.host = endpoint.host, .port = endpoint.port, .has_tls = has_tls};
+}
+
+void read_seed_endpoints(SeedOptions& options, const Value& value, Reader& reader) {
+  for (const Node* item : value.node->items) {
+    if (const auto endpoint = parse_seed_endpoint(item->text)) {
+      options.endpoints.push_back(*endpoint);
+    } else {
+      reader.fail(*item, "E-addr", "endpoints",
+                  fmt::format("'{}' is no endpoint", printable(item->text, 80)), value.info->hint);
+    }
+  }
+}
+
+void read_seed_path(SeedOptions& options, const Value& value, Reader& reader) {
+  const auto is_visible = [](char byte) { return byte > ' ' && byte <= '~'; };
+  if (!value.text.starts_with('/') || !std::ranges::all_of(value.text, is_visible)) {
+    reader.fail_value(value, "E-range", "'path' must begin with / and have no blanks");
+  }
+  options.path = value.text;
+}
+
+YamlValue write_seed_endpoints(const SeedOptions& options, const Writer& writer) {
+  std::vector<std::string> urls;
+  urls.reserve(options.endpoints.size());
+  for (const cluster::SeedEndpoint& endpoint : options.endpoints) {
+    const cluster::NodeAddress address{.host = endpoint.host, .port = endpoint.port};
+    urls.push_back((endpoint.has_tls ? "https://" : "http://") + address.to_string());
+  }
+  return writer.value(urls);
+}
+
+// What they mean is in docs/seeds.md.
+constexpr Key<SeedOptions> kSeedKeys[] = {
+    {{.name = "interval", .type = ValueType::Duration, .least = 10, .most = kSeedMillisMax},
+     kField<SeedOptions, &SeedOptions::interval>},
+    {{.name = "timeout", .type = ValueType::Duration, .least = 10, .most = kSeedMillisMax},
+     kField<SeedOptions, &SeedOptions::timeout>},
+    {{.name = "lease_ttl", .type = ValueType::Duration, .least = 1000, .most = kSeedMillisMax},
+     kField<SeedOptions, &SeedOptions::lease_ttl>},
+    {{.name = "endpoints",
+      .type = ValueType::List,
+      .hint = "write a list of http://host:port or https://host:port"},
+     {read_seed_endpoints, write_seed_endpoints}},
+    {{.name = "path"},
+     {read_seed_path,
+      [](const SeedOptions& options, const Writer& writer) {
+        // A path in the file would override the request from the environment.
+        return options.request.empty() ? writer.value(options.path) : YamlValue();
+      }}},
+    {{.name = "file"}, kField<SeedOptions, &SeedOptions::file>},
+    {{.name = "dns_name"}, kField<SeedOptions, &SeedOptions::dns_name>},
+    {{.name = "name_servers"}, kField<SeedOptions, &SeedOptions::name_servers>},
+    {{.name = "prefix"}, kField<SeedOptions, &SeedOptions::prefix>},
+    {{.name = "user"}, kField<SeedOptions, &SeedOptions::user>},
+    {{.name = "password_file"}, kField<SeedOptions, &SeedOptions::password_file>},
+    {{.name = "tls_ca"}, kField<SeedOptions, &SeedOptions::tls_ca>},
+    {{.name = "tls_cert"}, kField<SeedOptions, &SeedOptions::tls_cert>},
+    {{.name = "tls_key"}, kField<SeedOptions, &SeedOptions::tls_key>},
+};
+
+std::string variable_or(const char* name, const char* otherwise) {
+  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nobody sets any.
+  return value == nullptr || *value == '\0' ? otherwise : value;
+}
+
+/// Completes the options of one provider. Problems are shown where the file names it.
+class SeedCompletion {
+ public:
+  SeedCompletion(cluster::NodeConfig& node, const Node& place, Reader& reader)
+      : node_(node), options_(node.seed_options), place_(place), reader_(reader) {}
+
+  void complete() {
+    switch (node_.seed_provider) {
+      case SeedProvider::Simple:
+        require(options_ == SeedOptions(), "E-unsupported",
+                "simple_provider has no 'dyn_seed_options'",
+                "say in dyn_seed_provider whom they are for");
+        break;
+      case SeedProvider::File:
+        require(!options_.file.empty(), "E-missing", "file_provider needs a file",
+                "add dyn_seed_options: { file: /etc/kvferry/seeds }");
+        break;
+      case SeedProvider::Dns:
+        complete_dns();
+        break;
+      case SeedProvider::Florida:
+        complete_florida();
+        break;
+      case SeedProvider::Etcd:
+        complete_etcd();
+        break;
+    }
+  }
+
+ private:
+  void require(bool holds, std::string_view code, std::string_view message, std::string_view hint) {
+    if (!holds) {
+      reader_.fail(place_, code, "dyn_seed_provider", std::string(message), hint);
+    }
+  }
+
+  void complete_dns() {
+    if (options_.dns_name.empty()) {
+      options_.dns_name = variable_or("DYNOMITE_DNS_NAME", "_dynomite.ec2-internal");
+      require(variable_or("DYNOMITE_DNS_TYPE", "TXT") == "TXT", "E-unsupported",
+              "DYNOMITE_DNS_TYPE must be TXT: an address tells neither rack nor token",
+              "to follow A or AAAA records, write host names in dyn_seeds");
+    }
+  }
+
+  void complete_florida() {
+    if (options_.path.empty()) {
+      options_.path = "/REST/v1/admin/get_seeds";
+      options_.request = variable_or("DYNOMITE_FLORIDA_REQUEST", "");
+    }
+    if (options_.endpoints.empty()) {
+      const auto endpoint =
+          parse_seed_endpoint(fmt::format("{}:{}", variable_or("DYNOMITE_FLORIDA_IP", "127.0.0.1"),
+                                          variable_or("DYNOMITE_FLORIDA_PORT", "8080")));
+      require(endpoint.has_value(), "E-addr",
+              "DYNOMITE_FLORIDA_IP and DYNOMITE_FLORIDA_PORT make no address",
+              "correct them, or add dyn_seed_options: { endpoints: [...] }");
+      options_.endpoints.push_back(endpoint.value_or(cluster::SeedEndpoint()));
+    }
+  }
+
+  void complete_etcd() {
+    if (options_.prefix.empty()) {
+      options_.prefix = fmt::format("/kvferry/{}", node_.name);
+    }
+    if (!options_.prefix.ends_with('/')) {
+      options_.prefix += '/';
+    }
+    require(!options_.endpoints.empty(), "E-missing", "etcd_provider needs endpoints",
+            "add dyn_seed_options: { endpoints: ['http://10.0.0.9:2379'] }");
+    require(options_.user.empty() == options_.password_file.empty(), "E-missing",
+            "'user' and 'password_file' go together", "write both, or neither");
+    require(!node_.has_gossip, "E-unsupported",
+            "gossip could give a token to another node than etcd does",
+            "write enable_gossip: false; etcd tells all nodes of each other");
+    require(node_.tokens.size() <= cluster::kEtcdTokensMax, "E-range",
+            fmt::format("a node may claim {} tokens in etcd", cluster::kEtcdTokensMax),
+            "give it fewer");
+    require(node_.peer_address().names_host(), "E-addr",
+            "etcd has to be told where other nodes reach this one",
+            "write the address of this machine in dyn_listen or advertise");
+  }
+
+  const cluster::NodeConfig& node_;
+  SeedOptions& options_;
+  const Node& place_;
+  Reader& reader_;
+};
+
+}  // namespace
+
+void read_seed_options(NodeDraft& draft, const Value& value, Reader& reader) {
+  reader.read_mapping<SeedOptions>(*value.node, kSeedKeys,
+                                   {.noun = "'dyn_seed_options'", .path = {}},
+                                   draft.file.node.seed_options);
+}
+
+YamlValue write_seed_options(const RingNodeFile& file, const Writer& writer) {
+  if (file.node.seed_provider == SeedProvider::Simple) {
+    return {};
+  }
+  return writer.block_mapping<SeedOptions>(kSeedKeys, file.node.seed_options);
+}
+
+void complete_seed_options(NodeDraft& draft, Reader& reader) {
+  const Node::Entry* const named = draft.node->find("dyn_seed_provider");
+  SeedCompletion(draft.file.node, named == nullptr ? *draft.name_node : *named->value, reader)
+      .complete();
+}
+
+}  // namespace kvferry::config

@@ -1,0 +1,163 @@
+#include "config/ring/server_loader.h"
+
+#include <fmt/format.h>
+#include <limits>
+#include <string_view>
+#include <utility>
+
+#include "config/ring/dynomite_reader.h"
+
+namespace kvferry::config {
+namespace {
+
+using cluster::NodeConfig;
+
+void complain(Loaded& loaded, const RingNodeFile& file, Severity severity, std::string_view key,
+              std::string message, std::string_view hint = {}) {
+  Problem problem;
+  problem.severity = severity;
+  problem.code = severity == Severity::Error ? "E-unsupported" : "W23";
+  problem.where = file.where;
+  problem.pool = file.node.name;
+  problem.key = std::string(key);
+  problem.message = std::move(message);
+  problem.hint = std::string(hint);
+  loaded.problems.push_back(std::move(problem));
+}
+
+/// What a file may ask for and a server does not do yet. Whatever decides where data is, or who
+/// gets it, is an error.
+void check_served(const RingNodeFile& file, Loaded& loaded) {
+  const NodeConfig& node = file.node;
+  const auto refuse = [&](std::string_view key, std::string message, std::string_view hint = {}) {
+    complain(loaded, file, Severity::Error, key, std::move(message), hint);
+  };
+  if (node.has_gossip && !node.peer_address().names_host()) {
+    refuse("enable_gossip", "'dyn_listen' does not say where other nodes reach this one",
+           "write the address of this machine there or in advertise, or enable_gossip: false");
+  }
+  if (!node.peer_tls.cert.empty() && node.peer_tls.ca.empty()) {
+    complain(loaded, file, Severity::Warning, "peer_tls_cert",
+             "the certificates of other nodes are not checked, so anybody may connect",
+             "name their authority in peer_tls_ca");
+  }
+  if (node.has_hints) {
+    complain(loaded, file, Severity::Warning, "enable_hinted_handoff",
+             "nodes that were down do not get what they have missed yet");
+  }
+  if (node.repairs_reads) {
+    complain(loaded, file, Severity::Warning, "read_repairs_enabled",
+             "copies that differ are counted, and not repaired yet");
+  }
+}
+
+/// A node as a pool: its listeners, and the server that is its store, if the node names one.
+PoolConfig ring_pool(const RingNodeFile& file) {
+  const NodeConfig& node = file.node;
+  PoolConfig pool;
+  pool.name = node.name;
+  pool.where = file.where;
+  pool.dialect = Dialect::Dynomite;
+  pool.client_idle_timeout = node.client_idle_timeout;
+  const bool is_redis = node.protocol == cluster::StoreProtocol::Redis;
+  pool.protocol = is_redis ? PoolProtocol::Redis : PoolProtocol::Memcache;
+  if (is_redis && node.store_pool.empty()) {
+    pool.redis_auth = file.store_password;
+  }
+  pool.listeners.push_back(ListenerOptions{.endpoint = {.host = node.listen.host,
+                                                        .port = node.listen.port,
+                                                        .path = node.listen.path,
+                                                        .mode = {}},
+                                           .backlog = node.backlog,
+                                           .max_clients = node.clients_max,
+                                           .where = file.where});
+  pool::PoolOptions& options = pool.options;
+  options.name = node.name;
+  options.protocol = is_redis ? pool::Protocol::Redis : pool::Protocol::Memcached;
+  options.redis.databases = 1;
+  if (!node.store_pool.empty()) {
+    return pool;
+  }
+  pool::ServerOptions& server = options.servers.emplace_back();
+  server.is_unix = !node.store.path.empty();
+  server.host = server.is_unix ? node.store.path : node.store.host;
+  server.port = node.store.port;
+  server.label = node.store.to_string();
+  server.point_label = server.label;
+  options.server_connections = node.store_connections;
+  options.preconnect = node.preconnect;
+  options.timeout = node.timeout;
+  options.failure_limit =
+      node.ejects ? node.failure_limit : std::numeric_limits<std::uint32_t>::max();
+  options.retry_timeout = node.retry_timeout;
+  return pool;
+}
+
+constexpr std::uint64_t kLargeWriteRoomBytes = std::uint64_t{512} << 20;
+
+/// What a node decides of the rest of its file.
+void adjust_to_node(const RingNodeFile& file, Model& model) {
+  if (file.logs_json) {
+    model.process.log.format = base::LogFormat::Json;
+  }
+  for (PoolConfig& pool : model.pools) {
+    if (pool.name == file.node.store_name()) {
+      pool.options.sends_large_apart = false;
+      // What follows a large write must find room behind it. The memory limit still holds.
+      pool.options.max_queue_bytes += kLargeWriteRoomBytes;
+    }
+    if (pool.name == file.node.store_pool) {
+      // Clients of a ring get one wording of errors, whatever the dialect of the store's pool.
+      pool.options.error_style = pool::ErrorStyle::Kvferry;
+    }
+  }
+}
+
+}  // namespace
+
+LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
+  LoadedServerFiles server;
+  server.loaded = load(paths);
+  if (server.loaded.model) {
+    return server;
+  }
+  LoadedNodes nodes = load_nodes(paths);
+  if (!nodes.has_ring) {
+    return server;
+  }
+  if (nodes.nodes.size() == 1) {
+    server.loaded = load_beside_ring(paths, ring_pool(nodes.nodes.front()));
+  } else {
+    server.loaded.problems.clear();  // They only say that this is a node of a ring.
+  }
+  std::vector<Problem>& problems = server.loaded.problems;
+  problems.insert(problems.end(), nodes.problems.begin(), nodes.problems.end());
+  if (nodes.nodes.size() == 1) {
+    check_served(nodes.nodes.front(), server.loaded);
+  } else if (!nodes.nodes.empty()) {
+    complain(server.loaded, nodes.nodes[1], Severity::Error, {},
+             "a server is one node of a ring, and this is the second one",
+             "start one server for each file");
+  }
+  for (const Problem& problem : problems) {
+    if (problem.severity == Severity::Error) {
+      server.loaded.model.reset();
+    }
+  }
+  if (server.loaded.model) {
+    server.node = std::move(nodes.nodes.front());
+  }
+  return server;
+}
+
+LoadedServer load_server(const std::vector<std::string>& paths) {
+  LoadedServerFiles files = load_server_files(paths);
+  LoadedServer server{.loaded = std::move(files.loaded)};
+  if (files.node && server.loaded.model) {
+    adjust_to_node(*files.node, *server.loaded.model);
+    server.node = std::move(files.node->node);
+  }
+  return server;
+}
+
+}  // namespace kvferry::config

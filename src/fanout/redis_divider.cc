@@ -1,0 +1,161 @@
+#include "fanout/redis_divider.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "fanout/redis_parts.h"
+#include "request/redis_answers.h"
+#include "request/route_command.h"
+
+namespace kvferry::route {
+
+using call::Call;
+using call::Target;
+using redis::Routing;
+
+namespace {
+
+constexpr std::string_view kSeveralPoolsError =
+    "ERR kvferry: a cursor goes through one pool, and this listener has several";
+
+/// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
+bool is_divisible(const redis::Request& request) {
+  return request.command.routing == Routing::SplitKeys && request.command.key_step > 0 &&
+         (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
+}
+
+}  // namespace
+
+void RedisDivider::send_to(Target* target, Call& call, const RedisAsk& ask) {
+  if (target == nullptr) {
+    refuse_redis(call, kNoRedisRouteError);
+  } else {
+    ask.send(call, *target);
+  }
+}
+
+void RedisDivider::send(Call& call, const RedisAsk& ask) {
+  if (ask.is_block()) [[unlikely]] {
+    send_block(call, ask);
+    return;
+  }
+  const redis::Request& request = *ask.request;
+  const std::size_t at = request.command.sole_key;
+  if (at != 0 && at < request.args.size()) [[likely]] {
+    send_to(ways_.find_way(request.command, request.args[at]), call, ask);
+  } else if (request.command.routing == Routing::Broadcast) {
+    send_to_all(call, request);
+  } else {
+    send_by_keys(call, request);
+  }
+}
+
+void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
+  const redis::KeyOutcome outcome =
+      redis::find_keys(request.command, request.args, request.arg_count, keys_);
+  if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
+    // Without keys, or wrong in a way that any server tells. A channel goes the way of a key.
+    const bool has_channel = &request.command == &publish_command() && request.args.size() > 1;
+    const std::string_view key = has_channel ? request.args[1] : std::string_view();
+    send_to(ways_.find_way(request.command, key), call, RedisAsk(request));
+    return;
+  }
+  const auto way_of = [&](const redis::KeyPlace& place) {
+    return ways_.find_way(request.command, request.args[place.index]);
+  };
+  Target* const first = way_of(keys_.all().front());
+  const bool is_one = std::ranges::all_of(
+      keys_.all().subspan(1), [&](const redis::KeyPlace& place) { return way_of(place) == first; });
+  if (is_one) {
+    send_to(first, call, RedisAsk(request));
+  } else if (is_divisible(request)) {
+    send_apart(call, request);
+  } else {
+    answer_redis_error(call, kApartError);
+  }
+}
+
+void RedisDivider::send_apart(Call& call, const redis::Request& request) {
+  std::vector<RedisParts::Way> parts;
+  for (std::uint32_t i = 0; i < keys_.size(); ++i) {
+    Target* const target = ways_.find_way(request.command, request.args[keys_.all()[i].index]);
+    if (target == nullptr) {
+      refuse_redis(call, kNoRedisRouteError);
+      return;
+    }
+    auto part = std::ranges::find(parts, target, &RedisParts::Way::target);
+    if (part == parts.end()) {
+      part = parts.insert(part, RedisParts::Way{.target = target});
+    }
+    part->keys.push_back(i);
+  }
+  RedisParts::start(calls_, call, request, std::move(parts));
+}
+
+void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
+  std::vector<Target*> targets;
+  ways_.list_ways(request.command, targets);
+  if (targets.size() < 2) {
+    send_to(targets.empty() ? nullptr : targets.front(), call, RedisAsk(request));
+    return;
+  }
+  if (request.command.merge == redis::Merge::Cursor) {
+    refuse_redis(call, kSeveralPoolsError);
+    return;
+  }
+  std::vector<RedisParts::Way> parts;
+  parts.reserve(targets.size());
+  for (Target* const target : targets) {
+    parts.push_back({.target = target});
+  }
+  RedisParts::start(calls_, call, request, std::move(parts));
+}
+
+std::string_view RedisDivider::find_one_way(const redis::Request& request, Target*& way) {
+  redis::find_keys(request.command, request.args, request.arg_count, keys_);
+  for (const redis::KeyPlace& key : keys_.all()) {
+    Target* const target = ways_.find_way(exec_command(), request.args[key.index]);
+    if (target == nullptr) {
+      return kNoRedisRouteError;
+    }
+    if (way != nullptr && way != target) {
+      return kApartError;
+    }
+    way = target;
+  }
+  return {};
+}
+
+std::string_view RedisDivider::join(const redis::Request& request, call::BlockPlace& place) {
+  Target* way = nullptr;
+  if (const std::string_view error = find_one_way(request, way); !error.empty() || way == nullptr) {
+    return error;
+  }
+  if (place.way != nullptr && place.way != way) {
+    return kApartError;
+  }
+  const std::string_view error = way->join(request, place);
+  place.way = way;
+  return error;
+}
+
+void RedisDivider::send_block(Call& call, const RedisAsk& ask) {
+  RouteCommand block;
+  block.borrow(ask);
+  RouteCommand command;
+  Target* way = nullptr;
+  // Each command was let in when it was queued, but routes may have changed since.
+  for (std::size_t i = 0; i < block.queued().size(); ++i) {
+    block.show_queued(i, command);
+    const std::string_view error = find_one_way(*command.ask().request, way);
+    if (!error.empty()) {
+      answer_redis_error(call,
+                         std::string("EXECABORT Transaction discarded because of: ").append(error));
+      return;
+    }
+  }
+  send_to(way != nullptr ? way : ways_.find_way(exec_command(), {}), call, ask);
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,120 @@
+#include "front/redis/commands/resp_acl_commands.h"
+
+#include <memory>
+#include <string>
+
+#include "acl/acl_replies.h"
+#include "front/redis/client_registry.h"
+#include "front/redis/resp_access.h"
+#include "front/redis/resp_client.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::front {
+
+using resp::is_word;
+using resp::ReplyWriter;
+
+namespace {
+
+constexpr std::string_view kPoolRule = "pool=";
+
+/// In passthrough mode the users are defined on the backends, which may differ from each other.
+void acl_in_passthrough(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (is_word(args[1], "whoami")) {
+    reply.bulk(context.card == nullptr ? std::string(acl::kDefaultName)
+                                       : context.card->texts().user);
+  } else {
+    reply.error("ERR kvferry: the servers of this pool have its users; ask them themselves");
+  }
+}
+
+/// Makes every connection of `user` check its rules again, and close if it has lost its access.
+void revalidate_connections(const CommandContext& context, std::string_view user) {
+  if (context.worker.clients != nullptr) {
+    for (const auto& card : context.worker.clients->list()) {
+      if (card.get() != context.card && card->texts().user == user) {
+        ClientCard::post(card, [](RespClient& client) { client.follow_rules(); });
+      }
+    }
+  }
+  if (context.access.user().name() == user && !context.connection.revalidate_user()) {
+    context.connection.close_after_reply();
+  }
+}
+
+/// Answers any subcommand that works on the user registry alone.
+void acl_command(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (context.is_auth_passthrough) {
+    acl_in_passthrough(context, args, reply);
+    return;
+  }
+  acl::answer_acl(args,
+                  {.registry = *context.worker.users,
+                   .asker = context.access.user().name(),
+                   .now = context.worker.loop.now()},
+                  reply);
+}
+
+void acl_set_user(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (context.is_auth_passthrough) {
+    acl_in_passthrough(context, args, reply);
+    return;
+  }
+  for (const std::string_view rule : args.subspan(3)) {
+    const bool is_pool = is_word(rule.substr(0, kPoolRule.size()), kPoolRule);
+    const std::string pool(is_pool ? rule.substr(kPoolRule.size()) : std::string_view());
+    if (!pool.empty() && context.worker.commands.redis_pool(pool) == nullptr) {
+      reply.error("ERR kvferry: there is no pool '" + pool + "' of Redis servers");
+      return;
+    }
+  }
+  acl_command(context, args, reply);
+  revalidate_connections(context, args[2]);
+}
+
+void acl_delete_users(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (context.is_auth_passthrough) {
+    acl_in_passthrough(context, args, reply);
+    return;
+  }
+  acl_command(context, args, reply);
+  for (const std::string_view user : args.subspan(2)) {
+    revalidate_connections(context, user);
+  }
+}
+
+/// ACL LOAD and ACL SAVE run on the control thread, because a worker must not block on a file.
+void acl_load_or_save(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (context.is_auth_passthrough) {
+    acl_in_passthrough(context, args, reply);
+    return;
+  }
+  const std::shared_ptr<LaterReply> later = context.defer_to_any_thread();
+  context.connection.hold_later_requests();  // They must see the users that the file defines.
+  const UserFileTask task = is_word(args[1], "load") ? UserFileTask::Load : UserFileTask::Save;
+  context.worker.commands.run_user_file_task(task, later);
+}
+
+constexpr CommandHandler kAclHandlers[] = {
+    {"acl|cat", acl_command, HookAccess::Allowed},
+    {"acl|deluser", acl_delete_users},
+    {"acl|dryrun", acl_command},
+    {"acl|genpass", acl_command},
+    {"acl|getuser", acl_command},
+    {"acl|help", acl_command},
+    {"acl|list", acl_command},
+    {"acl|load", acl_load_or_save},
+    {"acl|log", acl_command},
+    {"acl|save", acl_load_or_save},
+    {"acl|setuser", acl_set_user},
+    {"acl|users", acl_command, HookAccess::Allowed},
+    {"acl|whoami", acl_command, HookAccess::Allowed},
+};
+
+}  // namespace
+
+std::span<const CommandHandler> acl_handlers() {
+  return kAclHandlers;
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,382 @@
+#include "front/redis/commands/resp_client_commands.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "acl/user_registry.h"
+#include "front/redis/client_list.h"
+#include "front/redis/client_registry.h"
+#include "front/redis/console.h"
+#include "front/redis/resp_client.h"
+#include "front/redis/unblocking.h"
+#include "protocol/resp/integer.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::front {
+
+using resp::is_word;
+using resp::ReplyWriter;
+
+namespace {
+
+constexpr std::string_view kSyntaxError = "ERR syntax error";
+constexpr std::string_view kBadName =
+    "ERR Client names cannot contain spaces, newlines or special characters.";
+
+/// CLIENT LIST separates its fields with spaces, so a name must not contain any.
+bool is_printable(std::string_view text) {
+  return std::ranges::all_of(text, [](char byte) { return byte >= '!' && byte <= '~'; });
+}
+
+void client_id(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  reply.integer(context.card == nullptr ? 0 : static_cast<std::int64_t>(context.card->id()));
+}
+
+void client_get_name(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  const std::string name = context.card == nullptr ? std::string() : context.card->texts().name;
+  if (name.empty()) {
+    reply.null();
+  } else {
+    reply.bulk(name);
+  }
+}
+
+void client_set_name(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (set_client_name(context.card, args[2], reply)) {
+    reply.simple("OK");
+  }
+}
+
+void client_set_info(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  const bool is_name = is_word(args[2], "lib-name");
+  if (!is_name && !is_word(args[2], "lib-ver")) {
+    reply.error(fmt::format("ERR Unrecognized option '{}'", args[2]));
+    return;
+  }
+  const std::string_view value = args[3];
+  if (!is_printable(value)) {
+    reply.error(fmt::format("ERR {} cannot contain spaces, newlines or special characters.",
+                            is_name ? "lib-name" : "lib-ver"));
+    return;
+  }
+  if (context.card != nullptr) {
+    context.card->edit_texts(
+        [&](ClientCard::Texts& texts) { (is_name ? texts.lib_name : texts.lib_version) = value; });
+  }
+  reply.simple("OK");
+}
+
+void client_info(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  context.connection.publish_buffer_sizes();
+  reply.verbatim("txt",
+                 context.card == nullptr
+                     ? std::string()
+                     : client_line(*context.card, steady_ms(context.worker.loop.now())) + "\n");
+}
+
+/// Returns one line for each client of the given type. A non-empty `ids` restricts the list
+/// further.
+std::string list_clients(const ClientRegistry& clients, const std::vector<std::uint64_t>& ids,
+                         ClientFilter::Type type, std::int64_t now_ms) {
+  const ClientFilter filter{.type = type};
+  std::string text;
+  for (const auto& card : clients.list()) {
+    const bool is_named = ids.empty() || std::ranges::find(ids, card->id()) != ids.end();
+    if (is_named && filter.matches(*card)) {
+      text.append(client_line(*card, now_ms)).append("\n");
+    }
+  }
+  return text;
+}
+
+void client_list(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  std::vector<std::uint64_t> ids;
+  ClientFilter filter;
+  if (args.size() == 4 && is_word(args[2], "type")) {
+    if (const auto error = parse_client_filter(args.subspan(2), filter)) {
+      reply.error(*error);
+      return;
+    }
+  } else if (args.size() > 3 && is_word(args[2], "id")) {
+    for (const std::string_view word : args.subspan(3)) {
+      std::int64_t id = 0;
+      if (!resp::read_integer(word, id) || id <= 0) {
+        reply.error("ERR Invalid client ID");
+        return;
+      }
+      ids.push_back(static_cast<std::uint64_t>(id));
+    }
+  } else if (args.size() != 2) {
+    reply.error(kSyntaxError);
+    return;
+  }
+  ClientRegistry* const clients = context.worker.clients;
+  if (clients == nullptr) {
+    reply.verbatim("txt", "");
+    return;
+  }
+  // Each worker first publishes the buffer sizes of its clients.
+  ClientCard::post_all(
+      clients->list(), [](RespClient& client) { client.note_buffers(); },
+      [clients, ids, type = filter.type, now_ms = steady_ms(context.worker.loop.now()),
+       version = context.version, later = context.defer_to_any_thread()] {
+        std::string text;
+        ReplyWriter(version, text).verbatim("txt", list_clients(*clients, ids, type, now_ms));
+        later->answer(std::move(text));
+      });
+}
+
+/// Closes the matching clients other than the caller, and returns their number.
+std::int64_t kill_others(const CommandContext& context, const ClientFilter& filter) {
+  const ClientRegistry* const clients = context.worker.clients;
+  if (clients == nullptr) {
+    return 0;
+  }
+  std::int64_t count = 0;
+  for (const auto& card : clients->list()) {
+    if (card.get() != context.card && filter.matches(*card)) {
+      ++count;
+      ClientCard::post(card, [](RespClient& client) { client.kill(); });
+    }
+  }
+  return count;
+}
+
+void client_kill(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  ClientFilter filter;
+  const bool is_old_form = args.size() == 3;
+  if (is_old_form) {
+    filter.address = args[2];
+    filter.skips_caller = false;
+  } else if (const auto error = parse_client_filter(args.subspan(2), filter)) {
+    reply.error(*error);
+    return;
+  }
+  const acl::UserRegistry* const users = context.worker.users;
+  if (!filter.user.empty() && users != nullptr && users->users()->find(filter.user) == nullptr) {
+    reply.error(fmt::format("ERR No such user '{}'", filter.user));
+    return;
+  }
+  const bool kills_caller =
+      context.card != nullptr && !filter.skips_caller && filter.matches(*context.card);
+  const std::int64_t count = kill_others(context, filter) + (kills_caller ? 1 : 0);
+  if (!is_old_form) {
+    reply.integer(count);
+  } else if (count == 0) {
+    reply.error("ERR No such client");
+  } else {
+    reply.simple("OK");
+  }
+  if (kills_caller) {
+    context.connection.close_after_reply();
+  }
+}
+
+void client_reply(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (is_word(args[2], "on")) {
+    context.connection.set_reply_mode(ReplyMode::On);
+    reply.simple("OK");
+  } else if (is_word(args[2], "off")) {
+    context.connection.set_reply_mode(ReplyMode::Off);
+  } else if (is_word(args[2], "skip")) {
+    context.connection.set_reply_mode(ReplyMode::Skip);
+  } else {
+    reply.error(kSyntaxError);
+  }
+}
+
+/// CLIENT NO-EVICT and CLIENT NO-TOUCH are accepted and have no effect.
+void client_switch(const CommandContext& /*context*/, CommandArgs args, ReplyWriter& reply) {
+  if (is_word(args[2], "on") || is_word(args[2], "off")) {
+    reply.simple("OK");
+  } else {
+    reply.error(kSyntaxError);
+  }
+}
+
+/// CLIENT CAPA is accepted and has no effect.
+void client_capabilities(const CommandContext& /*context*/, CommandArgs /*args*/,
+                         ReplyWriter& reply) {
+  reply.simple("OK");
+}
+
+/// The options of CLIENT TRACKING.
+struct TrackingOptions {
+  bool is_on = false;
+  bool is_broadcast = false;
+  bool has_prefix = false;
+  bool is_opt_in = false;
+  bool is_opt_out = false;
+};
+
+/// Writes the error and returns false if the options are invalid.
+bool parse_tracking(CommandArgs words, ReplyWriter& reply, TrackingOptions& tracking) {
+  tracking.is_on = is_word(words[0], "on");
+  bool is_good = tracking.is_on || is_word(words[0], "off");
+  for (std::size_t i = 1; i < words.size() && is_good; ++i) {
+    const bool has_value = i + 1 < words.size();
+    std::int64_t id = 0;
+    if (is_word(words[i], "redirect") && has_value) {
+      if (!resp::read_integer(words[++i], id)) {
+        reply.error("ERR value is not an integer or out of range");
+        return false;
+      }
+    } else if (is_word(words[i], "prefix") && has_value) {
+      tracking.has_prefix = true;
+      ++i;
+    } else if (is_word(words[i], "bcast")) {
+      tracking.is_broadcast = true;
+    } else if (is_word(words[i], "optin")) {
+      tracking.is_opt_in = true;
+    } else if (is_word(words[i], "optout")) {
+      tracking.is_opt_out = true;
+    } else {
+      is_good = is_word(words[i], "noloop");
+    }
+  }
+  if (!is_good) {
+    reply.error(kSyntaxError);
+  } else if (tracking.is_on && tracking.has_prefix && !tracking.is_broadcast) {
+    reply.error("ERR PREFIX option requires BCAST mode to be enabled");
+    is_good = false;
+  } else if (tracking.is_on && tracking.is_opt_in && tracking.is_opt_out) {
+    reply.error("ERR You can't specify both OPTIN mode and OPTOUT mode");
+    is_good = false;
+  }
+  return is_good;
+}
+
+/// Tracking can only be switched off. Invalid options get the errors that Redis gives.
+void client_tracking(const CommandContext& /*context*/, CommandArgs args, ReplyWriter& reply) {
+  TrackingOptions tracking;
+  if (!parse_tracking(args.subspan(2), reply, tracking)) {
+    return;
+  }
+  if (tracking.is_on) {
+    reply.error(
+        "ERR kvferry: CLIENT TRACKING is not available: nobody here is told of keys that change, "
+        "so nothing may be cached on its word");
+  } else {
+    reply.simple("OK");
+  }
+}
+
+void client_caching(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
+  reply.error(
+      "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
+      "OPTOUT mode enabled");
+}
+
+void client_tracking_info(const CommandContext& /*context*/, CommandArgs /*args*/,
+                          ReplyWriter& reply) {
+  reply.map(3);
+  reply.bulk("flags");
+  reply.set(1);
+  reply.bulk("off");
+  reply.bulk("redirect");
+  reply.integer(-1);
+  reply.bulk("prefixes");
+  reply.array(0);
+}
+
+void client_get_redirection(const CommandContext& /*context*/, CommandArgs /*args*/,
+                            ReplyWriter& reply) {
+  reply.integer(-1);  // Tracking is off.
+}
+
+void client_unblock(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  std::int64_t id = 0;
+  if (!resp::read_integer(args[2], id)) {
+    reply.error("ERR value is not an integer or out of range");
+  } else if (args.size() == 4 && !is_word(args[3], "timeout") && !is_word(args[3], "error")) {
+    reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  } else {
+    const ClientRegistry* const clients = context.worker.clients;
+    const auto other =
+        clients == nullptr || id <= 0 ? nullptr : clients->find(static_cast<std::uint64_t>(id));
+    if (other == nullptr || !other->is_waiting()) {
+      reply.integer(0);
+      return;
+    }
+    const bool is_error = args.size() == 4 && is_word(args[3], "error");
+    const call::Unblocking how = is_error ? call::Unblocking::Error : call::Unblocking::Timeout;
+    // The reply is sent after the other client's worker and its backend have answered.
+    const auto answer = std::make_shared<UnblockAnswer>(context.defer_to_any_thread());
+    ClientCard::post(other, [how, answer](RespClient& client) { client.unblock(how, answer); });
+  }
+}
+
+void client_pause(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  std::int64_t millis = 0;
+  if (!resp::read_integer(args[2], millis)) {
+    reply.error("ERR timeout is not an integer or out of range");
+    return;
+  }
+  if (millis < 0) {
+    reply.error("ERR timeout is negative");
+    return;
+  }
+  const bool is_for_writes = args.size() == 4 && resp::is_word(args[3], "write");
+  if (args.size() > 4 || (args.size() == 4 && !is_for_writes && !resp::is_word(args[3], "all"))) {
+    reply.error("ERR CLIENT PAUSE mode must be WRITE or ALL");
+    return;
+  }
+  const base::SteadyTime now = context.worker.loop.now();
+  const auto mode = is_for_writes ? ClientPause::Mode::Writes : ClientPause::Mode::All;
+  const base::Millis time = std::min(base::Millis(millis), kClientPauseMax);
+  context.worker.console->pause.pause(mode, now, now + time);
+  reply.simple("OK");
+}
+
+void client_unpause(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  context.worker.console->pause.unpause();
+  if (context.worker.clients != nullptr) {
+    ClientCard::post_all(
+        context.worker.clients->list(), [](RespClient& client) { client.end_pause(); }, [] {});
+  }
+  reply.simple("OK");
+}
+
+constexpr CommandHandler kClientHandlers[] = {
+    {"client|caching", client_caching},
+    {"client|capa", client_capabilities},
+    {"client|getname", client_get_name, HookAccess::Allowed},
+    {"client|getredir", client_get_redirection},
+    {"client|id", client_id, HookAccess::Allowed},
+    {"client|info", client_info},
+    {"client|kill", client_kill},
+    {"client|list", client_list},
+    {"client|no-evict", client_switch},
+    {"client|no-touch", client_switch},
+    {"client|pause", client_pause, HookAccess::Allowed},
+    {"client|reply", client_reply},
+    {"client|setinfo", client_set_info},
+    {"client|setname", client_set_name},
+    {"client|tracking", client_tracking},
+    {"client|trackinginfo", client_tracking_info},
+    {"client|unblock", client_unblock},
+    {"client|unpause", client_unpause, HookAccess::Allowed},
+};
+
+}  // namespace
+
+std::span<const CommandHandler> client_handlers() {
+  return kClientHandlers;
+}
+
+bool set_client_name(ClientCard* card, std::string_view name, ReplyWriter& reply) {
+  if (!is_printable(name)) {
+    reply.error(kBadName);
+    return false;
+  }
+  if (card != nullptr) {
+    card->edit_texts([name](ClientCard::Texts& texts) { texts.name = name; });
+  }
+  return true;
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,38 @@
+#include "front/redis/commands/resp_handlers.h"
+
+#include <vector>
+
+#include "base/check.h"
+#include "front/redis/commands/resp_acl_commands.h"
+#include "front/redis/commands/resp_client_commands.h"
+#include "front/redis/commands/resp_cluster_commands.h"
+#include "front/redis/commands/resp_latency_commands.h"
+#include "front/redis/commands/resp_operator_commands.h"
+#include "front/redis/commands/resp_server_commands.h"
+#include "protocol/redis_commands/command_table.h"
+
+namespace kvferry::front {
+
+namespace {
+
+std::vector<const CommandHandler*> index_handlers_by_id() {
+  std::vector<const CommandHandler*> by_id(redis::command_count() + 1, nullptr);
+  for (const auto group : {acl_handlers(), client_handlers(), cluster_handlers(),
+                           latency_handlers(), operator_handlers(), server_handlers()}) {
+    for (const CommandHandler& handler : group) {
+      const redis::Command* const command = redis::find_full_name(handler.name);
+      KVF_CHECK(command != nullptr && by_id[command->id] == nullptr);
+      by_id[command->id] = &handler;
+    }
+  }
+  return by_id;
+}
+
+}  // namespace
+
+const CommandHandler* find_handler(const redis::Command& command) {
+  static const std::vector<const CommandHandler*> kById = index_handlers_by_id();
+  return kById[command.id];
+}
+
+}  // namespace kvferry::front

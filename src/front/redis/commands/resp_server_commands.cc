@@ -1,0 +1,217 @@
+#include "front/redis/commands/resp_server_commands.h"
+
+#include <algorithm>
+#include <chrono>
+#include <fmt/format.h>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "front/redis/commands/resp_operator_commands.h"
+#include "front/redis/redis_host.h"
+#include "protocol/redis_commands/command_help.h"
+#include "protocol/redis_commands/command_replies.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/resp/glob.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::front {
+
+using resp::ReplyWriter;
+
+namespace {
+
+void ping(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (args.size() > 2) {
+    reply.error("ERR wrong number of arguments for 'ping' command");
+  } else if (context.version == resp::Version::Two && context.is_subscribed) {
+    reply.array(2);
+    reply.bulk("pong");
+    reply.bulk(args.size() == 2 ? args[1] : std::string_view());
+  } else if (args.size() == 2) {
+    reply.bulk(args[1]);
+  } else {
+    reply.simple("PONG");
+  }
+}
+
+void echo(const CommandContext& /*context*/, CommandArgs args, ReplyWriter& reply) {
+  reply.bulk(args[1]);
+}
+
+void server_time(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto micros = std::chrono::duration_cast<base::Micros>(now).count();
+  reply.array(2);
+  reply.bulk(std::to_string(micros / 1'000'000));
+  reply.bulk(std::to_string(micros % 1'000'000));
+}
+
+void server_role(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
+  reply.array(3);
+  reply.bulk("master");
+  reply.integer(0);
+  reply.array(0);
+}
+
+/// READONLY and READWRITE have no effect, because clients see no replicas.
+void set_read_mode(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
+  reply.simple("OK");
+}
+
+/// Answers the HELP subcommand of any command.
+void subcommand_help(const CommandContext& /*context*/, CommandArgs args, ReplyWriter& reply) {
+  redis::compose_help(*redis::find_command(args[0]), reply);
+}
+
+void command_info(const CommandContext& /*context*/, CommandArgs args, ReplyWriter& reply) {
+  redis::compose_command_reply(args, {}, reply);
+}
+
+std::string to_lower_case(std::string_view word) {
+  std::string text(word);
+  std::ranges::transform(text, text.begin(), resp::small_letter);
+  return text;
+}
+
+void config_get(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  RedisHost::Settings found;
+  if (context.worker.redis_host != nullptr) {
+    found = context.worker.redis_host->settings(context.options);
+  }
+  std::erase_if(found, [&](const auto& setting) {
+    return std::ranges::none_of(args.subspan(2), [&](std::string_view pattern) {
+      return resp::matches_glob(pattern, setting.first, resp::LetterCase::Ignored);
+    });
+  });
+  reply.map(found.size());
+  for (const auto& [name, value] : found) {
+    reply.bulk(name);
+    reply.bulk(value);
+  }
+}
+
+void config_set(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (args.size() % 2 != 0 || context.worker.redis_host == nullptr) {
+    reply.error("ERR syntax error");
+    return;
+  }
+  RedisHost::Settings changes;
+  for (std::size_t i = 2; i < args.size(); i += 2) {
+    std::string name = to_lower_case(args[i]);
+    const auto is_same = [&](const auto& change) { return change.first == name; };
+    if (std::ranges::any_of(changes, is_same)) {
+      reply.error(fmt::format(
+          "ERR CONFIG SET failed (possibly related to argument '{}') - duplicate parameter", name));
+      return;
+    }
+    changes.emplace_back(std::move(name), args[i + 1]);
+  }
+  const std::string error = context.worker.redis_host->change_settings(context.options, changes);
+  if (error.empty()) {
+    reply.simple("OK");
+  } else {
+    reply.error(error);
+  }
+}
+
+void config_reset(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  if (context.worker.redis_host != nullptr) {
+    context.worker.redis_host->reset_statistics();
+  }
+  reply.simple("OK");
+}
+
+void config_rewrite(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
+  reply.error(
+      "ERR kvferry: the configuration file is not written by the program; what CONFIG SET has "
+      "changed holds until the next reload");
+}
+
+/// Defers the reply to INFO until the backends have reported their key counts, and inserts those
+/// into `text`. Returns false, without deferring, if `text` has no Keyspace section.
+bool defer_for_keyspace(const CommandContext& context, const std::string& text) {
+  constexpr std::string_view kTitle = "# Keyspace\r\n";
+  RedisHost* const host = context.worker.redis_host;
+  const std::size_t title = text.find(kTitle);
+  if (host == nullptr || title == std::string::npos) {
+    return false;
+  }
+  const std::size_t begin = title + kTitle.size();
+  const std::size_t end = std::min(text.find("\r\n#", begin), text.size());
+  const std::shared_ptr<LaterReply> later = context.defer_to_any_thread();
+  const bool is_asked = host->count_keys(
+      context.options, [later, version = context.version, before = text.substr(0, begin),
+                        after = text.substr(end)](std::string_view lines) {
+        std::string answer;
+        ReplyWriter(version, answer).verbatim("txt", before + std::string(lines) + after);
+        later->answer(std::move(answer));
+      });
+  if (!is_asked) {
+    later->answer("-UNAVAIL kvferry: this pool is not there any more\r\n",
+                  call::not_sent(call::FailureKind::Draining));
+  }
+  return true;
+}
+
+void server_info(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (args.size() > 2 && resp::is_word(args[1], "backend")) {
+    // INFO BACKEND <label> [section] becomes INFO [section] at that backend.
+    std::vector<std::string_view> words(args.begin() + 2, args.end());
+    const std::string_view label = std::exchange(words.front(), "info");
+    send_to_backend(context, label, words);
+    return;
+  }
+  std::string text;
+  if (RedisHost* const host = context.worker.redis_host; host != nullptr) {
+    host->info(context.options, args.subspan(1), text);
+  }
+  if (context.options.sums_keyspace && defer_for_keyspace(context, text)) {
+    return;
+  }
+  reply.verbatim("txt", text);
+}
+
+constexpr CommandHandler kServerHandlers[] = {
+    {"client|help", subcommand_help, HookAccess::Allowed},
+    {"cluster|help", subcommand_help, HookAccess::Allowed},
+    {"command", command_info, HookAccess::Allowed},
+    {"command|count", command_info, HookAccess::Allowed},
+    {"command|docs", command_info, HookAccess::Allowed},
+    {"command|getkeys", command_info, HookAccess::Allowed},
+    {"command|getkeysandflags", command_info, HookAccess::Allowed},
+    {"command|help", command_info},
+    {"command|info", command_info, HookAccess::Allowed},
+    {"command|list", command_info, HookAccess::Allowed},
+    {"config|get", config_get, HookAccess::Allowed},
+    {"config|help", subcommand_help, HookAccess::Allowed},
+    {"config|resetstat", config_reset, HookAccess::Allowed},
+    {"config|rewrite", config_rewrite, HookAccess::Allowed},
+    {"config|set", config_set, HookAccess::Allowed},
+    {"echo", echo, HookAccess::Allowed},
+    {"function|help", subcommand_help, HookAccess::Allowed},
+    {"info", server_info},
+    {"kvferry|help", subcommand_help, HookAccess::Allowed},
+    {"latency|help", subcommand_help, HookAccess::Allowed},
+    {"memory|help", subcommand_help, HookAccess::Allowed},
+    {"module|help", subcommand_help, HookAccess::Allowed},
+    {"object|help", subcommand_help, HookAccess::Allowed},
+    {"ping", ping, HookAccess::Allowed},
+    {"pubsub|help", subcommand_help, HookAccess::Allowed},
+    {"readonly", set_read_mode},
+    {"readwrite", set_read_mode},
+    {"role", server_role, HookAccess::Allowed},
+    {"script|help", subcommand_help, HookAccess::Allowed},
+    {"slowlog|help", subcommand_help, HookAccess::Allowed},
+    {"time", server_time, HookAccess::Allowed},
+    {"xgroup|help", subcommand_help, HookAccess::Allowed},
+    {"xinfo|help", subcommand_help, HookAccess::Allowed},
+};
+
+}  // namespace
+
+std::span<const CommandHandler> server_handlers() {
+  return kServerHandlers;
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,136 @@
+#include "front/redis/commands/slot_scan.h"
+
+#include <utility>
+
+#include "base/line_end.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/request.h"
+#include "protocol/resp/integer.h"
+#include "protocol/resp/request_writer.h"
+
+namespace kvferry::front {
+
+using call::FailureKind;
+using call::outcome_unknown;
+
+namespace {
+
+/// Places that a server looks at in one step.
+constexpr std::string_view kStepCount = "1000";
+
+/// Cuts a line that begins with `type` and has a number off `bytes`.
+bool cut_count(char type, std::string_view& bytes, std::int64_t& count) {
+  const std::size_t end = bytes.find(base::kLineEnd);
+  if (end == std::string_view::npos || bytes.front() != type ||
+      !resp::read_integer(bytes.substr(1, end - 1), count) || count < 0) {
+    return false;
+  }
+  bytes.remove_prefix(end + base::kLineEnd.size());
+  return true;
+}
+
+/// Cuts a bulk string off `bytes`.
+bool cut_bulk(std::string_view& bytes, std::string_view& text) {
+  std::int64_t size = 0;
+  if (!cut_count('$', bytes, size) || bytes.size() < static_cast<std::size_t>(size) + 2) {
+    return false;
+  }
+  text = bytes.substr(0, static_cast<std::size_t>(size));
+  bytes.remove_prefix(text.size() + base::kLineEnd.size());
+  return true;
+}
+
+}  // namespace
+
+void SlotScan::start(Setup setup, call::Call& call) {
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until finish()
+  auto* const scan = new SlotScan(std::move(setup), call);
+  scan->setup_.loop.defer(scan->task_);
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its task holds it
+}
+
+void SlotScan::ask(call::Target& target) {
+  static const redis::Command* const kScan = redis::find_command("scan");
+  const std::string_view words[] = {"scan", cursor_, "count", kStepCount};
+  std::string bytes;
+  resp::append_request(words, bytes);
+  call::Call& call = setup_.calls.acquire_child(call_, *this);
+  call.redis_command = kScan->id;
+  reply_.clear();
+  target.send(call, redis::Request{.command = *kScan,
+                                   .args = words,
+                                   .arg_count = static_cast<std::uint32_t>(std::size(words)),
+                                   .bytes = bytes,
+                                   .version = resp::Version::Two,
+                                   .database = setup_.database});
+}
+
+call::Flow SlotScan::on_reply(call::Call& call, const call::ReplyPart& part) {
+  reply_.append(part.bytes);
+  if (part.is_last) {
+    failure_ = part.failure;
+    setup_.calls.release(call);
+    setup_.loop.defer(task_);  // Not at once: this may be within ask().
+  }
+  return call::Flow::Continue;
+}
+
+bool SlotScan::take_keys() {
+  std::string_view rest = reply_;
+  std::string_view cursor;
+  std::int64_t count = 0;
+  if (!cut_count('*', rest, count) || count != 2 || !cut_bulk(rest, cursor) ||
+      !cut_count('*', rest, count)) {
+    return false;
+  }
+  cursor_ = cursor;
+  for (std::string_view key; count > 0 && keys_.size() < setup_.keys_max; --count) {
+    if (!cut_bulk(rest, key)) {
+      return false;
+    }
+    if (setup_.is_wanted(key) && found_.emplace(key).second) {
+      keys_.emplace_back(key);
+    }
+  }
+  return true;
+}
+
+/// Takes the last reply, if there was one, and asks on or answers.
+void SlotScan::go_on() {
+  if (setup_.is_ending()) {
+    finish("-ERR kvferry: the process is ending\r\n", outcome_unknown(FailureKind::Rejected));
+    return;
+  }
+  const bool is_first = reply_.empty();
+  if (!is_first && !take_keys()) {
+    if (reply_.front() == '-') {
+      finish(reply_, failure_);
+    } else {
+      finish("-ERR kvferry: a server gave no good answer to SCAN\r\n",
+             failure_ ? failure_ : outcome_unknown(FailureKind::BadReply));
+    }
+  } else if (keys_.size() >= kSlotKeysMax) {
+    finish("-ERR kvferry: the slot has more keys than are kept\r\n",
+           outcome_unknown(FailureKind::Overload));
+  } else if (keys_.size() >= setup_.keys_max || (!is_first && cursor_ == "0")) {
+    finish(setup_.compose(keys_));
+  } else if (call::Target* const target = setup_.target(); target != nullptr) {
+    ask(*target);
+  } else {
+    finish("-UNAVAIL kvferry: the pool is not there any more\r\n",
+           {.kind = FailureKind::Draining, .may_have_run = !is_first});
+  }
+}
+
+void SlotScan::finish(std::string_view reply, call::Failure failure) {
+  const std::string text(reply);
+  call::Call& call = call_;
+  delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
+  if (failure) {
+    call::fail(call, text, failure);
+  } else {
+    call::answer(call, text, call::redis_reply_code(text[0], text[1]));
+  }
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,72 @@
+#include "front/redis/request_log.h"
+
+#include <chrono>
+#include <utility>
+
+#include "front/redis/console.h"
+#include "front/redis/resp_words.h"
+#include "front/redis/shown_request.h"
+#include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_table.h"
+
+namespace kvferry::front {
+
+using redis::Command;
+
+void RequestLog::monitor(const Command& command, Args args) const {
+  if ((command.flags & redis::kAdmin) == 0 && worker_.console->is_sampled()) {
+    worker_.watch->write_line(watch::Stream::RedisCommands,
+                              monitor_line(std::chrono::system_clock::now(), database_,
+                                           peer_text(peer_), ShownRequest(args)));
+  }
+}
+
+void RequestLog::monitor_transaction(const redis::Block& block) const {
+  redis::for_each_request(block, [this](const redis::Request& request) {
+    monitor(request.command, request.args);
+    return true;
+  });
+}
+
+void RequestLog::monitor_streamed(const Command& command, const resp::RequestRun& run) const {
+  const std::string rest = "... (" + std::to_string(run.streamed_bytes) + " more bytes)";
+  std::vector<std::string_view> args(run.args.begin(), run.args.end());
+  args.emplace_back(rest);
+  monitor(command, args);
+}
+
+void RequestLog::record_forwarded(const call::Call& call, base::Nanos taken) const {
+  const Command& command = redis::command(call.redis_command);
+  std::vector<std::string> words = words_of_brief(call.brief.text());
+  if (&command == &exec_command()) {
+    words.insert(words.begin(), "exec");  // The call holds the transaction's first command.
+  }
+  const auto now = static_cast<std::uint32_t>(steady_ms(worker_.loop.now()));
+  const base::Millis at_server(call.sent_at_ms == 0 ? 0 : now - call.sent_at_ms);
+  record(command, std::move(words), taken, at_server);
+}
+
+void RequestLog::record_local(const Command& command, Args args) const {
+  record(command, slow_words(args, args.size()), base::Nanos(0), base::Millis(0));
+}
+
+void RequestLog::record(const Command& command, std::vector<std::string> words, base::Nanos taken,
+                        base::Millis at_server) const {
+  Console& console = *worker_.console;
+  const std::int64_t time = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  if (console.latency_events.includes(taken)) {
+    const bool is_fast = (command.flags & redis::kFast) != 0;
+    console.latency_events.add(is_fast ? "fast-command" : "command", time,
+                               std::chrono::duration_cast<base::Millis>(taken));
+  }
+  if (taken >= console.slow_log.threshold()) {
+    console.slow_log.add({.time = time,
+                          .taken = std::chrono::duration_cast<base::Micros>(taken),
+                          .at_server = at_server,
+                          .words = std::move(words),
+                          .address = peer_text(peer_),
+                          .client_name = card_ == nullptr ? std::string() : card_->texts().name});
+  }
+}
+
+}  // namespace kvferry::front

@@ -1,0 +1,58 @@
+// RequestLog records the requests of one Redis client for operators: in the MONITOR stream, the
+// slow log and the latency monitor.
+//
+// Lifetime:  It is a temporary view. The connection makes one when there is something to record.
+// Threads:   It is used on the worker that owns the connection.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/clock.h"
+#include "call/call.h"
+#include "front/peer.h"
+#include "front/redis/client_registry.h"
+#include "front/service.h"
+#include "protocol/redis_commands/request.h"
+#include "protocol/resp/request_parser.h"
+
+namespace kvferry::front {
+
+class RequestLog {
+ public:
+  using Args = std::span<const std::string_view>;
+
+  /// `card` may be null.
+  RequestLog(const ServiceContext& worker, const PeerAddress& peer, const ClientCard* card,
+             std::uint32_t database)
+      : worker_(worker), peer_(peer), card_(card), database_(database) {}
+
+  // The monitor functions require that the worker has a watch hub.
+
+  /// Sends a request to the MONITOR clients. Like Redis, it omits administrative commands.
+  void monitor(const redis::Command& command, Args args) const;
+  /// Sends each command of a transaction to the MONITOR clients.
+  void monitor_transaction(const redis::Block& block) const;
+  /// Sends the start of a streamed request, with the size of its value in place of the value.
+  void monitor_streamed(const redis::Command& command, const resp::RequestRun& run) const;
+
+  /// Records a forwarded request in the slow log and the latency monitor, in each only if `taken`
+  /// reaches its threshold.
+  void record_forwarded(const call::Call& call, base::Nanos taken) const;
+  /// Does the same for a request that kvferry answered at once. Its duration counts as zero.
+  void record_local(const redis::Command& command, Args args) const;
+
+ private:
+  void record(const redis::Command& command, std::vector<std::string> words, base::Nanos taken,
+              base::Millis at_server) const;
+
+  const ServiceContext& worker_;
+  const PeerAddress& peer_;
+  const ClientCard* card_;
+  std::uint32_t database_;
+};
+
+}  // namespace kvferry::front

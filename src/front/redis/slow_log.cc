@@ -1,0 +1,121 @@
+#include "front/redis/slow_log.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <utility>
+
+#include "base/line_end.h"
+#include "front/redis/shown_request.h"
+#include "protocol/resp/integer.h"
+
+namespace kvferry::front {
+namespace {
+
+/// The number of the line that begins with `type`, which is cut off `bytes`. False: it is not
+/// whole.
+bool cut_number(char type, std::string_view& bytes, std::int64_t& number) {
+  const std::size_t end = bytes.find(base::kLineEnd);
+  if (end == std::string_view::npos || bytes.front() != type ||
+      !resp::read_integer(bytes.substr(1, end - 1), number) || number < 0) {
+    return false;
+  }
+  bytes.remove_prefix(end + base::kLineEnd.size());
+  return true;
+}
+
+}  // namespace
+
+std::vector<std::string> slow_words(std::span<const std::string_view> args, std::size_t count,
+                                    std::uint64_t missing_bytes) {
+  const ShownRequest shown(args);
+  // Of too many the last place tells how many there are.
+  const std::size_t shown_max = count > kSlowArgsMax ? kSlowArgsMax - 1 : kSlowArgsMax;
+  const std::size_t shown_count = std::min(args.size(), shown_max);
+  std::vector<std::string> words;
+  for (std::size_t i = 0; i < shown_count; ++i) {
+    const std::string_view word = shown[i];
+    std::string text(word.substr(0, kSlowArgBytesMax));
+    const bool is_cut = i + 1 == args.size() && missing_bytes != 0 && word != kRedacted;
+    const std::uint64_t more = word.size() - text.size() + (is_cut ? missing_bytes : 0);
+    if (more != 0) {
+      text += fmt::format("... ({} more bytes)", more);
+    }
+    words.push_back(std::move(text));
+  }
+  if (count > shown_count) {
+    words.push_back(fmt::format("... ({} more arguments)", count - shown_count));
+  }
+  return words;
+}
+
+std::vector<std::string> words_of_brief(std::string_view bytes) {
+  std::int64_t count = 0;
+  if (!cut_number('*', bytes, count)) {
+    return {};
+  }
+  std::vector<std::string_view> args;
+  std::uint64_t missing_bytes = 0;
+  std::int64_t size = 0;
+  while (std::cmp_less(args.size(), count) && !bytes.empty() && cut_number('$', bytes, size)) {
+    const auto wanted = static_cast<std::uint64_t>(size);
+    args.push_back(bytes.substr(0, wanted));
+    missing_bytes = wanted - args.back().size();
+    bytes.remove_prefix(std::min<std::uint64_t>(bytes.size(), wanted + base::kLineEnd.size()));
+  }
+  return slow_words(args, static_cast<std::size_t>(count), missing_bytes);
+}
+
+void SlowLog::set_threshold_us(std::int64_t micros) noexcept {
+  constexpr std::int64_t kNanos = 1000;
+  const bool is_never = micros < 0 || micros > kNever.count() / kNanos;
+  threshold_ns_.store(is_never ? kNever.count() : micros * kNanos, std::memory_order_relaxed);
+}
+
+std::int64_t SlowLog::threshold_us() const noexcept {
+  return is_on() ? std::chrono::duration_cast<base::Micros>(threshold()).count() : -1;
+}
+
+void SlowLog::set_length_max(std::size_t length) {
+  const std::lock_guard lock(mutex_);
+  length_max_ = length;
+  if (requests_.size() > length) {
+    requests_.resize(length);
+  }
+}
+
+std::size_t SlowLog::length_max() const {
+  const std::lock_guard lock(mutex_);
+  return length_max_;
+}
+
+void SlowLog::add(SlowRequest request) {
+  const std::lock_guard lock(mutex_);
+  request.id = next_id_++;
+  requests_.push_front(std::move(request));
+  if (requests_.size() > length_max_) {
+    requests_.pop_back();
+  }
+}
+
+std::vector<SlowRequest> SlowLog::latest(std::size_t count) const {
+  const std::lock_guard lock(mutex_);
+  const auto taken = static_cast<std::ptrdiff_t>(std::min(count, requests_.size()));
+  return {requests_.begin(), requests_.begin() + taken};
+}
+
+std::size_t SlowLog::length() const {
+  const std::lock_guard lock(mutex_);
+  return requests_.size();
+}
+
+std::uint64_t SlowLog::total() const {
+  const std::lock_guard lock(mutex_);
+  return next_id_;
+}
+
+void SlowLog::clear() {
+  const std::lock_guard lock(mutex_);
+  requests_.clear();
+}
+
+}  // namespace kvferry::front

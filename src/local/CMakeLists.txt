@@ -1,0 +1,55 @@
+kvferry_library(local
+  SOURCES
+    near_stores.cc
+    prefix_stats.cc
+    redis_store_target.cc
+    snapshot_file.cc
+    store_clock.cc
+    store_command_stats.cc
+    store_dump.cc
+    store_events.cc
+    store_exchange.cc
+    store_hub.cc
+    store_meta.cc
+    store_reports.cc
+    store_target.cc
+    store_transfers.cc
+    redis/connection_commands.cc
+    redis/expiry.cc
+    redis/expiry_commands.cc
+    redis/key_commands.cc
+    redis/number_commands.cc
+    redis/store_commands.cc
+    redis/string_commands.cc
+  HEADERS
+    embedded_store.h
+    near_stores.h
+    prefix_stats.h
+    redis_store_target.h
+    reply_text.h
+    snapshot_file.h
+    store_clock.h
+    store_command_stats.h
+    store_dump.h
+    store_events.h
+    store_exchange.h
+    store_hub.h
+    store_replies.h
+    store_target.h
+    store_transfers.h
+    redis/expiry.h
+    redis/store_commands.h
+  DEPS base memcache resp redis_commands call watch store request pool
+  TESTS
+    redis_store_target_test.cc
+    snapshot_file_test.cc
+    store_hub_test.cc
+    store_reports_test.cc
+    store_target_test.cc
+    store_transfers_test.cc
+    redis/expiry_test.cc
+    redis/store_commands_test.cc)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # g++ 12 takes a string that is moved there for a write behind another one.
+  set_source_files_properties(store_dump.cc PROPERTIES COMPILE_OPTIONS "-Wno-array-bounds;-Wno-stringop-overflow")
+endif()

@@ -1,0 +1,69 @@
+// RedisStoreTarget: makes the embedded store a target for clients of Redis: requests in, replies
+// out, before send() returns.
+//
+// The items are those of memcached's clients (redis/README.md). A transaction happens at one moment
+// to all other clients, those of memcached included, and does not when a key that its client
+// watches was changed by anybody.
+// Source:    redis.io, commands; texts as redis-server 7.0 has them.
+// Threads:   one worker; the store is shared by all.
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <string>
+
+#include "base/memory_budget.h"
+#include "call/target.h"
+#include "local/redis/store_commands.h"
+#include "local/store_hub.h"
+#include "store/key_watch.h"
+#include "store/store.h"
+
+namespace kvferry::route {
+
+/// A buffer of replies that has grown beyond this is given back after the reply.
+inline constexpr std::size_t kRedisReplyBytesKept = std::size_t{64} * 1024;
+
+/// A reply of several values is made whole. It may take a quarter of the memory limit, as one
+/// client may, and at most this.
+inline constexpr std::size_t kStoreReplyBytesMax = std::size_t{256} << 20;
+
+class RedisStoreTarget final : public call::Target {
+ public:
+  using call::Target::send;
+  using Watches = std::list<store::KeyWatch>;
+
+  /// All three outlive it. Without a hub there is no publish/subscribe.
+  RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget, StoreHub* hub = nullptr)
+      : store_(store), budget_(budget), commands_(store), hub_(hub) {}
+
+  void send(call::Call& call, const redis::Request& request) override;
+  void execute(call::Call& call, const redis::Block& block) override;
+  call::Explanation explain(const redis::Request& request) override;
+  call::SubscriptionHub* hub(std::string_view /*channel*/) override { return hub_; }
+  /// Of WATCH only: no command waits here.
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
+
+  // For what pin() gives.
+  /// Adds the keys of a WATCH.
+  void watch(const redis::Request& request, Watches& watches);
+  void unwatch(Watches& watches);
+  /// As execute(); the reply is null when one of `watches` has changed.
+  void execute_if_same(call::Call& call, const redis::Block& block, const Watches& watches);
+
+ private:
+  /// Returns the failure that the written reply reports, if any.
+  call::Failure run(const redis::Command& command, std::span<const std::string_view> args,
+                    std::int64_t now_ms, resp::ReplyWriter& reply);
+  resp::ReplyWriter begin_reply(resp::Version version);
+  std::size_t reply_bytes_max() const;
+  void answer(call::Call& call, const resp::ReplyWriter& reply, call::Failure failure = {});
+
+  store::Store& store_;
+  const base::MemoryBudget& budget_;
+  redis::StoreCommands commands_;
+  StoreHub* hub_;
+  std::string reply_;
+};
+
+}  // namespace kvferry::route

@@ -1,0 +1,152 @@
+// Commands that scripts make: mcp.resp_request() and mcp.resp_factory().
+#include "lua/bindings/redis_objects.h"
+#include "lua/boxes.h"
+#include "lua/script_slot.h"
+#include "lua/worker_state.h"
+
+namespace kvferry::lua {
+
+using route::RouteReply;
+using route::RouteRequest;
+
+namespace {
+
+// Their addresses are mcp.ARG and mcp.ARG_REST.
+constexpr char kArgumentMark = 0;
+constexpr char kRestMark = 0;
+
+bool is_mark(lua_State* lua, int index, const char& mark) {
+  return lua_islightuserdata(lua, index) && lua_touserdata(lua, index) == &mark;
+}
+
+/// The word at `index`: a text, a number, the first key of a request, the value of a reply.
+std::string_view check_word(lua_State* lua, int index) {
+  if (lua_isstring(lua, index) != 0) {
+    return check_text(lua, index);
+  }
+  if (const RouteReply* const reply = reply_at(lua, index)) {
+    return reply->value();
+  }
+  if (const RouteRequest* const request = request_at(lua, index)) {
+    return request->key();
+  }
+  raise_format(lua, "a word of a command cannot be a %s", luaL_typename(lua, index));
+}
+
+/// Appends the words of the table at `index`, and leaves them on the stack, so that they stay.
+void append_table(lua_State* lua, int index, std::vector<std::string_view>& words) {
+  const auto count = static_cast<lua_Integer>(lua_rawlen(lua, index));
+  if (count > kRedisWordsMax) {
+    raise(lua, "a command has too many words");
+  }
+  luaL_checkstack(lua, static_cast<int>(count) + LUA_MINSTACK, "words of a command");
+  for (lua_Integer i = 1; i <= count; ++i) {
+    lua_rawgeti(lua, index, i);
+    words.push_back(check_word(lua, lua_gettop(lua)));
+  }
+}
+
+/// The arguments from `index` to `last`, or the table that is the only one of them.
+void append_rest(lua_State* lua, int index, int last, std::vector<std::string_view>& words) {
+  if (index == last && lua_istable(lua, index)) {
+    append_table(lua, index, words);
+    return;
+  }
+  for (int i = index; i <= last; ++i) {
+    words.push_back(check_word(lua, i));
+  }
+}
+
+std::vector<std::string_view>& begin_words(lua_State* lua) {
+  std::vector<std::string_view>& words = Vm::owner_of<WorkerState>(lua).redis_scratch().words;
+  words.clear();
+  return words;
+}
+
+void fill(RouteRequest& request, const std::vector<std::string_view>& words) {
+  // Whose request it is, it is told when it is sent.
+  request.begin_command().assign(words, {});
+}
+
+int build_redis_request(lua_State* lua) {
+  std::vector<std::string_view>& words = begin_words(lua);
+  append_rest(lua, 1, lua_gettop(lua), words);
+  if (words.empty()) {
+    return raise(lua, "mcp.resp_request: a command has a name");
+  }
+  fill(push_owned_request(lua), words);
+  return 1;
+}
+
+// Factories: closures with a table of their words.
+
+constexpr int kTarget = 1;
+constexpr int kFirstArgument = 2;
+
+int run_factory(lua_State* lua) {
+  RouteRequest& target = check_own_request(lua, kTarget);
+  const int last = lua_gettop(lua);
+  int next = kFirstArgument;
+  std::vector<std::string_view>& words = begin_words(lua);
+  const int texts = lua_upvalueindex(1);
+  const auto count = static_cast<lua_Integer>(lua_rawlen(lua, texts));
+  for (lua_Integer i = 1; i <= count; ++i) {
+    lua_rawgeti(lua, texts, i);
+    if (is_mark(lua, -1, kRestMark)) {
+      lua_pop(lua, 1);
+      append_rest(lua, next, last, words);
+      next = last + 1;
+      break;
+    }
+    if (is_mark(lua, -1, kArgumentMark)) {
+      if (next > last) {
+        return raise(lua, "a command from mcp.resp_factory lacks an argument");
+      }
+      words.push_back(check_word(lua, next++));
+    } else {
+      words.push_back(text_at(lua, -1));  // The closure keeps it.
+    }
+    lua_pop(lua, 1);
+  }
+  if (next <= last) {
+    return raise(lua, "a command from mcp.resp_factory has too many arguments");
+  }
+  fill(target, words);
+  return 0;
+}
+
+int make_factory(lua_State* lua) {
+  const int count = lua_gettop(lua);
+  if (count == 0) {
+    return raise(lua, "mcp.resp_factory: a command has a name");
+  }
+  lua_createtable(lua, count, 0);
+  for (int i = 1; i <= count; ++i) {
+    const bool is_rest = is_mark(lua, i, kRestMark);
+    if (is_rest && i != count) {
+      return raise(lua, "mcp.resp_factory: mcp.ARG_REST must be the last word");
+    }
+    if (!is_rest && !is_mark(lua, i, kArgumentMark)) {
+      check_text(lua, i);  // Numbers become texts.
+    }
+    lua_pushvalue(lua, i);
+    lua_rawseti(lua, -2, i);
+  }
+  lua_pushcclosure(lua, &run_factory, 1);
+  return 1;
+}
+
+}  // namespace
+
+void define_redis_requests(lua_State* lua) {
+  lua_pushcfunction(lua, &build_redis_request);
+  lua_setfield(lua, -2, "resp_request");
+  lua_pushcfunction(lua, &make_factory);
+  lua_setfield(lua, -2, "resp_factory");
+  lua_pushlightuserdata(lua, const_cast<char*>(&kArgumentMark));
+  lua_setfield(lua, -2, "ARG");
+  lua_pushlightuserdata(lua, const_cast<char*>(&kRestMark));
+  lua_setfield(lua, -2, "ARG_REST");
+}
+
+}  // namespace kvferry::lua

@@ -1,0 +1,192 @@
+#include "pool/redis/pubsub/pubsub_replies.h"
+
+#include <algorithm>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "fanout/redis_merge.h"
+#include "protocol/resp/glob.h"
+#include "protocol/resp/integer.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::pool {
+
+namespace {
+
+using call::ChannelKind;
+using redis::Merge;
+using resp::ReplyWriter;
+using Row = SubscriptionCounts::Row;
+
+/// Of "PUBSUB CHANNELS <pattern>".
+constexpr std::size_t kPatternIndex = 2;
+
+/// Which names a PUBSUB is about.
+ChannelKind kind_of(const redis::Command& command) {
+  if (command.name.starts_with("pubsub|shard")) {
+    return ChannelKind::Shard;
+  }
+  return command.merge == Merge::Sum ? ChannelKind::Pattern : ChannelKind::Channel;
+}
+
+/// The text of a whole bulk string, "$3\r\nfoo\r\n"; empty when it is none.
+std::string_view text_of(std::string_view bulk) {
+  const std::size_t begin = bulk.find("\r\n") + 2;
+  const bool is_bulk = bulk.starts_with('$') && bulk.size() >= begin + 2;
+  return is_bulk ? bulk.substr(begin, bulk.size() - begin - 2) : std::string_view();
+}
+
+std::vector<std::string_view> names_heard(const SubscriptionCounts& counts, ChannelKind kind,
+                                          const std::string* pattern) {
+  std::vector<std::string_view> names;
+  counts.for_each(kind, [&](std::string_view name, const Row& row) {
+    if (row.sessions != 0 && (pattern == nullptr || resp::matches_glob(*pattern, name))) {
+      names.push_back(name);
+    }
+  });
+  return names;
+}
+
+void write_names(const std::vector<std::string_view>& names, ReplyWriter& reply) {
+  reply.array(names.size());
+  for (const std::string_view name : names) {
+    reply.bulk(name);
+  }
+}
+
+/// PUBSUB CHANNELS: what others hear at the servers, and what sessions hear here.
+bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std::string* pattern,
+                  const std::vector<std::string>& left, std::string& reply) {
+  std::vector<std::string_view> elements;
+  if (!read_elements(reply, elements)) {
+    return false;
+  }
+  std::vector<std::string_view> names = names_heard(counts, kind, pattern);
+  for (const std::string_view element : elements) {
+    const std::string_view name = text_of(element);
+    // With sessions it is there already; without any our own connection is about to leave it, or
+    // has left it since the server was asked.
+    const Row row = counts.find(kind, name);
+    if (row.sessions == 0 && row.taps == 0 && !std::ranges::binary_search(left, name)) {
+      names.push_back(name);
+    }
+  }
+  std::string revised;
+  ReplyWriter writer(resp::Version::Two, revised);
+  write_names(names, writer);
+  reply = std::move(revised);
+  return true;
+}
+
+/// PUBSUB NUMSUB: names, and the number behind each.
+bool revise_counts(const SubscriptionCounts& counts, ChannelKind kind, std::string& reply) {
+  std::vector<std::string_view> elements;
+  if (!read_elements(reply, elements) || elements.size() % 2 != 0) {
+    return false;
+  }
+  std::string revised;
+  ReplyWriter writer(resp::Version::Two, revised);
+  writer.array(elements.size());
+  for (std::size_t i = 0; i < elements.size(); i += 2) {
+    std::int64_t number = 0;
+    if (!read_number_reply(elements[i + 1], number)) {
+      return false;
+    }
+    const std::string_view name = text_of(elements[i]);
+    const Row row = counts.find(kind, name);
+    writer.bulk(name);
+    writer.integer(std::max<std::int64_t>(number - row.taps, 0) + row.sessions);
+  }
+  reply = std::move(revised);
+  return true;
+}
+
+/// PUBSUB NUMPAT: a server counts a pattern once, however many hear it, and we hear each of ours at
+/// all of them.
+bool revise_patterns(const SubscriptionCounts& counts, std::size_t backends, std::string& reply) {
+  std::int64_t number = 0;
+  if (!read_number_reply(reply, number)) {
+    return false;
+  }
+  std::int64_t ours = 0;
+  counts.for_each(ChannelKind::Pattern,
+                  [&](std::string_view, const Row& row) { ours += row.taps != 0 ? 1 : 0; });
+  const std::int64_t others =
+      std::max<std::int64_t>(number - ours * static_cast<std::int64_t>(backends), 0);
+  reply.clear();
+  ReplyWriter(resp::Version::Two, reply)
+      .integer(others + static_cast<std::int64_t>(counts.heard(ChannelKind::Pattern)));
+  return true;
+}
+
+/// Names that our own connections hear for no session any more, in order: servers may list them.
+std::vector<std::string> names_being_left(SharedSubscriptionCounts& shared, ChannelKind kind) {
+  const std::lock_guard lock(shared.mutex);
+  std::vector<std::string> names;
+  shared.counts.for_each(kind, [&](std::string_view name, const Row& row) {
+    if (row.sessions == 0 && row.taps != 0) {
+      names.emplace_back(name);
+    }
+  });
+  std::ranges::sort(names);
+  return names;
+}
+
+}  // namespace
+
+std::string pubsub_error(std::span<const std::string_view> args) {
+  const bool lists_names = args.size() > 1 && (resp::is_word(args[1], "channels") ||
+                                               resp::is_word(args[1], "shardchannels"));
+  if (!lists_names || args.size() <= kPatternIndex + 1) {
+    return {};
+  }
+  return std::string("ERR unknown subcommand or wrong number of arguments for '")
+      .append(args[1])
+      .append("'. Try PUBSUB HELP.");
+}
+
+std::function<bool(std::string& reply)> pubsub_revision(
+    std::shared_ptr<SharedSubscriptionCounts> shared, const redis::Request& request,
+    std::size_t backends) {
+  const Merge merge = request.command.merge;
+  const bool has_pattern = merge == Merge::Union && request.args.size() > kPatternIndex;
+  const ChannelKind kind = kind_of(request.command);
+  std::vector<std::string> left;
+  if (merge == Merge::Union) {
+    left = names_being_left(*shared, kind);
+  }
+  return [shared = std::move(shared), backends, merge, has_pattern, kind, left = std::move(left),
+          pattern = std::string(has_pattern ? request.args[kPatternIndex] : std::string_view())](
+             std::string& reply) {
+    const std::lock_guard lock(shared->mutex);
+    switch (merge) {
+      case Merge::Union:
+        return revise_names(shared->counts, kind, has_pattern ? &pattern : nullptr, left, reply);
+      case Merge::SumByName:
+        return revise_counts(shared->counts, kind, reply);
+      default:
+        return revise_patterns(shared->counts, backends, reply);
+    }
+  };
+}
+
+void write_pubsub_reply(const SubscriptionCounts& counts, const redis::Command& command,
+                        std::span<const std::string_view> args, ReplyWriter& reply) {
+  const ChannelKind kind = kind_of(command);
+  if (command.merge == Merge::Union) {
+    const bool has_pattern = args.size() > kPatternIndex;
+    const std::string pattern(has_pattern ? args[kPatternIndex] : std::string_view());
+    write_names(names_heard(counts, kind, has_pattern ? &pattern : nullptr), reply);
+  } else if (command.merge == Merge::SumByName) {
+    reply.array(2 * (args.size() - kPatternIndex));
+    for (const std::string_view name : args.subspan(kPatternIndex)) {
+      reply.bulk(name);
+      reply.integer(counts.find(kind, name).sessions);
+    }
+  } else {
+    reply.integer(static_cast<std::int64_t>(counts.heard(kind)));
+  }
+}
+
+}  // namespace kvferry::pool

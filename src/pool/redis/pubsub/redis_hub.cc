@@ -1,0 +1,319 @@
+#include "pool/redis/pubsub/redis_hub.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "backend/failure_text.h"
+#include "base/check.h"
+
+namespace kvferry::pool {
+
+using call::ChannelKind;
+using call::Subscriber;
+
+namespace {
+
+/// A message of version 3 that was longer gives its room back.
+constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
+
+template <typename Item>
+void sort_out_doubles(std::vector<Item*>& items) {
+  std::ranges::sort(items);
+  const auto doubles = std::ranges::unique(items);
+  items.erase(doubles.begin(), doubles.end());
+}
+
+}  // namespace
+
+RedisHub::RedisHub(const PoolContext& context, Kept& kept)
+    : context_(context),
+      kept_(kept),
+      shared_(kept.snapshot().subscriptions != nullptr
+                  ? kept.snapshot().subscriptions
+                  : std::make_shared<SharedSubscriptionCounts>()),
+      stats_(std::make_shared<PubsubStats>()),
+      timer_(net::Timer::Callback::to<&RedisHub::on_timer>(this)) {
+  follow();
+}
+
+RedisHub::~RedisHub() {
+  retire();
+}
+
+void RedisHub::subscribe(Subscriber& subscriber, ChannelKind kind,
+                         std::span<const std::string_view> names) {
+  if (is_retired_) {
+    subscriber.on_subscribed(failure_line(nullptr, Failure{.kind = FailureKind::Draining}));
+    return;
+  }
+  requests_.push_back(
+      Request{.subscriber = &subscriber, .channels = {}, .since = context_.loop.now()});
+  const bool is_first =
+      requests_by_subscriber_.emplace(&subscriber, std::prev(requests_.end())).second;
+  KVF_CHECK(is_first);
+  Request& request = requests_.back();
+  request.channels.reserve(names.size());
+  for (const std::string_view name : names) {
+    request.channels.push_back(&channels_.find_or_make(kind, name));
+  }
+  std::string refusal;
+  if (!await(request, refusal)) {
+    fail(request, refusal);
+  } else if (request.missing == 0) {
+    finish(request);
+  } else {
+    arm_timer();
+  }
+}
+
+/// Sees to it that all channels of `request` will be present. False: one cannot be now, and
+/// `refusal` says why.
+bool RedisHub::await(Request& request, std::string& refusal) {
+  for (Channel* const channel : request.channels) {
+    if (!channel->waiting.empty() && channel->waiting.back() == &request) {
+      continue;  // It is named twice.
+    }
+    if (!channel->is_wanted()) {
+      place(*channel);
+    }
+    channel->waiting.push_back(&request);
+    if (channel->is_present) {
+      continue;
+    }
+    ++request.missing;
+    refusal = refusal_of(*channel);
+    if (!refusal.empty()) {
+      return false;
+    }
+  }
+  return true;
+}
+
+/// `request`, which is over: nobody refers to it any more.
+RedisHub::Request RedisHub::take(Request& request) {
+  for (Channel* const channel : request.channels) {
+    std::erase(channel->waiting, &request);
+  }
+  const auto place = requests_by_subscriber_.find(request.subscriber);
+  Request taken = std::move(request);
+  requests_.erase(place->second);
+  requests_by_subscriber_.erase(place);
+  return taken;
+}
+
+void RedisHub::finish(Request& request) {
+  const Request done = take(request);
+  Subscriber& subscriber = *done.subscriber;
+  const bool is_new = !subscriber.hears_any();
+  for (Channel* const channel : done.channels) {
+    if (call::join(*channel, subscriber)) {
+      const std::lock_guard lock(shared_->mutex);
+      shared_->counts.join(channel->kind, channel->name);
+    }
+    subscriber.on_joined(*channel);
+  }
+  stats_->subscribers.add(is_new ? 1 : 0);
+  subscriber.on_subscribed({});
+}
+
+void RedisHub::fail(Request& request, std::string_view line) {
+  Request failed = take(request);
+  sort_out_doubles(failed.channels);
+  for (Channel* const channel : failed.channels) {
+    settle(*channel);
+  }
+  failed.subscriber->on_subscribed(line);
+}
+
+void RedisHub::fail_all(std::vector<Request*> requests, std::string_view line) {
+  sort_out_doubles(requests);
+  for (Request* const request : requests) {
+    fail(*request, line);
+  }
+}
+
+bool RedisHub::unsubscribe(Subscriber& subscriber, ChannelKind kind, std::string_view name) {
+  Channel* const channel = channels_.find(kind, name);
+  if (channel == nullptr || !leave(*channel, subscriber)) {
+    return false;
+  }
+  stats_->subscribers.sub(subscriber.hears_any() ? 0 : 1);
+  return true;
+}
+
+bool RedisHub::leave(Channel& channel, Subscriber& subscriber) {
+  if (!call::leave(channel, subscriber)) {
+    return false;
+  }
+  {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->counts.leave(channel.kind, channel.name, channel.subscribers.empty());
+  }
+  settle(channel);
+  return true;
+}
+
+void RedisHub::forget(Subscriber& subscriber) {
+  if (const auto found = requests_by_subscriber_.find(&subscriber);
+      found != requests_by_subscriber_.end()) {
+    Request forgotten = take(*found->second);
+    sort_out_doubles(forgotten.channels);
+    for (Channel* const channel : forgotten.channels) {
+      settle(*channel);
+    }
+  }
+  if (!subscriber.hears_any()) {
+    return;
+  }
+  for (const ChannelKind kind : call::kAllChannelKinds) {
+    for (call::Channel* const channel : subscriber.channels(kind)) {
+      leave(static_cast<Channel&>(*channel), subscriber);
+    }
+  }
+  stats_->subscribers.sub(1);
+}
+
+/// Closes the sessions that hear any of `channels`: they have missed something, and are to know.
+void RedisHub::drop_all(const std::vector<Channel*>& channels) {
+  std::vector<Subscriber*> dropped;
+  for (const Channel* const channel : channels) {
+    dropped.insert(dropped.end(), channel->subscribers.begin(), channel->subscribers.end());
+  }
+  sort_out_doubles(dropped);
+  for (Subscriber* const subscriber : dropped) {
+    forget(*subscriber);
+    subscriber->on_dropped();
+  }
+}
+
+void RedisHub::note_gap(const std::vector<Channel*>& channels) {
+  if (channels.empty()) {
+    return;
+  }
+  stats_->gaps.add(1);
+  if (options().redis.on_gap == OnGap::Disconnect) {
+    drop_all(channels);
+  }
+}
+
+std::size_t RedisHub::on_feed_message(ChannelKind kind, std::string_view name,
+                                      std::string_view frame) {
+  const Channel* const channel = channels_.find(kind, name);
+  stats_->messages.add(1);
+  if (channel == nullptr) {
+    return 1;  // The last one has just left.
+  }
+  call::MessageText message(frame, scratch_);
+  const std::size_t count = call::deliver(*channel, message);
+  stats_->deliveries.add(count);
+  if (scratch_.capacity() > kScratchBytesKept) [[unlikely]] {
+    std::string().swap(scratch_);
+  }
+  return count + 1;
+}
+
+void RedisHub::on_tap_present(Tap& tap) {
+  if (!std::exchange(tap.is_counted, true)) {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->counts.tap(tap.channel.kind, tap.channel.name);
+  }
+  look_at(channel_of(tap));
+}
+
+void RedisHub::uncount(Tap& tap) {
+  if (std::exchange(tap.is_counted, false)) {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->counts.untap(tap.channel.kind, tap.channel.name);
+  }
+}
+
+void RedisHub::on_tap_absent(Tap& tap) {
+  Channel& channel = channel_of(tap);
+  uncount(tap);
+  look_at(channel);
+  settle(channel);
+}
+
+void RedisHub::on_tap_refused(Tap& tap, std::string_view error) {
+  Channel& channel = channel_of(tap);
+  const std::vector<Request*> requests = channel.waiting;
+  // Those who heard it before the connection was lost cannot any more.
+  const std::vector<Subscriber*> subscribers = channel.subscribers;
+  if (requests.empty() && subscribers.empty()) {
+    settle(channel);
+    return;
+  }
+  fail_all(requests, std::string(error) + "\r\n");
+  for (Subscriber* const subscriber : subscribers) {
+    forget(*subscriber);
+    subscriber->on_dropped();
+  }
+}
+
+void RedisHub::on_feed_lost(SubscriberFeed& feed, const Failure& failure) {
+  std::vector<Channel*> all;
+  std::vector<Channel*> heard;  // By sessions that miss messages from now on.
+  std::vector<Request*> requests;
+  for (Tap* tap = feed.taps().front(); tap != nullptr; tap = feed.taps().next(*tap)) {
+    Channel& channel = channel_of(*tap);
+    if (tap->is_counted && !channel.subscribers.empty()) {
+      heard.push_back(&channel);
+    }
+    all.push_back(&channel);
+    if (!feed.awaits_return()) {
+      requests.insert(requests.end(), channel.waiting.begin(), channel.waiting.end());
+    }
+    uncount(*tap);
+  }
+  for (Channel* const channel : all) {
+    look_at(*channel);
+  }
+  // From here on channels may go.
+  fail_all(std::move(requests), failure_line(&feed, failure));
+  note_gap(heard);
+  for (Tap* tap = feed.taps().front(); tap != nullptr;) {
+    Tap* const next = feed.taps().next(*tap);
+    settle(channel_of(*tap));  // It has no other tap of this feed.
+    tap = next;
+  }
+}
+
+/// Why `channel` cannot become present now; empty: it can be waited for.
+std::string RedisHub::refusal_of(const Channel& channel) const {
+  bool has_home = false;
+  for (const auto& tap : channel.taps) {
+    has_home = has_home || tap->is_wanted;
+    const auto refusal = tap->is_wanted && tap->phase != Tap::Phase::Present
+                             ? tap->feed.refusal()
+                             : std::optional<Failure>();
+    if (refusal) {
+      return failure_line(&tap->feed, *refusal);
+    }
+  }
+  return has_home ? std::string() : failure_line(nullptr, Failure{.kind = FailureKind::Down});
+}
+
+std::string RedisHub::failure_line(const SubscriberFeed* feed, const Failure& failure) const {
+  return pool::failure_line(
+      options(), feed == nullptr ? std::string() : feed->backend().server().label, failure);
+}
+
+void RedisHub::arm_timer() {
+  const auto timeout = options().timeout;
+  if (timeout && !requests_.empty() && !timer_.is_armed()) {
+    context_.loop.timers().arm(timer_, requests_.front().since + *timeout);
+  }
+}
+
+void RedisHub::on_timer() {
+  const base::SteadyTime now = context_.loop.now();
+  const Failure failure{.kind = FailureKind::Timeout, .may_have_run = true};
+  const auto timeout = options().timeout;
+  while (!requests_.empty() && timeout && requests_.front().since + *timeout <= now) {
+    fail(requests_.front(), failure_line(nullptr, failure));
+  }
+  arm_timer();
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,118 @@
+#include "pool/redis/redis_backend.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "backend/backoff.h"
+
+namespace kvferry::pool {
+
+RedisBackend::RedisBackend(Backend::Setup setup, net::Loop& loop, PoolEvents& events,
+                           std::uint64_t random_seed)
+    : setup_(std::move(setup)),
+      loop_(loop),
+      events_(events),
+      pins_(loop),
+      random_state_(random_seed | 1) {
+  if (setup_.stats == nullptr) {
+    setup_.stats = std::make_shared<BackendStats>();
+  }
+  add_lane(resp::Version::Two, 0);
+}
+
+Backend::Setup RedisBackend::setup_of(resp::Version version, std::uint32_t database) const {
+  Backend::Setup setup = setup_;
+  const RedisOptions& redis = setup_.options->redis;
+  setup.greeting =
+      redis_greeting(redis, version, database == kNoDatabase ? 0 : redis.db_base + database);
+  return setup;
+}
+
+Backend& RedisBackend::add_lane(resp::Version version, std::uint32_t database) {
+  lanes_.push_back(Lane{.version = version,
+                        .database = database,
+                        .backend = std::make_unique<Backend>(setup_of(version, database), loop_,
+                                                             events_, next_random(random_state_))});
+  Backend& backend = *lanes_.back().backend;
+  if (is_retired_) {
+    backend.retire();
+  }
+  return backend;
+}
+
+Backend& RedisBackend::other_lane(resp::Version version, std::uint32_t database) {
+  const auto found = std::find_if(lanes_.begin(), lanes_.end(), [&](const Lane& lane) {
+    return lane.version == version && lane.database == database;
+  });
+  return found == lanes_.end() ? add_lane(version, database) : *found->backend;
+}
+
+void RedisBackend::configure(Backend::Setup setup) {
+  if (setup.stats == nullptr) {
+    setup.stats = setup_.stats;
+  }
+  const Backend::Setup before = setup_of(resp::Version::Two, 0);
+  setup_ = std::move(setup);
+  const bool has_moved = Backend::has_moved(before, setup_of(resp::Version::Two, 0));
+  for (Lane& lane : lanes_) {
+    lane.backend->configure(setup_of(lane.version, lane.database));
+  }
+  if (has_moved) {
+    pins_.drop_all();
+  }
+}
+
+void RedisBackend::retire() {
+  is_retired_ = true;
+  for (Lane& lane : lanes_) {
+    lane.backend->retire();
+  }
+  pins_.drop_all();
+}
+
+void RedisBackend::shut() {
+  for (Lane& lane : lanes_) {
+    lane.backend->shut();
+  }
+  pins_.shut();
+}
+
+void RedisBackend::note_failure(const Failure& failure) {
+  events_.on_backend_failure(*setup_.options, setup_.server, failure);
+  if (speaks_against_server(*setup_.options, failure) && setup_.health->on_failure()) {
+    events_.on_backend_down(*setup_.options, setup_.server);
+  }
+}
+
+void RedisBackend::note_well() {
+  if (returns_by_itself(*setup_.options)) {
+    setup_.health->on_probed();  // As a lane's reply: nobody probes where nothing is ejected.
+  } else {
+    setup_.health->on_reply();
+  }
+}
+
+bool RedisBackend::is_drained() const {
+  return pins_.is_drained() &&
+         std::ranges::all_of(lanes_, [](const Lane& lane) { return lane.backend->is_drained(); });
+}
+
+void RedisBackend::rest() {
+  for (const Lane& lane : lanes_) {
+    lane.backend->rest();
+  }
+  pins_.close_idle(loop_.now());
+}
+
+void RedisBackend::keep_house(Counting counting) {
+  // Each lane notes its own bytes where all count.
+  const bool has_others = counting == Counting::BesideOthers;
+  std::size_t bytes = has_others ? setup_.stats->queue_bytes.get() : 0;
+  for (const Lane& lane : lanes_) {
+    lane.backend->keep_house();
+    bytes += lane.backend->queued_bytes();
+  }
+  setup_.stats->queue_bytes.set(bytes);
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,98 @@
+// RedisBroadcast: one command for all backends of a pool, whose replies are merged as the command
+// table says.
+//
+// A part that is missing makes it an error, never a smaller sum: a backend that cannot be reached,
+// or has not answered within the pool's broadcast_timeout. Late parts are dropped. Replies are kept
+// whole, within the bounds of merge_limit.h; the merged one flows to the client.
+//
+// For administration; never on the steady request path, so it allocates.
+// Lifetime:  from start() until all backends have answered and the parent has its reply.
+// Threads:   one worker.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "call/call.h"
+#include "fanout/merge_limit.h"
+#include "net/loop.h"
+#include "net/timer.h"
+#include "pool/kept_backends.h"
+#include "pool/redis/redis_backend.h"
+#include "protocol/redis_commands/request.h"
+
+namespace kvferry::pool {
+
+/// Parts in which a merged reply is passed on.
+inline constexpr std::size_t kMergedPartBytes = std::size_t{64} * 1024;
+
+class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
+ public:
+  using Kept = KeptBackends<RedisBackend>;
+  /// Changes a merged reply before it is passed on. False: it is not what it should be.
+  using Revise = std::function<bool(std::string& reply)>;
+
+  /// How the replies become one.
+  struct Merging {
+    redis::Merge merge;
+    std::string expected{};  // Unless empty: another merged reply is an error.
+    Revise revise{};
+  };
+
+  /// Sends `request`, which is complete, to all backends of `kept` and answers `parent` with their
+  /// merged replies.
+  static void start(const PoolContext& context, const Kept& kept, call::Call& parent,
+                    const redis::Request& request, Merging merging);
+
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& reply) override;
+  void resume(call::Call& call) override;
+  void discard(call::Call& call) override;
+
+ private:
+  RedisBroadcast(const PoolContext& context, const Kept& kept, call::Call& parent,
+                 const redis::Command& command, Merging merging);
+
+  const PoolOptions& options() const { return kept_.options(); }
+  bool is_refused() const { return refusal_ != MergeRefusal::None; }
+  void send(call::Call& parent, const redis::Request& request);
+  void take(std::string& reply, const call::ReplyPart& part);
+  void drop_replies();
+  void charge(std::size_t bytes);
+  void on_timeout();
+  void answer_merged();
+  void answer_first_success();
+  void answer_failed();
+  /// Answers with the reply of the backend at `index`.
+  void answer_with(std::size_t index);
+  void answer(std::string line, call::Failure failure);
+  void pass_on();
+  void leave_if_over();
+
+  PoolContext context_;
+  const Kept& kept_;
+  call::Call* parent_;  // Null once it has its whole reply.
+  const redis::Command& command_;
+  redis::Merge merge_;
+  std::string expected_;
+  const Revise revise_;
+  net::Timer timer_;
+  net::Task resume_task_;
+  std::vector<std::string> replies_;     // Of each backend; empty while it has none.
+  std::vector<call::Failure> failures_;  // Beside replies_.
+  std::vector<bool> is_over_;            // Of each backend: its reply is whole.
+  std::size_t left_ = 0;                 // Backends that have not answered; one more while sending.
+  std::size_t kept_bytes_ = 0;
+  std::size_t charged_bytes_ = 0;  // To the memory budget: the replies, then the merged one.
+  std::string merged_;
+  call::Failure failure_{};  // Of merged_.
+  std::size_t passed_bytes_ = 0;
+  MergeRefusal refusal_ = MergeRefusal::None;
+  bool is_answered_ = false;  // merged_ is the reply.
+  bool is_paused_ = false;
+  bool is_discarding_ = false;
+};
+
+}  // namespace kvferry::pool

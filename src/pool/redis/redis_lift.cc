@@ -1,0 +1,158 @@
+#include "pool/redis/redis_lift.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/reply_shapes.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+using call::Flow;
+using call::ReplyPart;
+using redis::ReplyLifter;
+using redis::Request;
+
+namespace {
+
+using Answer = Backend::VersionAnswer;
+
+}  // namespace
+
+RedisLift::RedisLift(const PoolContext& context, const Answerers& answerers, Call& parent,
+                     ReplyLifter lifter)
+    : context_(context), answerers_(answerers), parent_(parent), lifter_(std::move(lifter)) {}
+
+Call& RedisLift::wrap(const PoolContext& context, const Answerers& answerers, Call& call,
+                      const Request& request) {
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
+  auto* const lift = new RedisLift(context, answerers, call,
+                                   ReplyLifter(redis::shape_of(request.command, request.args)));
+  return lift->start();
+}
+
+Call& RedisLift::over(const PoolContext& context, const Kept& kept, Call& call,
+                      const Request& request) {
+  const auto is_sure = [&](const auto& backend) {
+    return backend->lane(request.version, request.database).version_answer() == Answer::Yes;
+  };
+  if (request.version == resp::Version::Two || std::ranges::all_of(kept.list(), is_sure)) {
+    return call;
+  }
+  return wrap(context, {.kept = &kept, .database = request.database}, call, request);
+}
+
+Call& RedisLift::over(const PoolContext& context, const Backend& lane, Call& call,
+                      const redis::Block& block) {
+  if (block.version == resp::Version::Two || lane.version_answer() == Answer::Yes) [[likely]] {
+    return call;
+  }
+  std::vector<const redis::ReplyShape*> shapes;
+  redis::for_each_request(block, [&](const Request& request) {
+    shapes.push_back(&redis::shape_of(request.command, request.args));
+    return true;
+  });
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
+  auto* const lift =
+      new RedisLift(context, Answerers{.lane = &lane}, call, ReplyLifter(std::move(shapes)));
+  return lift->start();
+}
+
+void RedisLift::start_upload(const PoolContext& context, Backend& lane, Call& call,
+                             const Request& request) {
+  Call& lifted = over(context, lane, call, request);
+  if (&lifted == &call) [[likely]] {
+    lane.start_upload(call, request.bytes);
+    return;
+  }
+  auto& lift = static_cast<RedisLift&>(*lifted.sink);
+  bool is_gone = false;
+  lift.is_gone_ = &is_gone;
+  lifted.body_source = &lift;
+  call.body_sink = &lift;
+  lane.start_upload(lifted, request.bytes);
+  if (!is_gone) {  // It was not refused at once.
+    call.body_waits = lifted.body_waits;
+    lift.is_gone_ = nullptr;
+  }
+}
+
+Call& RedisLift::start() {
+  Call& call = context_.calls.acquire_child(parent_, *this);
+  child_ = &call;
+  call.command = parent_.command;
+  call.redis_command = parent_.redis_command;
+  parent_.source = this;
+  return call;
+}
+
+bool RedisLift::is_needed() const {
+  if (answerers_.lane != nullptr) {
+    return answerers_.lane->version_answer() == Answer::No;
+  }
+  if (answerers_.kept == nullptr) {
+    return true;
+  }
+  return std::ranges::any_of(answerers_.kept->list(), [this](const auto& backend) {
+    return backend->lane(resp::Version::Three, answerers_.database).version_answer() == Answer::No;
+  });
+}
+
+Flow RedisLift::on_reply(Call& call, const ReplyPart& part) {
+  Call& parent = parent_;
+  ReplyPart passed = part;
+  if (part.is_first) {
+    is_lifting_ = is_needed();
+  }
+  std::string text;
+  if (is_lifting_) {
+    text = std::exchange(text_, std::string());
+    text.clear();
+    lifter_.lift(part.bytes, text);
+    passed.bytes = text;
+    if (text.empty() && !part.is_last) {
+      return Flow::Continue;  // The begin of a line, of which more comes.
+    }
+  }
+  passed.is_first = !std::exchange(has_passed_, true);
+  if (part.is_last) {
+    context_.calls.release(call);
+    parent.body_sink = nullptr;
+    if (is_gone_ != nullptr) {
+      *is_gone_ = true;
+    }
+    delete this;  // NOLINT(cppcoreguidelines-owning-memory): see over()
+    return parent.sink->on_reply(parent, passed);
+  }
+  const Flow flow = parent.sink->on_reply(parent, passed);
+  text_ = std::move(text);  // Its memory is used again.
+  return flow;
+}
+
+void RedisLift::on_blocked(Call& /*call*/) {
+  parent_.sink->on_blocked(parent_);
+}
+
+Flow RedisLift::on_body(Call& call, std::string_view bytes, bool is_last) {
+  if (is_last) {
+    call.body_sink = nullptr;
+  }
+  return child_->body_sink->on_body(*child_, bytes, is_last);
+}
+
+void RedisLift::on_body_lost(Call& /*call*/) {
+  child_->body_sink->on_body_lost(*child_);
+}
+
+void RedisLift::resume_body(Call& /*call*/) {
+  parent_.body_waits = false;
+  parent_.body_source->resume_body(parent_);
+}
+
+void RedisLift::discard_body(Call& /*call*/) {
+  parent_.body_source->discard_body(parent_);
+}
+
+}  // namespace kvferry::pool

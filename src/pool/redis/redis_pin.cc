@@ -1,0 +1,351 @@
+#include "pool/redis/redis_pin.h"
+
+#include <array>
+#include <string>
+#include <utility>
+
+#include "base/check.h"
+#include "pool/redis/redis_block.h"
+#include "pool/redis/redis_lift.h"
+#include "pool/redis/redis_pins.h"
+#include "pool/redis/redis_scripts.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/key_places.h"
+#include "protocol/resp/integer.h"
+#include "protocol/resp/request_writer.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+using call::Flow;
+using call::PinUse;
+using call::ReplyPart;
+using memcache::ReplyCode;
+using redis::Request;
+
+namespace {
+
+constexpr std::string_view kAskId = "*2\r\n$6\r\nCLIENT\r\n$2\r\nID\r\n";
+constexpr std::string_view kUnwatch = "*1\r\n$7\r\nUNWATCH\r\n";
+constexpr std::string_view kDiscard = "*1\r\n$7\r\nDISCARD\r\n";
+
+/// The commands that leave something behind on a connection.
+struct Effects {
+  redis::CommandId watch = redis::find_command("watch")->id;
+  redis::CommandId multi = redis::find_command("multi")->id;
+  redis::CommandId exec = redis::find_command("exec")->id;
+  redis::CommandId select = redis::find_command("select")->id;
+};
+const Effects& effects() {
+  static const Effects kEffects;
+  return kEffects;
+}
+
+}  // namespace
+
+RedisPin::RedisPin(RedisPins& home, const PoolContext& context, Backend& lane)
+    : home_(home), context_(context), lane_(lane), link_(*this, context.loop, Link::Use::Pinned) {}
+
+std::optional<FailureKind> RedisPin::take(PinUse use) {
+  KVF_CHECK(phase_ == Phase::Idle);
+  if (const auto refusal = link_.admit()) {
+    go();
+    return refusal;
+  }
+  phase_ = Phase::Held;
+  use_ = use;
+  wait_max_.reset();
+  link_.follow_options();
+  link_.set_reply_time(lane_.options().timeout.value_or(base::Millis(0)));
+  return std::nullopt;
+}
+
+/// False: `call` is answered.
+bool RedisPin::can_write(Call& call) {
+  std::optional<FailureKind> refusal = FailureKind::Closed;  // It is not made anew behind a client.
+  if (phase_ == Phase::Held && link_.phase() != Link::Phase::Down) {
+    refusal = link_.admit();
+  }
+  if (refusal) {
+    lane_.refuse(call, Failure{.kind = *refusal, .error = 0, .may_have_run = false});
+  }
+  return !refusal;
+}
+
+void RedisPin::write(Call& call, std::string_view bytes) {
+  lane_.stats().bytes_sent.add(bytes.size());
+  link_.write(bytes);
+  link_.commit(call);
+}
+
+void RedisPin::say(Errand errand, std::string_view bytes) {
+  Call& call = context_.calls.acquire();
+  call.sink = this;
+  call.origin.started = context_.loop.now();
+  call.owner_index = static_cast<std::uint32_t>(errand);
+  write(call, bytes);
+}
+
+void RedisPin::send(Call& call, const Request& request) {
+  if (!can_write(call)) {
+    return;
+  }
+  if (use_ == PinUse::Waiting) {
+    begin_to_wait(redis::waiting_of(request.command, request.args));
+  }
+  note_effect(request);
+  if (request.command.id == effects().select) {
+    write(call, shifted_select(request.bytes, lane_.options().redis.db_base));
+  } else {
+    const std::string eval = spell_out(request);
+    write(RedisLift::over(context_, lane_, call, request),
+          eval.empty() ? request.bytes : std::string_view(eval));
+  }
+  if (use_ == PinUse::Waiting) {
+    link_.set_reply_time(wait_max_.value_or(base::Millis(0)));
+  }
+}
+
+/// A script by its name in full; empty when `request` can go as it is.
+std::string RedisPin::spell_out(const Request& request) {
+  if (scripts_ == nullptr || request.command.key_rule != redis::KeyRule::Script) [[likely]] {
+    return {};
+  }
+  scripts_->note(request);
+  return scripts_->spell_out(request);
+}
+
+void RedisPin::note_effect(const Request& request) {
+  const redis::CommandId command = request.command.id;
+  const bool is_watch = command == effects().watch;
+  if (is_watch || use_ == PinUse::Waiting || keys_.empty()) {
+    keep_keys(request);
+  }
+  if (is_watch || command == effects().multi) {
+    is_counted_on_ = true;
+  }
+  if (command == effects().select) {
+    debt_ = Debt::Close;
+  } else if (debt_ == Debt::Close) {
+    return;
+  } else if (command == effects().multi) {
+    debt_ = Debt::Discard;
+  } else if (command == effects().exec) {
+    is_counted_on_ = false;
+    debt_ = Debt::Unwatch;  // It may have failed.
+  } else if (is_watch && debt_ == Debt::Nothing) {
+    debt_ = Debt::Unwatch;
+  }
+}
+
+void RedisPin::keep_keys(const Request& request) {
+  redis::KeyPlaces& places = home_.places();
+  redis::find_keys(request.command, request.args, places);
+  base::BlockPool& blocks = context_.loop.blocks();
+  for (const redis::KeyPlace& place : places.all()) {
+    const std::string_view key = request.args[place.index];
+    const auto size = static_cast<std::uint32_t>(key.size());
+    keys_.append(blocks, {reinterpret_cast<const char*>(&size), sizeof(size)});
+    keys_.append(blocks, key);
+  }
+}
+
+void RedisPin::begin_to_wait(const redis::Waiting& waiting) {
+  const std::optional<base::Millis> timeout = lane_.options().timeout;
+  if (waiting.time_max && timeout) {
+    wait_max_ = *waiting.time_max + *timeout + kWaitGrace;
+  }
+  if (client_id_ == 0 && !std::exchange(is_asking_id_, true)) {
+    say(Errand::AskId, kAskId);
+  }
+}
+
+void RedisPin::execute(Call& call, const redis::Block& block) {
+  if (can_write(call)) {
+    is_counted_on_ = false;
+    SpelledBlock spelled;
+    redis::Block run = block;
+    if (scripts_ != nullptr && scripts_->spell_out(block, spelled)) {
+      run.commands = spelled.commands;
+      run.bytes = spelled.bytes;
+    }
+    RedisBlock::start(context_, {.lane = lane_, .link = link_, .pin = this},
+                      RedisLift::over(context_, lane_, call, block), run);
+  }
+}
+
+void RedisPin::unblock(Call& asker, call::Unblocking how) {
+  const bool is_waiting = phase_ == Phase::Held && use_ == PinUse::Waiting && !link_.is_empty();
+  if (is_waiting && client_id_ == 0 && is_asking_id_ && asker_ == nullptr) {
+    asker_ = &asker;
+    unblocking_ = how;
+  } else if (is_waiting && client_id_ != 0) {
+    const std::string id = std::to_string(client_id_);
+    const std::array<std::string_view, 4> words = {
+        "CLIENT", "UNBLOCK", id, how == call::Unblocking::Timeout ? "TIMEOUT" : "ERROR"};
+    std::string bytes;
+    resp::append_request(words, bytes);
+    lane_.forward(asker, bytes);
+  } else {
+    call::answer(asker, ":0\r\n", ReplyCode::Number);
+  }
+}
+
+Flow RedisPin::on_reply(Call& call, const ReplyPart& part) {
+  if (!part.is_last) {
+    return Flow::Continue;
+  }
+  const auto errand = static_cast<Errand>(call.owner_index);
+  context_.calls.release(call);
+  if (errand == Errand::AskId) {
+    take_id(part);
+  } else if (memcache::is_error(part.code)) {
+    link_.retire();  // Whatever the client has left behind is still there.
+  }
+  return Flow::Continue;
+}
+
+void RedisPin::take_id(const ReplyPart& part) {
+  is_asking_id_ = false;
+  std::string_view text = part.bytes;
+  if (text.starts_with(':')) {
+    text.remove_prefix(1);
+    text.remove_suffix(2);
+    if (!resp::read_integer(text, client_id_)) {
+      client_id_ = 0;
+    }
+  }
+  if (Call* const asker = std::exchange(asker_, nullptr); asker != nullptr) {
+    unblock(*asker, unblocking_);
+  }
+}
+
+void RedisPin::release() {
+  if (phase_ == Phase::Lost) {
+    phase_ = Phase::Leaving;
+    if (link_.is_empty()) {
+      go();
+    }
+    return;
+  }
+  end_use();
+  phase_ = Phase::Leaving;
+  if (use_ == PinUse::Waiting && !link_.is_empty()) {
+    shut();  // What the server would answer is for nobody, and must not be taken from the others.
+    return;
+  }
+  switch (std::exchange(debt_, Debt::Nothing)) {
+    case Debt::Nothing:
+      break;
+    case Debt::Unwatch:
+      say(Errand::Undo, kUnwatch);
+      break;
+    case Debt::Discard:
+      say(Errand::Undo, kDiscard);
+      break;
+    case Debt::Close:
+      link_.retire();
+      break;
+  }
+  if (link_.phase() == Link::Phase::Down) {
+    go();
+  } else if (link_.is_empty()) {
+    become_idle();
+  }
+}
+
+/// Its client has let go of it, or lost it.
+void RedisPin::end_use() {
+  home_.on_let_go(*this, use_);
+  keys_.clear();
+  is_counted_on_ = false;
+}
+
+void RedisPin::become_idle() {
+  phase_ = Phase::Idle;
+  use_ = PinUse::Transaction;
+  idle_since_ = context_.loop.now();
+  home_.keep(*this);
+}
+
+void RedisPin::drop(std::string_view why) {
+  why_dropped_ = why;
+  if (use_ == PinUse::Waiting) {
+    shut();
+    return;
+  }
+  link_.retire();  // What is outstanding is answered.
+  on_closed_link();
+}
+
+void RedisPin::shut() {
+  link_.retire();
+  link_.shut(FailureKind::Draining);
+  on_closed_link();
+}
+
+/// The connection is gone, or must not be counted on any more.
+void RedisPin::on_closed_link() {
+  switch (phase_) {
+    case Phase::Held:
+      if (is_counted_on_) {
+        stats().watch_lost.add(1);
+      }
+      end_use();
+      phase_ = Phase::Lost;
+      return;
+    case Phase::Idle:
+    case Phase::Leaving:
+      go();
+      return;
+    case Phase::Lost:
+    case Phase::Gone:
+      return;
+  }
+}
+
+void RedisPin::go() {
+  unlink();
+  phase_ = Phase::Gone;
+  home_.reap_later();
+}
+
+std::string RedisPin::failure_line(const Failure& failure) const {
+  if (failure.kind == FailureKind::Timeout && failure.may_have_run && use_ == PinUse::Waiting) {
+    PoolOptions options = lane_.options();  // Rare: a server has forgotten a request that waits.
+    options.timeout = wait_max_;
+    return pool::failure_line(options, lane_.server().label, failure);
+  }
+  if (failure.kind == FailureKind::Draining) {
+    Failure told = failure;
+    told.detail = why_dropped_;
+    return lane_.failure_line(told);
+  }
+  return lane_.failure_line(failure);
+}
+
+void RedisPin::on_link_proven(Link& link) {
+  home_.on_reached();
+  lane_.on_link_proven(link);
+}
+
+void RedisPin::on_link_failed(Link& link, const Failure& failure) {
+  const bool was_connecting = failure.kind == FailureKind::ConnectRefused ||
+                              failure.kind == FailureKind::ConnectTimeout ||
+                              failure.kind == FailureKind::Handshake;
+  if (was_connecting) {
+    home_.on_unreachable(lane_.options(), lane_.random());
+  }
+  lane_.on_link_failed(link, failure);
+  on_closed_link();
+}
+
+void RedisPin::on_link_empty(Link& /*link*/) {
+  if (link_.phase() == Link::Phase::Down) {
+    on_closed_link();
+  } else if (phase_ == Phase::Leaving) {
+    become_idle();
+  }
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,484 @@
+#include "pool/redis/redis_pool.h"
+
+#include <algorithm>
+#include <functional>
+#include <string>
+
+#include "backend/failure_text.h"
+#include "pool/redis/pubsub/pubsub_replies.h"
+#include "pool/redis/redis_block.h"
+#include "pool/redis/redis_broadcast.h"
+#include "pool/redis/redis_lift.h"
+#include "pool/redis/redis_random_key.h"
+#include "pool/redis/redis_scan.h"
+#include "pool/redis/redis_upload.h"
+#include "pool/redis/redis_wait.h"
+#include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_errors.h"
+#include "protocol/redis_commands/command_names.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+using memcache::ReplyCode;
+using redis::Block;
+using redis::Request;
+using redis::Routing;
+
+namespace {
+
+constexpr std::string_view kCrossSlotError =
+    "CROSSSLOT Keys in request don't hash to the same slot";
+constexpr std::string_view kSortByError = "ERR BY option of SORT denied in Cluster mode.";
+constexpr std::string_view kSortGetError = "ERR GET option of SORT denied in Cluster mode.";
+constexpr std::string_view kKeylessError =
+    "ERR kvferry: a script without keys is refused by the proxy";
+constexpr std::uint32_t kScripting = redis::category_bit("scripting");
+
+/// Messages go to the shard of their channel.
+bool is_placed_by_channel(const Request& request) {
+  return (request.command.flags & redis::kPubSub) != 0 && request.args.size() > 1;
+}
+
+/// WAIT and WAITAOF.
+bool asks_replicas(const redis::Command& command) {
+  return command.routing == Routing::Blocked && command.merge == redis::Merge::Minimum &&
+         command.key_specs.empty();
+}
+
+/// Refuses a request that a Redis server would have accepted.
+void reject(Call& call, std::string_view text, const PoolOptions& options) {
+  call::fail(call, "-" + std::string(text) + redis_place(options, {}) + "\r\n",
+             call::not_sent(FailureKind::Rejected));
+}
+
+/// Answers with an error that a Redis server would give too. That is a reply, not a failure.
+void answer_error(Call& call, std::string_view text) {
+  call::answer(call, "-" + std::string(text) + "\r\n", ReplyCode::ServerError);
+}
+
+}  // namespace
+
+void RedisPool::send(Call& call, const Request& request) {
+  if (!has_database(call, request.database)) [[unlikely]] {
+    return;
+  }
+  switch (request.command.routing) {
+    case Routing::SingleKey:
+      send_single(call, request);
+      return;
+    case Routing::SplitKeys:
+      send_split(call, request);
+      return;
+    case Routing::SameSlotKeys:
+      send_together(call, request);
+      return;
+    case Routing::Keyless:
+      send_keyless(call, request);
+      return;
+    case Routing::Broadcast:
+      send_to_all(call, request);
+      return;
+    default:
+      refuse_command(call, request);
+      return;
+  }
+}
+
+/// A reload may have left fewer; lanes are made for no others. False: `call` is answered.
+bool RedisPool::has_database(Call& call, std::uint32_t database) const {
+  if (database == 0 || database < options().redis.databases) [[likely]] {
+    return true;
+  }
+  answer_error(call, "ERR DB index is out of range");
+  return false;
+}
+
+void RedisPool::send_single(Call& call, const Request& request) {
+  const std::size_t at = request.command.sole_key;
+  if (at != 0 && at < request.args.size()) [[likely]] {
+    send_to(place(request.args[at]), call, request);
+    return;
+  }
+  send_together(call, request);
+}
+
+void RedisPool::send_split(Call& call, const Request& request) {
+  const std::size_t stride = RedisSplits::stride_of(request.command);
+  if (has_one_shard() && options().redis.split_batch == 0) {
+    send_to(place({}), call, request);
+  } else if (!request.is_complete()) {
+    refuse_large(call);
+  } else if (request.args.size() < 2 || (request.args.size() - 1) % stride != 0) {
+    send_keyless(call, request);  // Any server says what is wrong with it.
+  } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
+    send_to(index, call, request);
+  } else {
+    splits_.start(RedisLift::over(context_, kept_, call, request), request, request.command.merge);
+  }
+}
+
+void RedisPool::send_together(Call& call, const Request& request) {
+  if (has_one_shard()) {
+    send_script(place({}), call, request);
+    return;
+  }
+  redis::KeyOutcome outcome = redis::KeyOutcome::Found;
+  const std::string_view error = find_all_keys(request, outcome);
+  if (outcome == redis::KeyOutcome::NotHere) {
+    refuse_large(call);
+    return;
+  }
+  if (!error.empty()) {
+    answer_error(call, error);
+    return;
+  }
+  if (keys_.is_empty() && request.command.key_rule == redis::KeyRule::Script) {
+    send_keyless_script(call, request);
+    return;
+  }
+  if (outcome == redis::KeyOutcome::Refused || keys_.is_empty()) {
+    send_keyless(call, request);
+    return;
+  }
+  const std::uint32_t index = place_together(request);
+  if (index == RedisSplits::kSeveral) {
+    send_apart(call, request);
+    return;
+  }
+  send_script(index, call, request);
+}
+
+/// The keys of a command that is for one shard are on several.
+void RedisPool::send_apart(Call& call, const Request& request) {
+  static const redis::Command* const kMsetnx = redis::find_command("msetnx");
+  const bool is_split =
+      options().redis.splits_msetnx && &request.command == kMsetnx && request.args.size() % 2 == 1;
+  if (!is_split) {
+    answer_error(call, kCrossSlotError);
+  } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
+    send_to(index, call, request);  // `same_slot: strict` is not what keeps it whole.
+  } else {
+    splits_.start(RedisLift::over(context_, kept_, call, request), request, redis::Merge::Minimum);
+  }
+}
+
+std::string_view RedisPool::find_all_keys(const Request& request, redis::KeyOutcome& outcome) {
+  outcome = redis::find_keys(request.command, request.args, request.arg_count, keys_);
+  if (const std::string_view error = redis::key_error(request.command, outcome); !error.empty()) {
+    return error;
+  }
+  if (request.command.key_rule == redis::KeyRule::Sort && request.is_complete()) {
+    const redis::SortPatterns patterns = redis::find_sort_patterns(request.args);
+    if (patterns.has_by || patterns.has_get) {
+      return patterns.has_by ? kSortByError : kSortGetError;
+    }
+  }
+  return {};
+}
+
+std::uint32_t RedisPool::place_together(const Request& request) {
+  const Placement& placement = *kept_.snapshot().placement;
+  const bool is_strict = options().redis.same_slot == SameSlot::Strict;
+  const std::string_view first = request.args[keys_.all().front().index];
+  const std::uint32_t index = place(first);
+  for (const redis::KeyPlace& key : keys_.all().subspan(1)) {
+    const std::string_view other = request.args[key.index];
+    if (place(other) != index ||
+        (is_strict && placement.hashed_part(other) != placement.hashed_part(first))) {
+      return RedisSplits::kSeveral;
+    }
+  }
+  return index;
+}
+
+void RedisPool::send_keyless(Call& call, const Request& request) {
+  static const redis::Command* const kRandomKey = redis::find_command("randomkey");
+  if (is_placed_by_channel(request)) {
+    send_to(place(request.args[1]), call, request);
+    return;
+  }
+  if (&request.command == kRandomKey && backends().size() > 1) {
+    RedisRandomKey::start(context_, kept_, RedisLift::over(context_, kept_, call, request),
+                          request);
+    return;
+  }
+  if ((request.command.categories & kScripting) != 0) {
+    send_to(first_up(), call,
+            request);  // All have the same functions; the first is asked for them.
+    return;
+  }
+  send_to(next_up(), call, request);
+}
+
+void RedisPool::send_keyless_script(Call& call, const Request& request) {
+  switch (options().redis.keyless_scripts) {
+    case KeylessScripts::First:
+      send_script(first_up(), call, request);
+      return;
+    case KeylessScripts::Any:
+      send_script(next_up(), call, request);
+      return;
+    case KeylessScripts::All: {
+      scripts_.note(request);
+      const std::string eval = scripts_.spell_out(request);
+      Request spelled = request;
+      spelled.bytes = eval.empty() ? request.bytes : std::string_view(eval);
+      broadcast(call, spelled, redis::Merge::FirstOfAll);
+      return;
+    }
+    case KeylessScripts::Refuse:
+      reject(call, kKeylessError, options());
+      return;
+  }
+}
+
+std::uint32_t RedisPool::first_up() const {
+  for (std::uint32_t i = 0; i < backends().size(); ++i) {
+    if (!backends()[i]->shared_health()->is_down()) {
+      return i;
+    }
+  }
+  // A call may be what finds the server well again.
+  return backends().empty() ? kNoServer : 0;
+}
+
+std::uint32_t RedisPool::next_up() {
+  const auto count = static_cast<std::uint32_t>(backends().size());
+  for (std::uint32_t i = 0; i < count; ++i) {
+    const std::uint32_t index = next_keyless_++ % count;
+    if (i + 1 == count || !backends()[index]->shared_health()->is_down()) {
+      return index;
+    }
+  }
+  return kNoServer;
+}
+
+void RedisPool::send_to_all(Call& call, const Request& request) {
+  if (!request.is_complete()) {
+    refuse_large(call);
+    return;
+  }
+  if ((request.command.flags & redis::kPubSub) != 0) {
+    ask_who_listens(call, request);
+    return;
+  }
+  scripts_.note(request);
+  const bool is_urgent = (request.command.flags & redis::kAllowBusy) != 0;
+  if (has_one_shard() && !is_urgent) {
+    send_to(place({}), call, request);
+  } else if (request.command.merge == redis::Merge::Cursor && !backends().empty()) {
+    RedisScan::start(context_, kept_, *shared_, RedisLift::over(context_, kept_, call, request),
+                     request);
+  } else {
+    broadcast(call, request, request.command.merge);
+  }
+}
+
+void RedisPool::broadcast(Call& call, const Request& request, redis::Merge merge) {
+  RedisBroadcast::start(context_, kept_, RedisLift::over(context_, kept_, call, request), request,
+                        {.merge = merge, .expected = RedisScripts::expected_reply(request)});
+}
+
+/// PUBSUB: the servers know of our own connections, not of the sessions behind them.
+void RedisPool::ask_who_listens(Call& call, const Request& request) {
+  if (const std::string error = pubsub_error(request.args); !error.empty()) {
+    answer_error(call, error);
+  } else {
+    RedisBroadcast::start(
+        context_, kept_, call, request,
+        {.merge = request.command.merge,
+         .revise = pubsub_revision(hub_.shared_counts(), request, backends().size())});
+  }
+}
+
+std::string_view RedisPool::join(const Request& request, call::BlockPlace& place) {
+  const Placement& placement = *kept_.snapshot().placement;
+  if (has_one_shard() || !placement.is_stable()) {
+    return {};
+  }
+  redis::KeyOutcome outcome = redis::KeyOutcome::Found;
+  if (const std::string_view error = find_all_keys(request, outcome); !error.empty()) {
+    return error;
+  }
+  if (keys_.is_empty() && request.command.key_rule == redis::KeyRule::Script &&
+      options().redis.keyless_scripts == KeylessScripts::Refuse) {
+    return kKeylessError;
+  }
+  const auto fits = [&](std::string_view key) {
+    const std::uint32_t shard = this->place(key);
+    const std::uint64_t slot = options().redis.same_slot == SameSlot::Strict
+                                   ? std::hash<std::string_view>()(placement.hashed_part(key))
+                                   : shard;
+    if (!place.is_known) {
+      place = {.is_known = true, .shard = shard, .slot = slot};
+    }
+    return place.slot == slot;
+  };
+  const bool has_channel = is_placed_by_channel(request);
+  const bool fits_all = (!has_channel || fits(request.args[1])) &&
+                        std::ranges::all_of(keys_.all(), [&](const redis::KeyPlace& key) {
+                          return fits(request.args[key.index]);
+                        });
+  return fits_all ? std::string_view() : kCrossSlotError;
+}
+
+void RedisPool::execute(Call& call, const Block& block) {
+  if (!has_database(call, block.database)) {
+    return;
+  }
+  std::uint32_t index = kNoServer;
+  if (const std::string_view error = place_block(block, index); !error.empty()) {
+    answer_error(call, "EXECABORT Transaction discarded because of: " + std::string(error));
+  } else if (index == kNoServer && gutter_.is_there()) {
+    gutter_.execute(call, block);
+  } else if (index == kNoServer) {
+    answer_no_backend(call, options());
+  } else {
+    SpelledBlock spelled;
+    Block run = block;
+    if (scripts_.spell_out(block, spelled)) {
+      run.commands = spelled.commands;
+      run.bytes = spelled.bytes;
+    }
+    Backend& lane = backends()[index]->lane(block.version, block.database);
+    RedisBlock::start(context_, lane, RedisLift::over(context_, lane, call, block), run);
+  }
+}
+
+std::string_view RedisPool::place_block(const Block& block, std::uint32_t& index) {
+  if (has_one_shard() || !kept_.snapshot().placement->is_stable()) {
+    index = place({});
+    return {};
+  }
+  // Each command was let in when it was queued, but keys may have moved since.
+  call::BlockPlace place;
+  std::string_view error;
+  redis::for_each_request(block, [&](const Request& request) {
+    error = join(request, place);
+    return error.empty();
+  });
+  if (error.empty()) {
+    index = place.is_known ? place.shard : first_up();
+  }
+  return error;
+}
+
+std::string_view RedisPool::place_pin(const Request& request, std::uint32_t& index) {
+  if (has_one_shard() || !kept_.snapshot().placement->is_stable()) {
+    index = place({});
+    return {};
+  }
+  redis::KeyOutcome outcome = redis::KeyOutcome::Found;
+  if (const std::string_view error = find_all_keys(request, outcome); !error.empty()) {
+    return error;
+  }
+  const bool has_keys = outcome == redis::KeyOutcome::Found && !keys_.is_empty();
+  index = has_keys ? place_together(request) : first_up();  // Any server says what is wrong.
+  return index == RedisSplits::kSeveral ? kCrossSlotError : std::string_view();
+}
+
+call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUse use) {
+  if (!has_database(call, request.database)) {
+    return nullptr;
+  }
+  if (asks_replicas(request.command)) {
+    if (options().redis.serves_wait) {
+      return RedisWait::make(context_, kept_, call, request);
+    }
+    refuse_command(call, request);
+    return nullptr;
+  }
+  std::uint32_t index = kNoServer;
+  if (const std::string_view error = place_pin(request, index); !error.empty()) {
+    answer_error(call, error);
+    return nullptr;
+  }
+  if (index == kNoServer) {
+    answer_no_backend(call, options());
+    return nullptr;
+  }
+  RedisBackend& backend = *backends()[index];
+  Backend& lane = backend.lane(request.version, request.database);
+  Failure why;
+  RedisPin* const pin = backend.pins().acquire(context_, lane, use, why);
+  if (pin == nullptr) {
+    lane.refuse(call, why);
+  } else {
+    pin->set_scripts(scripts_);
+  }
+  return call::RedisPinPtr(pin);
+}
+
+void RedisPool::send_to(std::uint32_t index, Call& call, const Request& request) {
+  if (index == kNoServer) [[unlikely]] {
+    send_elsewhere(call, request);
+    return;
+  }
+  Backend& lane = backends()[index]->lane(request.version, request.database);
+  call.answerer = lane.answerer();  // Another call may travel in its place.
+  if (!request.is_complete() || (request.bytes.size() >= call::kApartBytesMin &&
+                                 options().sends_large_apart && !call.origin.is_unawaited))
+      [[unlikely]] {
+    upload(lane, call, request);
+    return;
+  }
+  lane.forward(RedisLift::over(context_, lane, call, request), request.bytes);
+}
+
+void RedisPool::upload(Backend& lane, Call& call, const Request& request) {
+  if (!request.is_complete()) {
+    RedisLift::start_upload(context_, lane, call, request);
+    return;
+  }
+  base::ByteChain bytes;
+  bytes.append(context_.loop.blocks(), request.bytes);
+  RedisUpload::start(context_, lane, RedisLift::over(context_, lane, call, request),
+                     std::move(bytes));
+}
+
+void RedisPool::send_script(std::uint32_t index, Call& call, const Request& request) {
+  if (request.command.key_rule != redis::KeyRule::Script || !request.is_complete() ||
+      index == kNoServer) {
+    send_to(index, call, request);
+    return;
+  }
+  scripts_.note(request);
+  if (script_use(request.command) != ScriptUse::EvalSha) {
+    send_to(index, call, request);
+    return;
+  }
+  if (request.bytes.size() >= call::kApartBytesMin) {
+    const std::string eval = scripts_.spell_out(request);
+    Request spelled = request;
+    spelled.bytes = eval.empty() ? request.bytes : std::string_view(eval);
+    send_to(index, call, spelled);
+    return;
+  }
+  RedisBackend& backend = *backends()[index];
+  Backend& lane = backend.lane(request.version, request.database);
+  scripts_.send(backend, lane, RedisLift::over(context_, lane, call, request), request);
+}
+
+void RedisPool::send_elsewhere(Call& call, const Request& request) {
+  // Messages, and what is about all keys, are for servers of this pool.
+  const bool is_for_keys = request.command.routing == Routing::SingleKey ||
+                           request.command.routing == Routing::SplitKeys ||
+                           request.command.routing == Routing::SameSlotKeys;
+  if (gutter_.is_there() && is_for_keys) {
+    gutter_.send(call, request);
+  } else {
+    answer_no_backend(call, options());
+  }
+}
+
+void RedisPool::refuse_command(Call& call, const Request& request) const {
+  reject(call, "ERR kvferry: '" + std::string(request.command.name) + "' is refused by the proxy",
+         options());
+}
+
+void RedisPool::refuse_large(Call& call) const {
+  reject(call, "ERR kvferry: an argument above 64 KiB stands before the keys are known", options());
+}
+
+}  // namespace kvferry::pool

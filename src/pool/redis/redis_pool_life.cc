@@ -1,0 +1,147 @@
+// RedisPool: how it begins, follows its snapshots, and ends.
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "pool/redis/redis_keyspace.h"
+#include "pool/redis/redis_logins.h"
+#include "pool/redis/redis_pool.h"
+
+namespace kvferry::pool {
+
+RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot)
+    : context_(context),
+      kept_(context, std::move(snapshot)),
+      shared_(kept_.snapshot().redis != nullptr ? kept_.snapshot().redis
+                                                : std::make_shared<RedisShared>()),
+      hub_(context, kept_),
+      gutter_(context_),
+      splits_(context_, kept_, shared_->counts, gutter_),
+      scripts_(context_, *shared_) {
+  follow_slow_lane();
+  follow_auth_mode();
+}
+
+RedisPool::~RedisPool() = default;
+
+void RedisPool::apply(std::shared_ptr<const PoolSnapshot> snapshot) {
+  kept_.apply(std::move(snapshot));
+  hub_.follow();
+  follow_slow_lane();
+  follow_auth_mode();
+  if (has_one_shard() || !kept_.snapshot().placement->is_stable()) {
+    return;
+  }
+  for (std::uint32_t i = 0; i < backends().size(); ++i) {
+    backends()[i]->pins().drop_moved([&](std::string_view key) { return place(key) == i; });
+  }
+}
+
+std::vector<std::shared_ptr<BackendStats>> RedisPool::shared_stats() const {
+  std::vector<std::shared_ptr<BackendStats>> stats;
+  stats.reserve(backends().size());
+  for (const auto& backend : backends()) {
+    stats.push_back(backend->shared_stats());
+  }
+  return stats;
+}
+
+void RedisPool::follow_slow_lane() {
+  if (options().redis.slow_commands.empty() && slow_lane_ == nullptr) {
+    return;  // One that is wanted no more stays, unused, until the pool goes.
+  }
+  auto snapshot = std::make_shared<PoolSnapshot>(kept_.snapshot());
+  snapshot->options.redis.slow_commands.clear();
+  snapshot->options.redis.auth_mode = AuthMode::Proxy;
+  snapshot->stats = shared_stats();
+  if (slow_lane_ == nullptr) {
+    slow_lane_ = std::make_unique<RedisPool>(context_, std::move(snapshot));
+  } else {
+    slow_lane_->apply(std::move(snapshot));
+  }
+}
+
+void RedisPool::set_gutter(call::Target* gutter) {
+  gutter_.lead_to(gutter, options().gutter.ttl);
+  if (slow_lane_ != nullptr) {
+    slow_lane_->set_gutter(gutter);
+  }
+}
+
+/// Users have connections to the backends that there are now.
+void RedisPool::follow_auth_mode() {
+  if (options().redis.auth_mode == AuthMode::Proxy) {
+    if (logins_ != nullptr) {
+      logins_->retire();
+    }
+    return;
+  }
+  RedisLogins::Stats stats = shared_stats();
+  if (logins_ == nullptr) {
+    logins_ = std::make_unique<RedisLogins>(context_, kept_.shared_snapshot(), std::move(stats));
+  } else {
+    logins_->follow(kept_.shared_snapshot(), std::move(stats));
+  }
+}
+
+call::RedisLogins* RedisPool::logins() const {
+  return options().redis.auth_mode == AuthMode::Proxy ? nullptr : logins_.get();
+}
+
+void RedisPool::count_keys(std::function<void(std::string_view lines)> done) {
+  RedisKeyspace::start(context_, kept_, std::move(done));
+}
+
+void RedisPool::retire() {
+  hub_.retire();
+  kept_.retire();
+  if (slow_lane_ != nullptr) {
+    slow_lane_->retire();
+  }
+  if (logins_ != nullptr) {
+    logins_->retire();
+  }
+}
+
+void RedisPool::shut() {
+  hub_.retire();
+  kept_.shut();
+  if (slow_lane_ != nullptr) {
+    slow_lane_->shut();
+  }
+  if (logins_ != nullptr) {
+    logins_->shut();
+  }
+}
+
+bool RedisPool::is_drained() const {
+  return kept_.is_drained() && (slow_lane_ == nullptr || slow_lane_->is_drained()) &&
+         (logins_ == nullptr || logins_->is_drained());
+}
+
+bool RedisPool::is_idle() const {
+  return is_drained() && hub_.is_idle();
+}
+
+void RedisPool::rest() {
+  for (const auto& backend : backends()) {
+    backend->rest();
+  }
+}
+
+void RedisPool::keep_house() {
+  if (slow_lane_ != nullptr) {
+    slow_lane_->add_house();
+  }
+  if (logins_ != nullptr) {
+    logins_->keep_house();
+  }
+}
+
+void RedisPool::add_house() {
+  for (const auto& backend : backends()) {
+    backend->keep_house(RedisBackend::Counting::BesideOthers);
+  }
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,59 @@
+// RedisRandomKey: RANDOMKEY over the shards of a pool: one of them, by lot, is asked, and the next
+// one while it has none. Null is the answer only when every shard has said so.
+//
+// Shards with few keys are asked as often as others: their keys come up more often.
+// Lifetime:  from start() to the last part of the parent's reply.
+// Threads:   one worker.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "call/call.h"
+#include "call/relay.h"
+#include "net/loop.h"
+#include "pool/kept_backends.h"
+#include "pool/redis/redis_backend.h"
+#include "protocol/redis_commands/request.h"
+
+namespace kvferry::pool {
+
+class RedisRandomKey final : public call::Relay {
+ public:
+  using Kept = KeptBackends<RedisBackend>;
+
+  /// Answers `parent`, whose request is `request`. `kept` has at least one backend.
+  static void start(const PoolContext& context, Kept& kept, call::Call& parent,
+                    const redis::Request& request);
+
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void on_blocked(call::Call& call) override;
+
+ private:
+  RedisRandomKey(const PoolContext& context, const Kept& kept, call::Call& parent,
+                 const redis::Request& request, std::uint32_t first)
+      : context_(context),
+        kept_(kept),
+        parent_(parent),
+        version_(request.version),
+        database_(request.database),
+        first_(first),
+        left_(static_cast<std::uint32_t>(kept.list().size())),
+        ask_task_(net::Task::Callback::to<&RedisRandomKey::ask>(this)) {}
+
+  void ask();
+
+  PoolContext context_;
+  const Kept& kept_;
+  call::Call& parent_;
+  std::string error_;                                       // The first one.
+  call::FailureKind error_kind_ = call::FailureKind::None;  // Of error_.
+  bool may_have_run_ = false;                               // A backend may have run the command.
+  resp::Version version_;
+  std::uint32_t database_;
+  std::uint32_t first_;
+  std::uint32_t left_;  // Shards that were not asked.
+  net::Task ask_task_;  // The next one is not asked from within the answer of another.
+};
+
+}  // namespace kvferry::pool

@@ -1,0 +1,170 @@
+#include "pool/redis/redis_scan.h"
+
+#include <algorithm>
+#include <numeric>
+#include <vector>
+
+#include "backend/failure_text.h"
+#include "fanout/merge_failure.h"
+#include "fanout/merge_text.h"
+#include "protocol/resp/array_walker.h"
+#include "protocol/resp/request_writer.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+using call::Flow;
+using call::ReplyPart;
+using memcache::ReplyCode;
+using redis::Request;
+
+namespace {
+
+constexpr std::string_view kOver = "*2\r\n$1\r\n0\r\n*0\r\n";
+constexpr std::string_view kBadCursor = "-ERR invalid cursor\r\n";
+
+/// Indexes of the backends, by label.
+std::vector<std::uint32_t> shards_in_order(const RedisScan::Kept& kept) {
+  std::vector<std::uint32_t> order(kept.list().size());
+  std::iota(order.begin(), order.end(), 0U);
+  std::stable_sort(order.begin(), order.end(), [&](std::uint32_t left, std::uint32_t right) {
+    return kept.list()[left]->server().label < kept.list()[right]->server().label;
+  });
+  return order;
+}
+
+/// FNV-1a over the labels, each with an end of its own, folded.
+std::uint32_t fingerprint_of(const RedisScan::Kept& kept, const std::vector<std::uint32_t>& order) {
+  std::uint32_t hash = 2166136261U;
+  const auto mix = [&hash](unsigned char byte) { hash = (hash ^ byte) * 16777619U; };
+  for (const std::uint32_t index : order) {
+    for (const char byte : kept.list()[index]->server().label) {
+      mix(static_cast<unsigned char>(byte));
+    }
+    mix('\n');
+  }
+  return (hash ^ (hash >> 15U)) % ScanCursor::kFingerprints;
+}
+
+/// The bytes of "$3\r\nabc\r\n" between its ends.
+std::string_view bulk_text(std::string_view bulk) {
+  const std::size_t begin = bulk.find('\n') + 1;
+  return bulk.size() < begin + 2 ? std::string_view() : bulk.substr(begin, bulk.size() - begin - 2);
+}
+
+}  // namespace
+
+void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared& shared,
+                      Call& parent, const Request& request) {
+  const auto number = request.args.size() > 1 ? ScanCursor::read(request.args[1]) : std::nullopt;
+  if (!number) {
+    call::answer(parent, kBadCursor, ReplyCode::ServerError);
+    return;
+  }
+  const ScanCursor cursor = ScanCursor::of(*number);
+  std::optional<ScanPosition> position = ScanPosition{.backend_cursor = cursor.backend_cursor,
+                                                      .shard = cursor.shard,
+                                                      .fingerprint = cursor.fingerprint};
+  if (cursor.is_kept()) {
+    position = shared.positions.find(cursor.position(), context.loop.now());
+  }
+  const std::vector<std::uint32_t> order = shards_in_order(kept);
+  const std::uint32_t fingerprint = fingerprint_of(kept, order);
+  const bool is_of_others = position && *number != 0 && position->fingerprint != fingerprint;
+  if (!position || (is_of_others && kept.options().redis.is_scan_strict)) {
+    call::answer(parent, kBadCursor, ReplyCode::ServerError);
+    return;
+  }
+  if (is_of_others) {
+    shared.counts.add(RedisEvent::ScanTopologyBreak);
+  }
+  if (position->shard >= order.size()) {
+    call::answer(parent, kOver, ReplyCode::Value);  // There were more shards once.
+    return;
+  }
+  position->fingerprint = fingerprint;
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
+  auto* const scan = new RedisScan(context, kept, shared, parent, *position);
+  parent.source = scan;
+  scan->send(order[position->shard], request);
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its call holds it
+}
+
+void RedisScan::send(std::uint32_t backend, const Request& request) {
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  const std::string cursor = std::to_string(position_.backend_cursor);
+  words[1] = cursor;
+  std::string bytes;
+  resp::append_request(words, bytes);
+  Call& call = context_.calls.acquire_child(parent_, *this);
+  child_ = &call;
+  call.command = parent_.command;
+  call.redis_command = parent_.redis_command;
+  kept_.list()[backend]->lane(request.version, request.database).forward(call, bytes);
+}
+
+std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
+  ScanPosition next = position_;
+  next.backend_cursor = backend_cursor;
+  next.shard += backend_cursor == 0 ? 1 : 0;  // That shard is done.
+  if (next.shard >= kept_.list().size()) {
+    return 0;
+  }
+  if (!ScanCursor::fits(next.backend_cursor, next.shard)) {
+    return ScanCursor::of_kept(shared_.positions.keep(next, context_.loop.now()));
+  }
+  return ScanCursor{
+      .backend_cursor = next.backend_cursor, .shard = next.shard, .fingerprint = next.fingerprint}
+      .number();
+}
+
+std::string RedisScan::translate(std::string_view bytes) const {
+  resp::ArrayWalker walker;
+  const resp::ArrayWalker::Step head = walker.next(bytes);
+  if (head.found != resp::ArrayWalker::Found::Head || walker.count() != 2) {
+    return {};
+  }
+  bytes.remove_prefix(head.taken_bytes);
+  const resp::ArrayWalker::Step element = walker.next(bytes);
+  const auto cursor = ScanCursor::read(bulk_text(bytes.substr(0, element.taken_bytes)));
+  if (element.found != resp::ArrayWalker::Found::Element || !cursor) {
+    return {};
+  }
+  std::string out = "*2\r\n";
+  resp::write_bulk(std::to_string(next_cursor(*cursor)),
+                   [&](std::string_view piece) { out += piece; });
+  return out += bytes.substr(element.taken_bytes);
+}
+
+Flow RedisScan::on_reply(Call& call, const ReplyPart& part) {
+  Call& parent = parent_;
+  ReplyPart passed = part;
+  std::string first;
+  if (part.is_first && !memcache::is_error(part.code)) {
+    first = translate(part.bytes);
+    is_bad_ = first.empty();
+    passed.bytes = first;
+  }
+  if (is_bad_) {
+    if (!part.is_last) {
+      return Flow::Continue;
+    }
+    first = bad_part_line(kept_.options());
+    passed = ReplyPart{.bytes = first,
+                       .code = ReplyCode::ServerError,
+                       .is_first = true,
+                       .is_last = true,
+                       .failure = kBadPart};
+  }
+  if (part.is_last) {
+    context_.calls.release(call);
+    delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
+  }
+  return parent.sink->on_reply(parent, passed);
+}
+
+void RedisScan::on_blocked(Call& /*call*/) {
+  parent_.sink->on_blocked(parent_);
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,57 @@
+// RedisScan: one step of SCAN over the shards of a pool: the shard of the cursor is asked with its
+// own cursor, and its answer gets ours (scan_cursor.h). When a shard is done the next one begins;
+// when the last one is, the cursor is 0. COUNT, MATCH and TYPE are passed on.
+//
+// A cursor that was made for other shards goes on as well as it can: keys may be missed or seen
+// twice, as with a server that is resized. With `scan_strict` it is refused.
+//
+// Lifetime:  from start() to the last part of the parent's reply.
+// Threads:   one worker.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "call/call.h"
+#include "call/relay.h"
+#include "pool/kept_backends.h"
+#include "pool/redis/redis_backend.h"
+#include "pool/redis/redis_shared.h"
+#include "pool/redis/scan_cursor.h"
+#include "protocol/redis_commands/request.h"
+
+namespace kvferry::pool {
+
+class RedisScan final : public call::Relay {
+ public:
+  using Kept = KeptBackends<RedisBackend>;
+
+  /// Asks the shard of the cursor in `request`, which is complete, and answers `parent`.
+  static void start(const PoolContext& context, const Kept& kept, RedisShared& shared,
+                    call::Call& parent, const redis::Request& request);
+
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void on_blocked(call::Call& call) override;
+
+ private:
+  RedisScan(const PoolContext& context, const Kept& kept, RedisShared& shared, call::Call& parent,
+            const ScanPosition& position)
+      : context_(context), kept_(kept), shared_(shared), parent_(parent), position_(position) {}
+
+  void send(std::uint32_t backend, const redis::Request& request);
+  /// The first part of a reply with our cursor in place of the backend's.
+  std::string translate(std::string_view bytes) const;
+  /// The cursor for what follows.
+  std::uint64_t next_cursor(std::uint64_t backend_cursor) const;
+
+  PoolContext context_;
+  const Kept& kept_;
+  RedisShared& shared_;
+  call::Call& parent_;
+  ScanPosition position_;  // Of the shard that is asked.
+  /// The reply is none of SCAN: its parts are dropped, an error takes its place.
+  bool is_bad_ = false;
+};
+
+}  // namespace kvferry::pool

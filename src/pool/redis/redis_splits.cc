@@ -1,0 +1,188 @@
+#include "pool/redis/redis_splits.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "fanout/multigets.h"
+#include "pool/redis/redis_upload.h"
+#include "protocol/resp/request_writer.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+using redis::Request;
+
+std::uint32_t RedisSplits::place(const Request& request) {
+  places_.clear();
+  const Placement& placement = *kept_.snapshot().placement;
+  std::uint32_t first = kNoServer;
+  bool is_one = true;
+  for (std::size_t at = 1; at < request.args.size(); at += stride_of(request.command)) {
+    std::uint32_t backend = placement.select(request.args[at], kept_.random_state());
+    if (backend == kNoServer) [[unlikely]] {
+      if (!gutter_.is_there()) {
+        return kNoServer;
+      }
+      backend = gutter_place();
+    }
+    first = at == 1 ? backend : first;
+    is_one = is_one && backend == first;
+    places_.push_back(backend);
+  }
+  const std::uint32_t batch = options().redis.split_batch;
+  if (is_one && first == gutter_place()) [[unlikely]] {
+    return kNoServer;  // It goes there whole.
+  }
+  return is_one && (batch == 0 || places_.size() <= batch) ? first : kSeveral;
+}
+
+void RedisSplits::number_parts() {
+  const std::uint32_t batch = options().redis.split_batch;
+  part_of_backend_.assign(kept_.list().size() + 1, kNoServer);
+  backend_of_part_.clear();
+  keys_of_part_.clear();
+  for (std::uint32_t& place : places_) {
+    std::uint32_t& part = part_of_backend_[place];
+    if (part == kNoServer || (batch != 0 && keys_of_part_[part] == batch)) {
+      part = static_cast<std::uint32_t>(backend_of_part_.size());
+      backend_of_part_.push_back(place);
+      keys_of_part_.push_back(0);
+    }
+    ++keys_of_part_[part];
+    place = part;
+  }
+}
+
+void RedisSplits::start(Call& parent, const Request& request, redis::Merge merge) {
+  number_parts();
+  RedisSplit& split = make(parent, request, merge);
+  const std::uint32_t count = split.part_count_;
+  for (std::uint32_t part = 0; part < count; ++part) {
+    send_part(split, part, request);
+  }
+  trim();
+  split.is_starting_ = false;
+  if (split.parts_left_ == 0) {
+    split.finish_all();
+  }
+}
+
+RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge merge) {
+  const std::size_t part_count = backend_of_part_.size();
+  const std::size_t bytes = sizeof(RedisSplit) + part_count * sizeof(RedisSplit::Part) +
+                            places_.size() * sizeof(RedisSplit::Key);
+  Room room;
+  char* memory = acquire_room(loop_.blocks(), bytes, room);
+  auto& split = *new (memory) RedisSplit(*this, parent, request, merge);
+  split.room_ = room;
+  memory += sizeof(RedisSplit);
+  split.parts_ = reinterpret_cast<RedisSplit::Part*>(memory);
+  std::uninitialized_default_construct_n(split.parts_, part_count);
+  split.keys_ = reinterpret_cast<RedisSplit::Key*>(memory + part_count * sizeof(RedisSplit::Part));
+  std::uninitialized_default_construct_n(split.keys_, places_.size());
+  split.key_count_ = static_cast<std::uint32_t>(places_.size());
+  split.part_count_ = split.parts_left_ = static_cast<std::uint32_t>(part_count);
+  for (std::uint32_t i = 0; i < split.part_count_; ++i) {
+    Call& call = calls_.acquire_child(parent, split);
+    call.command = parent.command;
+    call.redis_command = parent.redis_command;
+    call.reply_kind = parent.reply_kind;
+    call.owner_index = i;
+    split.parts_[i].call = &call;
+    split.parts_[i].shard = backend_of_part_[i];
+  }
+  for (std::uint32_t i = 0; i < split.key_count_; ++i) {
+    RedisSplit::Part& part = split.parts_[places_[i]];
+    split.keys_[i].part = places_[i];
+    (part.last_key == RedisSplit::kNone ? part.first_key
+                                        : split.keys_[part.last_key].next_of_part) = i;
+    part.last_key = i;
+    ++part.key_count;
+  }
+  parent.source = &split;
+  return split;
+}
+
+template <typename Write>
+void RedisSplits::write_part(const RedisSplit& split, std::uint32_t index, const Request& request,
+                             Write write) {
+  const RedisSplit::Part& part = split.parts_[index];
+  const std::uint32_t stride = stride_of(request.command);
+  write(resp::LengthLine('*', 1 + std::uint64_t{part.key_count} * stride).text());
+  resp::write_bulk(request.args.front(), write);
+  for (std::uint32_t i = part.first_key; i != RedisSplit::kNone; i = split.keys_[i].next_of_part) {
+    for (const std::string_view word : request.args.subspan(1 + std::size_t{i} * stride, stride)) {
+      resp::write_bulk(word, write);
+    }
+  }
+}
+
+void RedisSplits::send_to_gutter(const RedisSplit& split, std::uint32_t index,
+                                 const Request& request) {
+  const std::uint32_t stride = stride_of(request.command);
+  std::vector<std::string_view> args = {request.args.front()};
+  for (std::uint32_t i = split.parts_[index].first_key; i != RedisSplit::kNone;
+       i = split.keys_[i].next_of_part) {
+    const auto words = request.args.subspan(1 + std::size_t{i} * stride, stride);
+    args.insert(args.end(), words.begin(), words.end());
+  }
+  std::string bytes;
+  resp::append_request(args, bytes);
+  Request part = request;
+  part.args = args;
+  part.arg_count = static_cast<std::uint32_t>(args.size());
+  part.bytes = bytes;
+  gutter_.send(*split.parts_[index].call, part);
+}
+
+void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Request& request) {
+  if (split.parts_[index].shard == gutter_place()) [[unlikely]] {
+    send_to_gutter(split, index, request);
+    return;
+  }
+  Call& call = *split.parts_[index].call;
+  Backend& lane = kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
+  if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart &&
+      !call.origin.is_unawaited) [[unlikely]] {
+    base::ByteChain bytes;
+    write_part(split, index, request,
+               [&](std::string_view piece) { bytes.append(loop_.blocks(), piece); });
+    RedisUpload::start(context_, lane, call, std::move(bytes));
+    return;
+  }
+  Failure why;
+  Link* link = lane.admit(call, why);
+  if (link == nullptr) {
+    lane.refuse(call, why);
+    return;
+  }
+  std::size_t bytes = 0;
+  write_part(split, index, request, [&](std::string_view piece) {
+    link->write(piece);
+    bytes += piece.size();
+  });
+  lane.stats().bytes_sent.add(bytes);
+  link->commit(call);
+}
+
+/// Room that a request of very many keys took is not kept.
+void RedisSplits::trim() {
+  if (places_.capacity() > kPlacesKeptMax) {
+    places_ = std::vector<std::uint32_t>();
+  }
+}
+
+void RedisSplits::release(RedisSplit& split) {
+  for (std::uint32_t i = 0; i < split.part_count_; ++i) {
+    split.parts_[i].~Part();
+  }
+  const Room room = split.room_;
+  split.~RedisSplit();
+  release_room(loop_.blocks(), room, &split);
+}
+
+}  // namespace kvferry::pool

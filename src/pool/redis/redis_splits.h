@@ -1,0 +1,84 @@
+// RedisSplits: makes the RedisSplits of one pool: places keys, numbers parts, sends them.
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <sys/uio.h>
+#include <vector>
+
+#include "call/call.h"
+#include "pool/kept_backends.h"
+#include "pool/redis/redis_backend.h"
+#include "pool/redis/redis_gutter.h"
+#include "pool/redis/redis_shared.h"
+#include "pool/redis/redis_split.h"
+#include "protocol/redis_commands/request.h"
+
+namespace kvferry::pool {
+
+class RedisSplits {
+ public:
+  using Kept = KeptBackends<RedisBackend>;
+
+  /// All of it outlives this.
+  /// All of them outlive it.
+  RedisSplits(const PoolContext& context, Kept& kept, RedisCounts& counts, RedisGutter& gutter)
+      : context_(context),
+        loop_(context.loop),
+        calls_(context.calls),
+        kept_(kept),
+        counts_(counts),
+        gutter_(gutter) {}
+  RedisSplits(const RedisSplits&) = delete;
+  RedisSplits& operator=(const RedisSplits&) = delete;
+
+  /// Where the keys of a split command are: from argument 1 on, every `stride`-th.
+  static std::uint32_t stride_of(const redis::Command& command) {
+    return static_cast<std::uint32_t>(command.key_step);
+  }
+
+  /// Places the keys of `request`, which is complete and has whole strides of arguments. The
+  /// backend of all of them, or kSeveral, or kNoServer when none is live. More keys than
+  /// `split_batch` are kSeveral too.
+  std::uint32_t place(const redis::Request& request);
+  static constexpr std::uint32_t kSeveral = kNoServer - 1;
+  /// Sends the parts of `request`, whose keys were just placed: kSeveral. Their replies are merged
+  /// by KeyedArray, Sum, Minimum or AllOk.
+  void start(call::Call& parent, const redis::Request& request, redis::Merge merge);
+
+ private:
+  friend class RedisSplit;
+
+  const PoolOptions& options() const { return kept_.options(); }
+  void count(RedisEvent event) { counts_.add(event); }
+  void number_parts();
+  RedisSplit& make(call::Call& parent, const redis::Request& request, redis::Merge merge);
+  void send_part(RedisSplit& split, std::uint32_t index, const redis::Request& request);
+  /// Passes the request of a part to `write(std::string_view)`.
+  template <typename Write>
+  static void write_part(const RedisSplit& split, std::uint32_t index,
+                         const redis::Request& request, Write write);
+  void send_to_gutter(const RedisSplit& split, std::uint32_t index, const redis::Request& request);
+  /// The place of the gutter behind the backends.
+  std::uint32_t gutter_place() const { return static_cast<std::uint32_t>(kept_.list().size()); }
+  void release(RedisSplit& split);
+  void trim();
+
+  PoolContext context_;
+  net::Loop& loop_;
+  call::CallPool& calls_;
+  Kept& kept_;
+  RedisCounts& counts_;
+  RedisGutter& gutter_;
+  // Scratch, kept to spare allocations.
+  std::vector<std::uint32_t> places_;           // Of each key, its backend; then its part.
+  std::vector<std::uint32_t> part_of_backend_;  // The one that takes further keys.
+  std::vector<std::uint32_t> backend_of_part_;
+  std::vector<std::uint32_t> keys_of_part_;
+  std::vector<iovec> runs_;
+  std::string text_;
+};
+
+}  // namespace kvferry::pool

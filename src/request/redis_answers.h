@@ -1,0 +1,37 @@
+// Answers that routes give to clients of Redis themselves.
+//
+// Source:    redis-server 7.0: what it answers while it has no keys.
+// Threads:   pure functions.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "call/call.h"
+#include "request/redis_ask.h"
+
+namespace kvferry::route {
+
+/// Error texts for the functions below.
+inline constexpr std::string_view kNoRedisError =
+    "ERR kvferry: what stands behind this route does not speak Redis";
+inline constexpr std::string_view kNoRedisRouteError = "ERR kvferry: no route for this request";
+inline constexpr std::string_view kApartError =
+    "CROSSSLOT Keys in request don't hash to the same slot";
+
+/// Answers with an error that a Redis server would give too, such as CROSSSLOT, so it is not marked
+/// as a failure. `text` has no type byte and no line end.
+void answer_redis_error(call::Call& call, std::string_view text);
+/// Answers with an error of kvferry's own, for a request that was not sent to any backend.
+void refuse_redis(call::Call& call, std::string_view text,
+                  call::FailureKind kind = call::FailureKind::Rejected);
+
+/// Appends an error reply. A text whose first word is no code, such as WRONGTYPE, gets ERR in
+/// front.
+void append_error_reply(std::string_view text, std::string& reply);
+
+/// Appends what a server without any keys would answer to a command that reads or removes; to one
+/// that stores a null, as if nothing had been stored.
+void append_empty_answer(const RedisAsk& ask, std::string& reply);
+
+}  // namespace kvferry::route

@@ -1,0 +1,12 @@
+#include "request/redis_ask.h"
+
+#include "protocol/redis_commands/command_table.h"
+
+namespace kvferry::route {
+
+const redis::Command& publish_command() noexcept {
+  static const redis::Command* const kPublish = redis::find_command("publish");
+  return *kPublish;
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,63 @@
+// EtcdProvider: this node claims its tokens in etcd, and follows the claims of all others.
+//
+//   log in --> get or renew the lease --> list --> watch; renew the lease; claim what is missing
+//      ^                                                    |
+//      +------- any failure: wait, take the next endpoint --+
+//
+// A watch is never resumed. Listing anew is right whatever has happened in between: a restart, a
+// compaction, or a backup with older revisions. The lease is not revoked at the end, so that a node
+// which is merely restarted keeps its tokens.
+//
+// Threads:   control.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "ring/discovery/claims.h"
+#include "ring/discovery/etcd_messages.h"
+#include "ring/discovery/provider.h"
+
+namespace kvferry::discovery {
+
+class EtcdProvider final : public Provider {
+ public:
+  EtcdProvider(const ProviderContext& context, const cluster::NodeConfig& config,
+               Transport transport);
+
+  void start() override { log_in(); }
+
+ private:
+  using Handler = void (EtcdProvider::*)(const etcd::Reply&);
+
+  std::string compose(const etcd::Request& request) const;
+  /// `handler` gets a good reply; any other ends the session.
+  void ask(HttpClient& client, const etcd::Request& request, Handler handler);
+  void end_session(const base::Error& error);
+
+  void log_in();
+  void on_logged_in(const etcd::Reply& reply);
+  void renew_lease();
+  void on_leased(const etcd::Reply& reply);
+  void on_listed(const etcd::Reply& reply);
+  base::Result<void> on_watched(std::string_view line);
+  void reconcile_soon();
+  void reconcile();
+  void report_problems();
+  void on_committed(const etcd::Reply& reply);
+
+  Claims claims_;
+  std::string token_;         // Of the login.
+  std::int64_t lease_ = 0;    // 0: none. It outlives sessions.
+  bool is_lease_new_ = true;  // No transaction has succeeded with it.
+  std::string rival_;
+  HttpClient lease_client_;  // Of its own, so that no other request delays a renewal.
+  HttpClient key_client_;
+  HttpClient watch_client_;
+  net::Timer retry_timer_;
+  net::Timer lease_timer_;
+  net::Timer reconcile_timer_;
+};
+
+}  // namespace kvferry::discovery

@@ -1,0 +1,84 @@
+#include "ring/discovery/polled_provider.h"
+
+#include <fmt/format.h>
+#include <utility>
+
+#include "ring/discovery/seed_overlay.h"
+
+namespace kvferry::discovery {
+
+PolledProvider::PolledProvider(const ProviderContext& context, const cluster::NodeConfig& config,
+                               Transport transport)
+    : Provider(context, config, std::move(transport), config.seed_options.interval),
+      kind_(config.seed_provider),
+      client_(this->transport(), cluster::kSeedTextBytesMax),
+      timer_(net::Timer::Callback::to<&PolledProvider::poll>(this)) {}
+
+void PolledProvider::poll() {
+  if (kind_ == cluster::SeedProvider::File) {
+    on_polled(read_file());
+  } else if (kind_ == cluster::SeedProvider::Dns) {
+    ask_dns();
+  } else {
+    ask_florida();
+  }
+}
+
+PolledProvider::Listing PolledProvider::read_file() const {
+  const auto text = read_regular_file(options().file, cluster::kSeedTextBytesMax + 1);
+  if (!text) {
+    return text.error();
+  }
+  Listing seeds = cluster::parse_seed_file(*text);
+  // A file is empty for a moment when it is written in place.
+  if (!seeds || seeds->empty()) {
+    return base::Error(
+        base::ErrorCode::InvalidInput,
+        fmt::format("{}: {}", options().file,
+                    seeds ? "no node is named; list this one at least" : seeds.error().text()));
+  }
+  return seeds;
+}
+
+void PolledProvider::ask_dns() {
+  // The resolver is this provider's own, and ends without calling back.
+  transport().resolver->resolve_txt(
+      options().dns_name, [this](const base::Result<net::TxtRecords>& records) {
+        on_polled(records ? add_to_known(cluster::join_txt_records(*records)) : records.error());
+      });
+}
+
+void PolledProvider::ask_florida() {
+  const std::string& given = options().request;
+  client_.send(endpoint(), given.empty() ? compose_request(endpoint(), options().path) : given,
+               [this](const base::Result<std::string>& body) {
+                 on_polled(body ? add_to_known(*body) : body.error());
+               });
+}
+
+PolledProvider::Listing PolledProvider::add_to_known(std::string_view text) const {
+  Listing seeds = cluster::parse_seed_list(text);
+  const Peers& known = peers();
+  if (!seeds || !known) {
+    return seeds;
+  }
+  std::vector<cluster::Seed> all = overlay(*seeds, *known);
+  if (all.size() > cluster::kSeedsMax) {
+    return base::Error(
+        base::ErrorCode::Exhausted,
+        fmt::format("with those named before there are more than {} seeds", cluster::kSeedsMax));
+  }
+  return all;
+}
+
+void PolledProvider::on_polled(const Listing& listing) {
+  if (!listing) {
+    arm(timer_, note_failure(listing.error()));
+    return;
+  }
+  note_success();
+  publish(*listing);
+  arm(timer_, options().interval);
+}
+
+}  // namespace kvferry::discovery

@@ -1,0 +1,149 @@
+#include "ring/membership/gossip.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <utility>
+
+namespace kvferry::cluster {
+namespace {
+
+/// So many hear the last words of a node.
+constexpr std::size_t kFarewells = 3;
+
+/// A number below `end`, from half a random word.
+std::size_t pick(std::uint32_t random, std::size_t end) noexcept {
+  return static_cast<std::size_t>((std::uint64_t{random} * end) >> 32U);
+}
+
+GossipAddress address_of(const Member& member, const SelfNode& self) {
+  return {.host = member.host,
+          .port = member.port,
+          .is_same_datacenter = member.datacenter == self.datacenter};
+}
+
+bool is_reachable(const Member& member) noexcept {
+  return member.is_alive && member.state != NodeState::Down;
+}
+
+}  // namespace
+
+int gossip_rounds_max(std::size_t nodes) noexcept {
+  const double size = static_cast<double>(std::max(nodes, std::size_t{2}));
+  return static_cast<int>(std::ceil(2.0 * (std::log2(size) + std::log(size)))) + 8;
+}
+
+int takeover_rounds_max(std::size_t nodes) noexcept {
+  return 3 * gossip_rounds_max(nodes) + kSilentRounds;
+}
+
+std::size_t Gossip::on_payload(std::string_view payload, const Moment& now) {
+  const dnode::GossipNews news = dnode::parse_gossip(payload);
+  if (!news.heartbeat_from.empty()) {
+    members_.on_contact(news.heartbeat_from.substr(0, news.heartbeat_from.rfind(':')), now);
+  }
+  if (!news.records.empty()) {
+    greet(news.records.front());
+  }
+  members_.merge(news.records, now);
+  return news.faults;
+}
+
+/// A sender begins with itself. While it joins it knows nobody. Where its token is known as that of
+/// another node, one of the two is about to be in no table, and nobody would ever tell it so.
+void Gossip::greet(const dnode::GossipRecord& sender) {
+  const Seat* const seat = members_.seat_of(sender);
+  const auto answer = [&](std::string_view host) {
+    GossipAddress address{.host = std::string(host),
+                          .port = seat != nullptr ? seat->port : members_.self().port,
+                          .is_same_datacenter = sender.dc == members_.self().datacenter};
+    if (host != members_.self().host && newcomers_.size() < kNewcomersMax &&
+        std::ranges::find(newcomers_, address) == newcomers_.end()) {
+      newcomers_.push_back(std::move(address));
+    }
+  };
+  if (sender.state == NodeState::Joining) {
+    answer(sender.host);
+  }
+  if (seat != nullptr && seat->host != sender.host) {
+    const bool takes_over = !seat->is_own && rank_of(sender) > rank_of(*seat);
+    answer(takes_over ? std::string_view(seat->host) : sender.host);
+  }
+}
+
+GossipRound Gossip::on_round(const Moment& now, std::uint64_t random) {
+  members_.on_round(now, !contacts_.empty());
+  GossipRound round;
+  if (!members_.options().is_gossiping) {
+    return round;
+  }
+  const auto known = members_.snapshot();
+  const NodeState state = members_.state();
+  std::vector<dnode::GossipRecord> records;
+  if (state == NodeState::Joining) {
+    for (const Member& member : known->members) {
+      if (!member.is_self) {
+        round.targets.push_back(address_of(member, members_.self()));
+      }
+    }
+    add_contacts(round);
+    records = members_.own_records();
+  } else if (state == NodeState::Down) {
+    for (std::size_t i = 0; i < kFarewells; ++i) {
+      choose_one(*known, std::rotl(random, static_cast<int>(i) * 21), round);
+    }
+    records = members_.own_records();
+  } else {
+    choose_one(*known, random, round);
+    records = members_.all_records(now);
+  }
+  if (!round.targets.empty()) {
+    // Names were checked when they came in.
+    static_cast<void>(dnode::compose_gossip(records, payload_bytes_max_, round.payloads));
+  }
+  return round;
+}
+
+/// One that is alive; another one, by a chance that grows with their share, that seems down.
+void Gossip::choose_one(const MembershipSnapshot& known, std::uint64_t random, GossipRound& round) {
+  std::vector<const Member*> alive;
+  std::vector<const Member*> down;
+  for (const Member& member : known.members) {
+    if (!member.is_self) {
+      (is_reachable(member) ? alive : down).push_back(&member);
+    }
+  }
+  const auto add = [&](GossipAddress address) {
+    if (std::ranges::find(round.targets, address) == round.targets.end()) {
+      round.targets.push_back(std::move(address));
+    }
+  };
+  if (!newcomers_.empty()) {
+    add(std::move(newcomers_.front()));
+    newcomers_.erase(newcomers_.begin());
+  } else if (!members_.rival().empty()) {
+    // Others pass on only the later of two claims, so the rival might never hear of this one.
+    add({.host = std::string(members_.rival()), .port = members_.self().port});
+  }
+  if (!alive.empty()) {
+    add(address_of(*alive[pick(static_cast<std::uint32_t>(random), alive.size())],
+                   members_.self()));
+  } else {
+    add_contacts(round);
+  }
+  const std::size_t chosen =
+      pick(static_cast<std::uint32_t>(random >> 32U), std::max(alive.size() + 1, down.size()));
+  if (chosen < down.size()) {
+    add(address_of(*down[chosen], members_.self()));
+  }
+}
+
+void Gossip::add_contacts(GossipRound& round) const {
+  for (const GossipAddress& contact : contacts_) {
+    if (std::ranges::find(round.targets, contact) == round.targets.end()) {
+      round.targets.push_back(contact);
+    }
+  }
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,261 @@
+#include "ring/membership/membership.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvferry::cluster {
+namespace {
+
+Token token_of(std::uint32_t magnitude) noexcept {
+  return {.sign = magnitude == 0 ? Token::Sign::Zero : Token::Sign::Plus, .magnitude = magnitude};
+}
+
+}  // namespace
+
+Membership::Membership(SelfNode self, const MembershipOptions& options, const Moment& now)
+    : self_(std::move(self)),
+      options_(options),
+      clock_(now),
+      state_(options.is_gossiping ? NodeState::Joining : NodeState::Normal) {
+  for (const Token& token : self_.tokens) {
+    const SeatName name{self_.datacenter, self_.rack, token.magnitude};
+    const auto [seat, is_new] = seats_.try_emplace(
+        name, Seat{.host = self_.host, .pulse = PhiDetector(now.steady, options_.interval)});
+    if (is_new) {
+      own_.push_back({.seat = seat, .rival = {}});
+    }
+  }
+  take_seats(now);
+}
+
+std::chrono::seconds Membership::silence_max() const noexcept {
+  return kSilentRounds * std::max(std::chrono::ceil<std::chrono::seconds>(options_.interval),
+                                  std::chrono::seconds(1));
+}
+
+bool Membership::is_silent(const Seat& seat, const Moment& now) const noexcept {
+  return options_.is_gossiping && !seat.is_own && now.steady - seat.pulse.last() > silence_max();
+}
+
+void Membership::take_seats(const Moment& now) {
+  for (OwnSeat& own : own_) {
+    const Seat& seat = own.seat->second;
+    if (!seat.is_own && seat.host != self_.host) {
+      clock_.pass(seat.as_of + silence_max());
+    }
+    take_seat(own);
+    own.may_claim_again = true;
+  }
+  date_own_seats(now);
+}
+
+void Membership::take_seat(OwnSeat& own) {
+  Seat& seat = own.seat->second;
+  seat.host = self_.host;
+  seat.port = self_.port;
+  seat.is_own = true;
+  own.rival.clear();
+  is_changed_ = true;
+}
+
+/// Only once: nobody talks to a node without a token, so the winner always seems silent to it, and
+/// nodes of the C implementation follow each claim, however old.
+void Membership::claim_deserted_seats(const Moment& now) {
+  for (OwnSeat& own : own_) {
+    if (own.may_claim_again && is_silent(own.seat->second, now)) {
+      clock_.pass(own.seat->second.as_of);
+      take_seat(own);
+      own.may_claim_again = false;
+    }
+  }
+}
+
+void Membership::date_own_seats(const Moment& now) {
+  as_of_ = clock_.read(now);
+  for (const OwnSeat& own : own_) {
+    Seat& seat = own.seat->second;
+    if (seat.is_own) {
+      is_changed_ = is_changed_ || seat.state != state_;
+      seat.as_of = as_of_;
+      seat.state = state_;
+      seat.is_alive = state_ != NodeState::Down;
+    }
+  }
+}
+
+void Membership::on_round(const Moment& now, bool has_contacts) {
+  rounds_ = std::min(rounds_ + 1, kJoiningRoundsMax);
+  settle_rivals(now);
+  claim_deserted_seats(now);
+  settle_joining(has_contacts);
+  date_own_seats(now);
+  for (auto& [name, seat] : seats_) {
+    // After a time of rare heartbeats phi alone would wait for minutes.
+    if (options_.is_gossiping && !seat.is_own && seat.is_alive &&
+        (seat.pulse.is_down(now.steady) || is_silent(seat, now))) {
+      seat.is_alive = false;
+      is_changed_ = true;
+    }
+  }
+  is_changed_ = is_changed_ || has_left_tokens_;
+}
+
+/// A rival that is ahead and not heard any more was only a record that went round: its date has to
+/// be passed, or others believe it.
+void Membership::settle_rivals(const Moment& now) {
+  constexpr int kRivalRounds = 10;
+  for (OwnSeat& own : own_) {
+    if (!own.rival.empty() && now.steady - own.rival_heard > kRivalRounds * options_.interval) {
+      if (own.seat->second.is_own) {
+        clock_.pass(own.rival_as_of);
+      }
+      own.rival.clear();
+    }
+  }
+}
+
+void Membership::settle_joining(bool has_contacts) {
+  if (state_ != NodeState::Joining) {
+    return;
+  }
+  const bool is_alone = !has_contacts && std::ranges::all_of(seats_, [](const auto& entry) {
+    return entry.second.is_own;
+  });
+  if (is_alone || has_heard_ || rounds_ >= kJoiningRoundsMax) {
+    state_ = NodeState::Normal;
+    clock_.pass(as_of_);
+  }
+}
+
+void Membership::set_state(NodeState state, const Moment& now) {
+  const bool has_lost =
+      std::ranges::any_of(own_, [](const OwnSeat& own) { return !own.seat->second.is_own; });
+  if (state == NodeState::Normal && has_lost) {
+    state_ = NodeState::Joining;
+    rounds_ = 0;
+    has_heard_ = false;
+    clock_.pass(as_of_);
+    take_seats(now);
+    return;
+  }
+  if (state != state_) {
+    state_ = state;
+    clock_.pass(as_of_);
+    date_own_seats(now);
+  }
+}
+
+std::size_t Membership::hold_down(std::string_view host, bool is_down) {
+  std::erase(held_down_, host);
+  if (is_down) {
+    held_down_.emplace_back(host);
+  }
+  is_changed_ = true;
+  const auto members = snapshot();
+  return static_cast<std::size_t>(std::ranges::count(members->members, host, &Member::host));
+}
+
+std::shared_ptr<const MembershipSnapshot> Membership::snapshot() {
+  if (is_changed_ || snapshot_ == nullptr) {
+    is_changed_ = false;
+    std::vector<Member> members = list_members();
+    if (snapshot_ == nullptr || members != snapshot_->members) {
+      const std::uint64_t version = snapshot_ == nullptr ? 1 : snapshot_->version + 1;
+      snapshot_ = std::make_shared<const MembershipSnapshot>(
+          MembershipSnapshot{.members = std::move(members), .version = version});
+    }
+  }
+  return snapshot_;
+}
+
+/// Seats of one node, the latest of which says what the node does, become one member.
+std::vector<Member> Membership::list_members() {
+  std::vector<const SeatMap::value_type*> seats;
+  seats.reserve(seats_.size());
+  for (const auto& entry : seats_) {
+    seats.push_back(&entry);
+  }
+  const auto node_of = [](const SeatMap::value_type* entry) {
+    return std::tie(entry->first.datacenter, entry->first.rack, entry->second.host,
+                    entry->second.port);
+  };
+  std::ranges::stable_sort(seats, {}, node_of);  // Tokens stay ascending.
+
+  std::vector<Member> members;
+  has_left_tokens_ = false;
+  for (auto first = seats.begin(); first != seats.end();) {
+    const auto last = std::find_if(
+        first, seats.end(), [&](const auto* entry) { return node_of(entry) != node_of(*first); });
+    const auto& [name, latest] = **std::max_element(first, last, [](const auto* a, const auto* b) {
+      return a->second.as_of < b->second.as_of;
+    });
+    Member member{.datacenter = name.datacenter,
+                  .rack = name.rack,
+                  .host = latest.host,
+                  .port = latest.port,
+                  .tokens = {},
+                  .state = latest.state,
+                  .is_alive = latest.is_alive && std::ranges::count(held_down_, latest.host) == 0,
+                  .is_self = latest.is_own};
+    for (; first != last; ++first) {
+      const auto lag = latest.as_of - (*first)->second.as_of;
+      has_left_tokens_ = has_left_tokens_ || (lag.count() > 0 && lag <= silence_max());
+      if (lag <= silence_max() || options_.keeps_left_tokens) {
+        member.tokens.push_back(token_of((*first)->first.token));
+      }
+    }
+    members.push_back(std::move(member));
+  }
+  std::ranges::sort(members, {}, [](const Member& member) {
+    return std::tie(member.datacenter, member.rack, member.tokens.front(), member.host);
+  });
+  return members;
+}
+
+dnode::GossipRecord Membership::record_of(const SeatMap::value_type& entry,
+                                          const Moment& now) const {
+  const auto& [name, seat] = entry;
+  return {.dc = name.datacenter,
+          .rack = name.rack,
+          .token = name.token,
+          .as_of = seat.as_of,
+          .state = is_silent(seat, now) ? NodeState::Down : seat.state,
+          .host = seat.host};
+}
+
+const Seat* Membership::seat_of(const dnode::GossipRecord& record) const {
+  const auto seat = seats_.find(SeatView{record.dc, record.rack, record.token});
+  return seat == seats_.end() ? nullptr : &seat->second;
+}
+
+std::string_view Membership::rival() const noexcept {
+  for (const OwnSeat& own : own_) {
+    if (!own.rival.empty()) {
+      return own.rival;
+    }
+  }
+  return {};
+}
+
+std::vector<dnode::GossipRecord> Membership::own_records() const {
+  std::vector<dnode::GossipRecord> records;
+  for (const OwnSeat& own : own_) {
+    if (own.seat->second.is_own) {
+      records.push_back(record_of(*own.seat, {}));
+    }
+  }
+  return records;
+}
+
+std::vector<dnode::GossipRecord> Membership::all_records(const Moment& now) const {
+  std::vector<dnode::GossipRecord> records = own_records();
+  records.reserve(seats_.size());
+  for (const auto& entry : seats_) {
+    if (!entry.second.is_own) {
+      records.push_back(record_of(entry, now));
+    }
+  }
+  return records;
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,65 @@
+#include "ring/membership/node_config.h"
+
+#include <algorithm>
+#include <tuple>
+
+namespace kvferry::cluster {
+namespace {
+
+std::string address_text(std::string_view host, std::uint16_t port) {
+  const bool has_colons = host.find(':') != std::string_view::npos;
+  std::string text(has_colons ? "[" : "");
+  return text.append(host).append(has_colons ? "]:" : ":").append(std::to_string(port));
+}
+
+}  // namespace
+
+std::string NodeAddress::to_string() const {
+  return path.empty() ? address_text(host, port) : path;
+}
+
+std::string NodeConfig::label() const {
+  return (peer_listen.is_set() ? peer_address() : listen).to_string();
+}
+
+bool NodeConfig::refuses_plain_frames() const {
+  const auto own =
+      std::ranges::find(peer_tls_profiles, datacenter, &std::pair<std::string, PeerTls>::first);
+  const bool has_profile = own != peer_tls_profiles.end() && !own->second.cert.empty();
+  return has_strict_peer_auth && (has_profile ? own->second : peer_tls).ca.empty();
+}
+
+bool is_reloadable(const NodeConfig& running, NodeConfig wanted) {
+  const auto reloadable = [](auto& node) {
+    return std::tie(node.read_consistency, node.write_consistency, node.bucket_types,
+                    node.default_bucket_type, node.store, node.store_pool, node.store_connections,
+                    node.preconnect, node.ejects, node.retry_timeout, node.failure_limit,
+                    node.clients_max, node.has_c_nodes);
+  };
+  reloadable(wanted) = reloadable(running);
+  return wanted == running;
+}
+
+RingNode node_of(const Seed& seed) {
+  return {.datacenter = seed.datacenter,
+          .rack = seed.rack,
+          .tokens = seed.tokens,
+          .name = address_text(seed.host, seed.port)};
+}
+
+std::vector<RingNode> nodes_of(const NodeConfig& node) {
+  std::vector<RingNode> nodes;
+  nodes.push_back({.datacenter = node.datacenter,
+                   .rack = node.rack,
+                   .tokens = node.tokens,
+                   .name = node.label()});
+  for (const Seed& seed : node.seeds) {
+    RingNode other = node_of(seed);
+    if (other != nodes.front()) {
+      nodes.push_back(std::move(other));
+    }
+  }
+  return nodes;
+}
+
+}  // namespace kvferry::cluster

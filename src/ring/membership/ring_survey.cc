@@ -1,0 +1,108 @@
+#include "ring/membership/ring_survey.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <fmt/format.h>
+
+namespace kvferry::cluster {
+namespace {
+
+/// A node with more than so many times its even part is told of.
+constexpr double kUnevenMax = 1.2;
+
+std::string place_text(const RingNode& node) {
+  std::string tokens;
+  for (const Token& token : node.tokens) {
+    tokens += fmt::format("{}{}", tokens.empty() ? "" : ",", token.magnitude);
+  }
+  return fmt::format("rack {} of {}, token {}", node.rack, node.datacenter, tokens);
+}
+
+/// Enters a node that `file` names; complains when somebody else has said another thing of it.
+void enter_node(const RingNode& node, const std::string& file, RingSurvey& survey) {
+  const auto known = std::ranges::find(survey.nodes, node.name, &RingNode::name);
+  if (known == survey.nodes.end()) {
+    survey.nodes.push_back(node);
+  } else if (*known != node) {
+    survey.faults.push_back(fmt::format("{} has {} in {}, and {} elsewhere", node.name,
+                                        place_text(node), file, place_text(*known)));
+  }
+}
+
+void compare_options(const NamedNode& first, const NamedNode& other, RingSurvey& survey) {
+  const auto complain = [&](std::string_view key) {
+    survey.faults.push_back(
+        fmt::format("'{}' differs between {} and {}, so they place keys "
+                    "differently",
+                    key, first.file, other.file));
+  };
+  if (first.config.ring.hash != other.config.ring.hash) {
+    complain("hash");
+  }
+  if (first.config.ring.hash_tag != other.config.ring.hash_tag) {
+    complain("hash_tag");
+  }
+  if (first.config.ring.distribution != other.config.ring.distribution) {
+    complain("distribution");
+  }
+}
+
+/// Without gossip a node knows only its seeds.
+void find_missing_seeds(const NamedNode& file, RingSurvey& survey) {
+  if (file.config.has_gossip) {
+    return;
+  }
+  const std::vector<RingNode> known = nodes_of(file.config);
+  for (const RingNode& node : survey.nodes) {
+    if (std::ranges::find(known, node.name, &RingNode::name) == known.end()) {
+      survey.faults.push_back(
+          fmt::format("{} does not know {} (no seed, and no gossip)", file.file, node.name));
+    }
+  }
+}
+
+}  // namespace
+
+RingSurvey survey_ring(std::span<const NamedNode> files) {
+  RingSurvey survey{.options = files.front().config.ring};
+  for (const NamedNode& file : files) {
+    enter_node(nodes_of(file.config).front(), file.file, survey);
+    compare_options(files.front(), file, survey);
+  }
+  for (const NamedNode& file : files) {
+    for (const RingNode& seed : nodes_of(file.config)) {
+      enter_node(seed, file.file, survey);
+    }
+  }
+  for (const NamedNode& file : files) {
+    find_missing_seeds(file, survey);
+  }
+  return survey;
+}
+
+std::vector<std::string> find_weak_points(const Ring& ring) {
+  std::vector<std::string> points;
+  const std::vector<double> shares = ring.shares();
+  std::vector<std::uint32_t> sizes(ring.racks().size(), 0);
+  for (std::uint32_t node = 0; node < shares.size(); ++node) {
+    ++sizes[ring.rack_of(node)];
+  }
+  for (std::uint32_t node = 0; node < shares.size(); ++node) {
+    const double even = 1.0 / sizes[ring.rack_of(node)];
+    if (shares[node] > even * kUnevenMax) {
+      points.push_back(
+          fmt::format("{} has {:.1f} % of the keys of its rack; even would be {:.1f} %",
+                      ring.nodes()[node].name, shares[node] * 100, even * 100));
+    }
+  }
+  for (const Ring::Datacenter& datacenter : ring.datacenters()) {
+    if (datacenter.rack_count == 1 && ring.nodes().size() > 1) {
+      points.push_back(fmt::format("datacenter {} has one rack, so it has one copy of each key",
+                                   datacenter.name));
+    }
+  }
+  return points;
+}
+
+}  // namespace kvferry::cluster

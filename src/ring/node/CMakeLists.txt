@@ -1,0 +1,23 @@
+kvferry_library(ring_node
+  SOURCES
+    local_node.cc
+    node_keeper.cc
+    node_keeper_gossip.cc
+    node_keeper_seeds.cc
+    own_store.cc
+    peer_tls.cc
+    ring_console.cc
+    ring_info.cc
+  HEADERS
+    local_node.h
+    node_keeper.h
+    node_plan.h
+    own_store.h
+    peer_tls.h
+    ring_console.h
+    ring_figures.h
+    ring_info.h
+  DEPS base net memcache redis_commands dnode call backend request pool ring_topology ring_membership ring_replication ring_peer ring_discovery admin
+  TESTS
+    own_store_test.cc
+    ring_info_test.cc)

@@ -1,0 +1,362 @@
+#include "ring/node/local_node.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "backend/backoff.h"
+#include "pool/redis/redis_lift.h"
+#include "protocol/redis_commands/request.h"
+#include "ring/replication/c_compat.h"
+
+namespace kvferry::cluster {
+
+namespace {
+
+/// Nodes of a ring are often started together: whoever comes first tries again soon.
+constexpr base::Millis kBackoffMin{100};
+
+/// Whether what is sent to a node of `place` has to be encrypted the way of the C implementation.
+bool is_secured(const NodeConfig& config, const RingNode& other) {
+  const bool is_same_dc = other.datacenter == config.datacenter;
+  switch (config.secure) {
+    case SecureOption::None:
+      return false;
+    case SecureOption::Rack:
+      return !is_same_dc || other.rack != config.rack;
+    case SecureOption::Datacenter:
+      return !is_same_dc;
+    case SecureOption::All:
+      return true;
+  }
+  return true;
+}
+
+bool is_redis(const NodeConfig& config) {
+  return config.protocol == StoreProtocol::Redis;
+}
+
+PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc) {
+  const PeerTimes usual = default_peer_times(config.timeout, is_same_dc);
+  return {.read = config.peer_read_timeout.value_or(usual.read),
+          .write = config.peer_write_timeout.value_or(usual.write)};
+}
+
+bool is_level_command(std::string_view name) {
+  const auto upper = [](char byte) {
+    return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
+  };
+  return name.size() == ClientLevels::kCommand.size() &&
+         std::ranges::equal(name, ClientLevels::kCommand, {}, upper);
+}
+
+}  // namespace
+
+LocalNode::Council::Council(LocalNode& node, const RingPart& part, const Peers& peers,
+                            const Levels& levels)
+    : node_(node),
+      store_(node.store_),
+      part_(part),
+      peers_(peers),
+      for_reads_(part.members.size(), Failure::None),
+      for_writes_(part.members.size(), Failure::None),
+      coordinator(node.context_.calls, RingView(part.ring, part.self), node.planner_, *this,
+                  levels) {
+  renew();
+}
+
+call::Target& LocalNode::Council::target(std::uint32_t node, bool is_forward) {
+  return node == part_.self ? store_ : peer(node).target(is_forward);
+}
+
+void LocalNode::Council::on_decided(const Decision& decision) {
+  if (!decision.quorum.missed().empty()) [[unlikely]] {
+    node_.missed_.add(decision, *part_.ring);
+  }
+  if (node_.is_logging_decisions_) [[unlikely]] {
+    node_.host_.on_ring_decision(decision, *part_.ring);
+  }
+}
+
+void LocalNode::Council::renew() {
+  for (std::uint32_t node = 0; node < for_reads_.size(); ++node) {
+    const std::shared_ptr<Peer>& peer = peers_[part_.members[node]];
+    if (node == part_.self) {
+      for_reads_[node] = store_.is_refused(false) ? Failure::Refused : Failure::None;
+      for_writes_[node] = store_.is_refused(true) ? Failure::Refused : Failure::None;
+    } else {
+      for_reads_[node] = peer == nullptr ? Failure::NotConnected : peer->node->read_failure();
+      for_writes_[node] = peer == nullptr ? Failure::NotConnected : peer->node->failure();
+    }
+  }
+}
+
+LocalNode::Era::Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Peers peers_in)
+    : plan(std::move(plan_in)),
+      peers(std::move(peers_in)),
+      whole(node, plan->whole, peers, plan->levels),
+      datacenter(node, plan->datacenter, peers, Levels()) {
+  whole.coordinator.set_client_levels(&node.client_levels_);
+  whole.coordinator.set_bucket_types({plan->config.bucket_types, plan->config.default_bucket_type});
+  whole.coordinator.set_shadow(plan->shadow);
+}
+
+bool LocalNode::take_level(call::Call& call, const redis::Request& request) {
+  if (!is_level_command(request.args.front())) [[likely]] {
+    return false;
+  }
+  const auto level = request.args.size() == 2 ? find_consistency(request.args[1]) : std::nullopt;
+  if (!level) {
+    reject_redis(call,
+                 "ERR kvferry: the level must be one of DC_ONE, DC_QUORUM, DC_SAFE_QUORUM, "
+                 "DC_EACH_SAFE_QUORUM");
+    return true;
+  }
+  client_levels_.set(request.client_id, *level);
+  call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
+  return true;
+}
+
+void LocalNode::send(call::Call& call, const redis::Request& request, const LevelOverride& wanted) {
+  if (take_level(call, request)) {
+    return;
+  }
+  // Clients of scripts may select others; nodes cannot tell each other of that.
+  if (request.database != 0) [[unlikely]] {
+    reject_redis(call, "ERR kvferry: a ring has database 0 alone");
+    return;
+  }
+  const NodeConfig& config = eras_.back()->plan->config;
+  if (config.has_c_nodes && planner_.plan(request, {}).reach != RequestPlan::Reach::OwnStore) {
+    if (const auto refusal = c_node_refusal(request, config.buffer_bytes); !refusal.empty()) {
+      reject_redis(call, refusal);
+      return;
+    }
+  }
+  Coordinator& coordinator = eras_.back()->whole.coordinator;
+  if (request.version == resp::Version::Two) {
+    coordinator.send(call, request, wanted);
+    return;
+  }
+  redis::Request asked = request;
+  asked.version = resp::Version::Two;
+  coordinator.send(pool::RedisLift::always(context_, call, request), asked, wanted);
+}
+
+void LocalNode::send(call::Call& call, const memcache::Request& request,
+                     const LevelOverride& wanted) {
+  if (eras_.back()->plan->config.has_c_nodes && request.key_count != 0) {
+    if (const auto refusal = c_node_refusal(request); !refusal.empty()) {
+      call::fail(call, refusal, call::not_sent(call::FailureKind::Rejected));
+      return;
+    }
+  }
+  eras_.back()->whole.coordinator.send(call, request, wanted);
+}
+
+LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
+                     std::shared_ptr<const NodePlan> plan, const OwnStore& store)
+    : host_(host),
+      context_(context),
+      store_(store),
+      service_(*this, context.loop, context.calls, stats_,
+               PeerTargets{.store = &store_, .datacenter = &datacenter_target_},
+               PeerSessionOptions{.is_redis = is_redis(plan->config),
+                                  .ring_key = plan->ring_key,
+                                  .buffer_bytes = plan->config.buffer_bytes,
+                                  .refuses_plain_frames = plan->config.refuses_plain_frames()},
+               plan->tls.listener) {
+  follow(std::move(plan));
+}
+
+LocalNode::~LocalNode() = default;
+
+std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::uint32_t member) {
+  const PeerPlace& place = plan.places[member];
+  const NodeConfig& config = plan.config;
+  const RingNode& other = plan.whole.ring->nodes()[member];
+  const bool is_same_dc = other.datacenter == config.datacenter;
+  const PeerLinkOptions options{.address = place.address,
+                                .host = place.host,
+                                .is_same_dc = is_same_dc,
+                                .is_redis = is_redis(config),
+                                .ring_key = is_secured(config, other) ? plan.ring_key : nullptr,
+                                .buffer_bytes = config.buffer_bytes,
+                                .confirm_max = default_peer_times(config.timeout, is_same_dc).read,
+                                .backoff_min = kBackoffMin};
+  const std::uint64_t seed =
+      static_cast<std::uint64_t>(context_.loop.now().time_since_epoch().count()) + member;
+  auto peer = std::make_shared<Peer>();
+  peer->place = place;
+  peer->node = std::make_unique<PeerNode>(
+      static_cast<PeerNodeHost&>(*this), context_.loop, stats_, options,
+      is_same_dc ? config.local_peer_connections : config.remote_peer_connections,
+      peer_times_of(config, is_same_dc), seed);
+  if (!is_same_dc && plan.remote_rate != nullptr) {
+    peer->node->throttle(context_.loop, plan.remote_rate);
+  }
+  peers_.push_back(peer);
+  return peer;
+}
+
+/// Tells `peer` what may change while the node runs, and starts it unless it runs.
+void LocalNode::tune(Peer& peer, const NodePlan& plan, const RingNode& other) {
+  const NodeConfig& config = plan.config;
+  const PeerTimes times = peer_times_of(config, other.datacenter == config.datacenter);
+  const std::uint32_t factor = plan.tuning.timeout_factor;
+  peer.node->set_times({.read = times.read * factor, .write = times.write * factor});
+  peer.node->set_failure_limit(config.ejects ? config.failure_limit : 0);
+  peer.node->set_tls(plan.tls.towards(other.datacenter));
+  const auto resets = plan.tuning.resets.find(peer.place.host);
+  if (resets != plan.tuning.resets.end() && resets->second != peer.resets) {
+    peer.resets = resets->second;
+    peer.node->stop();
+  }
+  peer.node->start();
+}
+
+/// Those that are connected to already keep their connections.
+LocalNode::Peers LocalNode::find_peers(const NodePlan& plan) {
+  Peers found(plan.places.size());
+  for (std::uint32_t member = 0; member < found.size(); ++member) {
+    const PeerPlace& place = plan.places[member];
+    if (member == plan.whole.self || !place.address.is_set()) {
+      continue;
+    }
+    const auto known = std::ranges::find_if(peers_, [&](const std::shared_ptr<Peer>& peer) {
+      return peer->place.address == place.address;
+    });
+    found[member] = known == peers_.end() ? connect(plan, member) : *known;
+    tune(*found[member], plan, plan.whole.ring->nodes()[member]);
+    found[member]->node->set_down(place.is_held_down);
+  }
+  return found;
+}
+
+void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
+  if (is_shut_) {
+    return;
+  }
+  store_.set_state(plan->state);
+  service_.set_tls(plan->tls.listener);
+  Peers peers = find_peers(*plan);
+  eras_.push_back(std::make_unique<Era>(*this, std::move(plan), std::move(peers)));
+}
+
+void LocalNode::gossip(std::string_view host, std::string_view payload) {
+  const auto peer = std::ranges::find_if(
+      peers_, [&](const std::shared_ptr<Peer>& one) { return one->place.host == host; });
+  if (peer != peers_.end()) {
+    (*peer)->node->gossip(gossip_id_++, payload);
+  }
+}
+
+std::vector<std::string> LocalNode::contacts() const {
+  std::vector<std::string> hosts;
+  for (const std::shared_ptr<Peer>& peer : peers_) {
+    if (peer->node->failure() == Failure::None) {
+      hosts.push_back(peer->place.host);
+    }
+  }
+  return hosts;
+}
+
+void LocalNode::shut() {
+  is_shut_ = true;
+  store_.shut();
+  service_.shut();
+  for (const std::shared_ptr<Peer>& peer : peers_) {
+    peer->node->stop();
+  }
+}
+
+bool LocalNode::is_over() const {
+  return service_.session_count() == 0 &&
+         std::ranges::all_of(eras_, [](const std::unique_ptr<Era>& era) { return era->is_idle(); });
+}
+
+void LocalNode::add_counts(const Era& era, RingCounts& counts) const {
+  const RingCounts& whole = era.whole.coordinator.counts();
+  counts.reads += whole.reads;
+  counts.writes += whole.writes;
+  counts.reads_not_agreed += whole.reads_not_agreed;
+  counts.writes_not_agreed += whole.writes_not_agreed;
+  counts.divergent_replies += whole.divergent_replies;
+  counts.shadow_disagreements += whole.shadow_disagreements;
+  counts.missed_writes += whole.missed_writes + era.datacenter.coordinator.counts().missed_writes;
+}
+
+void LocalNode::keep_house(RingFigures& figures) {
+  is_logging_decisions_ = host_.wants_ring_decisions();
+  client_levels_.sweep([this](std::uint64_t client) { return host_.is_client_there(client); });
+  std::erase_if(eras_, [this, last = eras_.back().get()](const std::unique_ptr<Era>& era) {
+    const bool is_past = era.get() != last && era->is_idle();
+    if (is_past) {
+      add_counts(*era, ended_);
+    }
+    return is_past;
+  });
+  // Nobody else holds a peer that is in no era.
+  std::erase_if(peers_, [](const std::shared_ptr<Peer>& peer) {
+    if (peer.use_count() == 1) {
+      peer->node->stop();
+      return true;
+    }
+    return false;
+  });
+  RingCounts counts = ended_;
+  for (const std::unique_ptr<Era>& era : eras_) {
+    add_counts(*era, counts);
+  }
+  using enum RingFigure;
+  figures.set(Reads, counts.reads);
+  figures.set(Writes, counts.writes);
+  figures.set(ReadsNotAgreed, counts.reads_not_agreed);
+  figures.set(WritesNotAgreed, counts.writes_not_agreed);
+  figures.set(DivergentReplies, counts.divergent_replies);
+  figures.set(MissedWrites, counts.missed_writes);
+  figures.set(ShadowDisagreements, counts.shadow_disagreements);
+  report_peers(figures);
+}
+
+void LocalNode::report_peers(RingFigures& figures) const {
+  RingDetails details{.missed = missed_};
+  details.local_latency.add(stats_.local_latency);
+  details.remote_latency.add(stats_.remote_latency);
+  figures.set_details(std::move(details));
+  using enum RingFigure;
+  figures.set(PeerConnects, stats_.connects.get());
+  figures.set(PeerFailures, stats_.failures.get());
+  figures.set(PeerRequests, stats_.requests.get());
+  figures.set(PeerTimeouts, stats_.timed_out.get());
+  figures.set(PeerMismatches, stats_.mismatched.get());
+  figures.set(PeerServed, stats_.served.get());
+  figures.set(PeerGossip, stats_.gossip.get());
+  figures.set(PeerReplies, stats_.replies.get());
+  figures.set(PeerRequestBytes, stats_.request_bytes.get());
+  figures.set(PeerReplyBytes, stats_.reply_bytes.get());
+  figures.set(PeerResyncs, stats_.resyncs.get());
+  figures.set(PeerEjections, stats_.ejections.get());
+  figures.set(PeerLinks, stats_.links_up.get());
+  figures.set(PeerSessions, stats_.sessions.get());
+}
+
+void LocalNode::on_peer_changed(PeerNode& node, std::string_view reason) {
+  for (const std::unique_ptr<Era>& era : eras_) {
+    era->whole.renew();
+    era->datacenter.renew();
+  }
+  const auto peer = std::ranges::find_if(
+      peers_, [&](const std::shared_ptr<Peer>& one) { return one->node.get() == &node; });
+  if (peer != peers_.end() && !is_shut_) {
+    host_.on_ring_link((*peer)->place, reason);
+  }
+}
+
+void LocalNode::on_peer_left(const net::Address& peer, std::string_view reason) {
+  if (!reason.empty()) {
+    host_.on_ring_session_lost(peer, reason);
+  }
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,433 @@
+#include "ring/node/node_keeper.h"
+
+#include <algorithm>
+#include <chrono>
+#include <random>
+#include <string>
+#include <unistd.h>
+#include <utility>
+
+#include "protocol/dnode/session_key.h"
+#include "ring/node/peer_tls.h"
+#include "ring/peer/throttle.h"
+
+namespace kvferry::app {
+
+using cluster::NodeConfig;
+using cluster::NodePlan;
+using cluster::PeerPlace;
+using cluster::RingNode;
+using cluster::RingPart;
+
+namespace {
+
+/// Nodes of the C implementation take no longer gossip than a buffer less this.
+constexpr std::size_t kGossipMargin = 64;
+
+/// The ring of those of `nodes` that are in `members`; `self` is among them.
+base::Result<RingPart> make_part(const cluster::RingOptions& options,
+                                 const std::vector<RingNode>& nodes,
+                                 std::vector<std::uint32_t> members, std::uint32_t self) {
+  std::vector<RingNode> chosen;
+  chosen.reserve(members.size());
+  for (const std::uint32_t member : members) {
+    chosen.push_back(nodes[member]);
+  }
+  auto ring = cluster::Ring::make(options, std::move(chosen));
+  if (!ring) {
+    return std::move(ring).error();
+  }
+  const auto place = std::ranges::find(members, self) - members.begin();
+  return RingPart{.ring = std::move(ring).value(),
+                  .self = static_cast<std::uint32_t>(place),
+                  .members = std::move(members)};
+}
+
+cluster::Moment now_of(const net::Loop& loop) {
+  return {.steady = loop.now(),
+          .wall = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now())};
+}
+
+base::Result<net::Address> address_of(const cluster::NodeAddress& address) {
+  return address.path.empty() ? net::Address::from_ip(address.host, address.port)
+                              : net::Address::from_path(address.path);
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& context,
+                                                           const NodeConfig& config,
+                                                           std::size_t workers) {
+  std::unique_ptr<NodeKeeper> keeper(new NodeKeeper(context));
+  auto plan = std::make_shared<NodePlan>();
+  plan->config = config;
+  if (config.remote_messages_per_second != 0) {
+    plan->remote_rate = std::make_shared<cluster::MessageRate>(config.remote_messages_per_second);
+  }
+  plan->levels = {.read = config.read_consistency,
+                  .write = config.write_consistency,
+                  .fails_over = config.has_read_failover};
+  if (auto made = keeper->set_places(places_of(config), *plan); !made) {
+    return std::move(made).error();
+  }
+  if (auto opened = keeper->open_secrets(*plan); !opened) {
+    return std::move(opened).error();
+  }
+  if (auto opened = keeper->open_provider(*plan); !opened) {
+    return std::move(opened).error();
+  }
+  keeper->plan_ = std::move(plan);
+  if (auto opened = keeper->open_port(workers); !opened) {
+    return std::move(opened).error();
+  }
+  for (std::size_t index = 0; index < workers; ++index) {
+    keeper->figures_.push_back(std::make_shared<cluster::RingFigures>());
+  }
+  if (config.has_gossip) {
+    keeper->talk_ = std::make_unique<Talk>(*keeper, config);
+  }
+  return keeper;
+}
+
+std::uint64_t NodeKeeper::sum(cluster::RingFigure figure) const {
+  std::uint64_t sum = 0;
+  for (const std::shared_ptr<cluster::RingFigures>& figures : figures_) {
+    sum += figures->get(figure);
+  }
+  return sum;
+}
+
+NodeKeeper::~NodeKeeper() {
+  for (const int socket : sockets_) {
+    if (socket >= 0) {
+      close(socket);
+    }
+  }
+}
+
+base::Result<void> NodeKeeper::open_secrets(NodePlan& plan) const {
+  const NodeConfig& config = plan.config;
+  if (config.secure != cluster::SecureOption::None) {
+    auto key = dnode::RingKey::open(config.pem_key_file);
+    if (!key) {
+      return base::Error(key.error().code(), "pem_key_file: " + key.error().text());
+    }
+    plan.ring_key = std::make_shared<const dnode::RingKey>(std::move(key).value());
+  }
+  auto tls = open_peer_tls(config, context_.tls_monitor);
+  if (!tls) {
+    return std::move(tls).error();
+  }
+  plan.tls = std::move(tls).value();
+  return {};
+}
+
+base::Result<void> NodeKeeper::open_port(std::size_t workers) {
+  sockets_.assign(workers, -1);
+  if (!config().peer_listen.is_set()) {
+    return {};
+  }
+  auto address = address_of(config().peer_listen);
+  if (!address) {
+    return base::Error(address.error().code(), "dyn_listen: " + address.error().text());
+  }
+  const net::ListenOptions options{.backlog = static_cast<int>(config().backlog)};
+  if (!address->is_unix()) {
+    if (auto unused = net::check_unused(*address); !unused) {
+      return unused;
+    }
+  }
+  for (std::size_t index = 0; index < workers; ++index) {
+    if (index > 0 && address->is_unix()) {
+      sockets_[index] = dup(sockets_[0]);
+      continue;
+    }
+    auto socket = net::open_listening_socket(*address, options);
+    if (!socket) {
+      return std::move(socket).error();
+    }
+    sockets_[index] = *socket;
+  }
+  return {};
+}
+
+void NodeKeeper::set_state(cluster::NodeState state) {
+  if (talk_ != nullptr) {
+    talk_->members.set_state(state, now_of(context_.loop));
+  }
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->state = state;
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+void NodeKeeper::reconfigure(const NodeConfig& wanted) {
+  if (wanted == config()) {
+    return;
+  }
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  if (wanted.read_consistency != config().read_consistency) {
+    plan->levels.read = wanted.read_consistency;
+  }
+  if (wanted.write_consistency != config().write_consistency) {
+    plan->levels.write = wanted.write_consistency;
+  }
+  plan->config = wanted;
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+void NodeKeeper::set_levels(const cluster::Levels& levels) {
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->levels = levels;
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+void NodeKeeper::set_tuning(cluster::PeerTuning tuning) {
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->tuning = std::move(tuning);
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+base::Result<void> NodeKeeper::reload_certificates() {
+  auto tls = open_peer_tls(config(), context_.tls_monitor);
+  if (!tls) {
+    return std::move(tls).error();
+  }
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->tls = std::move(tls).value();
+  plan_ = std::move(plan);
+  context_.publish();
+  return {};
+}
+
+bool NodeKeeper::hold_down(std::string_view host, bool is_down) {
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  bool is_known = host == "all";
+  for (PeerPlace& place : plan->places) {
+    if (host == "all" || place.host == host) {
+      place.is_held_down = is_down;
+      is_known = true;
+    }
+  }
+  plan_ = std::move(plan);
+  context_.publish();
+  return is_known;
+}
+
+int NodeKeeper::take_socket(std::size_t index) {
+  return std::exchange(sockets_[index], -1);
+}
+
+NodeKeeper::Talk::Talk(NodeKeeper& keeper, const NodeConfig& config)
+    : members({.datacenter = config.datacenter,
+               .rack = config.rack,
+               .host = config.peer_address().host,
+               .port = config.peer_address().port,
+               .tokens = config.tokens},
+              // As nodes of the C implementation can bear it, who may be in the ring.
+              {.interval = config.gossip_interval,
+               .accepts_datacenters = false,
+               .keeps_left_tokens = true},
+              now_of(keeper.context_.loop)),
+      gossip(members, config.buffer_bytes - kGossipMargin),
+      timer(net::Timer::Callback::to<&NodeKeeper::on_round>(&keeper)) {
+  members.merge_seeds(config.seeds, now_of(keeper.context_.loop));
+}
+
+/// Those of nodes_of(): this node, then its seeds.
+std::vector<NodeKeeper::Place> NodeKeeper::places_of(const NodeConfig& config) {
+  const cluster::NodeAddress& own = config.peer_address();
+  std::vector<Place> places;
+  places.push_back({.node = cluster::nodes_of(config).front(),
+                    .host = own.path.empty() ? own.host : own.path,
+                    .port = own.port,
+                    .is_self = true});
+  for (const cluster::Seed& seed : config.seeds) {
+    RingNode node = cluster::node_of(seed);
+    if (node != places.front().node) {
+      places.push_back({.node = std::move(node), .host = seed.host, .port = seed.port});
+    }
+  }
+  return places;
+}
+
+std::vector<NodeKeeper::Place> NodeKeeper::places_of(const cluster::MembershipSnapshot& known) {
+  std::vector<Place> places;
+  places.reserve(known.members.size());
+  for (const cluster::Member& member : known.members) {
+    places.push_back({.node = {.datacenter = member.datacenter,
+                               .rack = member.rack,
+                               .tokens = member.tokens,
+                               .name = member.host + ":" + std::to_string(member.port)},
+                      .host = member.host,
+                      .port = member.port,
+                      .is_self = member.is_self});
+  }
+  return places;
+}
+
+base::Result<void> NodeKeeper::set_places(const std::vector<Place>& places, NodePlan& plan) {
+  std::vector<RingNode> nodes;
+  std::vector<std::uint32_t> all;
+  std::vector<std::uint32_t> near;
+  std::vector<PeerPlace> peers;
+  std::uint32_t self = 0;
+  for (const Place& place : places) {
+    const auto member = static_cast<std::uint32_t>(nodes.size());
+    self = place.is_self ? member : self;
+    all.push_back(member);
+    if (place.node.datacenter == plan.config.datacenter) {
+      near.push_back(member);
+    }
+    const auto before = std::ranges::find(plan.places, place.host, &PeerPlace::host);
+    peers.push_back(
+        {.host = place.host,
+         .port = place.port,
+         .address = place.is_self ? net::Address() : find_address(place.host, place.port),
+         .is_held_down = before != plan.places.end() && before->is_held_down});
+    nodes.push_back(place.node);
+  }
+  auto whole = make_part(plan.config.ring, nodes, std::move(all), self);
+  auto datacenter = make_part(plan.config.ring, nodes, std::move(near), self);
+  if (!whole || !datacenter) {
+    return whole ? std::move(datacenter).error() : std::move(whole).error();
+  }
+  if (plan.config.shadow_distribution) {
+    cluster::RingOptions options = plan.config.ring;
+    options.distribution = *plan.config.shadow_distribution;
+    auto shadow = cluster::Ring::make(std::move(options), nodes);
+    if (!shadow) {
+      return std::move(shadow).error();
+    }
+    plan.shadow = std::move(shadow).value();
+  }
+  plan.whole = std::move(whole).value();
+  plan.datacenter = std::move(datacenter).value();
+  plan.places = std::move(peers);
+  return {};
+}
+
+/// Not set as long as a name has no address; then it is looked up.
+net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t port) {
+  if (auto address = net::Address::from_ip(host, port)) {
+    return *address;
+  }
+  const auto known = std::ranges::find_if(names_, [&](const std::unique_ptr<Name>& name) {
+    return name->dns.host() == host && name->dns.port() == port;
+  });
+  if (known != names_.end()) {
+    return (*known)->address;
+  }
+  names_.push_back(std::make_unique<Name>(*this, host, port));
+  if (is_started_) {
+    names_.back()->dns.start();  // The hosts file answers at once.
+  }
+  return names_.back()->address;
+}
+
+void NodeKeeper::start() {
+  is_started_ = true;
+  for (const std::unique_ptr<Name>& name : names_) {
+    name->dns.start();
+  }
+  if (provider_ != nullptr) {
+    provider_->start();
+  }
+  if (talk_ != nullptr) {
+    on_round();
+  }
+}
+
+NodeKeeper::Name::Name(NodeKeeper& keeper, std::string host, std::uint16_t port)
+    : dns(keeper.context_.loop, keeper.context_.resolver, std::move(host), port,
+          [this, &keeper](const auto& answer) { keeper.on_resolved(*this, answer); }) {}
+
+void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& answer) {
+  if (!answer) {
+    context_.log.write(base::LogLevel::Warning, "ring", "cannot resolve the name of a node",
+                       {{"node", name.dns.host()}, {"error", answer.error().text()}});
+  } else if (net::update_address(name.address, *answer)) {
+    renew_address(name);
+  }
+}
+
+void NodeKeeper::renew_address(const Name& name) {
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  for (PeerPlace& place : plan->places) {
+    if (place.host == name.dns.host() && place.port == name.dns.port()) {
+      place.address = name.address;
+    }
+  }
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+void NodeKeeper::on_round() {
+  const cluster::Moment now = now_of(context_.loop);
+  std::random_device device;
+  const std::uint64_t random = (std::uint64_t{device()} << 32U) | device();
+  send_round(talk_->gossip.on_round(now, random), random);
+  follow_members();
+  context_.loop.timers().arm(talk_->timer, context_.loop.now() + config().gossip_interval);
+}
+
+void NodeKeeper::on_gossip(std::string_view payload) {
+  if (talk_ != nullptr) {
+    talk_->gossip.on_payload(payload, now_of(context_.loop));
+    follow_members();
+  }
+}
+
+void NodeKeeper::on_contacts(const std::vector<std::string>& hosts) {
+  for (const std::string& host : hosts) {
+    if (talk_ != nullptr) {
+      talk_->members.on_contact(host, now_of(context_.loop));
+    }
+  }
+}
+
+/// Makes the rings anew when others are in them than before.
+void NodeKeeper::follow_members() {
+  const std::shared_ptr<const cluster::MembershipSnapshot> known = talk_->members.snapshot();
+  if (known->version == talk_->version) {
+    return;
+  }
+  talk_->version = known->version;
+  if (known->self() == nullptr) {
+    context_.log.write(
+        base::LogLevel::Error, "ring",
+        "another node has taken the tokens of this one; the ring stays as it was here",
+        {{"node", config().label()}});
+    return;
+  }
+  change_places(places_of(*known));
+}
+
+void NodeKeeper::merge_seeds(const std::vector<cluster::Seed>& seeds) {
+  talk_->members.merge_seeds(seeds, now_of(context_.loop));
+  follow_members();
+}
+
+void NodeKeeper::change_places(const std::vector<Place>& places) {
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  if (auto made = set_places(places, *plan); !made) {
+    context_.log.write(base::LogLevel::Error, "ring", "what others tell makes no ring",
+                       {{"error", made.error().text()}});
+    return;
+  }
+  const bool is_same = plan->places == plan_->places &&
+                       std::ranges::equal(plan->whole.ring->nodes(), plan_->whole.ring->nodes());
+  if (is_same) {
+    return;  // Only what is known of their health has changed.
+  }
+  context_.log.write(base::LogLevel::Notice, "ring", "the ring has changed",
+                     {{"nodes", std::to_string(plan->places.size())}});
+  plan_ = std::move(plan);
+  forget_unused_names();
+  context_.publish();
+}
+
+}  // namespace kvferry::app

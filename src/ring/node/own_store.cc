@@ -1,0 +1,108 @@
+#include "ring/node/own_store.h"
+
+#include <utility>
+
+#include "protocol/memcache/effect.h"
+#include "protocol/redis_commands/effect.h"
+#include "protocol/redis_commands/request.h"
+#include "request/redis_ask.h"
+
+namespace kvferry::cluster {
+namespace {
+
+void borrow(route::RouteRequest& kept, const redis::Request& request) {
+  kept.borrow(route::RedisAsk(request));
+}
+
+void borrow(route::RouteRequest& kept, const memcache::Request& request) {
+  kept.borrow(request);
+}
+
+bool is_write(const redis::Request& request) {
+  return redis::changes_data(request);
+}
+
+bool is_write(const memcache::Request& request) {
+  return memcache::effect_of(request) != base::Effect::Read;
+}
+
+}  // namespace
+
+OwnStoreTarget::OwnStoreTarget(const OwnStore& store)
+    : store_(&store.target), is_redis_(store.protocol == StoreProtocol::Redis) {}
+
+/// A call can be intercepted only once. If a route has done so already, that route receives the
+/// pool's own error text.
+template <typename Request>
+void OwnStoreTarget::forward(call::Call& call, const Request& request) {
+  if (call.outer_sink == nullptr) {
+    call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  }
+  store_->send(call, request);
+}
+
+template <typename Request>
+bool OwnStoreTarget::hold(call::Call& call, const Request& request, std::size_t bytes) {
+  const Admission admitted =
+      state_ == NodeState::Normal ? Admission::Serve : admission_of(state_, is_write(request));
+  if (admitted == Admission::Serve) [[likely]] {
+    return false;
+  }
+  if (admitted == Admission::Refuse || backlog_bytes_ + bytes > kBacklogBytesMax) {
+    fail_call(call, Failure::Refused, is_redis_);
+    return true;
+  }
+  auto kept = std::make_unique<route::RouteRequest>();
+  borrow(*kept, request);
+  kept->keep();
+  backlog_bytes_ += bytes;
+  backlog_.push_back({.call = &call, .request = std::move(kept), .bytes = bytes});
+  return true;
+}
+
+void OwnStoreTarget::send(call::Call& call, const redis::Request& request) {
+  if (!hold(call, request, request.bytes.size())) {
+    forward(call, request);
+  }
+}
+
+void OwnStoreTarget::send(call::Call& call, const memcache::Request& request) {
+  if (!hold(call, request, request.size_bytes)) {
+    forward(call, request);
+  }
+}
+
+/// Receives only the first part; later parts go straight to the call's own sink.
+call::Flow OwnStoreTarget::on_reply(call::Call& call, const call::ReplyPart& part) {
+  call.sink = std::exchange(call.outer_sink, nullptr);
+  if (is_store_outage(part.failure, is_redis_) && part.is_last) [[unlikely]] {
+    return fail_call(call, text_of(Failure::NoStore), part.failure, is_redis_);
+  }
+  return call.sink->on_reply(call, part);
+}
+
+void OwnStoreTarget::set_state(NodeState state) {
+  state_ = state;
+  if (admission_of(state, true) == Admission::Keep) {
+    return;
+  }
+  const bool is_served = admission_of(state, true) == Admission::Serve;
+  for (std::deque<Waiting> waiting = std::exchange(backlog_, {}); !waiting.empty();
+       waiting.pop_front()) {
+    const Waiting& next = waiting.front();
+    if (!is_served) {
+      fail_call(*next.call, Failure::Refused, is_redis_);
+    } else if (const route::RouteCommand* const command = next.request->redis()) {
+      forward(*next.call, *command->ask().request);
+    } else {
+      forward(*next.call, next.request->wire());
+    }
+  }
+  backlog_bytes_ = 0;
+}
+
+void OwnStoreTarget::shut() {
+  set_state(NodeState::Standby);
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,66 @@
+#include "ring/node/peer_tls.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+namespace kvferry::app {
+namespace {
+
+/// Opens contexts, and keeps the first thing that is wrong.
+struct PeerTlsOpener {
+  /// `datacenter` is that of the profile; empty: none. Null without a certificate.
+  net::TlsContextPtr open(const cluster::PeerTls& files, net::TlsRole role,
+                          const std::string& datacenter) {
+    if (files.cert.empty() || error) {
+      return nullptr;
+    }
+    // Dynomite's rewrite chooses its certificate by this name.
+    const std::string name = datacenter.empty() ? "" : "dc-" + datacenter + ".dynomite.local";
+    const net::TlsOptions options{
+        .role = role,
+        .cert = files.cert,
+        .key = files.key,
+        .ca = files.ca,
+        .sni = name,
+        .verify = files.ca.empty() ? net::TlsVerify::None : net::TlsVerify::Require,
+        .min_version = net::TlsVersion::V13};
+    auto opened = net::TlsContext::open(options, "peers", monitor);
+    if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
+      const std::string key =
+          datacenter.empty() ? "peer_tls_cert" : "peer_tls_profiles: " + datacenter;
+      error.emplace(base::ErrorCode::InvalidInput, key + ": " + problem->text);
+      return nullptr;
+    }
+    return std::get<net::TlsContextPtr>(std::move(opened));
+  }
+
+  net::TlsMonitor* monitor = nullptr;
+  std::optional<base::Error> error{};
+};
+
+}  // namespace
+
+base::Result<cluster::PeerTlsContexts> open_peer_tls(const cluster::NodeConfig& config,
+                                                     net::TlsMonitor* monitor) {
+  PeerTlsOpener opener{.monitor = monitor};
+  cluster::PeerTlsContexts made;
+  made.others = opener.open(config.peer_tls, net::TlsRole::Client, {});
+  made.listener = opener.open(config.peer_tls, net::TlsRole::Server, {});
+  for (const auto& [datacenter, files] : config.peer_tls_profiles) {
+    if (files.cert.empty()) {
+      continue;  // An empty profile must not switch TLS off.
+    }
+    made.profiles[datacenter] = opener.open(files, net::TlsRole::Client, datacenter);
+    if (datacenter == config.datacenter) {
+      made.listener = opener.open(files, net::TlsRole::Server, datacenter);
+    }
+  }
+  if (opener.error) {
+    return *opener.error;
+  }
+  return made;
+}
+
+}  // namespace kvferry::app

@@ -1,0 +1,242 @@
+#include "ring/node/ring_console.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <fmt/format.h>
+#include <string_view>
+#include <utility>
+
+#include "ring/node/ring_info.h"
+#include "ring/topology/consistency.h"
+
+namespace kvferry::app {
+namespace {
+
+using cluster::Consistency;
+using http::Request;
+using http::Response;
+
+constexpr std::uint32_t kTimeoutFactorMax = 10;
+
+/// Ours for each of Dynomite's levels; those beyond are Debug too.
+constexpr std::array kDynomiteLogLevels = {
+    base::LogLevel::Error,   base::LogLevel::Error,  base::LogLevel::Error, base::LogLevel::Error,
+    base::LogLevel::Warning, base::LogLevel::Notice, base::LogLevel::Info,  base::LogLevel::Debug};
+
+constexpr std::string_view kConsoleHelp =
+    "/info\n/help\n/ping\n/cluster_describe\n/setloglevel/<0-11>\n/loglevelup\n/logleveldown\n"
+    "/historeset\n/get_consistency\n/set_consistency/<read|write>/<level>\n/get_timeout_factor\n"
+    "/set_timeout_factor/<1-10>\n/peer/<up|down|reset>/<host|all>\n/read_repairs/<enable|disable>\n"
+    "/state/<get_state|standby|writes_only|resuming|normal>\n/metrics\n\n";
+
+Response done() {
+  return {.body = "OK\r\n"};
+}
+
+/// The number that `path` ends with, brought within the bounds; anything else counts as 0.
+std::uint32_t last_number(std::string_view path, std::uint32_t least, std::uint32_t most) {
+  path.remove_prefix(path.rfind('/') + 1);
+  std::uint32_t number = 0;
+  std::from_chars(path.data(), path.data() + path.size(), number);
+  return std::clamp(number, least, most);
+}
+
+/// The part of `path` behind `prefix` up to the next line, and what follows that.
+std::pair<std::string_view, std::string_view> words_behind(std::string_view path,
+                                                           std::string_view prefix) {
+  path.remove_prefix(prefix.size());
+  const std::size_t end = std::min(path.find('/'), path.size());
+  return {path.substr(0, end), path.substr(std::min(path.size(), end + 1))};
+}
+
+Response refuse(std::string text) {
+  return {.status = 400, .body = std::move(text) + "\n"};
+}
+
+std::string levels_text(const cluster::Levels& levels) {
+  return fmt::format("Read Consistency: {}\r\nWrite Consistency: {}\r\n",
+                     cluster::name_of(levels.read), cluster::name_of(levels.write));
+}
+
+Response set_consistency(NodeKeeper& node, const Request& request) {
+  const auto [kind, rest] = words_behind(request.path, "/set_consistency/");
+  const auto [word, force] = words_behind(rest, "");
+  const std::optional<Consistency> level = cluster::find_consistency(word);
+  if (!level || (kind != "read" && kind != "write")) {
+    return refuse(
+        "write /set_consistency/read/LEVEL or /set_consistency/write/LEVEL; levels are "
+        "dc_one, dc_quorum, dc_safe_quorum, dc_each_safe_quorum");
+  }
+  // Dynomite ignores this level here, so its tools may name it without meaning it.
+  if (*level == Consistency::DcEachSafeQuorum && force != "force") {
+    return refuse(
+        "with this level each request waits for all datacenters; append /force to have it");
+  }
+  cluster::Levels levels = node.plan()->levels;
+  (kind == "read" ? levels.read : levels.write) = *level;
+  node.set_levels(levels);
+  return done();
+}
+
+Response change_state(NodeKeeper& node, const Request& request) {
+  constexpr std::string_view kPath = "/state/";
+  const std::string_view word = request.path.substr(kPath.size());
+  if (word == "get_state") {
+    return {.body = fmt::format("State: {}\n", dnode::name_of(node.plan()->state))};
+  }
+  const std::optional<cluster::NodeState> state = cluster::parse_admin_state(word);
+  if (!state) {
+    return refuse(
+        "write /state/get_state, or /state/ and one of standby, writes_only, resuming, normal");
+  }
+  node.set_state(*state);
+  return done();
+}
+
+/// Has the connections to `host`, or to `all`, made anew.
+void reset_peers(NodeKeeper& node, std::string_view host) {
+  cluster::PeerTuning tuning = node.plan()->tuning;
+  for (const cluster::PeerPlace& place : node.plan()->places) {
+    if (host == "all" || place.host == host) {
+      ++tuning.resets[place.host];
+    }
+  }
+  node.set_tuning(std::move(tuning));
+}
+
+Response hold_peer(NodeKeeper& node, const Request& request) {
+  const auto [verb, host] = words_behind(request.path, "/peer/");
+  if (verb != "down" && verb != "up" && verb != "reset") {
+    return refuse("write /peer/down/HOST, /peer/up/HOST or /peer/reset/HOST; all stands for all");
+  }
+  // `all` lets all back in, whatever the verb.
+  if (!node.hold_down(host, verb == "down" && host != "all")) {
+    return {.status = 404, .body = "there is no such node\n"};
+  }
+  if (verb == "reset" || host == "all") {
+    reset_peers(node, host);
+  }
+  return done();
+}
+
+Response set_timeout_factor(NodeKeeper& node, const Request& request) {
+  cluster::PeerTuning tuning = node.plan()->tuning;
+  tuning.timeout_factor = last_number(request.path, 1, kTimeoutFactorMax);
+  node.set_tuning(std::move(tuning));
+  return done();
+}
+
+/// The body tells what holds, whatever was asked for: copies are not repaired.
+Response switch_read_repairs(const Request& request) {
+  Response response{.body = "Read Repairs: DISABLED\r\n"};
+  if (request.path != "/read_repairs/disable") {
+    response.status = 501;
+  }
+  return response;
+}
+
+Response step_log_level(base::Log& log, int step) {
+  constexpr int kMost = static_cast<int>(base::LogLevel::Debug);
+  int level = kMost;
+  while (level > 0 && !log.is_on(static_cast<base::LogLevel>(level))) {
+    --level;
+  }
+  log.set_level(static_cast<base::LogLevel>(std::clamp(level + step, 0, kMost)));
+  return done();
+}
+
+void add_log_routes(admin::AdminServer& server, base::Log& log) {
+  server.add_tree(
+      "/setloglevel/",
+      [&log](const Request& request) {
+        log.set_level(
+            kDynomiteLogLevels.at(last_number(request.path, 0, kDynomiteLogLevels.size() - 1)));
+        return done();
+      },
+      "0 to 11; from 7 on decisions among copies are logged");
+  server.add_tree("/loglevelup", [&log](const Request&) { return step_log_level(log, 1); });
+  server.add_tree("/logleveldown", [&log](const Request&) { return step_log_level(log, -1); });
+}
+
+void add_info_routes(admin::AdminServer& server, NodeKeeper& node,
+                     const std::function<admin::MetricsModel()>& collect) {
+  // Histograms themselves are never cleared, since Prometheus counts on them.
+  const auto cleared = std::make_shared<RingLatencies>();
+  for (const char* const path : {"/info", "/stats"}) {
+    server.add_route(
+        "GET", path,
+        [&node, collect, cleared](const Request&) {
+          return Response{.content_type = "application/json",
+                          .body = compose_ring_info(node.config(), collect(), *cleared)};
+        },
+        "figures as Dynomite gives them");
+  }
+  server.add_tree(
+      "/historeset",
+      [collect, cleared](const Request&) {
+        *cleared = ring_latencies(collect());
+        return done();
+      },
+      "the latencies of /info begin anew");
+  server.add_route("GET", "/help",
+                   [](const Request&) { return Response{.body = std::string(kConsoleHelp)}; });
+  server.add_route("GET", "/ping", [](const Request&) { return done(); });
+  server.add_route(
+      "GET", "/cluster_describe",
+      [&node](const Request&) {
+        return Response{.content_type = "application/json", .body = describe_ring(*node.plan())};
+      },
+      "the nodes of the ring");
+}
+
+void add_command_routes(admin::AdminServer& server, NodeKeeper& node) {
+  server.add_route(
+      "GET", "/get_consistency",
+      [&node](const Request&) { return Response{.body = levels_text(node.plan()->levels)}; },
+      "the levels of reads and writes");
+  server.add_tree(
+      "/set_consistency/",
+      [&node](const Request& request) { return set_consistency(node, request); },
+      "read/LEVEL or write/LEVEL: for the requests that follow");
+  server.add_tree(
+      "/state/", [&node](const Request& request) { return change_state(node, request); },
+      "get_state, or standby, writes_only, resuming, normal: what this node does with requests");
+  server.add_tree(
+      "/peer/", [&node](const Request& request) { return hold_peer(node, request); },
+      "down/HOST: ask that node nothing; up/HOST: ask it again; reset/HOST: connect anew");
+  server.add_route("GET", "/get_timeout_factor", [&node](const Request&) {
+    return Response{.body =
+                        fmt::format("Timeout factor: {}\n", node.plan()->tuning.timeout_factor)};
+  });
+  server.add_tree(
+      "/set_timeout_factor/",
+      [&node](const Request& request) { return set_timeout_factor(node, request); },
+      "1 to 10: other nodes may take so many times as long");
+  server.add_tree("/read_repairs/", switch_read_repairs);
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
+    net::Loop& loop, base::Log& log, NodeKeeper& node,
+    const std::function<admin::MetricsModel()>& collect) {
+  const cluster::NodeAddress& place = node.config().admin_listen;
+  auto address = place.path.empty() ? net::Address::from_ip(place.host, place.port)
+                                    : net::Address::from_path(place.path);
+  if (!address) {
+    return base::Error(address.error().code(), "stats_listen: " + address.error().text());
+  }
+  auto opened = admin::AdminServer::open(loop, admin::AdminOptions{.listen = *address});
+  if (!opened) {
+    return base::Error(opened.error().code(), "stats_listen: " + opened.error().text());
+  }
+  admin::AdminServer& server = **opened;
+  admin::add_state_routes(server, collect);
+  add_info_routes(server, node, collect);
+  add_log_routes(server, log);
+  add_command_routes(server, node);
+  return opened;
+}
+
+}  // namespace kvferry::app

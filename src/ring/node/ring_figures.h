@@ -1,0 +1,106 @@
+// RingFigures: what one worker counts of the ring, for others to read.
+//
+// The worker copies its counts here about once a second; what it counts with belongs to it alone.
+// Threads:   one worker writes, any thread reads.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <string_view>
+#include <utility>
+
+#include "base/counter.h"
+#include "base/histogram.h"
+#include "ring/replication/decision.h"
+
+namespace kvferry::cluster {
+
+enum class RingFigure : std::uint8_t {
+  Reads,
+  Writes,
+  ReadsNotAgreed,
+  WritesNotAgreed,
+  DivergentReplies,
+  MissedWrites,
+  ShadowDisagreements,
+  PeerConnects,
+  PeerFailures,
+  PeerRequests,
+  PeerTimeouts,
+  PeerMismatches,
+  PeerServed,
+  PeerGossip,
+  PeerReplies,
+  PeerRequestBytes,
+  PeerReplyBytes,
+  PeerResyncs,
+  PeerEjections,
+  // Those that hold now, not since the start.
+  PeerLinks,
+  PeerSessions,
+};
+
+inline constexpr std::array<std::string_view, 21> kRingFigureNames = {
+    "reads",
+    "writes",
+    "reads_not_agreed",
+    "writes_not_agreed",
+    "divergent_replies",
+    "missed_writes",
+    "shadow_disagreements",
+    "peer_connects",
+    "peer_failures",
+    "peer_requests",
+    "peer_timeouts",
+    "peer_mismatches",
+    "peer_served",
+    "peer_gossip",
+    "peer_replies",
+    "peer_request_bytes",
+    "peer_reply_bytes",
+    "peer_resyncs",
+    "peer_ejections",
+    "peer_links",
+    "peer_sessions",
+};
+
+constexpr bool is_of_now(RingFigure figure) noexcept {
+  return figure >= RingFigure::PeerLinks;
+}
+
+/// What is more than a number.
+struct RingDetails {
+  MissedWrites missed{};
+  base::HistogramSum local_latency{};  // As in PeerStats.
+  base::HistogramSum remote_latency{};
+};
+
+class RingFigures {
+ public:
+  void set(RingFigure figure, std::uint64_t value) noexcept {
+    values_.at(static_cast<std::size_t>(figure)).set(value);
+  }
+  std::uint64_t get(RingFigure figure) const noexcept {
+    return values_.at(static_cast<std::size_t>(figure)).get();
+  }
+
+  void set_details(RingDetails details) {
+    const std::scoped_lock lock(mutex_);
+    details_ = std::move(details);
+  }
+  void add_details_to(RingDetails& sum) const {
+    const std::scoped_lock lock(mutex_);
+    sum.missed.add(details_.missed);
+    sum.local_latency.add(details_.local_latency);
+    sum.remote_latency.add(details_.remote_latency);
+  }
+
+ private:
+  mutable std::mutex mutex_;  // Guards details_; requests never take it.
+  RingDetails details_;
+  std::array<base::Counter, kRingFigureNames.size()> values_;
+};
+
+}  // namespace kvferry::cluster

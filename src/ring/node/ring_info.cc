@@ -1,0 +1,349 @@
+#include "ring/node/ring_info.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <fmt/format.h>
+#include <map>
+#include <string_view>
+#include <unistd.h>
+#include <utility>
+#include <vector>
+
+#include "protocol/redis_commands/command_table.h"
+
+namespace kvferry::app {
+namespace {
+
+constexpr std::array<std::string_view, 45> kPoolFields = {"client_eof",
+                                                          "client_err",
+                                                          "client_connections",
+                                                          "client_read_requests",
+                                                          "client_write_requests",
+                                                          "client_dropped_requests",
+                                                          "client_non_quorum_w_responses",
+                                                          "client_non_quorum_r_responses",
+                                                          "server_ejects",
+                                                          "dnode_client_eof",
+                                                          "dnode_client_err",
+                                                          "dnode_client_connections",
+                                                          "dnode_client_in_queue",
+                                                          "dnode_client_in_queue_bytes",
+                                                          "dnode_client_out_queue",
+                                                          "dnode_client_out_queue_bytes",
+                                                          "peer_dropped_requests",
+                                                          "peer_timedout_requests",
+                                                          "remote_peer_dropped_requests",
+                                                          "remote_peer_timedout_requests",
+                                                          "remote_peer_failover_requests",
+                                                          "peer_eof",
+                                                          "peer_err",
+                                                          "peer_timedout",
+                                                          "remote_peer_timedout",
+                                                          "peer_connections",
+                                                          "peer_forward_error",
+                                                          "peer_requests",
+                                                          "peer_request_bytes",
+                                                          "peer_responses",
+                                                          "peer_response_bytes",
+                                                          "peer_ejected_at",
+                                                          "peer_ejects",
+                                                          "peer_in_queue",
+                                                          "remote_peer_in_queue",
+                                                          "peer_in_queue_bytes",
+                                                          "remote_peer_in_queue_bytes",
+                                                          "peer_out_queue",
+                                                          "remote_peer_out_queue",
+                                                          "peer_out_queue_bytes",
+                                                          "remote_peer_out_queue_bytes",
+                                                          "peer_mismatch_requests",
+                                                          "forward_error",
+                                                          "fragments",
+                                                          "stats_count"};
+
+constexpr std::array<std::string_view, 34> kServerFields = {"server_eof",
+                                                            "server_err",
+                                                            "server_timedout",
+                                                            "server_ejected_at",
+                                                            "server_dropped_requests",
+                                                            "server_timedout_requests",
+                                                            "read_requests",
+                                                            "read_request_bytes",
+                                                            "write_requests",
+                                                            "write_request_bytes",
+                                                            "read_responses",
+                                                            "read_response_bytes",
+                                                            "write_responses",
+                                                            "write_response_bytes",
+                                                            "in_queue",
+                                                            "in_queue_bytes",
+                                                            "out_queue",
+                                                            "out_queue_bytes",
+                                                            "redis_req_get",
+                                                            "redis_req_set",
+                                                            "redis_req_del",
+                                                            "redis_req_incr_decr",
+                                                            "redis_req_keys",
+                                                            "redis_req_mget",
+                                                            "redis_req_scan",
+                                                            "redis_req_sort",
+                                                            "redis_req_lreqm",
+                                                            "redis_req_sunion",
+                                                            "redis_req_ping",
+                                                            "redis_req_lists",
+                                                            "redis_req_sets",
+                                                            "redis_req_hashes",
+                                                            "redis_req_sortedsets",
+                                                            "redis_req_other"};
+
+/// Fields of the whole between the latencies and the pools.
+constexpr std::array<std::string_view, 25> kMiddleFields = {
+    "payload_size_max",           "payload_size_999th",
+    "payload_size_99th",          "payload_size_95th",
+    "payload_size_mean",          "average_cross_region_rtt",
+    "99_cross_region_rtt",        "average_cross_zone_latency",
+    "99_cross_zone_latency",      "average_server_latency",
+    "99_server_latency",          "average_cross_region_queue_wait",
+    "99_cross_region_queue_wait", "average_cross_zone_queue_wait",
+    "99_cross_zone_queue_wait",   "average_server_queue_wait",
+    "99_server_queue_wait",       "client_out_queue_99",
+    "server_in_queue_99",         "server_out_queue_99",
+    "dnode_client_out_queue_99",  "peer_in_queue_99",
+    "peer_out_queue_99",          "remote_peer_out_queue_99",
+    "remote_peer_in_queue_99"};
+
+using Values = std::map<std::string_view, std::uint64_t>;
+
+/// "a":1,"b":0 for `fields`, in their order.
+template <std::size_t Count>
+std::string fields_text(const std::array<std::string_view, Count>& fields, const Values& values) {
+  std::string text;
+  for (const std::string_view field : fields) {
+    const auto value = values.find(field);
+    text += fmt::format("{}\"{}\":{}", text.empty() ? "" : ",", field,
+                        value == values.end() ? 0 : value->second);
+  }
+  return text;
+}
+
+std::string in_quotes(std::string_view text) {
+  std::string out = "\"";
+  for (const char byte : text) {
+    if (byte == '"' || byte == '\\') {
+      out += '\\';
+    }
+    out += static_cast<unsigned char>(byte) < 0x20 ? ' ' : byte;
+  }
+  return out + '"';
+}
+
+std::uint64_t mean_us(const base::HistogramSum& latency) {
+  return latency.total() == 0 ? 0 : latency.sum_us() / latency.total();
+}
+
+std::uint64_t value_of(const std::vector<admin::NamedCount>& counts, std::string_view name) {
+  const auto found = std::ranges::find(counts, name, &admin::NamedCount::name);
+  return found == counts.end() ? 0 : found->value;
+}
+
+std::string host_name() {
+  std::array<char, 256> name{};
+  return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
+}
+
+/// The nodes of the rack `number`, as /cluster_describe has them.
+std::string servers_of(const cluster::NodePlan& plan, std::uint32_t number) {
+  const cluster::Ring& ring = *plan.whole.ring;
+  std::vector<std::string> servers;
+  for (std::uint32_t node = 0; node < ring.nodes().size(); ++node) {
+    if (ring.rack_of(node) == number) {
+      const cluster::PeerPlace& place = plan.places[node];
+      const std::string host = in_quotes(place.host);
+      servers.push_back(fmt::format("{{\"name\":{},\"host\":{},\"port\":{},\n\"token\":{}\n}}",
+                                    host, host, place.port,
+                                    ring.nodes()[node].tokens.front().magnitude));
+    }
+  }
+  return fmt::format("{}", fmt::join(servers, ","));
+}
+
+/// What `now` has counted beyond `cleared`; all of it when its counts have begun anew since.
+base::HistogramSum counted_since(base::HistogramSum now, const base::HistogramSum& cleared) {
+  for (std::size_t bucket = 0; bucket < base::Histogram::kBuckets; ++bucket) {
+    if (now.count(bucket) < cleared.count(bucket)) {
+      return now;
+    }
+  }
+  now.remove(cleared);
+  return now;
+}
+
+Values latency_values(const RingLatencies& now, const RingLatencies& cleared) {
+  const base::HistogramSum store = counted_since(now.store, cleared.store);
+  const base::HistogramSum local = counted_since(now.local_peers, cleared.local_peers);
+  const base::HistogramSum remote = counted_since(now.remote_peers, cleared.remote_peers);
+  return {{"average_server_latency", mean_us(store)},
+          {"99_server_latency", store.quantile_us(0.99)},
+          {"average_cross_zone_latency", mean_us(local)},
+          {"99_cross_zone_latency", local.quantile_us(0.99)},
+          {"average_cross_region_rtt", mean_us(remote)},
+          {"99_cross_region_rtt", remote.quantile_us(0.99)}};
+}
+
+Values pool_values(const admin::MetricsModel& model) {
+  const auto ring = [&](std::string_view name) { return value_of(model.ring, name); };
+  Values values = {{"client_read_requests", ring("reads")},
+                   {"client_write_requests", ring("writes")},
+                   {"client_non_quorum_w_responses", ring("writes_not_agreed")},
+                   {"client_non_quorum_r_responses", ring("reads_not_agreed")},
+                   {"dnode_client_connections", value_of(model.ring_now, "peer_sessions")},
+                   {"peer_timedout_requests", ring("peer_timeouts")},
+                   {"peer_err", ring("peer_failures")},
+                   {"peer_connections", value_of(model.ring_now, "peer_links")},
+                   {"peer_requests", ring("peer_requests")},
+                   {"peer_request_bytes", ring("peer_request_bytes")},
+                   {"peer_responses", ring("peer_replies")},
+                   {"peer_response_bytes", ring("peer_reply_bytes")},
+                   {"peer_ejects", ring("peer_ejections")},
+                   {"peer_mismatch_requests", ring("peer_mismatches")}};
+  for (const admin::FrontMetrics& front : model.fronts) {
+    values["client_connections"] += front.connections;
+  }
+  for (const admin::BackendMetrics& backend : model.backends) {
+    values["server_ejects"] += backend.ejections;
+  }
+  for (const admin::MissedWriteMetrics& missed : model.ring_missed) {
+    for (const admin::MissedWriteMetrics::Count& count : missed.counts) {
+      values[count.scope == "node" ? "peer_dropped_requests" : "remote_peer_dropped_requests"] +=
+          count.value;
+    }
+  }
+  return values;
+}
+
+/// The field that counts the command `name`: its own, or that of its group.
+std::string_view request_field_of(std::string_view name) {
+  using FieldNames = std::map<std::string_view, std::string_view>;
+  static const FieldNames kByName = {
+      {"get", "redis_req_get"},        {"set", "redis_req_set"},        {"del", "redis_req_del"},
+      {"incr", "redis_req_incr_decr"}, {"decr", "redis_req_incr_decr"}, {"keys", "redis_req_keys"},
+      {"mget", "redis_req_mget"},      {"scan", "redis_req_scan"},      {"sort", "redis_req_sort"},
+      {"lrem", "redis_req_lreqm"},     {"sunion", "redis_req_sunion"},  {"ping", "redis_req_ping"}};
+  static const FieldNames kByGroup = {{"list", "redis_req_lists"},
+                                      {"set", "redis_req_sets"},
+                                      {"hash", "redis_req_hashes"},
+                                      {"sorted-set", "redis_req_sortedsets"}};
+  if (const auto own = kByName.find(name); own != kByName.end()) {
+    return own->second;
+  }
+  const redis::Command* const command = redis::find_full_name(name);
+  const auto group =
+      command == nullptr ? kByGroup.end() : kByGroup.find(redis::facts(*command).group);
+  return group == kByGroup.end() ? "redis_req_other" : group->second;
+}
+
+/// Requests are those of this node's clients, whichever store has run them.
+Values server_values(const admin::MetricsModel& model) {
+  Values values = {{"read_requests", value_of(model.ring, "reads")},
+                   {"write_requests", value_of(model.ring, "writes")}};
+  for (const admin::BackendMetrics& backend : model.backends) {
+    values["in_queue"] += backend.inflight;
+    values["in_queue_bytes"] += backend.queue_bytes;
+    for (const admin::NamedCount& error : backend.errors) {
+      values[error.name == "timeout" ? "server_timedout_requests" : "server_dropped_requests"] +=
+          error.value;
+    }
+  }
+  for (const admin::FrontMetrics& front : model.fronts) {
+    for (const admin::CommandMetrics& command : front.commands) {
+      constexpr std::string_view kOfRedis = "redis:";
+      const std::string_view name = command.command;
+      if (name.starts_with(kOfRedis)) {
+        values[request_field_of(name.substr(kOfRedis.size()))] += command.requests;
+      }
+    }
+  }
+  return values;
+}
+
+std::uint64_t epoch_seconds_of(base::SteadyTime time) {
+  const auto wall = std::chrono::system_clock::now() - (std::chrono::steady_clock::now() - time);
+  return static_cast<std::uint64_t>(wall.time_since_epoch() / base::Seconds(1));
+}
+
+}  // namespace
+
+RingLatencies ring_latencies(const admin::MetricsModel& model) {
+  RingLatencies sums{.local_peers = model.ring_local_latency,
+                     .remote_peers = model.ring_remote_latency};
+  for (const admin::FrontMetrics& front : model.fronts) {
+    for (const admin::CommandMetrics& command : front.commands) {
+      sums.clients.add(command.latency);
+    }
+  }
+  for (const admin::BackendMetrics& backend : model.backends) {
+    sums.store.add(backend.latency);
+  }
+  return sums;
+}
+
+void add_ring_details(const cluster::RingDetails& details, admin::MetricsModel& model) {
+  model.ring_local_latency = details.local_latency;
+  model.ring_remote_latency = details.remote_latency;
+  for (const auto& [node, missed] : details.missed.nodes()) {
+    admin::MissedWriteMetrics shown{.node = node,
+                                    .first_seconds = epoch_seconds_of(missed.first),
+                                    .last_seconds = epoch_seconds_of(missed.last)};
+    for (const auto& [kind, count] : missed.counts) {
+      shown.counts.push_back({.command = std::string(kind.command),
+                              .reason = std::string(kind.reason),
+                              .scope = kind.is_forward ? "datacenter" : "node",
+                              .value = count});
+    }
+    model.ring_missed.push_back(std::move(shown));
+  }
+}
+
+std::string compose_ring_info(const cluster::NodeConfig& config, const admin::MetricsModel& model,
+                              const RingLatencies& cleared) {
+  const RingLatencies latencies = ring_latencies(model);
+  const base::HistogramSum latency = counted_since(latencies.clients, cleared.clients);
+  const auto now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  std::string text = fmt::format(
+      R"({{"service":"dynomite","source":{},"version":{},"uptime":{},"timestamp":{},"rack":{},"dc":{},)",
+      in_quotes(host_name()), in_quotes(model.process.version), model.process.uptime.count(), now,
+      in_quotes(config.rack), in_quotes(config.datacenter));
+  text += fmt::format(R"("latency_max":{},"latency_999th":{},"latency_99th":{},"latency_95th":{},)",
+                      latency.quantile_us(1), latency.quantile_us(0.999), latency.quantile_us(0.99),
+                      latency.quantile_us(0.95));
+  text += fmt::format(R"("latency_mean":{},)", mean_us(latency));
+  text += fields_text(kMiddleFields, latency_values(latencies, cleared));
+  text += fmt::format(
+      R"(,"alloc_msgs":0,"free_msgs":0,"alloc_mbufs":0,"free_mbufs":0,"dyn_memory":{},)",
+      model.process.usage.resident_bytes / 1024);
+  text += in_quotes(config.name) + ":{";
+  text += fields_text(kPoolFields, pool_values(model));
+  text += "," +
+          in_quotes(config.store_pool.empty() ? config.store.to_string() : config.store_pool) +
+          ":{";
+  text += fields_text(kServerFields, server_values(model));
+  return text + "}}}\n";
+}
+
+std::string describe_ring(const cluster::NodePlan& plan) {
+  const cluster::Ring& ring = *plan.whole.ring;
+  std::vector<std::string> datacenters;
+  for (const cluster::Ring::Datacenter& datacenter : ring.datacenters()) {
+    std::vector<std::string> racks;
+    for (std::uint32_t rack = 0; rack < datacenter.rack_count; ++rack) {
+      const std::uint32_t number = datacenter.first_rack + rack;
+      racks.push_back(fmt::format(R"({{"name":{},"servers": [{}]}})",
+                                  in_quotes(ring.racks()[number].name), servers_of(plan, number)));
+    }
+    datacenters.push_back(fmt::format(R"({{"name":{},"racks": [{}]}})", in_quotes(datacenter.name),
+                                      fmt::join(racks, ",")));
+  }
+  return fmt::format("{{\"dcs\": [{}]}}\n", fmt::join(datacenters, ","));
+}
+
+}  // namespace kvferry::app

@@ -1,0 +1,30 @@
+kvferry_library(ring_peer
+  SOURCES
+    message_meter.cc
+    peer_gossip_link.cc
+    peer_link.cc
+    peer_node.cc
+    peer_service.cc
+    peer_session.cc
+    peer_wire.cc
+    throttle.cc
+  HEADERS
+    message_meter.h
+    peer_gossip_link.h
+    peer_link.h
+    peer_node.h
+    peer_service.h
+    peer_session.h
+    peer_stats.h
+    peer_wire.h
+    slot_queue.h
+    throttle.h
+  DEPS base net memcache resp redis_commands dnode call backend ring_replication
+  TESTS
+    message_meter_test.cc
+    peer_link_test.cc
+    peer_service_test.cc
+    peer_session_test.cc
+    peer_wire_test.cc
+    slot_queue_test.cc
+    throttle_test.cc)

@@ -1,0 +1,333 @@
+#include "ring/peer/peer_link.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/check.h"
+#include "base/prefetch.h"
+#include "base/result.h"
+#include "call/target.h"
+
+namespace kvferry::cluster {
+
+namespace {
+
+/// A connection that stood for so long is replaced at once.
+constexpr base::Millis kProvenTime{1'000};
+
+/// Nodes ask each other in that version, and its clients can read no other.
+constexpr bool is_version_two(char type) noexcept {
+  return type == '$' || type == '+' || type == ':' || type == '*' || type == '-';
+}
+
+}  // namespace
+
+PeerLink::PeerLink(PeerLinkHost& host, net::Loop& loop, PeerStats& stats, PeerLinkOptions options,
+                   std::uint64_t random_seed)
+    : host_(host),
+      loop_(loop),
+      stats_(stats),
+      options_(std::move(options)),
+      timer_(net::Timer::Callback::to<&PeerLink::on_timer>(this)),
+      backoff_(options_.backoff_min, options_.backoff_max),
+      random_state_(random_seed | 1) {}
+
+PeerLink::~PeerLink() {
+  KVF_CHECK(waiting_.empty());
+  close_stream();
+}
+
+void PeerLink::start() {
+  if (phase_ == Phase::Rests) {
+    phase_ = Phase::Down;
+    wake_at(loop_.now());
+  }
+}
+
+void PeerLink::stop() {
+  close_stream();
+  timer_.cancel();
+  phase_ = Phase::Rests;
+  fail_waiting();
+}
+
+void PeerLink::connect() {
+  phase_ = Phase::Connecting;
+  const PeerWire::Terms terms{.role = PeerWire::Role::Dials,
+                              .ring_key = options_.ring_key.get(),
+                              .buffer_bytes = options_.buffer_bytes};
+  MessageMeter& meter =
+      options_.is_redis ? static_cast<MessageMeter&>(redis_meter_) : memcache_meter_;
+  meter.restart();
+  wire_ = std::make_unique<PeerWire>(terms, meter);
+  resyncs_ = 0;
+  if (options_.ring_key != nullptr) {
+    if (const auto begun = wire_->start_encrypting(); !begun) {
+      lose(begun.error().text());
+      return;
+    }
+  }
+  const net::ConnectOptions socket{
+      .keepalive = true, .confirm_max = std::max(options_.confirm_max, options_.connect_timeout)};
+  auto opened = loop_.connect(options_.address, socket, *this);
+  if (!opened) {
+    lose(opened.error().text());
+    return;
+  }
+  stream_ = std::move(opened).value();
+  if (options_.tls != nullptr && !stream_->start_tls(options_.tls, options_.host)) {
+    lose("TLS cannot begin");
+    return;
+  }
+  wake_at(loop_.now() + options_.connect_timeout);
+}
+
+void PeerLink::on_connected() {
+  phase_ = Phase::Up;
+  connected_at_ = loop_.now();
+  timeouts_in_row_ = 0;
+  silent_since_.reset();
+  timer_.cancel();
+  stats_.connects.add(1);
+  stats_.links_up.add(1);
+  host_.on_peer_up(*this);
+}
+
+void PeerLink::close_stream() {
+  if (phase_ == Phase::Up) {
+    stats_.links_up.sub(1);
+  }
+  stream_.reset();
+  if (is_delivering_) {
+    is_cut_ = true;  // Whoever delivers still looks at the bytes.
+  } else {
+    carry_.clear();
+  }
+}
+
+/// Gives the connection up, or the attempt, and sees to the next one.
+void PeerLink::lose(std::string_view reason) {
+  const bool was_proven = phase_ == Phase::Up && loop_.now() - connected_at_ >= kProvenTime;
+  close_stream();
+  phase_ = Phase::Down;
+  stats_.failures.add(1);
+  if (was_proven) {
+    backoff_.on_success();
+    wake_at(loop_.now());
+  } else {
+    wake_at(loop_.now() + backoff_.on_failure(pool::next_random(random_state_)));
+  }
+  host_.on_peer_lost(*this, reason);
+  fail_waiting();
+}
+
+void PeerLink::fail_waiting() {
+  // Sinks may send anew from within, which is refused while there is no connection.
+  while (!waiting_.empty()) {
+    call::Call* const call = waiting_.front().call;
+    waiting_.pop_front();
+    if (call != nullptr) {
+      fail_call(*call, Failure::Lost, options_.is_redis);
+    }
+  }
+}
+
+std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
+                                      std::string_view request, base::Millis time_max) {
+  if (phase_ != Phase::Up || waiting_.size() >= options_.waiting_max ||
+      stream_->output_bytes() >= options_.output_bytes_max) {
+    return Failure::NotConnected;
+  }
+  const base::SteadyTime deadline = loop_.now() + time_max;
+  const std::uint64_t id = waiting_.next_number();
+  waiting_.emplace_back() = {.call = &call, .sent_at = loop_.now(), .deadline = deadline};
+  wire_->write({.id = id, .type = type, .is_same_dc = options_.is_same_dc}, request, loop_.blocks(),
+               stream_->output());
+  stream_->mark_dirty();
+  stats_.requests.add(1);
+  stats_.request_bytes.add(request.size());
+  if (!timer_.is_armed() || deadline < wakes_at_) {
+    wake_at(deadline);
+  }
+  return std::nullopt;
+}
+
+bool PeerLink::gossip(std::uint64_t id, std::string_view payload) {
+  if (phase_ != Phase::Up || payload.empty() ||
+      stream_->output_bytes() >= options_.output_bytes_max) {
+    return false;
+  }
+  wire_->write({.id = id, .type = dnode::FrameType::GossipSyn, .is_same_dc = options_.is_same_dc},
+               payload, loop_.blocks(), stream_->output());
+  stream_->mark_dirty();
+  return true;
+}
+
+void PeerLink::on_data(std::string_view bytes) {
+  silent_since_.reset();
+  set_timeouts_in_row(0);
+  is_delivering_ = true;
+  carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
+  is_delivering_ = false;
+  if (std::exchange(is_cut_, false)) {
+    carry_.clear();
+  }
+}
+
+/// Returns how many bytes it took from the front.
+std::size_t PeerLink::deliver(std::string_view bytes) {
+  std::size_t taken = 0;
+  while (taken < bytes.size()) {
+    const PeerWire::Step step = wire_->next(bytes.substr(taken));
+    taken += step.taken_bytes;
+    if (step.found == PeerWire::Found::Bad) {
+      lose(wire_->problem());
+      return bytes.size();
+    }
+    if (step.found == PeerWire::Found::More) {
+      break;
+    }
+    if (options_.is_redis && !is_version_two(step.message.front())) [[unlikely]] {
+      lose("a reply is not of version 2 of the Redis protocol");
+      return bytes.size();
+    }
+    answer(wire_->header().id, step.message);
+    if (is_cut_) {
+      return bytes.size();
+    }
+  }
+  stats_.resyncs.add(wire_->resync_count() - resyncs_);
+  resyncs_ = wire_->resync_count();
+  return taken;
+}
+
+/// Replies come in the order of their ids. Each step needs what the one before has fetched.
+void PeerLink::prefetch_behind(std::uint64_t id) {
+  const auto call_at = [&](std::uint64_t ahead) {
+    const Waiting* const waiting = waiting_.find(id + ahead);
+    return waiting == nullptr ? nullptr : waiting->call;
+  };
+  base::prefetch(call_at(12), offsetof(call::Call, brief));
+  if (const call::Call* const call = call_at(6)) {
+    base::prefetch(call->sink, 3 * base::kCacheLineBytes);
+  }
+  if (const call::Call* const call = call_at(2)) {
+    call->sink->prefetch(*call);
+  }
+}
+
+void PeerLink::answer(std::uint64_t id, std::string_view reply) {
+  prefetch_behind(id);
+  Waiting* const waiting = waiting_.find(id);
+  call::Call* const call = waiting == nullptr ? nullptr : std::exchange(waiting->call, nullptr);
+  if (call == nullptr) {
+    stats_.mismatched.add(1);
+    return;
+  }
+  (options_.is_same_dc ? stats_.local_latency : stats_.remote_latency)
+      .record(loop_.now() - waiting->sent_at);
+  drop_answered();
+  stats_.replies.add(1);
+  stats_.reply_bytes.add(reply.size());
+  backoff_.on_success();
+  const memcache::ReplyCode code = code_of(reply);
+  if (memcache::is_error(code) && is_error_of_node(reply)) [[unlikely]] {
+    call::fail(*call, reply, to_call_failure(Failure::Declined));
+  } else {
+    call::answer(*call, reply, code);
+  }
+}
+
+memcache::ReplyCode PeerLink::code_of(std::string_view reply) const noexcept {
+  return options_.is_redis ? call::redis_reply_code(reply[0], reply[1])
+                           : memcache::find_reply_code(reply);
+}
+
+void PeerLink::drop_answered() {
+  while (!waiting_.empty() && waiting_.front().call == nullptr) {
+    waiting_.pop_front();
+  }
+}
+
+void PeerLink::on_end() {
+  on_closed(ECONNRESET);
+}
+
+void PeerLink::on_closed(int error) {
+  if (phase_ == Phase::Up || phase_ == Phase::Connecting) {
+    lose(error == 0 ? "closed by the peer" : base::Error::from_errno("lost", error).text());
+  }
+}
+
+void PeerLink::wake_at(base::SteadyTime time) {
+  wakes_at_ = time;
+  loop_.timers().arm(timer_, time);
+}
+
+void PeerLink::on_timer() {
+  switch (phase_) {
+    case Phase::Rests:
+      return;
+    case Phase::Down:
+      connect();
+      return;
+    case Phase::Connecting:
+      lose("no connection within its time");
+      return;
+    case Phase::Up:
+      check_deadlines();
+      return;
+  }
+}
+
+void PeerLink::set_timeouts_in_row(std::uint32_t count) {
+  const bool was_ejected = is_ejected();
+  timeouts_in_row_ = count;
+  if (is_ejected() != was_ejected) {
+    stats_.ejections.add(was_ejected ? 0 : 1);
+    host_.on_peer_ejection(*this);
+  }
+}
+
+/// Fails requests whose time is over, and finds out when to look again.
+void PeerLink::check_deadlines() {
+  const base::SteadyTime now = loop_.now();
+  base::SteadyTime next = base::SteadyTime::max();
+  const std::uint64_t first = waiting_.front_number();
+  const std::uint64_t end = first + waiting_.size();
+  for (std::uint64_t id = first; id != end && phase_ == Phase::Up; ++id) {
+    Waiting* const waiting = waiting_.find(id);
+    if (waiting == nullptr || waiting->call == nullptr) {
+      continue;
+    }
+    if (waiting->deadline > now) {
+      next = std::min(next, waiting->deadline);
+      continue;
+    }
+    call::Call& call = *std::exchange(waiting->call, nullptr);
+    silent_since_ = silent_since_.value_or(now);
+    stats_.timed_out.add(1);
+    set_timeouts_in_row(timeouts_in_row_ + 1);
+    fail_call(call, text_of(Failure::Lost), call::outcome_unknown(call::FailureKind::Timeout),
+              options_.is_redis);
+  }
+  if (phase_ != Phase::Up) {
+    return;
+  }
+  drop_answered();
+  if (silent_since_) {
+    const base::SteadyTime patience_ends = *silent_since_ + options_.silence_max;
+    if (patience_ends <= now) {
+      lose("silent for too long");
+      return;
+    }
+    next = std::min(next, patience_ends);
+  }
+  // Sinks may have sent anew meanwhile, and armed the timer for that.
+  if (next != base::SteadyTime::max() && (!timer_.is_armed() || next < wakes_at_)) {
+    wake_at(next);
+  }
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,137 @@
+#include "ring/peer/peer_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "protocol/redis_commands/command_errors.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/request.h"
+#include "protocol/resp/request_writer.h"
+#include "ring/replication/failure.h"
+
+namespace kvferry::cluster {
+
+namespace {
+
+using memcache::ReplyCode;
+using redis::Command;
+using redis::Routing;
+
+/// Lanes of sessions of peers lie apart from those of clients.
+constexpr std::uint64_t kPeerLanes = std::uint64_t{1} << 63;
+
+void answer_error(call::Call& call, std::string_view text) {
+  call::answer(call, std::string("-").append(text).append("\r\n"), ReplyCode::ServerError);
+}
+
+/// Commands that concern nothing but the connection.
+void answer_here(call::Call& call, const Command& command, const PeerRequest& request) {
+  if (command.name == "quit") {
+    call::answer(call, "+OK\r\n", ReplyCode::Ok);
+    return;
+  }
+  if (command.name == "ping" && request.args.size() == 1) {
+    call::answer(call, "+PONG\r\n", ReplyCode::Ok);
+    return;
+  }
+  if (command.name == "ping" || command.name == "echo") {
+    std::string reply;
+    resp::write_bulk(request.args[1], [&](std::string_view piece) { reply += piece; });
+    call::answer(call, reply, ReplyCode::Value);
+    return;
+  }
+  reject_redis(call,
+               "ERR kvferry: other nodes may not ask for '" + std::string(command.name) + "'");
+}
+
+/// The first ones of Routing are.
+constexpr bool is_for_stores(Routing routing) noexcept {
+  return routing <= Routing::Broadcast;
+}
+static_assert(is_for_stores(Routing::Keyless) && !is_for_stores(Routing::Local) &&
+              !is_for_stores(Routing::Session) && !is_for_stores(Routing::Blocked));
+
+}  // namespace
+
+PeerService::PeerService(PeerServiceHost& host, net::Loop& loop, call::CallPool& calls,
+                         PeerStats& stats, const PeerTargets& targets, PeerSessionOptions options,
+                         net::TlsContextPtr tls)
+    : host_(host),
+      loop_(loop),
+      calls_(calls),
+      stats_(stats),
+      targets_(targets),
+      options_(std::move(options)),
+      tls_(std::move(tls)) {}
+
+PeerService::~PeerService() {
+  KVF_CHECK(seats_.empty());
+}
+
+void PeerService::drain() {
+  for (const Seat& seat : seats_) {
+    seat.session->drain();
+  }
+}
+
+void PeerService::shut() {
+  for (const Seat& seat : seats_) {
+    seat.session->shut("this node ends");
+  }
+}
+
+void PeerService::on_accepted(net::StreamPtr stream, const net::Address& peer) {
+  if (seats_.size() >= kPeerSessionsMax) {
+    host_.on_peer_left(peer, "too many connections of other nodes");
+    return;
+  }
+  if (tls_ != nullptr && !stream->start_tls(tls_)) {
+    host_.on_peer_left(peer, "TLS cannot begin");
+    return;
+  }
+  seats_.push_back(
+      {.session = std::make_unique<PeerSession>(*this, loop_, calls_, stats_, std::move(stream),
+                                                options_, kPeerLanes | next_lane_++),
+       .peer = peer});
+}
+
+void PeerService::on_peer_request(call::Call& call, const PeerRequest& request) {
+  if (request.memcache == nullptr) {
+    take_redis(call, request);
+  } else if (request.memcache->key_count == 0) {
+    call::answer(call, "ERROR\r\n", ReplyCode::Error);
+  } else {
+    target_of(request).send(call, *request.memcache);
+  }
+}
+
+void PeerService::take_redis(call::Call& call, const PeerRequest& request) {
+  const redis::Resolution resolution = redis::resolve(request.args);
+  const Command& command = *resolution.command;
+  const auto arg_count = static_cast<std::uint32_t>(request.args.size());
+  call.redis_command = command.id;
+  std::string text;
+  if (!redis::check_count(resolution, request.args, arg_count, text)) {
+    answer_error(call, text);
+    return;
+  }
+  if (!is_for_stores(command.routing)) {
+    answer_here(call, command, request);
+    return;
+  }
+  target_of(request).send(call, redis::Request{.command = command,
+                                               .args = request.args,
+                                               .arg_count = arg_count,
+                                               .bytes = request.bytes});
+}
+
+void PeerService::on_peer_session_over(PeerSession& session, std::string_view reason) {
+  const auto seat =
+      std::ranges::find_if(seats_, [&](const Seat& one) { return one.session.get() == &session; });
+  KVF_CHECK(seat != seats_.end());
+  host_.on_peer_left(seat->peer, reason);
+  seats_.erase(seat);
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,95 @@
+// PeerService: the peer port of one worker: sessions of other nodes, and what becomes of their
+// requests.
+//
+//   frame      goes to
+//   Request    the own store, whoever owns the key
+//   Forward    all racks of the own datacenter: a coordinator that asks nobody outside of it
+//
+// PING, ECHO and QUIT are answered here: a store's connection belongs to all clients, and QUIT
+// would end it for them. What would change a connection, or wait at it, is refused.
+//
+// Lifetime:  host and targets outlive it.
+// Threads:   one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "call/target.h"
+#include "net/address.h"
+#include "net/loop.h"
+#include "ring/peer/peer_session.h"
+
+namespace kvferry::cluster {
+
+/// Connections of other nodes to one worker; more are closed at once.
+inline constexpr std::size_t kPeerSessionsMax = 4096;
+
+class PeerServiceHost {
+ public:
+  /// `payload` is for dnode::parse_gossip().
+  virtual void on_gossip(std::string_view payload) = 0;
+  /// For the log. No reason: the peer has closed the connection in peace.
+  virtual void on_peer_left(const net::Address& peer, std::string_view reason) = 0;
+
+ protected:
+  ~PeerServiceHost() = default;
+};
+
+/// The targets of the two frame types.
+struct PeerTargets {
+  call::Target* store = nullptr;
+  call::Target* datacenter = nullptr;
+};
+
+class PeerService final : public PeerSessionHost, public net::AcceptHandler {
+ public:
+  /// `tls` null: no TLS.
+  PeerService(PeerServiceHost& host, net::Loop& loop, call::CallPool& calls, PeerStats& stats,
+              const PeerTargets& targets, PeerSessionOptions options, net::TlsContextPtr tls);
+  /// All sessions are over.
+  ~PeerService();
+
+  /// Sessions end when what they were asked is answered.
+  void drain();
+  /// They are closed now, and are over once their calls are answered.
+  void shut();
+  /// For the connections that follow.
+  void set_tls(const net::TlsContextPtr& tls) { tls_ = tls; }
+  std::size_t session_count() const noexcept { return seats_.size(); }
+
+  // net::AcceptHandler
+  void on_accepted(net::StreamPtr stream, const net::Address& peer) override;
+
+  // PeerSessionHost
+  void on_peer_request(call::Call& call, const PeerRequest& request) override;
+  void on_peer_gossip(std::string_view payload) override { host_.on_gossip(payload); }
+  void on_peer_session_over(PeerSession& session, std::string_view reason) override;
+
+ private:
+  call::Target& target_of(const PeerRequest& request) const {
+    return request.is_forward ? *targets_.datacenter : *targets_.store;
+  }
+  void take_redis(call::Call& call, const PeerRequest& request);
+
+  struct Seat {
+    std::unique_ptr<PeerSession> session;
+    net::Address peer;
+  };
+
+  PeerServiceHost& host_;
+  net::Loop& loop_;
+  call::CallPool& calls_;
+  PeerStats& stats_;
+  PeerTargets targets_;
+  PeerSessionOptions options_;
+  net::TlsContextPtr tls_;
+  std::vector<Seat> seats_;
+  std::uint64_t next_lane_ = 1;
+};
+
+}  // namespace kvferry::cluster

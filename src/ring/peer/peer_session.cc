@@ -1,0 +1,311 @@
+#include "ring/peer/peer_session.h"
+
+#include <utility>
+
+#include "base/check.h"
+#include "base/result.h"
+#include "net/socket.h"
+#include "protocol/resp/request_writer.h"
+#include "ring/replication/failure.h"
+
+namespace kvferry::cluster {
+
+namespace {
+
+constexpr std::string_view kUnreadable = "kvferry: a node of the ring has sent no proper request";
+
+}  // namespace
+
+// NOLINTNEXTLINE(readability-function-size): each of them is something else
+PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool& calls,
+                         PeerStats& stats, net::StreamPtr stream, const PeerSessionOptions& options,
+                         std::uint64_t lane)
+    : host_(host),
+      loop_(loop),
+      calls_(calls),
+      stats_(stats),
+      stream_(std::move(stream)),
+      ring_key_(options.ring_key),
+      is_redis_(options.is_redis),
+      lane_(lane),
+      wire_({.role = PeerWire::Role::Accepts,
+             .ring_key = ring_key_.get(),
+             .buffer_bytes = options.buffer_bytes,
+             .refuses_plain_frames = options.refuses_plain_frames},
+            options.is_redis ? static_cast<MessageMeter&>(redis_meter_) : memcache_meter_),
+      go_on_task_(net::Task::Callback::to<&PeerSession::go_on>(this)),
+      over_task_(net::Task::Callback::to<&PeerSession::tell_over>(this)),
+      closing_timer_(net::Timer::Callback::to<&PeerSession::on_closing_late>(this)) {
+  stream_->set_handler(*this);
+  stream_->set_drain_notice(kPeerOutputBytesMax);
+  // A node that gives up while the network is cut cannot say so.
+  net::set_keepalive(stream_->fd());
+  stats_.sessions.add(1);
+}
+
+PeerSession::~PeerSession() {
+  KVF_CHECK(answers_.empty());
+  stats_.sessions.sub(1);
+}
+
+void PeerSession::drain() {
+  if (phase_ == Phase::Open) {
+    end({});
+  }
+}
+
+void PeerSession::shut(std::string_view reason) {
+  if (phase_ < Phase::Dead) {
+    if (reason_.empty()) {
+      reason_ = reason;
+    }
+    phase_ = Phase::Dead;
+    stream_.reset();
+    go_on_task_.cancel();
+    closing_timer_.cancel();
+    resume_paused();
+    settle();
+  }
+}
+
+void PeerSession::on_data(std::string_view bytes) {
+  if (phase_ != Phase::Open) {
+    return;
+  }
+  is_consuming_ = true;
+  carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return consume(view); });
+  is_consuming_ = false;
+  if (phase_ != Phase::Open) {
+    carry_.clear();
+  }
+  settle();
+}
+
+bool PeerSession::must_wait() const {
+  return answers_.size() >= kPeerInflightMax || stream_->output_bytes() >= kPeerOutputBytesMax;
+}
+
+/// Returns how many bytes it took from the front.
+std::size_t PeerSession::consume(std::string_view bytes) {
+  std::size_t taken = 0;
+  while (taken < bytes.size()) {
+    if (phase_ != Phase::Open) {
+      return bytes.size();
+    }
+    if (must_wait()) {
+      is_waiting_ = true;
+      stream_->pause_reading();
+      break;
+    }
+    const PeerWire::Step step = wire_.next(bytes.substr(taken));
+    taken += step.taken_bytes;
+    if (step.found == PeerWire::Found::Bad) {
+      refuse_message();
+      return bytes.size();
+    }
+    if (step.found == PeerWire::Found::More) {
+      break;
+    }
+    take(step.message);
+  }
+  stats_.resyncs.add(wire_.resync_count() - resyncs_);
+  resyncs_ = wire_.resync_count();
+  return taken;
+}
+
+void PeerSession::take(std::string_view message) {
+  if (wire_.header().type == dnode::FrameType::GossipSyn) {
+    stats_.gossip.add(1);
+    host_.on_peer_gossip(message);
+  } else {
+    dispatch(message);
+  }
+}
+
+/// Of the frame that was read last.
+PeerSession::Answer& PeerSession::add_answer() {
+  Answer& answer = answers_.emplace_back();
+  answer.id = wire_.header().id;
+  answer.is_same_dc = wire_.header().is_same_dc;
+  return answer;
+}
+
+void PeerSession::dispatch(std::string_view message) {
+  const dnode::FrameHeader& header = wire_.header();
+  PeerRequest request{.is_forward = header.type == dnode::FrameType::Forward, .bytes = message};
+  call::Call& call = calls_.acquire();
+  call.owner_index = static_cast<std::uint32_t>(answers_.next_number());
+  Answer& answer = add_answer();
+  if (is_redis_) {
+    request.args = redis_meter_.args();
+    if (redis_meter_.is_inline()) {
+      rewritten_.clear();
+      resp::append_request(request.args, rewritten_);
+      request.bytes = rewritten_;
+    }
+  } else {
+    request.memcache = &memcache_meter_.request();
+    call.command = request.memcache->command;
+    call.reply_kind = memcache::reply_kind_of(call.command);
+    answer.is_hidden = request.memcache->noreply;
+  }
+  call.sink = this;
+  call.origin.started = loop_.now();
+  call.origin.lane = lane_;
+  stats_.served.add(1);
+  host_.on_peer_request(call, request);
+}
+
+/// What came cannot be read. When the frame was well, its sender gets a word.
+void PeerSession::refuse_message() {
+  const std::string_view problem = wire_.problem();
+  if (wire_.is_bad_message()) {
+    const std::string line = is_redis_ ? redis_error(kUnreadable) : memcache_error(kUnreadable);
+    Answer& answer = add_answer();
+    answer.is_done = true;
+    answer.reply.append(loop_.blocks(), line);
+  }
+  end(problem);
+}
+
+/// Takes no more requests.
+void PeerSession::end(std::string_view reason) {
+  reason_ = reason;
+  phase_ = Phase::Ending;
+  go_on_task_.cancel();
+  stream_->pause_reading();
+  if (!is_consuming_) {
+    carry_.clear();
+    settle();
+  }
+}
+
+call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) {
+  const std::uint64_t first = answers_.front_number();
+  // The call has the low half of the number.
+  const std::uint64_t number =
+      first + static_cast<std::uint32_t>(call.owner_index - static_cast<std::uint32_t>(first));
+  Answer* const answer = answers_.find(number);
+  KVF_CHECK(answer != nullptr && !answer->is_done);
+  const bool is_kept = phase_ != Phase::Dead && !answer->is_hidden;
+  if (part.is_broken) {
+    // None of it has left, so all of it can be taken back.
+    answer->reply.clear();
+    const std::string line = is_redis_ ? redis_error(text_of(Failure::NoStore))
+                                       : memcache_error(text_of(Failure::NoStore));
+    answer->reply.append(loop_.blocks(), part.bytes.empty() ? std::string_view(line) : part.bytes);
+  } else if (is_kept && number == first && part.is_first && part.is_last) [[likely]] {
+    wire_.write(
+        {.id = answer->id, .type = dnode::FrameType::Reply, .is_same_dc = answer->is_same_dc},
+        part.bytes, loop_.blocks(), stream_->output());
+    stream_->mark_dirty();
+    answer->is_hidden = true;  // Nothing of it is left to write.
+  } else if (is_kept) {
+    answer->reply.append(loop_.blocks(), part.bytes);
+  }
+  if (part.is_last) {
+    answer->is_done = true;
+    std::erase(paused_, &call);
+    calls_.release(call);
+    if (!is_consuming_) {
+      settle();
+    } else if (number == first) {
+      write_ready();
+    }
+  } else if (is_kept && !is_spilling_ && call.source != nullptr && !call.is_half_done &&
+             stream_->output_bytes() > kPeerOutputBytesMax) {
+    std::erase(paused_, &call);
+    paused_.push_back(&call);
+    return call::Flow::Pause;
+  }
+  return call::Flow::Continue;
+}
+
+/// Others must not wait for a slow peer.
+void PeerSession::on_blocked(call::Call& /*call*/) {
+  is_spilling_ = true;
+  resume_paused();
+}
+
+void PeerSession::resume_paused() {
+  // Each may be answered, or paused again, before resume() returns.
+  for (std::size_t left = paused_.size(); left > 0 && !paused_.empty(); --left) {
+    call::Call& call = *paused_.front();
+    paused_.erase(paused_.begin());
+    call.source->resume(call);
+  }
+}
+
+/// Replies whose turn has come.
+void PeerSession::write_ready() {
+  const bool is_dead = phase_ == Phase::Dead;
+  while (!answers_.empty() && answers_.front().is_done) {
+    Answer& answer = answers_.front();
+    if (!is_dead && !answer.is_hidden) {
+      wire_.write(
+          {.id = answer.id, .type = dnode::FrameType::Reply, .is_same_dc = answer.is_same_dc},
+          answer.reply, loop_.blocks(), stream_->output());
+      stream_->mark_dirty();
+    }
+    answers_.pop_front();
+  }
+  if (is_waiting_ && phase_ == Phase::Open && !must_wait()) {
+    loop_.defer(go_on_task_);
+  }
+}
+
+void PeerSession::on_drained() {
+  is_spilling_ = false;
+  resume_paused();
+  if (is_waiting_ && phase_ == Phase::Open) {
+    loop_.defer(go_on_task_);
+  }
+}
+
+/// After a wait: first what had come already.
+void PeerSession::go_on() {
+  if (phase_ != Phase::Open) {
+    return;
+  }
+  is_waiting_ = false;
+  on_data({});
+  if (phase_ == Phase::Open && !is_waiting_) {
+    stream_->resume_reading();
+  }
+}
+
+void PeerSession::on_end() {
+  if (phase_ == Phase::Open) {
+    end({});
+  }
+}
+
+void PeerSession::on_closed(int error) {
+  shut(error == 0 ? std::string() : base::Error::from_errno("lost", error).text());
+}
+
+/// Sees whether it is time to go.
+void PeerSession::settle() {
+  write_ready();
+  if (!answers_.empty()) {
+    return;
+  }
+  if (phase_ == Phase::Ending) {
+    phase_ = Phase::Closing;
+    loop_.timers().arm(closing_timer_, loop_.now() + kPeerClosingMax);
+    stream_->close_after_output();
+  } else if (phase_ == Phase::Dead) {
+    phase_ = Phase::Over;
+    loop_.defer(over_task_);
+  }
+}
+
+void PeerSession::on_closing_late() {
+  shut("it does not take its last replies");
+}
+
+void PeerSession::tell_over() {
+  host_.on_peer_session_over(*this, reason_);
+}
+
+}  // namespace kvferry::cluster

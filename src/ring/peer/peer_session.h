@@ -1,0 +1,157 @@
+// PeerSession: a connection that another node has made to this one: its requests and its gossip.
+//
+//   Open --end, damage, drain()--> Ending --all answered--> Closing --output sent--> Over
+//     \_______ on_closed(), shut() __/________________________/ --> Dead --all answered--> Over
+//
+// Replies leave in the order of the requests, each in one frame with its true length: nodes of the
+// C implementation drop the requests of their clients otherwise. A reply that comes in parts waits
+// until it is whole, since its length stands before it.
+//
+// A request that cannot be read is answered with an error, and ends the connection. Whoever
+// encrypts is answered encrypted.
+//
+// Source:    protocol/dnode; docs/cluster.md.
+// Lifetime:  calls are the session's own; it lives until the last of them is answered, even when
+//            the peer is gone.
+// Threads:   one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/byte_chain.h"
+#include "base/carry_buffer.h"
+#include "base/clock.h"
+#include "call/call.h"
+#include "net/loop.h"
+#include "net/stream.h"
+#include "net/timer.h"
+#include "ring/peer/message_meter.h"
+#include "ring/peer/peer_stats.h"
+#include "ring/peer/peer_wire.h"
+#include "ring/peer/slot_queue.h"
+
+namespace kvferry::cluster {
+
+/// Requests of one peer that are not answered; then it is not read from until some are.
+inline constexpr std::size_t kPeerInflightMax = 20'000;
+/// The same, for replies that the peer has not taken.
+inline constexpr std::size_t kPeerOutputBytesMax = std::size_t{16} * 1024 * 1024;
+/// A peer that does not take the last replies is waited for as long.
+inline constexpr base::Millis kPeerClosingMax{5'000};
+
+/// Valid while it is handed over.
+struct PeerRequest {
+  /// To be run on all copies in this datacenter; else on the own store, whoever owns the key.
+  bool is_forward = false;
+  std::string_view bytes{};  // As they go to a store; of Redis an array of bulk strings.
+  std::span<const std::string_view> args{};     // Of Redis: at least one.
+  const memcache::Request* memcache = nullptr;  // Of memcached.
+};
+
+class PeerSession;
+
+class PeerSessionHost {
+ public:
+  /// Takes `call` over until its last reply part, which may come before this returns.
+  virtual void on_peer_request(call::Call& call, const PeerRequest& request) = 0;
+  /// `payload` is for dnode::parse_gossip().
+  virtual void on_peer_gossip(std::string_view payload) = 0;
+  /// It has ended, and is to be destroyed now or later. `reason` is for the log; empty: the peer
+  /// has closed the connection in peace.
+  virtual void on_peer_session_over(PeerSession& session, std::string_view reason) = 0;
+
+ protected:
+  ~PeerSessionHost() = default;
+};
+
+struct PeerSessionOptions {
+  bool is_redis = true;  // What the stores of the ring speak; memcached's text otherwise.
+  std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: encrypted frames end the connection.
+  std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
+  bool refuses_plain_frames = false;                      // They end the connection.
+};
+
+class PeerSession final : public net::StreamHandler, public call::ReplySink {
+ public:
+  /// `lane` is a number that no other session of the worker has (call::Call::lane).
+  PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool& calls, PeerStats& stats,
+              net::StreamPtr stream, const PeerSessionOptions& options, std::uint64_t lane);
+  PeerSession(const PeerSession&) = delete;
+  PeerSession& operator=(const PeerSession&) = delete;
+  /// No call may be outstanding.
+  ~PeerSession();
+
+  /// Reads no more requests, and ends when those that came are answered.
+  void drain();
+  /// Closes now. It is over once its calls are answered.
+  void shut(std::string_view reason);
+
+  // net::StreamHandler
+  void on_data(std::string_view bytes) override;
+  void on_end() override;
+  void on_closed(int error) override;
+  void on_drained() override;
+
+  // call::ReplySink
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void on_blocked(call::Call& call) override;
+
+ private:
+  enum class Phase : std::uint8_t { Open, Ending, Closing, Dead, Over };
+
+  /// A request, in its place among the replies.
+  struct Answer {
+    std::uint64_t id = 0;
+    bool is_same_dc = false;
+    bool is_hidden = false;  // The peer wants none.
+    bool is_done = false;
+    base::ByteChain reply{};
+  };
+
+  std::size_t consume(std::string_view bytes);
+  bool must_wait() const;
+  void take(std::string_view message);
+  Answer& add_answer();
+  void dispatch(std::string_view message);
+  void refuse_message();
+  void end(std::string_view reason);
+  void write_ready();
+  void go_on();
+  void resume_paused();
+  void settle();
+  void tell_over();
+  void on_closing_late();
+
+  PeerSessionHost& host_;
+  net::Loop& loop_;
+  call::CallPool& calls_;
+  PeerStats& stats_;
+  net::StreamPtr stream_;
+  std::shared_ptr<const dnode::RingKey> ring_key_;
+  bool is_redis_;
+  std::uint64_t lane_;
+  RedisRequestMeter redis_meter_;
+  MemcacheRequestMeter memcache_meter_;
+  PeerWire wire_;
+  base::CarryBuffer carry_;
+  SlotQueue<Answer> answers_{0};
+  std::vector<call::Call*> paused_;  // Their replies wait at the store until the peer reads.
+  std::string rewritten_;            // A request that came as a line of words.
+  std::string reason_;
+  net::Task go_on_task_;
+  net::Task over_task_;
+  net::Timer closing_timer_;
+  std::uint64_t resyncs_ = 0;  // As far as counted.
+  Phase phase_ = Phase::Open;
+  bool is_waiting_ = false;   // Not read from, until replies have left.
+  bool is_spilling_ = false;  // Nothing is paused until the output has left.
+  bool is_consuming_ = false;
+};
+
+}  // namespace kvferry::cluster

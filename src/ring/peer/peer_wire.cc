@@ -1,0 +1,229 @@
+#include "ring/peer/peer_wire.h"
+
+#include "base/check.h"
+#include "protocol/dnode/gossip.h"
+
+namespace kvferry::cluster {
+
+namespace {
+
+using dnode::FrameHeader;
+using dnode::FrameParser;
+using dnode::FrameType;
+
+/// Kept for the next message; more is given back.
+constexpr std::size_t kGatheredBytesKept = std::size_t{64} * 1024;
+
+void empty_out(std::string& bytes) {
+  if (bytes.capacity() > kGatheredBytesKept) {
+    std::string().swap(bytes);
+  } else {
+    bytes.clear();
+  }
+}
+
+}  // namespace
+
+base::Result<void> PeerWire::start_encrypting() {
+  KVF_CHECK(terms_.ring_key != nullptr);
+  const auto key = dnode::make_session_key();
+  if (!key) {
+    return key.error();
+  }
+  auto data = terms_.ring_key->encrypt(*key);
+  if (!data) {
+    return data.error();
+  }
+  own_key_ = *std::move(data);
+  cipher_.emplace(*key, terms_.buffer_bytes);
+  return {};
+}
+
+bool PeerWire::is_wanted(FrameType type) const noexcept {
+  if (terms_.role == Role::Dials) {
+    // Nodes of the C implementation take a frame without a type for a reply as well.
+    return type == FrameType::Reply || type == FrameType::Unknown;
+  }
+  return type == FrameType::Request || type == FrameType::Forward || type == FrameType::GossipSyn;
+}
+
+PeerWire::Step PeerWire::fail(std::string_view problem) noexcept {
+  problem_ = problem;
+  return {.found = Found::Bad};
+}
+
+PeerWire::Step PeerWire::next(std::string_view bytes) {
+  std::size_t taken = 0;
+  while (taken < bytes.size()) {
+    if (payload_ == Payload::Measured) {
+      return measure(bytes.substr(taken), taken);
+    }
+    const FrameParser::Step step = frames_.parse(bytes.substr(taken));
+    taken += step.taken_bytes;
+    if (step.found == FrameParser::Found::Bad) {
+      return fail(text_of(frames_.error()));
+    }
+    if (step.found == FrameParser::Found::More) {
+      break;
+    }
+    const bool is_sound = step.found == FrameParser::Found::Header ? on_header() : gather(step);
+    if (!is_sound) {
+      return {.found = Found::Bad, .taken_bytes = taken};
+    }
+    if (frames_.is_between() && payload_ != Payload::Measured) {
+      const bool is_message = payload_ == Payload::Gathered;
+      payload_ = Payload::None;
+      if (is_message) {
+        return {.found = Found::Message, .taken_bytes = taken, .message = gathered_};
+      }
+    }
+  }
+  return {.found = Found::More, .taken_bytes = taken};
+}
+
+/// Decides what becomes of the payload. False: problem_ says what is wrong.
+bool PeerWire::on_header() {
+  const FrameHeader& header = frames_.header();
+  if (header.has_key() && terms_.role == Role::Accepts && !take_key()) {
+    return false;
+  }
+  const bool is_flood =
+      header.type == FrameType::GossipSyn && header.payload_bytes > dnode::kGossipPayloadBytesMax;
+  if (!is_wanted(header.type) || is_flood) {
+    payload_ = Payload::Skipped;
+    return true;
+  }
+  if (terms_.refuses_plain_frames && !header.is_encrypted) {
+    fail("it does not encrypt, and peer_auth is strict");
+    return false;
+  }
+  if (!header.is_encrypted && header.type != FrameType::GossipSyn) {
+    // The length is not to be trusted; without one the message follows all the same.
+    payload_ = Payload::Measured;
+    return true;
+  }
+  payload_ = Payload::Gathered;
+  empty_out(gathered_);
+  if (header.payload_bytes > kPeerMessageBytesMax) {
+    fail("a message is larger than 512 MiB");
+    return false;
+  }
+  if (header.is_encrypted && (!cipher_ || header.payload_bytes == 0)) {
+    fail(cipher_ ? "an encrypted frame is empty" : "an encrypted frame came without a key");
+    return false;
+  }
+  return true;
+}
+
+bool PeerWire::take_key() {
+  if (terms_.ring_key == nullptr) {
+    fail("it encrypts, and this node has no key for that");
+    return false;
+  }
+  if (++key_count_ > kPeerKeysMax) {
+    fail("it changes its key too often");
+    return false;
+  }
+  const auto key = terms_.ring_key->decrypt(frames_.header().data);
+  if (!key) {
+    fail("its key was not made with the key of this ring");
+    return false;
+  }
+  cipher_.emplace(*key, terms_.buffer_bytes);
+  return true;
+}
+
+/// Takes a piece of a payload whose length counts.
+bool PeerWire::gather(const FrameParser::Step& step) {
+  if (payload_ != Payload::Gathered) {
+    return true;
+  }
+  if (!frames_.header().is_encrypted) {
+    gathered_ += step.payload;
+    return true;
+  }
+  const bool is_last = frames_.is_between();
+  if (!cipher_ || !cipher_->decrypt(step.payload, is_last, gathered_)) {
+    fail("a payload is not encrypted as announced; do all nodes have the same mbuf_size?");
+    return false;
+  }
+  if (!is_last || frames_.header().type == FrameType::GossipSyn) {
+    return true;
+  }
+  const MessageMeter::Measure found = meter_->measure(gathered_);
+  if (found.state != MessageMeter::State::Complete || found.size_bytes != gathered_.size()) {
+    is_bad_message_ = true;
+    fail("an encrypted payload is not one message of the store's protocol");
+    return false;
+  }
+  return true;
+}
+
+PeerWire::Step PeerWire::measure(std::string_view bytes, std::size_t taken_bytes) {
+  const MessageMeter::Measure found = meter_->measure(bytes);
+  switch (found.state) {
+    case MessageMeter::State::Complete:
+      frames_.end_payload();
+      payload_ = Payload::None;
+      return {.found = Found::Message,
+              .taken_bytes = taken_bytes + found.size_bytes,
+              .message = bytes.substr(0, found.size_bytes)};
+    case MessageMeter::State::More:
+      if (bytes.size() <= kPeerMessageBytesMax) {
+        return {.found = Found::More, .taken_bytes = taken_bytes};
+      }
+      return fail("a message is larger than 512 MiB");
+    case MessageMeter::State::Bad:
+      break;
+  }
+  is_bad_message_ = true;
+  return fail("a payload is not a message of the store's protocol");
+}
+
+void PeerWire::write_header(FrameHeader header, std::uint64_t message_bytes,
+                            base::BlockPool& blocks, base::ByteChain& output) {
+  header.is_encrypted = cipher_.has_value();
+  header.payload_bytes = cipher_ ? cipher_->encrypted_bytes(message_bytes) : message_bytes;
+  if (!own_key_.empty()) {
+    header.data = own_key_;
+  } else if (!cipher_ && header.type == FrameType::GossipSyn) {
+    header.data = dnode::kGossipData;
+  }
+  output.append_output(blocks, dnode::HeaderText(header).text());
+  own_key_.clear();
+}
+
+void PeerWire::write(const FrameHeader& header, std::string_view message, base::BlockPool& blocks,
+                     base::ByteChain& output) {
+  if (!cipher_ && header.type <= FrameType::Reply) [[likely]] {
+    output.commit(dnode::write_plain_header(header, message.size(),
+                                            output.prepare(blocks, dnode::kPlainHeaderBytesMax)));
+  } else {
+    write_header(header, message.size(), blocks, output);
+  }
+  if (!cipher_) {
+    output.append(blocks, message);
+    return;
+  }
+  empty_out(encrypted_);
+  cipher_->encrypt(message, true, encrypted_);
+  output.append(blocks, encrypted_);
+}
+
+void PeerWire::write(const FrameHeader& header, base::ByteChain& message, base::BlockPool& blocks,
+                     base::ByteChain& output) {
+  write_header(header, message.size(), blocks, output);
+  if (!cipher_) {
+    output.splice(blocks, message);
+    return;
+  }
+  while (!message.empty()) {
+    const std::size_t piece_bytes = message.front().size();
+    empty_out(encrypted_);
+    cipher_->encrypt(message.front(), piece_bytes == message.size(), encrypted_);
+    output.append(blocks, encrypted_);
+    message.consume(piece_bytes);
+  }
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,46 @@
+kvferry_library(ring_replication
+  SOURCES
+    c_compat.cc
+    cas_queue.cc
+    coordinator.cc
+    decision.cc
+    failure.cc
+    memcache_plan.cc
+    nondeterministic.cc
+    pop_queue.cc
+    quorum.cc
+    reply_match.cc
+    request_plan.cc
+    ring_call.cc
+    ring_view.cc
+    unanimity.cc
+  HEADERS
+    c_compat.h
+    cas_queue.h
+    client_levels.h
+    coordinator.h
+    decision.h
+    failure.h
+    memcache_plan.h
+    nondeterministic.h
+    pop_queue.h
+    quorum.h
+    reply_match.h
+    request_plan.h
+    ring_call.h
+    ring_nodes.h
+    ring_view.h
+    unanimity.h
+  DEPS base memcache resp redis_commands call backend request fanout ring_topology
+  TESTS
+    coordinator_levels_test.cc
+    coordinator_test.cc
+    decision_test.cc
+    memcache_plan_test.cc
+    quorum_cases_test.cc
+    quorum_test.cc
+    reply_match_test.cc
+    request_plan_test.cc
+    ring_fanout_test.cc
+    unanimity_test.cc
+  TEST_DEPS route)

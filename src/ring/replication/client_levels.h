@@ -1,0 +1,42 @@
+// ClientLevels: the levels that single clients have asked for, with a command of Dynomite:
+// "DYNO_CONFIG:CONN_CONSISTENCY level". They hold for reads and writes of that connection.
+//
+// Threads:   one worker.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <unordered_map>
+
+#include "ring/replication/request_plan.h"
+
+namespace kvferry::cluster {
+
+class ClientLevels {
+ public:
+  static constexpr std::string_view kCommand = "DYNO_CONFIG:CONN_CONSISTENCY";
+
+  void set(std::uint64_t client, Consistency level) { levels_.insert_or_assign(client, level); }
+  /// Those of `client`, or `others`.
+  Levels of(std::uint64_t client, const Levels& others) const {
+    if (levels_.empty()) [[likely]] {
+      return others;
+    }
+    const auto found = levels_.find(client);
+    return found == levels_.end() ? others
+                                  : Levels{.read = found->second,
+                                           .write = found->second,
+                                           .fails_over = others.fails_over};
+  }
+  bool is_empty() const noexcept { return levels_.empty(); }
+  /// Forgets clients that are gone; `is_there(client)` tells.
+  template <typename IsThere>
+  void sweep(const IsThere& is_there) {
+    std::erase_if(levels_, [&](const auto& entry) { return !is_there(entry.first); });
+  }
+
+ private:
+  std::unordered_map<std::uint64_t, Consistency> levels_;
+};
+
+}  // namespace kvferry::cluster

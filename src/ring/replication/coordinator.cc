@@ -1,0 +1,306 @@
+#include "ring/replication/coordinator.h"
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <utility>
+
+#include "base/check.h"
+#include "base/prefetch.h"
+#include "fanout/redis_parts.h"
+#include "fanout/split_get.h"
+#include "protocol/memcache/base64.h"
+#include "request/redis_answers.h"
+#include "ring/replication/failure.h"
+#include "ring/replication/memcache_plan.h"
+#include "ring/replication/nondeterministic.h"
+
+namespace kvferry::cluster {
+
+using call::Call;
+using redis::Request;
+using redis::Routing;
+
+namespace {
+
+constexpr std::string_view kKeylessLine = "ERROR\r\n";
+constexpr std::string_view kCasLine =
+    "SERVER_ERROR kvferry: a ring compares by the command cas, not by the flag C\r\n";
+/// Listeners in front of a ring gather requests whole, so no client should ever see this.
+constexpr std::string_view kStreamedError = "ERR kvferry: a ring takes only whole requests";
+
+/// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
+bool is_divisible(const Request& request) {
+  return request.command.routing == Routing::SplitKeys && request.command.key_step > 0 &&
+         (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
+}
+
+bool lacks_quorum(Quorum::Rule rule) {
+  return rule == Quorum::Rule::FirstReply || rule == Quorum::Rule::FirstError ||
+         rule == Quorum::Rule::NotAgreed;
+}
+
+/// Keeps the first `count` of `replicas`. Another datacenter is kept whole or not at all: whoever
+/// gets a write there passes it on to all racks.
+void limit_copies(std::size_t count, std::vector<Replica>& replicas) {
+  const std::uint32_t last = replicas[count - 1].datacenter;
+  while (last != replicas.front().datacenter && count < replicas.size() &&
+         replicas[count].datacenter == last) {
+    ++count;
+  }
+  replicas.erase(replicas.begin() + static_cast<std::ptrdiff_t>(count), replicas.end());
+}
+
+}  // namespace
+
+/// Takes the part of a divided command whose keys are at one site. Needed only while it is sent.
+class Coordinator::RedisPart final : public call::Target {
+ public:
+  using call::Target::send;
+  RedisPart(Coordinator& home, const Site& site, const LevelOverride& wanted)
+      : home_(home), site_(site), wanted_(wanted) {}
+  void send(Call& call, const redis::Request& request) override {
+    home_.send_to_site(site_, call, request, home_.plan(request, site_, wanted_).terms);
+  }
+  const Site& site() const noexcept { return site_; }
+
+ private:
+  Coordinator& home_;
+  Site site_;
+  LevelOverride wanted_;
+};
+
+/// Takes the single keys of a get. Needed only while they are sent.
+class Coordinator::MemcachePart final : public call::Target {
+ public:
+  using call::Target::send;
+  MemcachePart(Coordinator& home, const LevelOverride& wanted) : home_(home), wanted_(wanted) {}
+  void send(Call& call, const memcache::Request& request) override {
+    home_.send(call, request, wanted_);
+  }
+
+ private:
+  Coordinator& home_;
+  LevelOverride wanted_;
+};
+
+Coordinator::Coordinator(call::CallPool& calls, RingView view, const RequestPlanner& planner,
+                         RingNodes& nodes, const Levels& levels)
+    : calls_(calls), view_(std::move(view)), planner_(planner), nodes_(nodes), levels_(levels) {}
+
+Coordinator::~Coordinator() {
+  KVF_DCHECK(is_idle());
+}
+
+void Coordinator::send(Call& call, const Request& request, const LevelOverride& wanted) {
+  if (!request.is_complete()) [[unlikely]] {
+    reject_redis(call, kStreamedError);
+  } else if (pop_queue_.must_hold(call)) [[unlikely]] {
+    pop_queue_.hold(call, request, wanted);
+  } else {
+    dispatch(call, request, wanted);
+  }
+}
+
+void Coordinator::dispatch(Call& call, const Request& request, const LevelOverride& wanted) {
+  const std::size_t sole_key = request.command.sole_key;
+  if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
+    const Site site = locate(request.args[sole_key]);
+    send_to_site(site, call, request, plan(request, site, wanted).terms);
+    return;
+  }
+  switch (planner_.plan(request, levels_).reach) {
+    case RequestPlan::Reach::Owners:
+      send_by_keys(call, request, wanted);
+      return;
+    case RequestPlan::Reach::OwnStore:
+      send_home(call, request);
+      return;
+    case RequestPlan::Reach::AllNodes:
+      view_.list_nodes(nodes_.failures(true), replicas_);
+      take_ring_call().start(call, request, {.level = Consistency::DcOne, .is_write = true},
+                             replicas_);
+      return;
+  }
+}
+
+Coordinator::Site Coordinator::locate(std::string_view key) {
+  const std::uint32_t group = view_.ring().group_of(key);
+  if (shadow_ != nullptr &&
+      !std::ranges::equal(view_.ring().owners(group), shadow_->owners(shadow_->group_of(key)))) {
+    ++counts_.shadow_disagreements;
+  }
+  return {.group = group, .bucket = buckets_.find(key)};
+}
+
+Levels Coordinator::levels_at(const Site& site) const {
+  return site.bucket == nullptr ? levels_ : levels_.with(site.bucket->levels);
+}
+
+RequestPlan Coordinator::plan(const Request& request, const Site& site,
+                              const LevelOverride& wanted) const {
+  Levels levels = levels_at(site);
+  if (client_levels_ != nullptr) {
+    levels = client_levels_->of(request.client_id, levels);
+  }
+  return planner_.plan(request, levels.with(wanted));
+}
+
+void Coordinator::send_home(Call& call, const Request& request) {
+  const Failure failure = nodes_.failures(false)[view_.self()];
+  if (failure != Failure::None) {
+    call::fail(call, redis_error(text_of(failure)), call::not_sent(to_call_failure(failure).kind));
+    return;
+  }
+  nodes_.target(view_.self(), false).send(call, request);
+}
+
+void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOverride& wanted) {
+  const redis::KeyOutcome outcome =
+      redis::find_keys(request.command, request.args, request.arg_count, keys_);
+  if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
+    send_home(call, request);  // Without keys, or wrong in a way that any server tells.
+    return;
+  }
+  sites_.clear();
+  for (const redis::KeyPlace& place : keys_.all()) {
+    sites_.push_back(locate(request.args[place.index]));
+  }
+  const Site first = sites_.front();
+  const auto has_same_copies = [&](const Site& site) {
+    return site.group == first.group && site.copies_max() == first.copies_max();
+  };
+  if (std::ranges::all_of(sites_, [&](const Site& site) { return site == first; })) {
+    send_to_site(first, call, request, plan(request, first, wanted).terms);
+  } else if (is_divisible(request)) {
+    send_apart(call, request, wanted);
+  } else if (std::ranges::all_of(sites_, has_same_copies)) {
+    send_together(call, request, wanted);
+  } else if (request.command.key_rule == redis::KeyRule::Script) {
+    call::fail(call, redis_error(kApartScriptText), call::not_sent(call::FailureKind::Rejected));
+  } else {
+    route::answer_redis_error(call, route::kApartError);
+  }
+}
+
+/// Sends a command with keys of several bucket types, in sites_, at the highest of their levels.
+void Coordinator::send_together(Call& call, const Request& request, const LevelOverride& wanted) {
+  Quorum::Terms terms = plan(request, sites_.front(), wanted).terms;
+  for (const Site& site : sites_) {
+    terms.level = std::max(terms.level, plan(request, site, wanted).terms.level);
+  }
+  send_to_site(sites_.front(), call, request, terms);
+}
+
+/// Sends one part for each of the different sites in sites_.
+void Coordinator::send_apart(Call& call, const Request& request, const LevelOverride& wanted) {
+  std::vector<RedisPart> parts;
+  std::vector<route::RedisParts::Way> ways;  // Beside parts.
+  for (std::uint32_t at = 0; at < sites_.size(); ++at) {
+    const auto index = static_cast<std::size_t>(
+        std::ranges::find(parts, sites_[at], &RedisPart::site) - parts.begin());
+    if (index == parts.size()) {
+      parts.emplace_back(*this, sites_[at], wanted);
+      ways.emplace_back();
+    }
+    ways[index].keys.push_back(at);
+  }
+  for (std::size_t index = 0; index < parts.size(); ++index) {
+    ways[index].target = &parts[index];
+  }
+  route::RedisParts::start(calls_, call, request, std::move(ways), true);
+}
+
+void Coordinator::send_to_site(Site site, Call& call, const Request& request,
+                               const Quorum::Terms& terms) {
+  if (choose(site, terms)) {
+    nodes_.target(replicas_.front().node, false).send(call, request);
+  } else if (terms.is_nondeterministic && replicas_.size() > 1) [[unlikely]] {
+    send_nondeterministic(call, request, terms);
+  } else {
+    take_ring_call().start(call, request, terms, replicas_);
+  }
+}
+
+void Coordinator::send_nondeterministic(Call& call, const Request& request,
+                                        const Quorum::Terms& terms) {
+  if (const std::string_view refusal = divergence_refusal(request); !refusal.empty()) {
+    reject_redis(call, refusal);
+  } else if (request.command.name == "spop") {
+    pop_queue_.pop(call, request, terms, replicas_);
+  } else {
+    take_ring_call().start(call, request, terms, replicas_);
+  }
+}
+
+void Coordinator::send(Call& call, const memcache::Request& request, const LevelOverride& wanted) {
+  if (request.key_count == 0 || !request.has_complete_value) {
+    call::answer(call, kKeylessLine, memcache::ReplyCode::Error);
+    return;
+  }
+  if (request.key_count > 1) {
+    MemcachePart part(*this, wanted);
+    route::SplitGet::start(calls_, call, request, part);
+    return;
+  }
+  if (request.command != memcache::Command::Cas && counts_on_cas(request)) {
+    call::fail(call, kCasLine, call::not_sent(call::FailureKind::Rejected));
+    return;
+  }
+  // Both forms of a key name one item.
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): written before it is read
+  std::array<char, memcache::kDecodedKeyBytesMax> plain;
+  const Site site = locate(
+      request.base64_key ? memcache::decode_base64_key(request.key, plain).value_or(request.key)
+                         : request.key);
+  const Quorum::Terms terms = memcache_terms(request, levels_at(site).with(wanted));
+  const bool is_alone = choose(site, terms);
+  if (cas_queue_.wants(request)) [[unlikely]] {
+    cas_queue_.send(call, request, terms, replicas_);
+  } else if (is_alone) {
+    nodes_.target(replicas_.front().node, false).send(call, request);
+  } else {
+    take_ring_call().start(call, request, terms, replicas_);
+  }
+}
+
+bool Coordinator::choose(const Site& site, const Quorum::Terms& terms) {
+  view_.list_replicas(site.group, nodes_.failures(terms.is_write), replicas_);
+  if (site.copies_max() != 0 && site.copies_max() < replicas_.size()) {
+    limit_copies(site.copies_max(), replicas_);
+  }
+  ++(terms.is_write ? counts_.writes : counts_.reads);
+  // One copy that needs no stand-in: the request passes through.
+  const bool is_alone = replicas_.size() == 1 ||
+                        (!terms.is_write && !terms.fails_over && terms.level == Consistency::DcOne);
+  return is_alone && replicas_.front().failure == Failure::None;
+}
+
+RingCall& Coordinator::take_ring_call() {
+  if (free_.empty()) {
+    all_.push_back(std::make_unique<RingCall>(static_cast<RingCallHome&>(*this)));
+    free_.push_back(all_.back().get());
+  }
+  RingCall& ring_call = *free_.back();
+  free_.pop_back();
+  if (!free_.empty()) {
+    base::prefetch(free_.back(), sizeof(RingCall));  // Requests come in rows.
+  }
+  ++live_;
+  return ring_call;
+}
+
+void Coordinator::on_over(RingCall& call, const Quorum* quorum) {
+  if (quorum != nullptr) [[unlikely]] {
+    // NOLINTNEXTLINE(bugprone-unchecked-optional-access): a call is over once it has its answer
+    if (lacks_quorum(quorum->answer()->rule)) {
+      ++(quorum->terms().is_write ? counts_.writes_not_agreed : counts_.reads_not_agreed);
+    }
+    counts_.missed_writes += quorum->missed().size();
+    counts_.divergent_replies += quorum->divergent_count();
+  }
+  free_.push_back(&call);
+  --live_;
+}
+
+}  // namespace kvferry::cluster

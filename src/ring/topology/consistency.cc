@@ -1,0 +1,22 @@
+#include "ring/topology/consistency.h"
+
+#include <algorithm>
+#include <cstddef>
+
+namespace kvferry::cluster {
+
+std::optional<Consistency> find_consistency(std::string_view word) noexcept {
+  const auto upper = [](char byte) {
+    return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
+  };
+  const auto* const found =
+      std::ranges::find_if(kConsistencyWords, [&](std::string_view candidate) {
+        return std::ranges::equal(candidate, word, {}, {}, upper);
+      });
+  if (found == kConsistencyWords.end()) {
+    return std::nullopt;
+  }
+  return static_cast<Consistency>(found - kConsistencyWords.begin());
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,65 @@
+#include "ring/topology/token.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstddef>
+#include <system_error>
+
+namespace kvferry::cluster {
+namespace {
+
+/// Digits are taken in groups of this many, counted from the right.
+constexpr std::size_t kGroupDigits = 10;
+/// What the groups before the next one are multiplied by: 9 to the power of 9.
+constexpr std::uint32_t kGroupFactor = 387'420'489U;
+
+bool is_digit(char byte) noexcept {
+  return byte >= '0' && byte <= '9';
+}
+
+/// Modulo 2^32, as all of this.
+std::uint32_t read_group(std::string_view digits) noexcept {
+  std::uint64_t number = 0;  // Ten digits fit.
+  for (const char digit : digits) {
+    number = number * 10 + static_cast<std::uint64_t>(digit - '0');
+  }
+  return static_cast<std::uint32_t>(number);
+}
+
+}  // namespace
+
+std::optional<Token> parse_token(std::string_view text) noexcept {
+  std::uint32_t magnitude = 0;
+  const char* const end = text.data() + text.size();
+  const auto read = std::from_chars(text.data(), end, magnitude);
+  if (text.empty() || read.ec != std::errc() || read.ptr != end ||
+      (text.front() == '0' && text.size() > 1)) {
+    return std::nullopt;
+  }
+  return Token{.sign = magnitude == 0 ? Token::Sign::Zero : Token::Sign::Plus,
+               .magnitude = magnitude};
+}
+
+Token read_token_as_dynomite(std::string_view text) noexcept {
+  if (text == "0") {
+    return {.sign = Token::Sign::Zero};
+  }
+  Token token;
+  if (text.starts_with('-')) {
+    token.sign = Token::Sign::Minus;
+    text.remove_prefix(1);
+  }
+  if (!std::ranges::all_of(text, is_digit)) {
+    return token;
+  }
+  std::size_t size = text.size() % kGroupDigits;
+  size = size == 0 ? std::min(kGroupDigits, text.size()) : size;
+  while (!text.empty()) {
+    token.magnitude = token.magnitude * kGroupFactor + read_group(text.substr(0, size));
+    text.remove_prefix(size);
+    size = kGroupDigits;
+  }
+  return token;
+}
+
+}  // namespace kvferry::cluster

@@ -1,0 +1,385 @@
+#include "route/bridge/cache_on_redis.h"
+
+#include <array>
+#include <charconv>
+
+#include "pool/redis/script_cache.h"
+#include "request/redis_type.h"
+
+namespace kvferry::route {
+
+using Verb = CacheWish::Verb;
+
+namespace {
+
+constexpr std::string_view kNoNumber =
+    "CLIENT_ERROR cannot increment or decrement non-numeric value\r\n";
+
+/// Before the flags of a client, which are four bytes, the lowest first. No text in UTF-8 has them.
+constexpr std::string_view kMark = "\xF5\xC1";
+constexpr std::size_t kFlagBytes = 4;
+constexpr std::size_t kHeadBytes = kMark.size() + kFlagBytes;
+
+/// What a CAS unique has of the SHA1 of a value: so many hex digits.
+constexpr std::size_t kUniqueDigits = 15;
+
+}  // namespace
+
+// Scripts. ARGV[1] of those that keep flags apart from values is 1 where flags are kept.
+
+struct CacheCommand::Script {
+  std::string_view body;
+  std::string digest;
+  std::uint32_t bit;  // In told_.
+
+  Script(std::string_view text, std::uint32_t number)
+      : body(text), digest(pool::ScriptDigest::of(text).text()), bit(1U << number) {}
+};
+
+namespace {
+
+constexpr std::string_view kAppend = R"(if redis.call('exists', KEYS[1]) == 0 then return 0 end
+redis.call('append', KEYS[1], ARGV[1])
+return 1)";
+
+constexpr std::string_view kPrepend = R"(local value = redis.call('get', KEYS[1])
+if not value then return 0 end
+local head = ''
+if ARGV[1] == '1' and string.sub(value, 1, 2) == '\245\193' then
+  head, value = string.sub(value, 1, 6), string.sub(value, 7)
+end
+value = ARGV[2] .. value
+if ARGV[1] == '1' and head == '' and string.sub(value, 1, 2) == '\245\193' then
+  head = '\245\193\0\0\0\0'
+end
+redis.call('set', KEYS[1], head .. value, 'KEEPTTL')
+return 1)";
+
+constexpr std::string_view kPersist = R"(if redis.call('exists', KEYS[1]) == 0 then return 0 end
+redis.call('persist', KEYS[1])
+return 1)";
+
+constexpr std::string_view kSwap = R"(local value = redis.call('get', KEYS[1])
+if not value then return false end
+if string.sub(redis.sha1hex(value), 1, 15) ~= ARGV[1] then return 0 end
+if ARGV[3] == 'DEL' then redis.call('del', KEYS[1])
+else redis.call('set', KEYS[1], ARGV[2], unpack(ARGV, 3)) end
+return 1)";
+
+// Numbers of 64 bits, as two parts of ten digits each: those of scripts are exact up to 2^53 only.
+constexpr std::string_view kCount = R"(local value = redis.call('get', KEYS[1])
+if not value then return false end
+local head = ''
+if ARGV[1] == '1' and string.sub(value, 1, 2) == '\245\193' then
+  head, value = string.sub(value, 1, 6), string.sub(value, 7)
+end
+value = string.match(value, '^(%d+) *$')
+if not value or #value > 20 then return -1 end
+local function parts(text)
+  text = string.rep('0', 20 - #text) .. text
+  return tonumber(string.sub(text, 1, 10)), tonumber(string.sub(text, 11))
+end
+local high, low = parts(value)
+local high_by, low_by = parts(ARGV[3])
+if ARGV[2] == 'incr' then
+  high, low = high + high_by, low + low_by
+  if low >= 1e10 then high, low = high + 1, low - 1e10 end
+  if high > 1844674407 or high == 1844674407 and low >= 3709551616 then
+    high, low = high - 1844674407, low - 3709551616
+    if low < 0 then high, low = high - 1, low + 1e10 end
+  end
+elseif high < high_by or high == high_by and low < low_by then
+  high, low = 0, 0
+else
+  high, low = high - high_by, low - low_by
+  if low < 0 then high, low = high - 1, low + 1e10 end
+end
+local text = string.format('%.0f', low)
+if high > 0 then text = string.format('%.0f', high) .. string.rep('0', 10 - #text) .. text end
+redis.call('set', KEYS[1], head .. text, 'KEEPTTL')
+return text)";
+
+bool is_expired(const CacheWish& wish) {
+  return wish.has_exptime && wish.exptime < 0;
+}
+
+}  // namespace
+
+void CacheCommand::begin_script(const Script& script, std::string_view key, bool is_whole) {
+  // The pool keeps the text that it sees first, and gives it to each server that needs it before
+  // anything that runs later.
+  is_whole = is_whole || (told_ & script.bit) == 0;
+  told_ |= script.bit;
+  words_ = {is_whole ? "EVAL" : "EVALSHA", is_whole ? script.body : script.digest, "1", key};
+}
+
+void CacheCommand::add_value(const CacheWish& wish, bool keeps_flags) {
+  if (!keeps_flags || (wish.client_flags == 0 && !wish.value.starts_with(kMark))) {
+    words_.push_back(wish.value);
+    return;
+  }
+  value_.assign(kMark);
+  for (std::size_t i = 0; i < kFlagBytes; ++i) {
+    value_.push_back(static_cast<char>((wish.client_flags >> (8 * i)) & 0xFFU));
+  }
+  value_.append(wish.value);
+  words_.push_back(value_);
+}
+
+void CacheCommand::add_expiry(const CacheWish& wish) {
+  if (!wish.has_exptime || wish.exptime == 0) {
+    return;
+  }
+  number_ = std::to_string(wish.exptime);
+  words_.push_back(wish.exptime > kRelativeTimeMax ? "EXAT" : "EX");
+  words_.push_back(number_);
+}
+
+void CacheCommand::compose(const CacheWish& wish, bool keeps_flags, bool is_whole) {
+  static const Script kAppendScript(kAppend, 0);
+  static const Script kPrependScript(kPrepend, 1);
+  static const Script kPersistScript(kPersist, 2);
+  static const Script kSwapScript(kSwap, 3);
+  static const Script kCountScript(kCount, 4);
+  const std::string_view keeps = keeps_flags ? "1" : "0";
+  switch (wish.verb) {
+    case Verb::Read:
+      words_ = {wish.has_exptime ? "GETEX" : "GET", wish.key};
+      if (is_expired(wish)) {
+        words_.insert(words_.end(), {"EXAT", "1"});  // Long ago.
+      } else if (wish.has_exptime && wish.exptime == 0) {
+        words_.emplace_back("PERSIST");
+      }
+      if (!is_expired(wish)) {
+        add_expiry(wish);
+      }
+      return;
+    case Verb::Set:
+    case Verb::Add:
+    case Verb::Replace:
+      if (is_expired(wish)) {
+        // It would be gone at once. What is there goes, where it would be replaced.
+        words_ = {wish.verb == Verb::Add ? "EXISTS" : "DEL", wish.key};
+        return;
+      }
+      words_ = {"SET", wish.key};
+      add_value(wish, keeps_flags);
+      add_expiry(wish);
+      if (wish.verb != Verb::Set) {
+        words_.emplace_back(wish.verb == Verb::Add ? "NX" : "XX");
+      }
+      return;
+    case Verb::Append:
+      begin_script(kAppendScript, wish.key, is_whole);
+      words_.push_back(wish.value);
+      return;
+    case Verb::Prepend:
+      begin_script(kPrependScript, wish.key, is_whole);
+      words_.insert(words_.end(), {keeps, wish.value});
+      return;
+    case Verb::Swap: {
+      begin_script(kSwapScript, wish.key, is_whole);
+      constexpr std::string_view kDigits = "0123456789abcdef";
+      std::array<char, kUniqueDigits> digits{};
+      for (std::size_t i = 0; i < digits.size(); ++i) {
+        digits[digits.size() - 1 - i] = kDigits[(wish.unique >> (4 * i)) & 15U];
+      }
+      unique_.assign(digits.data(), digits.size());
+      words_.push_back(unique_);
+      add_value(wish, keeps_flags);
+      if (is_expired(wish)) {
+        words_.emplace_back("DEL");
+      } else {
+        add_expiry(wish);
+      }
+      return;
+    }
+    case Verb::Delete:
+      words_ = {"DEL", wish.key};
+      return;
+    case Verb::Touch:
+      if (is_expired(wish)) {
+        words_ = {"DEL", wish.key};
+      } else if (wish.exptime == 0) {
+        begin_script(kPersistScript, wish.key, is_whole);
+      } else {
+        number_ = std::to_string(wish.exptime);
+        words_ = {wish.exptime > kRelativeTimeMax ? "EXPIREAT" : "EXPIRE", wish.key, number_};
+      }
+      return;
+    case Verb::Increase:
+    case Verb::Decrease:
+      begin_script(kCountScript, wish.key, is_whole);
+      words_.insert(words_.end(),
+                    {keeps, wish.verb == Verb::Increase ? "incr" : "decr", wish.delta});
+      return;
+  }
+}
+
+bool lacks_script(const RouteReply& reply) {
+  return reply.bytes().starts_with("-NOSCRIPT ");
+}
+
+namespace {
+
+/// A value as Redis has it: what clients of memcached see of it.
+struct StoredValue {
+  std::string_view value;
+  std::uint32_t client_flags = 0;
+  std::uint64_t unique = 0;
+};
+
+StoredValue read_stored(std::string_view stored, bool keeps_flags, bool shows_unique) {
+  StoredValue found{.value = stored};
+  if (shows_unique) {
+    const std::string digest = pool::ScriptDigest::of(stored).text();
+    std::from_chars(digest.data(), digest.data() + kUniqueDigits, found.unique, 16);
+  }
+  if (keeps_flags && stored.size() >= kHeadBytes && stored.starts_with(kMark)) {
+    for (std::size_t i = 0; i < kFlagBytes; ++i) {
+      const auto byte = static_cast<unsigned char>(stored[kMark.size() + i]);
+      found.client_flags |= std::uint32_t{byte} << (8 * i);
+    }
+    found.value.remove_prefix(kHeadBytes);
+  }
+  return found;
+}
+
+void append_number(std::uint64_t number, std::string& out) {
+  std::array<char, 20> digits{};
+  const auto written = std::to_chars(digits.data(), digits.data() + digits.size(), number);
+  out.append(digits.data(), static_cast<std::size_t>(written.ptr - digits.data()));
+}
+
+/// The flags that a meta request wants back, in its order, and the end of the line.
+void append_flags(const RouteRequest& request, const StoredValue& found, std::string& out) {
+  for_each_flag(request, [&](char letter, std::string_view text) {
+    if (letter == 'k') {
+      out.append(" k").append(request.key());
+    } else if (letter == 'O') {
+      out.append(" O").append(text);
+    } else if (letter == 'f' || letter == 's' || letter == 'c') {
+      out.append(" ").push_back(letter);
+      append_number(letter == 'f'   ? found.client_flags
+                    : letter == 's' ? found.value.size()
+                                    : found.unique,
+                    out);
+    }
+    return std::string_view();
+  });
+  out.append("\r\n");
+}
+
+void append_item(const RouteRequest& request, const CacheWish& wish, const StoredValue& found,
+                 std::string& out) {
+  if (!wish.is_meta) {
+    out.append("VALUE ").append(wish.key).append(" ");
+    append_number(found.client_flags, out);
+    out.append(" ");
+    append_number(found.value.size(), out);
+    if (wish.shows_unique) {
+      out.append(" ");
+      append_number(found.unique, out);
+    }
+    out.append("\r\n").append(found.value).append("\r\nEND\r\n");
+    return;
+  }
+  const bool shows_value = request.find_flag('v').is_found;
+  out.append(shows_value ? "VA " : "HD");
+  if (shows_value) {
+    append_number(found.value.size(), out);
+  }
+  append_flags(request, found, out);
+  if (shows_value) {
+    out.append(found.value).append("\r\n");
+  }
+}
+
+/// A word of the classic protocol, or the one that means the same in the meta protocol.
+void append_outcome(const RouteRequest& request, const CacheWish& wish, std::string_view classic,
+                    std::string_view meta, std::string& out) {
+  if (wish.is_meta) {
+    out.append(meta);
+    append_flags(request, {}, out);
+  } else {
+    out.append(classic).append("\r\n");
+  }
+}
+
+void append_count(const RouteRequest& request, const CacheWish& wish, const RouteReply& reply,
+                  std::string& out) {
+  if (type_of(reply.bytes()) == RedisType::Integer) {
+    out.append(kNoNumber);
+  } else if (wish.is_meta) {
+    append_item(request, wish, {.value = reply.value()}, out);
+  } else {
+    out.append(reply.value()).append("\r\n");
+  }
+}
+
+/// What a write says: 1 or OK when it was done, else 0 or a null.
+bool is_done(const RouteReply& reply) {
+  const RedisType type = type_of(reply.bytes());
+  return type == RedisType::Simple || (type == RedisType::Integer && reply.bytes()[1] != '0');
+}
+
+}  // namespace
+
+void append_cache_answer(const RouteRequest& request, const CacheWish& wish, bool keeps_flags,
+                         const RouteReply& reply, std::string& out) {
+  const RedisType type = type_of(reply.bytes());
+  if (type == RedisType::Error || type == RedisType::None) {
+    out.append("SERVER_ERROR ").append(text_of_reply(reply.bytes())).append("\r\n");
+    return;
+  }
+  const bool is_missing = type == RedisType::Null;
+  const bool is_gone = is_expired(wish);
+  switch (wish.verb) {
+    case Verb::Read:
+      if (is_missing) {
+        out.append(wish.is_meta ? "EN\r\n" : "END\r\n");
+      } else {
+        append_item(request, wish, read_stored(reply.value(), keeps_flags, wish.shows_unique), out);
+      }
+      return;
+    case Verb::Increase:
+    case Verb::Decrease:
+      if (is_missing) {
+        append_outcome(request, wish, "NOT_FOUND", "NF", out);
+      } else {
+        append_count(request, wish, reply, out);
+      }
+      return;
+    case Verb::Set:
+      append_outcome(request, wish, "STORED", "HD", out);
+      return;
+    case Verb::Add:
+    case Verb::Replace:
+    case Verb::Append:
+    case Verb::Prepend: {
+      // Of an item that would be gone at once it was asked whether there is another.
+      const bool is_stored = is_done(reply) != (is_gone && wish.verb == Verb::Add);
+      append_outcome(request, wish, is_stored ? "STORED" : "NOT_STORED", is_stored ? "HD" : "NS",
+                     out);
+      return;
+    }
+    case Verb::Swap:
+      if (is_missing) {
+        append_outcome(request, wish, "NOT_FOUND", "NF", out);
+      } else {
+        append_outcome(request, wish, is_done(reply) ? "STORED" : "EXISTS",
+                       is_done(reply) ? "HD" : "EX", out);
+      }
+      return;
+    case Verb::Delete:
+      append_outcome(request, wish, is_done(reply) ? "DELETED" : "NOT_FOUND",
+                     is_done(reply) ? "HD" : "NF", out);
+      return;
+    case Verb::Touch:
+      append_outcome(request, wish, is_done(reply) ? "TOUCHED" : "NOT_FOUND",
+                     is_done(reply) ? "HD" : "NF", out);
+      return;
+  }
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,37 @@
+// Commands of Redis as requests of memcached's protocol, and the replies the way back.
+//
+//   SET k v EX 60 NX     add k 0 60 1 v     STORED    +OK
+//   INCRBY k 5           ma k N0 J5 D5 v    VA 1 ...  :5
+//
+// Commands have one key here: those with several are divided before.
+//
+// Source:    docs/lua.md, "Bridges". memcached protocol.txt; redis.io for the commands.
+// Threads:   pure functions.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/clock.h"
+#include "request/route_command.h"
+#include "request/route_reply.h"
+
+namespace kvferry::route {
+
+/// Why a command cannot be translated.
+struct CommandRefusal {
+  std::string error;        // The error text, or empty if the command was translated.
+  call::Failure failure{};  // Set unless a Redis server would return the same error.
+};
+
+/// Translates `command` into a memcached request line and, if it stores, a value. Both get their
+/// line ends. `now` is needed for expiry times that memcached takes as Unix time.
+CommandRefusal write_cache_request(const RouteCommand& command, base::WallTime now,
+                                   std::string& line, std::string& value);
+
+/// Appends the Redis reply for memcached's `reply` to that request. Returns the failure that the
+/// appended reply reports, if any.
+call::Failure append_redis_answer(const RouteCommand& command, const RouteReply& reply,
+                                  std::string& out);
+
+}  // namespace kvferry::route

@@ -1,0 +1,69 @@
+#include "runtime/config_source.h"
+
+#include <utility>
+
+#include "config/ring/server_loader.h"
+
+namespace kvferry::app {
+
+base::Result<Configuration> ConfigSource::load(const base::TextSink& warnings) const {
+  Configuration configuration{.model = model};
+  if (!paths.empty()) {
+    config::LoadedServer server = config::load_server(paths);
+    const std::string problems = server.loaded.text();
+    if (!server.loaded.model) {
+      return base::Error(base::ErrorCode::InvalidInput,
+                         "the configuration cannot be used:\n" + problems);
+    }
+    if (!problems.empty()) {
+      warnings(problems);
+    }
+    configuration = {.model = *std::move(server.loaded.model), .node = std::move(server.node)};
+  }
+  if (apply_overrides) {
+    apply_overrides(configuration.model);
+  }
+  return configuration;
+}
+
+config::Model make_store_model(std::vector<config::ListenerOptions> listeners) {
+  config::PoolConfig pool;
+  pool.name = "store";
+  pool.options.name = "store";
+  pool.protocol = config::PoolProtocol::Store;
+  pool.listeners = std::move(listeners);
+  config::Model model;
+  model.pools.push_back(std::move(pool));
+  return model;
+}
+
+base::Result<void> check_reloadable(const config::ProcessOptions& running,
+                                    const config::ProcessOptions& next) {
+  if (running.workers != next.workers || running.io != next.io) {
+    return base::Error(
+        base::ErrorCode::Unsupported,
+        "'workers' and 'io' cannot change while kvferry runs; restart it to change them");
+  }
+  if (running.log.file != next.log.file || running.log.format != next.log.format) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "'file' and 'format' of 'log' cannot change while kvferry runs; restart it "
+                       "to change them");
+  }
+  if (running.store.item_bytes_max != next.store.item_bytes_max) {
+    return base::Error(
+        base::ErrorCode::Unsupported,
+        "'item_size_max' of 'store' cannot change while kvferry runs; restart it to change it");
+  }
+  const bool scripts_differ =
+      running.lua && next.lua
+          ? running.lua->files != next.lua->files || running.lua->argument != next.lua->argument
+          : running.lua.has_value() != next.lua.has_value();
+  if (scripts_differ) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "'file' and 'arg' of 'lua' cannot change while kvferry runs; restart it to "
+                       "change them");
+  }
+  return {};
+}
+
+}  // namespace kvferry::app

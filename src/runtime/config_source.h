@@ -1,0 +1,42 @@
+// ConfigSource: where a server gets its configuration, at the start and at every reload.
+//
+// Threads: control. Loading reads files.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "base/text_sink.h"
+#include "config/model.h"
+#include "ring/membership/node_config.h"
+
+namespace kvferry::app {
+
+/// Everything that one load produces.
+struct Configuration {
+  config::Model model;
+  std::optional<cluster::NodeConfig> node{};  // Set if the server is a node of a ring.
+};
+
+struct ConfigSource {
+  /// Returns the configuration as it is now. Warnings about the files go to `warnings`.
+  /// Errors: InvalidInput, with every problem that was found.
+  base::Result<Configuration> load(const base::TextSink& warnings) const;
+
+  std::vector<std::string> paths{};  // Configuration files, or folders of them.
+  config::Model model{};             // The configuration to use if there are no paths.
+  /// If set, this edits every loaded model. Command-line flags take precedence over files this way.
+  std::function<void(config::Model&)> apply_overrides{};
+};
+
+/// Returns a model with one pool, the embedded store, which is served on `listeners`.
+config::Model make_store_model(std::vector<config::ListenerOptions> listeners);
+
+/// Fails with Unsupported if `next` differs from `running` in an option that needs a restart.
+base::Result<void> check_reloadable(const config::ProcessOptions& running,
+                                    const config::ProcessOptions& next);
+
+}  // namespace kvferry::app

@@ -1,0 +1,49 @@
+#include "runtime/control_inbox.h"
+
+#include <utility>
+
+#include "front/redis/later_reply.h"
+
+namespace kvferry::app {
+
+void ControlInbox::on_backend_down(const std::string& pool, const std::string& label) {
+  to_.loop.post([this, pool, label] { to_.pools.on_backend_down(pool, label); });
+}
+
+void ControlInbox::on_backend_failed(const std::string& pool, const std::string& label) {
+  to_.loop.post([this, pool, label] { to_.pools.on_backend_failed(pool, label); });
+}
+
+bool ControlInbox::compose_stats(std::string_view words, std::string& out) {
+  return to_.stats.run(words, out);
+}
+
+bool ControlInbox::administer(const memcache::Request& request, std::string& out) {
+  return to_.administration.run(request, out);
+}
+
+void ControlInbox::run_user_file_task(front::UserFileTask task,
+                                      const std::shared_ptr<front::LaterReply>& reply) {
+  to_.loop.post([this, task, reply] {
+    reply->answer(task == front::UserFileTask::Load ? to_.users.load_file()
+                                                    : to_.users.save_file());
+  });
+}
+
+void ControlInbox::on_ring_gossip(std::string payload) {
+  to_.loop.post([this, payload = std::move(payload)] { to_.ring.on_gossip(payload); });
+}
+
+void ControlInbox::on_ring_contacts(std::vector<std::string> hosts) {
+  to_.loop.post([this, hosts = std::move(hosts)] { to_.ring.on_contacts(hosts); });
+}
+
+void ControlInbox::on_worker_ended(std::size_t /*index*/) {
+  to_.loop.post([this] {
+    if (to_.workers.on_worker_ended()) {
+      to_.loop.stop();
+    }
+  });
+}
+
+}  // namespace kvferry::app

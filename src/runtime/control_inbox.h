@@ -1,0 +1,54 @@
+// ControlInbox: receives the workers' calls and passes each to the part of the server that handles
+// it.
+//
+// Threads: workers call it. Whatever touches the control thread's state is posted to its loop.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "net/loop.h"
+#include "runtime/management/stats_command.h"
+#include "runtime/pool_set.h"
+#include "runtime/ring_service.h"
+#include "runtime/user_accounts.h"
+#include "runtime/worker/worker.h"
+#include "runtime/worker_set.h"
+#include "stats/administration.h"
+
+namespace kvferry::app {
+
+class ControlInbox final : public WorkerHost {
+ public:
+  /// All of these must outlive the workers.
+  struct Handlers {
+    net::Loop& loop;  // It is stopped when the last worker has ended.
+    WorkerSet& workers;
+    PoolSet& pools;
+    RingService& ring;
+    UserAccounts& users;
+    const StatsCommand& stats;
+    Administration& administration;
+  };
+
+  explicit ControlInbox(const Handlers& handlers) : to_(handlers) {}
+
+  // WorkerHost
+  void on_backend_down(const std::string& pool, const std::string& label) override;
+  void on_backend_failed(const std::string& pool, const std::string& label) override;
+  bool compose_stats(std::string_view words, std::string& out) override;
+  bool administer(const memcache::Request& request, std::string& out) override;
+  void run_user_file_task(front::UserFileTask task,
+                          const std::shared_ptr<front::LaterReply>& reply) override;
+  void on_ring_gossip(std::string payload) override;
+  void on_ring_contacts(std::vector<std::string> hosts) override;
+  void on_worker_ended(std::size_t index) override;
+
+ private:
+  Handlers to_;
+};
+
+}  // namespace kvferry::app

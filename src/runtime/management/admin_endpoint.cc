@@ -1,0 +1,72 @@
+#include "runtime/management/admin_endpoint.h"
+
+#include "config/secret.h"
+
+namespace kvferry::app {
+
+base::Result<void> AdminEndpoint::configure(const std::optional<config::AdminOptions>& options) {
+  if (!options) {
+    retire();
+    return {};
+  }
+  return options == options_ ? base::Result<void>() : open(*options);
+}
+
+void AdminEndpoint::set_draining() {
+  if (server_ != nullptr) {
+    server_->set_draining(true);
+  }
+}
+
+base::Result<void> AdminEndpoint::open(const config::AdminOptions& options) {
+  const config::Endpoint& endpoint = options.endpoint;
+  auto address = endpoint.is_unix() ? net::Address::from_path(endpoint.path)
+                                    : net::Address::from_ip(endpoint.host, endpoint.port);
+  if (!address) {
+    return std::move(address).error();
+  }
+  auto token = config::read_secret(options.token);
+  if (!token) {
+    return std::move(token).error();
+  }
+  // The old listener must release an unchanged address before the new one can bind it.
+  if (options_ && options_->endpoint == endpoint) {
+    retire();
+  }
+  auto opened = admin::AdminServer::open(*control_.loop,
+                                         admin::AdminOptions{.listen = *address, .token = *token});
+  if (!opened) {
+    return std::move(opened).error();
+  }
+  retire();
+  server_ = std::move(opened).value();
+  options_ = options;
+  add_routes();
+  control_.log->write(base::LogLevel::Notice, "admin", "listening",
+                      {{"address", server_->address().to_string()}});
+  return {};
+}
+
+void AdminEndpoint::add_routes() {
+  admin::add_state_routes(*server_, handlers_.collect_metrics);
+  server_->add_route(
+      "POST", "/reload",
+      [this](const http::Request&) {
+        const std::string error = handlers_.reload();
+        http::Response response;
+        response.status = error.empty() ? 200 : 409;
+        response.body = error.empty() ? "reloaded\n" : error + "\n";
+        return response;
+      },
+      "read the configuration again");
+}
+
+void AdminEndpoint::retire() {
+  if (server_ != nullptr) {
+    server_->stop_listening();
+    retired_.push_back(std::move(server_));
+    options_.reset();
+  }
+}
+
+}  // namespace kvferry::app

@@ -1,0 +1,52 @@
+// AdminEndpoint: the admin HTTP port (`kvferry: admin:`), which a reload may open, move or close.
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "admin/admin_server.h"
+#include "admin/metrics_model.h"
+#include "base/result.h"
+#include "config/model.h"
+#include "runtime/control_context.h"
+
+namespace kvferry::app {
+
+class AdminEndpoint {
+ public:
+  struct Handlers {
+    std::function<admin::MetricsModel()> collect_metrics;
+    /// Reloads the configuration and returns the error text, which is empty after a success.
+    std::function<std::string()> reload;
+  };
+
+  AdminEndpoint(const ControlContext& control, Handlers handlers)
+      : control_(control), handlers_(std::move(handlers)) {}
+
+  /// Listens as `options` say, or closes the port if there are none. If a new address cannot be
+  /// bound, the old one stays open.
+  base::Result<void> configure(const std::optional<config::AdminOptions>& options);
+  /// Makes /healthz return 503.
+  void set_draining();
+  /// Destroys replaced servers. configure() cannot, because their handler may be its caller.
+  void sweep() { retired_.clear(); }
+
+ private:
+  base::Result<void> open(const config::AdminOptions& options);
+  void add_routes();
+  void retire();
+
+  const ControlContext& control_;
+  Handlers handlers_;
+  std::optional<config::AdminOptions> options_;  // Set exactly when server_ is.
+  std::unique_ptr<admin::AdminServer> server_;
+  std::vector<std::unique_ptr<admin::AdminServer>> retired_;
+};
+
+}  // namespace kvferry::app

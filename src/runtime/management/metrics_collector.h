@@ -1,0 +1,62 @@
+// MetricsCollector: gathers the numbers of the whole server for /metrics, /stats.json and the
+// ring's console.
+//
+// Threads: control.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "admin/metrics_model.h"
+#include "base/clock.h"
+#include "front/redis/slow_log.h"
+#include "runtime/control_context.h"
+#include "runtime/plan_publisher.h"
+#include "runtime/pool_set.h"
+#include "runtime/ring_service.h"
+#include "runtime/shared_store.h"
+#include "runtime/worker_set.h"
+#include "stats/stats_registry.h"
+
+namespace kvferry::app {
+
+/// The state of a server's life cycle.
+struct ServerStatus {
+  std::uint64_t reloads_ok = 0;
+  std::uint64_t reloads_failed = 0;
+  std::string last_reload_error;  // Empty if the last reload succeeded.
+  bool is_draining = false;
+};
+
+class MetricsCollector {
+ public:
+  /// All of these must outlive the collector.
+  struct Sources {
+    const ControlContext& control;
+    const ServerStatus& status;
+    StatsRegistry& registry;
+    SharedStore& store;
+    const WorkerSet& workers;
+    const PoolSet& pools;
+    const RingService& ring;
+    const PlanPublisher& plans;
+    const front::SlowLog& slow_log;
+  };
+
+  /// Uptime counts from this call.
+  explicit MetricsCollector(const Sources& sources)
+      : sources_(sources), started_(sources.control.loop->now()) {}
+
+  /// The workers must be running.
+  admin::MetricsModel collect() const;
+
+ private:
+  void add_process(admin::MetricsModel& model) const;
+  void add_tls(admin::MetricsModel& model) const;
+  void add_pools(admin::MetricsModel& model) const;
+
+  Sources sources_;
+  base::SteadyTime started_;
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,58 @@
+#include "runtime/management/redis_management.h"
+
+#include <utility>
+
+#include "protocol/redis_commands/command_table.h"
+#include "stats/redis_info.h"
+
+namespace kvferry::app {
+
+RedisManagement::RedisManagement(Setup setup)
+    : setup_(std::move(setup)), clients_max_(setup_.clients.max()), figures_(setup_.registry) {}
+
+void RedisManagement::info(const front::RespOptions& asker,
+                           const std::vector<pool::LatencyMonitor>& monitors,
+                           std::span<const std::string_view> names, std::string& out) {
+  compose_redis_info({.registry = setup_.registry,
+                      .figures = figures_,
+                      .store = setup_.store,
+                      .budget = setup_.budget,
+                      .clients = setup_.clients,
+                      .console = console_,
+                      .rates = rates_,
+                      .workers = setup_.workers,
+                      .io_engine = setup_.io_engine(),
+                      .asker = asker,
+                      .monitors = monitors},
+                     names, out);
+}
+
+SettingsPlace RedisManagement::place_of(const front::RespOptions& asker) {
+  return {.console = console_,
+          .clients = setup_.clients,
+          .clients_max = clients_max_,
+          .store = setup_.store,
+          .log = setup_.log,
+          .asker = asker};
+}
+
+RedisSettings RedisManagement::settings(const front::RespOptions& asker) {
+  return redis_settings(place_of(asker));
+}
+
+std::string RedisManagement::change_settings(const front::RespOptions& asker,
+                                             const RedisSettings& changes) {
+  return change_redis_settings(place_of(asker), changes);
+}
+
+std::vector<front::RedisHost::CommandLatency> RedisManagement::latencies() const {
+  std::vector<front::RedisHost::CommandLatency> all;
+  for (const auto& [id, command] : figures_.fronts().commands) {
+    if (command.latency.total() != 0) {
+      all.push_back({.command = redis::command(id).name, .latency = command.latency});
+    }
+  }
+  return all;
+}
+
+}  // namespace kvferry::app

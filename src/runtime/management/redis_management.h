@@ -1,0 +1,79 @@
+// RedisManagement: what the process tells clients of Redis about itself, and what their operators
+// change: INFO, CONFIG, LATENCY HISTOGRAM.
+//
+// Threads:   workers call it at the same time, once all of them have started.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backend/options.h"
+#include "base/log.h"
+#include "base/memory_budget.h"
+#include "front/redis/console.h"
+#include "front/redis/later_reply.h"
+#include "front/redis/redis_host.h"
+#include "front/service.h"
+#include "stats/rate_meter.h"
+#include "stats/redis_figures.h"
+#include "stats/redis_settings.h"
+#include "stats/stats_registry.h"
+#include "store/store.h"
+
+namespace kvferry::app {
+
+/// What an operator has asked for, for the control thread.
+struct RedisOperation {
+  std::vector<std::string> words;  // The subcommand of KVFERRY, and its arguments.
+  resp::Version version{};
+  std::shared_ptr<front::LaterReply> reply;
+};
+
+class RedisManagement {
+ public:
+  /// All of it outlives this.
+  struct Setup {
+    StatsRegistry& registry;
+    store::Store& store;
+    const base::MemoryBudget& budget;
+    front::ClientLimit& clients;
+    base::Log& log;
+    std::size_t workers = 0;
+    std::function<std::string_view()> io_engine;
+    /// Does on the control thread what KVFERRY asks for.
+    std::function<void(RedisOperation)> operate;
+  };
+  explicit RedisManagement(Setup setup);
+
+  front::Console& console() noexcept { return console_; }
+
+  /// `asker` are the options of the listener whose client asks, `monitors` those of its pool.
+  void info(const front::RespOptions& asker, const std::vector<pool::LatencyMonitor>& monitors,
+            std::span<const std::string_view> names, std::string& out);
+  RedisSettings settings(const front::RespOptions& asker);
+  std::string change_settings(const front::RespOptions& asker, const RedisSettings& changes);
+  void reset_statistics() { figures_.reset(); }
+  std::vector<front::RedisHost::CommandLatency> latencies() const;
+  void operate(std::span<const std::string_view> args, resp::Version version,
+               const std::shared_ptr<front::LaterReply>& reply) const {
+    setup_.operate({.words = std::vector<std::string>(args.begin(), args.end()),
+                    .version = version,
+                    .reply = reply});
+  }
+
+ private:
+  SettingsPlace place_of(const front::RespOptions& asker);
+
+  Setup setup_;
+  std::size_t clients_max_;  // What the system has descriptors for.
+  front::Console console_;
+  RedisFigures figures_;
+  RateMeter<3> rates_;
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,58 @@
+// RedisOperations: what operators ask the process for with KVFERRY, as far as the control thread
+// knows or does it: the state of pools, servers out of use, reloads.
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "config/model.h"
+#include "runtime/management/redis_management.h"
+#include "runtime/pool_keeper.h"
+#include "runtime/worker/worker.h"
+#include "stats/stats_registry.h"
+
+namespace kvferry::app {
+
+class RedisOperations {
+ public:
+  using Keepers = std::map<std::string, std::unique_ptr<PoolKeeper>>;
+
+  /// What control lends it; all of it outlives this.
+  struct Setup {
+    const config::Model& model;
+    const Keepers& keepers;
+    StatsRegistry& registry;
+    const std::vector<std::unique_ptr<Worker>>& workers;
+    /// Reads the configuration again; gives what is wrong with it.
+    std::function<std::string()> reload;
+  };
+  explicit RedisOperations(Setup setup) : setup_(std::move(setup)) {}
+
+  /// Answers `operation`, later when workers have to be asked.
+  void run(const RedisOperation& operation) const;
+
+ private:
+  using Words = std::vector<std::string>;
+
+  void pools(const Words& words, resp::ReplyWriter& reply) const;
+  void backends(const Words& words, resp::ReplyWriter& reply) const;
+  void topology(const Words& words, resp::ReplyWriter& reply) const;
+  template <typename Act>
+  void act_on_server(const std::string& name, resp::ReplyWriter& reply, Act act) const;
+  void eject(const Words& words, resp::ReplyWriter& reply) const;
+  void drain(const Words& words, resp::ReplyWriter& reply) const;
+  void admit(const Words& words, resp::ReplyWriter& reply) const;
+  void show_config(const Words& words, resp::ReplyWriter& reply) const;
+  void version(const Words& words, resp::ReplyWriter& reply) const;
+  void reload(const Words& words, resp::ReplyWriter& reply) const;
+  void list_lanes(const RedisOperation& operation) const;
+
+  Setup setup_;
+};
+
+}  // namespace kvferry::app

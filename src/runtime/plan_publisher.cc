@@ -1,0 +1,90 @@
+#include "runtime/plan_publisher.h"
+
+#include <atomic>
+#include <string>
+#include <utility>
+
+namespace kvferry::app {
+namespace {
+
+/// Adapts a ring's listener to `store`, the pool that holds this node's data.
+void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& options) {
+  options.resp.pool = store.has_servers() ? store.name : std::string();
+  options.resp.has_servers = store.is_redis();
+  options.resp.password.reset();  // The password is for the store, not for clients of the ring.
+  // A value goes to several replicas, so it cannot be streamed.
+  options.resp.streams_values = false;
+  options.parser.stream_bytes_min = memcache::kValueBytesMax;
+}
+
+}  // namespace
+
+PlanPublisher::PlanPublisher(Setup setup)
+    : setup_(std::move(setup)), listeners_(std::make_unique<ListenSet>()) {}
+
+base::Result<ListenSet> PlanPublisher::prepare(const config::Model& model) {
+  auto opened =
+      ListenSet::open(model, setup_.workers.count(), *listeners_, setup_.listener_sources);
+  setup_.listener_sources.preloaded_tls = nullptr;
+  return opened;
+}
+
+void PlanPublisher::commit(ListenSet listeners) {
+  listeners_ = std::make_unique<ListenSet>(std::move(listeners));
+  listeners_->adopt();
+  routes_ = make_route_plans(setup_.model.process.routes, routes_, setup_.workers.count(),
+                             setup_.control.loop->now(), near_spaces_);
+  setup_.registry.set_route_counters(all_route_counters(routes_));
+  ++version_;
+}
+
+void PlanPublisher::publish() {
+  setup_.pools.query_redis_servers();
+  auto plan = std::make_shared<Plan>();
+  plan->pools = setup_.pools.snapshots();
+  plan->routes = routes_;
+  plan->listeners = listeners_->plans();
+  for (ListenerPlan& listener : plan->listeners) {
+    describe_backends(listener);
+  }
+  const auto& workers = setup_.workers.all();
+  auto pending = std::make_shared<std::atomic<std::size_t>>(workers.size());
+  const auto on_applied = [this, pending, version = version_] {
+    if (pending->fetch_sub(1) == 1) {
+      setup_.control.loop->post([this, version] { announce(version); });
+    }
+  };
+  for (std::size_t i = 0; i < workers.size(); ++i) {
+    workers[i]->apply(plan, listeners_->take_sockets(i), on_applied);
+  }
+}
+
+/// Adds to `listener` what depends on the servers behind it.
+void PlanPublisher::describe_backends(ListenerPlan& listener) const {
+  const cluster::NodeConfig* const node = setup_.ring.config();
+  const bool is_ring = node != nullptr && listener.pool == node->name;
+  const std::string pool = is_ring ? node->store_name() : listener.pool;
+  setup_.pools.describe_redis_servers(pool, listener.service.resp);
+  if (const config::PoolConfig* const store = is_ring ? setup_.model.find_pool(pool) : nullptr) {
+    adjust_to_ring(*store, listener.service);
+  }
+}
+
+void PlanPublisher::announce(std::uint64_t version) {
+  if (std::exchange(announced_version_, version) == version) {
+    return;
+  }
+  base::Log& log = *setup_.control.log;
+  for (const ListenerPlan& listener : listeners_->plans()) {
+    const bool is_routed = !listener.routes.empty();
+    const std::string pool = listener.pool.empty() ? std::string("store") : listener.pool;
+    log.write(base::LogLevel::Notice, "front", "listening",
+              {{"address", listener.address.to_string()},
+               {is_routed ? "routes" : "pool", is_routed ? listener.routes : pool}});
+  }
+  log.write(base::LogLevel::Notice, "app", "configuration applied",
+            {{"version", std::to_string(version_)}});
+  log.flush();
+}
+
+}  // namespace kvferry::app

@@ -1,0 +1,64 @@
+// PlanPublisher: owns the listeners and routes of the running configuration, combines them with the
+// pools into a Plan, and sends that to every worker.
+//
+// Threads: control.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "base/result.h"
+#include "config/model.h"
+#include "runtime/control_context.h"
+#include "runtime/listen_keeper.h"
+#include "runtime/plan.h"
+#include "runtime/pool_set.h"
+#include "runtime/ring_service.h"
+#include "runtime/route_plan.h"
+#include "runtime/worker_set.h"
+#include "stats/stats_registry.h"
+
+namespace kvferry::app {
+
+class PlanPublisher {
+ public:
+  /// The references must outlive the publisher.
+  struct Setup {
+    const ControlContext& control;
+    const config::Model& model;  // The running configuration, which a reload replaces in place.
+    const WorkerSet& workers;
+    PoolSet& pools;
+    const RingService& ring;
+    StatsRegistry& registry;
+    ListenerSources listener_sources;  // Its preloaded certificates are used only once.
+  };
+
+  explicit PlanPublisher(Setup setup);
+
+  /// Binds the listeners that `model` adds and reads all certificates. The running listeners are
+  /// not affected.
+  base::Result<ListenSet> prepare(const config::Model& model);
+  /// Begins a new configuration version. Setup::model must already be the model for which
+  /// prepare() returned `listeners`.
+  void commit(ListenSet listeners);
+  /// Sends the current plan to the workers. Once all of them serve a new version, it is logged.
+  void publish();
+
+  /// Returns the number of configurations that were committed.
+  std::uint64_t version() const { return version_; }
+  const std::vector<ListenerPlan>& listeners() const { return listeners_->plans(); }
+
+ private:
+  void describe_backends(ListenerPlan& listener) const;
+  void announce(std::uint64_t version);
+
+  Setup setup_;
+  RoutePlans routes_;
+  NearSpaces near_spaces_;
+  std::unique_ptr<ListenSet> listeners_;
+  std::uint64_t version_ = 0;
+  std::uint64_t announced_version_ = 0;
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,131 @@
+// PoolKeeper: control's side of one pool: what its names resolve to, which backends are down, and
+// the snapshot that follows.
+//
+//   worker: failure limit reached --> on_down() -----+
+//   checks every check_interval --fall bad ones------+--> snapshot without it
+//                                                              |
+//   snapshot with it <-- (flushed, where that is wanted) <-- well for long enough
+//   (pool::ServerWatch)
+//
+// Under `on_down: keep` and `on_return: serve` workers find out by themselves when a server is
+// back; checks only tell them earlier.
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "backend/probe.h"
+#include "backend/server_watch.h"
+#include "base/log.h"
+#include "base/result.h"
+#include "net/dns_tracker.h"
+#include "net/loop.h"
+#include "net/resolver.h"
+#include "net/timer.h"
+#include "pool/redis/pubsub/subscription_counts.h"
+#include "pool/snapshot.h"
+
+namespace kvferry::app {
+
+class PoolKeeper {
+ public:
+  /// What control lends its keepers; all of it outlives them. `publish` sends the snapshots of all
+  /// pools to the workers.
+  struct Context {
+    net::Loop& loop;
+    net::Resolver& resolver;
+    base::Log& log;
+    std::function<void()> publish;
+    net::TlsMonitor* tls_monitor = nullptr;
+  };
+
+  /// `before` is the keeper of the same pool in the configuration so far, or null: kept servers
+  /// keep address and health.
+  static base::Result<std::unique_ptr<PoolKeeper>> make(const Context& context,
+                                                        const pool::PoolOptions& options,
+                                                        const PoolKeeper* before);
+  PoolKeeper(const PoolKeeper&) = delete;
+  PoolKeeper& operator=(const PoolKeeper&) = delete;
+
+  /// Starts looking up names, and lets its limits hold. Not part of make(): a configuration that is
+  /// refused must ask nobody and change nothing.
+  void start();
+  const std::shared_ptr<const pool::PoolSnapshot>& snapshot() const { return snapshot_; }
+  const pool::PoolOptions& options() const { return options_; }
+  /// How often the backend called `label` was ejected.
+  std::uint64_t ejections(const std::string& label) const;
+
+  /// An operator takes the backend called `label` out of use, whatever its health: it gets no new
+  /// requests, and those that it has may end for `grace`. False: there is none of that name.
+  bool take_out(const std::string& label, base::Millis grace);
+  /// Lets it back into use.
+  bool let_in(const std::string& label);
+
+  /// A worker saw the failure that took a backend down.
+  void on_down(const std::string& label);
+  /// A connection failed: its name may mean another address now.
+  void on_failed(const std::string& label);
+
+ private:
+  struct Server {
+    Server(PoolKeeper& keeper_in, const pool::ServerWatch::Rules& rules)
+        : keeper(keeper_in),
+          watch(rules),
+          timer(net::Timer::Callback::to<&Server::on_timer>(this)),
+          grace_timer(net::Timer::Callback::to<&Server::on_grace_timer>(this)) {}
+    void on_grace_timer() { keeper.cut(*this); }
+    void on_timer() { keeper.probe(*this); }
+
+    PoolKeeper& keeper;
+    std::size_t index = 0;
+    net::Address address;
+    std::shared_ptr<pool::BackendHealth> health;
+    pool::ServerWatch watch;
+    net::Timer timer;                      // Until the next check.
+    net::Timer grace_timer;                // Until what it still has is given up.
+    std::unique_ptr<net::DnsTracker> dns;  // Null unless the host is a name.
+    std::unique_ptr<pool::Probe> prober;
+    std::unique_ptr<pool::Probe> flusher;
+    std::uint64_t ejections = 0;
+  };
+
+  PoolKeeper(Context context, pool::PoolOptions options)
+      : context_(std::move(context)), options_(std::move(options)) {}
+
+  /// What a reload must not forget of a server that stays.
+  static void take_over(Server& server, const pool::ServerOptions& options,
+                        const PoolKeeper& before);
+  base::Result<void> open_tls();
+  base::Result<void> fill_servers(const PoolKeeper* before);
+  base::Result<void> make_snapshot();
+  void publish();
+  void on_resolved(Server& server, const base::Result<net::Resolution>& answer);
+  pool::ServerWatch::Rules rules() const;
+  bool has_fallen(const Server& server) const;
+  void await_check(Server& server);
+  void eject(Server& server);
+  void cut(Server& server);
+  void probe(Server& server);
+  void on_probed(Server& server, bool is_well);
+  void flush(Server& server);
+  void on_flushed(Server& server, bool is_done);
+  void bring_back(Server& server);
+  void report(const Server& server, base::LogLevel level, std::string_view what) const;
+  Server* find(const std::string& label);
+
+  Context context_;
+  pool::PoolOptions options_;
+  net::TlsContextPtr tls_;
+  std::shared_ptr<pool::ConnectRate> connect_rate_;
+  std::shared_ptr<pool::RedisShared> redis_;                       // Of Redis servers.
+  std::shared_ptr<pool::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
+  std::vector<std::unique_ptr<Server>> servers_;
+  std::shared_ptr<const pool::PoolSnapshot> snapshot_;
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,123 @@
+#include "runtime/pool_set.h"
+
+#include <utility>
+
+#include "config/secret.h"
+
+namespace kvferry::app {
+
+PoolSet::PoolSet(const ControlContext& control, std::function<void()> publish)
+    : context_{.loop = *control.loop,
+               .resolver = *control.resolver,
+               .log = *control.log,
+               .publish = std::move(publish),
+               .tls_monitor = control.tls.get()},
+      script_pools_(context_) {}
+
+base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) const {
+  Keepers keepers;
+  for (const config::PoolConfig& pool : model.pools) {
+    if (!pool.has_servers()) {
+      continue;
+    }
+    auto password = config::read_secret(pool.redis_auth);
+    if (!password) {
+      return base::Error(password.error().code(),
+                         "pool '" + pool.name + "': redis_auth: " + password.error().text());
+    }
+    pool::PoolOptions options = pool.options;
+    options.redis.password = std::move(password).value();
+    const auto before = keepers_.find(pool.name);
+    auto keeper = PoolKeeper::make(context_, options,
+                                   before == keepers_.end() ? nullptr : before->second.get());
+    if (!keeper) {
+      return base::Error(keeper.error().code(),
+                         "pool '" + pool.name + "': " + keeper.error().text());
+    }
+    keepers[pool.name] = std::move(keeper).value();
+  }
+  return keepers;
+}
+
+void PoolSet::commit(Keepers keepers, const config::Model& model) {
+  keepers_ = std::move(keepers);
+  auto before = std::exchange(censuses_, {});
+  for (const config::PoolConfig& pool : model.pools) {
+    if (!pool.is_redis() || !pool.has_servers()) {
+      continue;
+    }
+    std::unique_ptr<RedisCensus> census = std::move(before[pool.name]);
+    if (census == nullptr) {
+      census = std::make_unique<RedisCensus>(RedisCensus::Context{.loop = context_.loop,
+                                                                  .log = context_.log,
+                                                                  .shelf = commands_,
+                                                                  .on_news = context_.publish});
+    }
+    census->configure(pool.redis_clients);
+    censuses_[pool.name] = std::move(census);
+  }
+}
+
+void PoolSet::start() {
+  for (const auto& [name, keeper] : keepers_) {
+    keeper->start();
+  }
+}
+
+base::Result<void> PoolSet::open_script_pools(const ScriptPools::Wishes& pools) {
+  auto opened = script_pools_.open(pools);
+  if (opened) {
+    context_.publish();
+  }
+  return opened;
+}
+
+void PoolSet::sweep_script_pools() {
+  if (script_pools_.sweep()) {
+    context_.publish();
+  }
+}
+
+void PoolSet::on_backend_down(const std::string& pool, const std::string& label) {
+  if (PoolKeeper* const keeper = find(pool)) {
+    keeper->on_down(label);
+  }
+}
+
+void PoolSet::on_backend_failed(const std::string& pool, const std::string& label) {
+  if (PoolKeeper* const keeper = find(pool)) {
+    keeper->on_failed(label);
+  }
+  if (const auto found = censuses_.find(pool); found != censuses_.end()) {
+    found->second->on_failed(label);
+  }
+}
+
+void PoolSet::query_redis_servers() {
+  for (const auto& [name, census] : censuses_) {
+    census->follow(keepers_.at(name)->snapshot());
+  }
+}
+
+void PoolSet::describe_redis_servers(const std::string& pool, front::RespOptions& options) const {
+  if (const auto found = censuses_.find(pool); found != censuses_.end()) {
+    found->second->describe(options);
+  }
+}
+
+std::vector<std::shared_ptr<const pool::PoolSnapshot>> PoolSet::snapshots() const {
+  std::vector<std::shared_ptr<const pool::PoolSnapshot>> all;
+  all.reserve(keepers_.size());
+  for (const auto& [name, keeper] : keepers_) {
+    all.push_back(keeper->snapshot());
+  }
+  script_pools_.append_to(all);
+  return all;
+}
+
+PoolKeeper* PoolSet::find(const std::string& pool) const {
+  const auto found = keepers_.find(pool);
+  return found == keepers_.end() ? script_pools_.find(pool) : found->second.get();
+}
+
+}  // namespace kvferry::app

@@ -1,0 +1,70 @@
+// PoolSet: the control thread's side of all backend pools, whether the configuration or a script
+// defines them.
+//
+// A reload calls prepare(), which may fail and changes nothing, then commit(), publishes the
+// snapshots, and calls start().
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "config/model.h"
+#include "front/resp_options.h"
+#include "pool/snapshot.h"
+#include "protocol/redis_commands/extra_commands.h"
+#include "runtime/control_context.h"
+#include "runtime/pool_keeper.h"
+#include "runtime/redis_census.h"
+#include "runtime/script_pools.h"
+
+namespace kvferry::app {
+
+class PoolSet {
+ public:
+  using Keepers = std::map<std::string, std::unique_ptr<PoolKeeper>>;
+
+  /// `publish` is called whenever the workers need new snapshots.
+  PoolSet(const ControlContext& control, std::function<void()> publish);
+
+  /// Builds the pools of `model`. Backends that remain keep their address and health.
+  base::Result<Keepers> prepare(const config::Model& model) const;
+  /// Replaces the configured pools with `keepers`, which prepare() returned for `model`.
+  void commit(Keepers keepers, const config::Model& model);
+  /// Starts the DNS lookups and health checks of the committed pools.
+  void start();
+
+  /// Opens the Redis pools that scripts ask for, and publishes them.
+  base::Result<void> open_script_pools(const ScriptPools::Wishes& pools);
+  /// Closes the pools that no script uses any longer.
+  void sweep_script_pools();
+
+  // Workers report these. A pool that no longer exists is ignored.
+  void on_backend_down(const std::string& pool, const std::string& label);
+  void on_backend_failed(const std::string& pool, const std::string& label);
+
+  /// Asks Redis servers that are new or have moved for their version and commands.
+  void query_redis_servers();
+  /// Adds what the servers of `pool` have reported to `options`, if it is a Redis pool.
+  void describe_redis_servers(const std::string& pool, front::RespOptions& options) const;
+
+  std::vector<std::shared_ptr<const pool::PoolSnapshot>> snapshots() const;
+  /// Returns the configured pools that have backends. The reference stays valid across reloads.
+  const Keepers& configured() const { return keepers_; }
+
+ private:
+  PoolKeeper* find(const std::string& pool) const;
+
+  PoolKeeper::Context context_;
+  Keepers keepers_;
+  redis::CommandShelf commands_;
+  std::map<std::string, std::unique_ptr<RedisCensus>> censuses_;  // One for each Redis pool.
+  ScriptPools script_pools_;
+};
+
+}  // namespace kvferry::app

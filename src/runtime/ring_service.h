@@ -1,0 +1,62 @@
+// RingService: runs the server as a node of a ring, if its configuration makes it one. It connects
+// the NodeKeeper to the workers and to the Dynomite-compatible HTTP console.
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "admin/admin_server.h"
+#include "admin/metrics_model.h"
+#include "base/result.h"
+#include "ring/membership/node_config.h"
+#include "ring/node/node_keeper.h"
+#include "runtime/control_context.h"
+#include "runtime/worker_set.h"
+
+namespace kvferry::app {
+
+class RingService {
+ public:
+  /// The console reports the numbers that `collect_metrics` returns.
+  RingService(const ControlContext& control, const WorkerSet& workers,
+              std::function<admin::MetricsModel()> collect_metrics)
+      : control_(control), workers_(workers), collect_metrics_(std::move(collect_metrics)) {}
+
+  /// Fails with Unsupported if changing the running server to `node` needs a restart.
+  base::Result<void> check_reloadable(const std::optional<cluster::NodeConfig>& node) const;
+  /// The first call opens the peer port and the console. Later calls read the certificates again.
+  /// After an error nothing has changed; after a success the caller must call commit().
+  base::Result<void> prepare(const cluster::NodeConfig& node);
+  /// The first call joins the ring, and must precede the workers' first listeners. Later calls
+  /// apply a reloaded configuration.
+  void commit(const cluster::NodeConfig& node);
+
+  // Workers report these, and only after commit().
+  void on_gossip(std::string_view payload) { node_->on_gossip(payload); }
+  void on_contacts(const std::vector<std::string>& hosts) { node_->on_contacts(hosts); }
+
+  /// Returns null if the server is not a node of a ring.
+  const cluster::NodeConfig* config() const {
+    return node_ == nullptr ? nullptr : &node_->config();
+  }
+  void add_metrics_to(admin::MetricsModel& model) const;
+
+ private:
+  void publish();
+
+  const ControlContext& control_;
+  const WorkerSet& workers_;
+  std::function<admin::MetricsModel()> collect_metrics_;
+  std::unique_ptr<NodeKeeper> node_;
+  std::unique_ptr<admin::AdminServer> console_;
+  bool has_joined_ = false;
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,322 @@
+#include "runtime/server.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "config/access_reader.h"
+#include "runtime/auth_file.h"
+
+namespace kvferry::app {
+namespace {
+
+/// The interval at which the log is flushed and the store reclaims expired items.
+constexpr base::Millis kTick{100};
+
+std::size_t client_limit_of(const ServerOptions& options, const config::ProcessOptions& process) {
+  return process.clients_max ? std::min<std::size_t>(options.clients_max, *process.clients_max)
+                             : options.clients_max;
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
+  auto first = options.config.load(options.diagnostics);
+  if (!first) {
+    return std::move(first).error();
+  }
+  const config::ProcessOptions& process = first->model.process;
+  auto control = ControlContext::open(process, options.diagnostics);
+  if (!control) {
+    return std::move(control).error();
+  }
+  std::shared_ptr<const front::Credentials> credentials;
+  if (process.memcached && !process.memcached->auth_file.empty()) {
+    auto read = read_credentials(process.memcached->auth_file);
+    if (!read) {
+      return std::move(read).error();
+    }
+    credentials = std::move(read).value();
+  }
+  return std::unique_ptr<Server>(new Server(std::move(options), std::move(first).value(),
+                                            std::move(control).value(), std::move(credentials)));
+}
+
+Server::Server(ServerOptions options, Configuration first, ControlContext control,
+               std::shared_ptr<const front::Credentials> credentials)
+    : options_(std::move(options)),
+      running_(std::move(first)),
+      control_(std::move(control)),
+      workers_(config().process),
+      store_({.options = config().process.store,
+              .workers = workers_.count(),
+              .budget = *control_.budget,
+              .watch = watch_,
+              .log = log(),
+              .is_interrupted = options_.is_interrupted}),
+      client_limit_(client_limit_of(options_, config().process)),
+      users_(clients_, log()),
+      ring_(control_, workers_, [this] { return metrics_.collect(); }),
+      pools_(control_, [this] { plans_.publish(); }),
+      plans_({.control = control_,
+              .model = config(),
+              .workers = workers_,
+              .pools = pools_,
+              .ring = ring_,
+              .registry = registry_,
+              .listener_sources = {.tls_monitor = control_.tls.get(),
+                                   .preloaded_tls = std::move(options_.preloaded_tls),
+                                   .credentials = std::move(credentials)}}),
+      scripts_(make_scripts()),
+      stats_({.control = control_,
+              .settings = config(),
+              .workers = workers_.count(),
+              .registry = registry_,
+              .store = store_,
+              .clients = client_limit_,
+              .watch = watch_,
+              .scripts = scripts_.get()}),
+      operators_({.control = control_,
+                  .model = config(),
+                  .registry = registry_,
+                  .store = store_,
+                  .clients = client_limit_,
+                  .workers = workers_,
+                  .pools = pools_,
+                  .has_test_hooks = options_.has_test_hooks,
+                  .reload = [this] { return status_.is_draining ? "it is ending" : reload(); },
+                  .reload_certificates = [this] { reload_certificates(); },
+                  .drain = [this] { drain(); }}),
+      metrics_({.control = control_,
+                .status = status_,
+                .registry = registry_,
+                .store = store_,
+                .workers = workers_,
+                .pools = pools_,
+                .ring = ring_,
+                .plans = plans_,
+                .slow_log = operators_.redis().console().slow_log}),
+      inbox_({.loop = control_loop(),
+              .workers = workers_,
+              .pools = pools_,
+              .ring = ring_,
+              .users = users_,
+              .stats = stats_,
+              .administration = operators_.memcache()}),
+      admin_(control_, {.collect_metrics = [this] { return metrics_.collect(); },
+                        .reload = [this] { return reload(); }}),
+      auto_reload_(control_, options_.config.paths, [this] { reload(); }),
+      tick_timer_(net::Timer::Callback::to<&Server::tick>(this)) {}
+
+Server::~Server() {
+  workers_.stop();
+}
+
+base::Result<void> Server::start() {
+  base::Result<void> started = start_parts();
+  if (!started) {
+    log().flush();  // The caller's report of the error should follow the lines that led to it.
+  }
+  return started;
+}
+
+base::Result<void> Server::run() {
+  tick();
+  control_loop().run();
+  workers_.stop();
+  base::Result<void> saved = store_.save_snapshot();
+  log().write(base::LogLevel::Notice, "app", "ended");
+  log().flush();
+  return saved;
+}
+
+void Server::request_reload() {
+  control_loop().post([this] { reload(); });
+}
+
+void Server::request_drain() {
+  control_loop().post([this] { drain(); });
+}
+
+void Server::request_log_reopen() {
+  control_loop().post([this] {
+    if (auto reopened = log().reopen(); !reopened) {
+      log().write(base::LogLevel::Error, "app", "cannot reopen the log",
+                  {{"error", reopened.error().text()}});
+    }
+  });
+}
+
+std::unique_ptr<ScriptControl> Server::make_scripts() {
+  const std::optional<config::LuaOptions>& lua = config().process.lua;
+  if (!lua) {
+    return nullptr;
+  }
+  return std::make_unique<ScriptControl>(ScriptControl::Setup{
+      .options = *lua,
+      .model = config(),
+      .workers = workers_.count(),
+      .has_test_hooks = options_.has_test_hooks,
+      .failing_allocation = options_.failing_allocation,
+      .loop = control_loop(),
+      .resolver = *control_.resolver,
+      .watch = watch_,
+      .log = log(),
+      .diagnostics = options_.diagnostics,
+      .compose_stats = [this](std::string_view words,
+                              std::string& out) { return stats_.run(words, out); },
+      .open_pools =
+          [this](const ScriptPools::Wishes& pools) { return pools_.open_script_pools(pools); },
+      .tls_monitor = control_.tls.get()});
+}
+
+base::Result<void> Server::start_parts() {
+  if (auto loaded = store_.load_snapshot(); !loaded) {
+    return loaded;
+  }
+  if (auto started = start_workers(); !started) {
+    return started;
+  }
+  if (scripts_ != nullptr) {
+    if (auto loaded = scripts_->load_first(workers_.all()); !loaded) {
+      return loaded;
+    }
+  }
+  return apply(running_);
+}
+
+base::Result<void> Server::start_workers() {
+  return workers_.start({.loop = {},
+                         .budget = control_.budget.get(),
+                         .log = &log(),
+                         .registry = &registry_,
+                         .host = &inbox_,
+                         .store = &store_.items(),
+                         .writes = &store_.writes(),
+                         .near_stores = &store_.near_stores(),
+                         .exchange = &store_.exchange(),
+                         .process_limit = &client_limit_,
+                         .clients = &clients_,
+                         .users = &users_.registry(),
+                         .redis = &operators_.redis(),
+                         .watch = &watch_,
+                         .clock = &store_.clock(),
+                         .scripts = scripts_ == nullptr ? nullptr : &scripts_->shared(),
+                         .store_options = store_.target_options()});
+}
+
+base::Result<void> Server::load_and_apply() {
+  auto next = options_.config.load(options_.diagnostics);
+  if (!next) {
+    return std::move(next).error();
+  }
+  if (auto allowed = check_reloadable(config().process, next->model.process); !allowed) {
+    return allowed;
+  }
+  if (auto allowed = ring_.check_reloadable(next->node); !allowed) {
+    return allowed;
+  }
+  return apply(std::move(next).value());
+}
+
+/// Every step that can fail comes before the first that affects a request, so after an error the
+/// workers still serve the running configuration.
+base::Result<void> Server::apply(Configuration next) {
+  auto users = config::load_users(next.model.process);
+  if (!users) {
+    return std::move(users).error();
+  }
+  auto pools = pools_.prepare(next.model);
+  if (!pools) {
+    return std::move(pools).error();
+  }
+  auto listeners = plans_.prepare(next.model);
+  if (!listeners) {
+    return std::move(listeners).error();
+  }
+  if (auto opened = admin_.configure(next.model.process.admin); !opened) {
+    return opened;
+  }
+  if (next.node) {
+    if (auto prepared = ring_.prepare(*next.node); !prepared) {
+      return prepared;
+    }
+  }
+
+  // Nothing can fail from here on.
+  running_ = std::move(next);
+  const config::ProcessOptions& process = config().process;
+  pools_.commit(std::move(pools).value(), config());
+  plans_.commit(std::move(listeners).value());
+  stats_.on_certificates_loaded();
+  control_.budget->set_limit(process.memory_limit_bytes);
+  store_.configure(process.store);
+  log().set_level(process.log.level);
+  users_.configure(std::move(users).value(), process.acl_file);
+  operators_.configure(process);
+  auto_reload_.configure(process);
+  if (running_.node) {
+    ring_.commit(*running_.node);
+  }
+  plans_.publish();
+  pools_.start();
+  return {};
+}
+
+/// Returns the error of the most recent reload, which is empty if that succeeded.
+std::string Server::reload() {
+  if (status_.is_draining) {
+    return status_.last_reload_error;
+  }
+  // memcached's proxy reloads only its scripts.
+  const bool is_scripts_only = config().process.memcached && scripts_ != nullptr;
+  if (!is_scripts_only) {
+    if (auto applied = load_and_apply(); !applied) {
+      ++status_.reloads_failed;
+      status_.last_reload_error = applied.error().text();
+      log().write(base::LogLevel::Error, "app", "reload failed, the running configuration stays",
+                  {{"error", status_.last_reload_error}});
+      return status_.last_reload_error;
+    }
+    ++status_.reloads_ok;
+    status_.last_reload_error.clear();
+  }
+  if (scripts_ != nullptr) {
+    scripts_->reload(workers_.all());  // This finishes later, and logs its own failure.
+  }
+  return {};
+}
+
+/// Unlike reload(), this leaves the scripts and the reload counters alone.
+void Server::reload_certificates() {
+  if (auto applied = load_and_apply(); !applied) {
+    log().write(base::LogLevel::Error, "app", "cannot take over new certificates",
+                {{"error", applied.error().text()}});
+  }
+}
+
+void Server::drain() {
+  if (std::exchange(status_.is_draining, true)) {
+    workers_.drain(base::Millis(0));
+    return;
+  }
+  const base::Millis timeout = config().process.drain_timeout;
+  log().write(base::LogLevel::Notice, "app", "draining",
+              {{"timeout_ms", std::to_string(timeout.count())}});
+  admin_.set_draining();
+  workers_.drain(timeout);
+}
+
+void Server::tick() {
+  admin_.sweep();
+  auto_reload_.sweep();
+  log().flush();
+  store_.maintain();
+  if (scripts_ != nullptr && !status_.is_draining) {
+    scripts_->tick(workers_.all());
+    pools_.sweep_script_pools();
+  }
+  control_loop().timers().arm(tick_timer_, control_loop().now() + kTick);
+}
+
+}  // namespace kvferry::app

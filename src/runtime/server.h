@@ -1,0 +1,140 @@
+// Server: a whole kvferry server. It owns the parts and orders their start, reload and drain.
+//
+//   open() --> start() --> run(): serving --request_drain()--> draining --> run() returns
+//                                  ^    |
+//                                  +----+ request_reload()
+//
+// A server leaves the process to the program that embeds it. It handles no signal, changes no
+// limit or user, writes no pid file and never exits. Errors are returned, and diagnostic text goes
+// to ServerOptions::diagnostics.
+//
+// Threads: the thread that calls open() is the control thread. It makes all other calls and
+// destroys the server. Only the request_ functions may be called from any thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "base/log.h"
+#include "base/result.h"
+#include "base/text_sink.h"
+#include "config/model.h"
+#include "net/loop.h"
+#include "net/timer.h"
+#include "net/tls_context.h"
+#include "runtime/auto_reload.h"
+#include "runtime/config_source.h"
+#include "runtime/control_context.h"
+#include "runtime/control_inbox.h"
+#include "runtime/management/admin_endpoint.h"
+#include "runtime/management/metrics_collector.h"
+#include "runtime/management/operator_commands.h"
+#include "runtime/management/stats_command.h"
+#include "runtime/plan_publisher.h"
+#include "runtime/pool_set.h"
+#include "runtime/ring_service.h"
+#include "runtime/script_control.h"
+#include "runtime/shared_store.h"
+#include "runtime/user_accounts.h"
+#include "runtime/worker_set.h"
+#include "stats/stats_registry.h"
+#include "watch/hub.h"
+
+namespace kvferry::app {
+
+/// What the embedding program provides.
+struct ServerOptions {
+  ConfigSource config{};
+  /// The number of client connections for which the process has descriptors. The default suits the
+  /// usual limit of 1024.
+  std::size_t clients_max = 768;
+  /// Receives configuration warnings, reports about scripts, and the log unless that has a file.
+  base::TextSink diagnostics = base::discard_text;
+  /// Polled while the store's snapshot is read or written, when the control thread handles no
+  /// requests. Returning true abandons the snapshot.
+  std::function<bool()> is_interrupted = [] { return false; };
+  /// Certificates for the first configuration, read before the process gave up its privileges.
+  net::TlsContextPtr preloaded_tls{};
+  bool has_test_hooks = false;  // Clients may move the store's clock.
+  /// With test hooks, in builds with checks: every n-th allocation of a script that serves a
+  /// request fails. 0 disables this.
+  std::uint64_t failing_allocation = 0;
+};
+
+class Server {
+ public:
+  /// Loads the configuration and opens the log. No worker runs and nothing listens yet.
+  static base::Result<std::unique_ptr<Server>> open(ServerOptions options);
+  /// Stops any workers that still run, without waiting for their clients.
+  ~Server();
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  /// Reads the snapshot, starts the workers, loads the scripts and binds the listeners. Call it
+  /// once. After an error the server can only be destroyed.
+  base::Result<void> start();
+  /// Runs the control loop until a drain has finished, then writes the snapshot. start() must have
+  /// succeeded. The only error is a snapshot that could not be written, which is also logged.
+  base::Result<void> run();
+
+  // These return at once. run() carries them out in order, and logs any failure.
+
+  /// Loads the configuration again, and applies either all of it or none of it.
+  void request_reload();
+  /// Stops accepting clients and lets requests finish within `drain_timeout`. A second request
+  /// closes the remaining connections at once.
+  void request_drain();
+  /// Opens the log file again, for log rotation.
+  void request_log_reopen();
+
+  /// Returns the running configuration.
+  const config::Model& config() const { return running_.model; }
+  base::Log& log() const { return *control_.log; }
+  /// Returns the control thread's loop, on which the caller may watch descriptors of its own. Such
+  /// a watch must be destroyed before the server.
+  net::Loop& control_loop() const { return *control_.loop; }
+
+ private:
+  Server(ServerOptions options, Configuration first, ControlContext control,
+         std::shared_ptr<const front::Credentials> credentials);
+
+  std::unique_ptr<ScriptControl> make_scripts();
+  base::Result<void> start_parts();
+  base::Result<void> start_workers();
+  base::Result<void> load_and_apply();
+  base::Result<void> apply(Configuration next);
+  std::string reload();
+  void reload_certificates();
+  void drain();
+  void tick();
+
+  // Members are destroyed last to first, after ~Server() has stopped the worker threads. A member
+  // may keep references only to those above it.
+  ServerOptions options_;
+  Configuration running_;
+  ServerStatus status_;
+  ControlContext control_;
+  WorkerSet workers_;
+  watch::Hub watch_{&base::WallTime::clock::now};
+  SharedStore store_;
+  front::ClientLimit client_limit_;
+  front::ClientRegistry clients_;
+  UserAccounts users_;
+  StatsRegistry registry_;
+  RingService ring_;
+  PoolSet pools_;
+  PlanPublisher plans_;
+  std::unique_ptr<ScriptControl> scripts_;  // Null if the configuration has no scripts.
+  StatsCommand stats_;
+  OperatorCommands operators_;
+  MetricsCollector metrics_;
+  ControlInbox inbox_;
+  AdminEndpoint admin_;
+  AutoReload auto_reload_;
+  net::Timer tick_timer_;
+};
+
+}  // namespace kvferry::app

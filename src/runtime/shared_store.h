@@ -1,0 +1,82 @@
+// SharedStore: the embedded store that all workers share, with its clock, the near caches and the
+// snapshot file for warm starts.
+//
+// Threads: the accessors and the objects that they return may be used from any thread. The other
+// functions belong to the control thread.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <vector>
+
+#include "admin/metrics_model.h"
+#include "base/log.h"
+#include "base/memory_budget.h"
+#include "base/result.h"
+#include "config/model.h"
+#include "local/near_stores.h"
+#include "local/prefix_stats.h"
+#include "local/store_clock.h"
+#include "local/store_events.h"
+#include "local/store_exchange.h"
+#include "local/store_target.h"
+#include "route/write_generations.h"
+#include "store/store.h"
+#include "watch/hub.h"
+
+namespace kvferry::app {
+
+class SharedStore {
+ public:
+  /// The references must outlive the store.
+  struct Setup {
+    const config::StoreOptions& options;  // Copied.
+    std::size_t workers = 0;
+    base::MemoryBudget& budget;
+    watch::Hub& watch;
+    base::Log& log;
+    /// Polled while a snapshot is read or written. Returning true abandons it.
+    std::function<bool()> is_interrupted;
+  };
+
+  explicit SharedStore(const Setup& setup);
+  SharedStore(const SharedStore&) = delete;
+  SharedStore& operator=(const SharedStore&) = delete;
+
+  /// Applies the options that a reload may change: the memory limit and those of the snapshot.
+  void configure(const config::StoreOptions& options);
+  /// Fills the store from the snapshot, if one is configured and exists. Call this before the
+  /// workers start, so that no client sees a half-filled store.
+  base::Result<void> load_snapshot();
+  /// Writes the snapshot, if one is configured, and logs the outcome. Call this after the workers
+  /// have ended.
+  base::Result<void> save_snapshot();
+  /// Reclaims expired items. Call this about every 100 ms.
+  void maintain();
+
+  store::Store& items() { return items_; }
+  StoreClock& clock() { return clock_; }
+  route::PrefixStats& prefixes() { return prefixes_; }
+  route::NearStores& near_stores() { return near_stores_; }
+  route::StoreExchange& exchange() { return exchange_; }
+  route::WriteGenerations& writes() { return writes_; }
+  /// Returns the options for each worker's StoreTarget. Only the control thread may call this.
+  route::StoreTargetOptions target_options();
+  /// Returns the totals of all near caches, or nothing if there is no near cache.
+  std::vector<admin::NamedCount> near_cache_counts();
+
+ private:
+  config::StoreOptions options_;
+  watch::Hub& watch_;
+  base::Log& log_;
+  std::function<bool()> is_interrupted_;
+  route::EvictionReport eviction_report_;
+  StoreClock clock_;
+  route::PrefixStats prefixes_;
+  store::Store items_;
+  route::NearStores near_stores_;
+  route::StoreExchange exchange_;
+  route::WriteGenerations writes_;
+};
+
+}  // namespace kvferry::app

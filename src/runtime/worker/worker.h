@@ -1,0 +1,197 @@
+// Worker: one thread of the data plane: its loop, listeners, sessions, pools and links.
+//
+// Threads: the constructor, start(), post-like calls (apply, drain) and join() belong to control;
+// everything else runs on the
+//          worker's own thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <unordered_map>
+#include <vector>
+
+#include "acl/user_registry.h"
+#include "base/log.h"
+#include "base/memory_budget.h"
+#include "base/result.h"
+#include "call/answerer.h"
+#include "call/call.h"
+#include "call/target.h"
+#include "front/redis/client_registry.h"
+#include "front/service.h"
+#include "local/store_clock.h"
+#include "local/store_exchange.h"
+#include "local/store_target.h"
+#include "net/loop.h"
+#include "pool/memcache/pool.h"
+#include "route/write_generations.h"
+#include "runtime/plan.h"
+#include "runtime/worker/script_worker.h"
+#include "stats/stats_registry.h"
+#include "watch/hub.h"
+
+namespace kvferry::store {
+class Store;
+}
+
+namespace kvferry::pool {
+class RedisPool;
+}
+
+namespace kvferry::cluster {
+class RingFigures;
+struct NodePlan;
+}  // namespace kvferry::cluster
+
+namespace kvferry::app {
+
+class RedisManagement;
+template <typename PoolType>
+class WorkerPools;
+
+/// What workers need of the rest of the process. Implemented by control; called on workers.
+class WorkerHost {
+ public:
+  virtual void on_backend_down(const std::string& pool, const std::string& label) = 0;
+  virtual void on_backend_failed(const std::string& pool, const std::string& label) = 0;
+  /// Appends the reply to `stats <words>`; false when unknown.
+  virtual bool compose_stats(std::string_view words, std::string& out) = 0;
+  /// Appends the reply to an administration command; false when it is not known here.
+  virtual bool administer(const memcache::Request& request, std::string& out) = 0;
+  virtual void run_user_file_task(front::UserFileTask task,
+                                  const std::shared_ptr<front::LaterReply>& reply) = 0;
+  /// Another node tells of the ring.
+  virtual void on_ring_gossip(std::string payload) = 0;
+  /// Connections to nodes at these hosts stand.
+  virtual void on_ring_contacts(std::vector<std::string> hosts) = 0;
+  /// The worker has drained and its loop has ended.
+  virtual void on_worker_ended(std::size_t index) = 0;
+
+ protected:
+  ~WorkerHost() = default;
+};
+
+class Worker final : private front::LocalCommands, private pool::PoolEvents {
+ public:
+  /// Shared things; all outlive the worker.
+  struct Setup {
+    std::size_t index = 0;
+    net::LoopOptions loop;
+    base::MemoryBudget* budget = nullptr;
+    base::Log* log = nullptr;
+    StatsRegistry* registry = nullptr;
+    WorkerHost* host = nullptr;
+    store::Store* store = nullptr;
+    route::WriteGenerations* writes = nullptr;
+    route::NearStores* near_stores = nullptr;
+    route::StoreExchange* exchange = nullptr;
+    front::ClientLimit* process_limit = nullptr;
+    front::ClientRegistry* clients = nullptr;
+    acl::UserRegistry* users = nullptr;
+    RedisManagement* redis = nullptr;
+    watch::Hub* watch = nullptr;
+    const StoreClock* clock = nullptr;
+    ScriptShared* scripts = nullptr;  // Null: no scripts decide the routes.
+    route::StoreTargetOptions store_options{};
+  };
+
+  explicit Worker(Setup setup);
+  ~Worker();
+  Worker(const Worker&) = delete;
+  Worker& operator=(const Worker&) = delete;
+
+  /// Starts the thread and waits until its loop is open, or says why it is not.
+  base::Result<void> start();
+  /// Takes `plan` over. `sockets` has one listening socket per listener of the plan, -1 for those
+  /// that are kept; they now belong to the worker. `on_applied` is called on the worker when that
+  /// is done.
+  void apply(std::shared_ptr<const Plan> plan, std::vector<int> sockets,
+             std::function<void()> on_applied);
+  /// The server is the node of `plan` (WorkerNode::join). Before the first apply(), and when
+  /// addresses change.
+  void join_ring(std::shared_ptr<const cluster::NodePlan> plan, int socket,
+                 std::shared_ptr<cluster::RingFigures> figures);
+  /// Sends what this node tells of the ring to the node at `host`.
+  void gossip(std::string host, std::string payload);
+  /// Runs `work` on the worker, which has scripts; hooks may have changed after it.
+  void run_with_scripts(std::function<void(ScriptWorker&)> work);
+  /// Shows the Redis pools of the worker to `look`, on its thread; never when it has ended.
+  void look_at_redis_pools(std::function<void(const WorkerPools<pool::RedisPool>&)> look);
+  /// The clock of the store was moved: look at it now.
+  void renew_clock();
+  /// Ends all sessions once they are answered, at the latest after `deadline`; then the thread
+  /// ends.
+  void drain(base::Millis deadline);
+  void join();
+
+  /// Valid after start().
+  std::string_view engine_name() const { return engine_name_; }
+  const std::string& fallback_reason() const { return fallback_reason_; }
+
+ private:
+  struct ServiceSlot {
+    net::Address address;
+    std::string pool;          // Empty for the embedded store, and for routes.
+    std::string routes;        // The entry of `routes`; empty: none.
+    bool has_scripts = false;  // They decide on its requests.
+    std::string tag;           // Which hooks of theirs are for it.
+    std::unique_ptr<front::Service> service;
+    std::unique_ptr<net::Listener> listener;  // Null while draining.
+  };
+
+  // front::LocalCommands
+  std::string_view version() const override;
+  bool stats(std::string_view words, std::string& out) override;
+  void on_binary_client(int fd) override;
+  void set_verbosity(unsigned level) override;
+  bool administer(const memcache::Request& request, std::string& out) override;
+  call::Target* redis_pool(const std::string& name) override;
+  void run_user_file_task(front::UserFileTask task,
+                          const std::shared_ptr<front::LaterReply>& reply) override;
+
+  // pool::PoolEvents
+  void on_backend_down(const pool::PoolOptions& pool, const pool::ServerOptions& server) override;
+  void on_backend_failure(const pool::PoolOptions& pool, const pool::ServerOptions& server,
+                          const pool::Failure& failure) override;
+  const call::Answerer* answerer_of(const pool::ServerOptions& server) override;
+
+  void run(const std::function<void(base::Result<void>)>& on_started);
+  void take_over(const Plan& plan, const std::vector<int>& sockets);
+  void take_over_pools(const Plan& plan);
+  void join_pools();
+  void take_over_listener(const ListenerPlan& listener, int socket);
+  void sort_lingering();
+  void retire_rest();
+  call::Target& target_of(const ServiceSlot& slot);
+  void introduce(ServiceSlot& slot);
+  void set_target(ServiceSlot& slot, const front::ServiceOptions& options);
+  front::ServiceOptions service_options(const ListenerPlan& listener);
+  template <typename Backends>
+  void announce_backends(const pool::PoolOptions& options, const Backends& backends) const;
+  base::Micros pace();
+  void keep_house();
+  void tick_clock();
+  void read_clock();
+  void begin_drain(base::Millis deadline);
+  void check_drained();
+  void shut_pools();
+  bool has_busy_scripts() const;
+
+  Setup setup_;
+  std::thread thread_;
+  std::string engine_name_;
+  std::string fallback_reason_;
+
+  // The worker's own; made and destroyed on its thread.
+  call::Answerers answerers_;
+  struct Room;
+  std::unique_ptr<Room> room_;
+  net::Loop* loop_ = nullptr;
+
+  std::shared_ptr<net::Mailbox> mailbox_;  // For control; outlives the loop.
+};
+
+}  // namespace kvferry::app

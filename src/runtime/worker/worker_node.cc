@@ -1,0 +1,134 @@
+#include "runtime/worker/worker_node.h"
+
+#include <utility>
+
+namespace kvferry::app {
+
+void WorkerNode::join(std::shared_ptr<const cluster::NodePlan> plan, int socket,
+                      std::shared_ptr<cluster::RingFigures> figures) {
+  plan_ = std::move(plan);
+  figures_ = std::move(figures);
+  if (socket >= 0) {
+    socket_ = socket;
+  }
+  if (node_ != nullptr) {
+    node_->follow(plan_);
+  }
+}
+
+void WorkerNode::apply(const pool::PoolContext& context, const cluster::OwnStore& store) {
+  if (node_ != nullptr) {
+    node_->set_store(store);
+    return;
+  }
+  node_ = std::make_unique<cluster::LocalNode>(static_cast<cluster::LocalNodeHost&>(*this), context,
+                                               plan_, store);
+  if (socket_ < 0) {
+    return;
+  }
+  const cluster::NodeAddress& place = plan_->config.peer_listen;
+  auto address = place.path.empty() ? net::Address::from_ip(place.host, place.port)
+                                    : net::Address::from_path(place.path);
+  auto listening =
+      context.loop.listen(*address, {}, node_->peer_port(), std::exchange(socket_, -1));
+  if (!listening) {
+    log_.write(base::LogLevel::Error, "ring", "cannot serve the port for other nodes",
+               {{"address", place.to_string()}, {"error", listening.error().text()}});
+    return;
+  }
+  listener_ = std::move(listening).value();
+}
+
+call::Target& WorkerNode::target(const cluster::LevelOverride& levels) {
+  return targets_.try_emplace(levels, *this, levels).first->second;
+}
+
+call::Target* WorkerNode::find(const std::string& name) {
+  return node_ != nullptr && name == plan_->config.name ? &target({}) : nullptr;
+}
+
+void WorkerNode::RingTarget::send(call::Call& call, const memcache::Request& request) {
+  if (owner_.plan_->config.protocol == cluster::StoreProtocol::Memcache) [[likely]] {
+    owner_.node_->send(call, request, levels_);
+  } else {
+    Target::send(call, request);
+  }
+}
+
+void WorkerNode::RingTarget::send(call::Call& call, const redis::Request& request) {
+  if (owner_.plan_->config.protocol == cluster::StoreProtocol::Redis) [[likely]] {
+    owner_.node_->send(call, request, levels_);
+  } else {
+    Target::send(call, request);
+  }
+}
+
+void WorkerNode::keep_house() {
+  if (node_ == nullptr) {
+    return;
+  }
+  node_->keep_house(*figures_);
+  if (is_speaker_ && plan_->config.has_gossip) {
+    control_.on_ring_contacts(node_->contacts());
+  }
+}
+
+void WorkerNode::gossip(std::string_view host, std::string_view payload) {
+  if (node_ != nullptr) {
+    node_->gossip(host, payload);
+  }
+}
+
+void WorkerNode::drain() {
+  listener_.reset();
+  if (node_ != nullptr) {
+    node_->drain();
+  }
+}
+
+void WorkerNode::shut() {
+  if (node_ != nullptr) {
+    node_->shut();
+  }
+}
+
+void WorkerNode::on_ring_link(const cluster::PeerPlace& peer, std::string_view reason) {
+  if (!is_speaker_) {
+    return;
+  }
+  const std::string name = peer.address.to_string();
+  if (reason.empty()) {
+    log_.write(base::LogLevel::Notice, "ring", "connected to a node", {{"node", name}});
+    return;
+  }
+  base::LogThrottle& throttle = throttles_[name];
+  if (throttle.allows(loop_.now())) {
+    log_.write(
+        base::LogLevel::Warning, "ring", "a node cannot be reached",
+        {{"node", name}, {"error", reason}, {"suppressed", std::to_string(throttle.suppressed())}});
+  }
+}
+
+void WorkerNode::on_ring_session_lost(const net::Address& peer, std::string_view reason) {
+  if (!session_throttle_.allows(loop_.now())) {
+    return;
+  }
+  log_.write(base::LogLevel::Warning, "ring", "the connection of a node has ended",
+             {{"node", peer.to_string()},
+              {"error", reason},
+              {"suppressed", std::to_string(session_throttle_.suppressed())}});
+}
+
+void WorkerNode::on_ring_decision(const cluster::Decision& decision, const cluster::Ring& ring) {
+  const auto& answer = decision.quorum.answer();
+  log_.write(
+      base::LogLevel::Debug, "ring", "decision",
+      {{"session", std::to_string(decision.span.session)},
+       {"command", decision.span.command},
+       {"consistency", cluster::name_of(decision.quorum.terms().level)},
+       {"rule", answer ? cluster::name_of(answer->rule) : ""},
+       {"elapsed_us", std::to_string((loop_.now() - decision.span.started) / base::Micros(1))},
+       {"copies", cluster::describe_votes(decision, ring)}});
+}
+
+}  // namespace kvferry::app

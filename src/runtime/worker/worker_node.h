@@ -1,0 +1,98 @@
+// WorkerNode: the node of a ring that the server is, on one worker. Without a ring it does nothing.
+//
+//   join() --> apply(): its store is there --> find(): clients of the pool go through the ring
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "base/log.h"
+#include "net/loop.h"
+#include "pool/pool_context.h"
+#include "ring/node/local_node.h"
+#include "runtime/worker/worker.h"
+
+namespace kvferry::app {
+
+class WorkerNode final : private cluster::LocalNodeHost {
+ public:
+  /// `is_speaker`: of all workers this one tells of connections to other nodes.
+  WorkerNode(net::Loop& loop, base::Log& log, WorkerHost& control,
+             const front::ClientRegistry& clients, bool is_speaker)
+      : loop_(loop), log_(log), control_(control), clients_(clients), is_speaker_(is_speaker) {}
+
+  /// From now on the server is the node of `plan`; or addresses have changed. `socket` listens for
+  /// other nodes; -1: there is none, or it was given before. `figures` are what this worker tells
+  /// of it.
+  void join(std::shared_ptr<const cluster::NodePlan> plan, int socket,
+            std::shared_ptr<cluster::RingFigures> figures);
+  /// Sends gossip to the node at `host`, if a connection leads there.
+  void gossip(std::string_view host, std::string_view payload);
+  /// What the file says of the node; null: there is no ring.
+  const cluster::NodeConfig* config() const { return plan_ == nullptr ? nullptr : &plan_->config; }
+  /// The store is there, or is another one. It lives until the next call, and while it owes
+  /// replies.
+  void apply(const pool::PoolContext& context, const cluster::OwnStore& store);
+
+  /// The ring as a target whose requests have `levels`. It lives as long as this. Scripts ask for
+  /// it before apply(); nothing may be sent to it until then.
+  call::Target& target(const cluster::LevelOverride& levels);
+  /// Returns the ring if it serves the clients of the pool `name`, and null otherwise.
+  call::Target* find(const std::string& name);
+
+  /// No more connections are taken, and those of other nodes end.
+  void drain();
+  /// Closes them, and fails what is on its way.
+  void shut();
+  bool is_over() const { return node_ == nullptr || node_->is_over(); }
+  /// Renews the figures; call about once a second.
+  void keep_house();
+
+ private:
+  /// Sends requests to the ring at fixed consistency levels. It refuses the protocol that the
+  /// ring's stores do not speak.
+  class RingTarget final : public call::Target {
+   public:
+    RingTarget(WorkerNode& owner, const cluster::LevelOverride& levels)
+        : owner_(owner), levels_(levels) {}
+    void send(call::Call& call, const memcache::Request& request) override;
+    void send(call::Call& call, const redis::Request& request) override;
+
+   private:
+    WorkerNode& owner_;
+    cluster::LevelOverride levels_;
+  };
+
+  // cluster::LocalNodeHost
+  void on_ring_link(const cluster::PeerPlace& peer, std::string_view reason) override;
+  bool wants_ring_decisions() const override { return log_.is_on(base::LogLevel::Debug); }
+  void on_ring_decision(const cluster::Decision& decision, const cluster::Ring& ring) override;
+  void on_ring_gossip(std::string_view payload) override {
+    control_.on_ring_gossip(std::string(payload));
+  }
+  bool is_client_there(std::uint64_t client) override { return clients_.find(client) != nullptr; }
+  void on_ring_session_lost(const net::Address& peer, std::string_view reason) override;
+
+  net::Loop& loop_;
+  base::Log& log_;
+  WorkerHost& control_;
+  const front::ClientRegistry& clients_;
+  bool is_speaker_;
+  std::shared_ptr<const cluster::NodePlan> plan_;  // Null: there is no ring.
+  int socket_ = -1;
+  std::shared_ptr<cluster::RingFigures> figures_;
+  base::LogThrottle session_throttle_;
+  std::unique_ptr<cluster::LocalNode> node_;
+  std::map<cluster::LevelOverride, RingTarget> targets_;
+  std::unique_ptr<net::Listener> listener_;
+  std::unordered_map<std::string, base::LogThrottle> throttles_;  // By node.
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,69 @@
+#include "runtime/worker/worker_redis.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "placement/key_hash.h"
+
+namespace kvferry::app {
+
+void WorkerRedis::info(const front::RespOptions& asker, Args names, std::string& out) {
+  static const std::vector<pool::LatencyMonitor> kNoMonitors;
+  const pool::RedisPool* const pool = pools_.find(asker.pool);
+  management_.info(asker, pool == nullptr ? kNoMonitors : pool->options().redis.latency_monitors,
+                   names, out);
+}
+
+/// Of several servers with the same label the one of the asker's own pool is meant.
+void WorkerRedis::ask_backend(const front::RespOptions& asker, std::string_view label,
+                              call::Call& call, const redis::Request& request) {
+  pool::RedisBackend* chosen = nullptr;
+  bool is_own = false;
+  pools_.for_each([&](const pool::RedisPool& pool) {
+    for (const auto& backend : pool.backends()) {
+      const std::string& name = backend->server().label;
+      const bool is_meant = name == label || pool.options().name + "/" + name == label;
+      if (is_meant && !is_own) {
+        chosen = backend.get();
+        is_own = pool.options().name == asker.pool;
+      }
+    }
+  });
+  if (chosen == nullptr) {
+    std::string line;
+    resp::ReplyWriter(request.version, line)
+        .error("ERR kvferry: there is no server '" + std::string(label) +
+               "'; KVFERRY BACKENDS names all");
+    call::fail(call, line, call::not_sent(call::FailureKind::Rejected));
+    return;
+  }
+  const std::uint32_t databases = std::max(1U, asker.databases);
+  chosen->lane(request.version, std::min(request.database, databases - 1))
+      .forward(call, request.bytes);
+}
+
+bool WorkerRedis::count_keys(const front::RespOptions& asker,
+                             std::function<void(std::string_view lines)> done) {
+  pool::RedisPool* const pool = pools_.find(asker.pool);
+  if (pool != nullptr) {
+    pool->count_keys(std::move(done));
+  }
+  return pool != nullptr;
+}
+
+call::Target* WorkerRedis::slow_lane(const front::RespOptions& asker) {
+  const pool::RedisPool* const pool = pools_.find(asker.pool);
+  return pool == nullptr ? nullptr : pool->slow_lane();
+}
+
+call::RedisLogins* WorkerRedis::logins(const front::RespOptions& asker) {
+  const pool::RedisPool* const pool = pools_.find(asker.pool);
+  return pool == nullptr ? nullptr : pool->logins();
+}
+
+std::uint16_t WorkerRedis::key_slot(std::string_view key) {
+  return static_cast<std::uint16_t>(
+      pool::hash_key(pool::HashKind::Crc16Slot, pool::hashed_part(key, "{}")));
+}
+
+}  // namespace kvferry::app

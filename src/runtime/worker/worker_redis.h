@@ -1,0 +1,57 @@
+// WorkerRedis: what one worker answers its clients of Redis about the process: from what all
+// workers share, and from the pools that it has.
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "front/redis/redis_host.h"
+#include "pool/redis/redis_pool.h"
+#include "runtime/management/redis_management.h"
+#include "runtime/worker/worker_pools.h"
+
+namespace kvferry::app {
+
+class WorkerRedis final : public front::RedisHost {
+ public:
+  /// Both outlive it.
+  WorkerRedis(RedisManagement& management, const WorkerPools<pool::RedisPool>& pools) noexcept
+      : management_(management), pools_(pools) {}
+
+  void info(const front::RespOptions& asker, Args names, std::string& out) override;
+  Settings settings(const front::RespOptions& asker) override {
+    return management_.settings(asker);
+  }
+  std::string change_settings(const front::RespOptions& asker, const Settings& changes) override {
+    return management_.change_settings(asker, changes);
+  }
+  void reset_statistics() override { management_.reset_statistics(); }
+  std::vector<CommandLatency> latencies() override { return management_.latencies(); }
+  void operate(Args args, resp::Version version,
+               const std::shared_ptr<front::LaterReply>& reply) override {
+    management_.operate(args, version, reply);
+  }
+  void ask_backend(const front::RespOptions& asker, std::string_view label, call::Call& call,
+                   const redis::Request& request) override;
+  bool count_keys(const front::RespOptions& asker,
+                  std::function<void(std::string_view lines)> done) override;
+  call::Target* slow_lane(const front::RespOptions& asker) override;
+  call::RedisLogins* logins(const front::RespOptions& asker) override;
+  std::uint16_t key_slot(std::string_view key) override;
+  void lend(front::OwnAnswer* own) override { own_answer_ = own; }
+  /// Of the session whose request scripts are being sent; null: there is none.
+  front::OwnAnswer* own_answer() const { return own_answer_; }
+
+ private:
+  RedisManagement& management_;
+  const WorkerPools<pool::RedisPool>& pools_;
+  front::OwnAnswer* own_answer_ = nullptr;
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,50 @@
+// WorkerSet: starts the worker threads, and drains them in the right order.
+//
+// Threads: control. Once start() has returned, any thread may call all() and engine_name().
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "config/model.h"
+#include "runtime/worker/worker.h"
+
+namespace kvferry::app {
+
+class WorkerSet {
+ public:
+  /// Takes the number of workers and their I/O engine from `process`. No thread starts yet.
+  explicit WorkerSet(const config::ProcessOptions& process);
+
+  /// Starts the workers with `setup`, whose index and loop options it fills in. After an error,
+  /// those that did start run until stop().
+  base::Result<void> start(Worker::Setup setup);
+  /// Tells the workers to finish their requests and end. They close whatever is still open after
+  /// `timeout`. A later call sets a new timeout.
+  void drain(base::Millis timeout);
+  /// Records that a worker has ended. Returns true if it was the last one.
+  bool on_worker_ended();
+  /// Closes all connections of workers that still run, and waits for every thread to end.
+  void stop();
+
+  /// Returns the configured number of workers, even before start().
+  std::size_t count() const { return count_; }
+  const std::vector<std::unique_ptr<Worker>>& all() const { return workers_; }
+  std::string_view engine_name() const { return workers_.front()->engine_name(); }
+
+ private:
+  const std::size_t count_;
+  const net::Io io_;
+  std::vector<std::unique_ptr<Worker>> workers_;
+  std::size_t running_ = 0;
+  // With scripts, the first worker drives backend connections that the others use.
+  bool first_ends_last_ = false;
+  std::optional<base::Millis> drain_timeout_;  // Set once draining has begun.
+};
+
+}  // namespace kvferry::app

@@ -1,0 +1,39 @@
+kvferry_library(stats
+  SOURCES
+    administration.cc
+    front_sums.cc
+    metrics.cc
+    redis_figures.cc
+    redis_info.cc
+    redis_info_latency.cc
+    redis_info_pools.cc
+    redis_settings.cc
+    stats_lists.cc
+    stats_registry.cc
+    stats_text.cc
+    tls_settings.cc
+  HEADERS
+    administration.h
+    front_sums.h
+    metrics.h
+    rate_meter.h
+    redis_figures.h
+    redis_info.h
+    redis_settings.h
+    route_counter.h
+    stat_line.h
+    stats_lists.h
+    stats_registry.h
+    stats_text.h
+    tls_settings.h
+    version.h
+  DEPS base net memcache resp redis_commands watch store backend pool local front config admin
+  TESTS
+    administration_test.cc
+    rate_meter_test.cc
+    redis_figures_test.cc
+    redis_info_test.cc
+    redis_settings_test.cc
+    stats_lists_test.cc
+    stats_registry_test.cc)
+target_compile_definitions(kvf_stats PUBLIC KVFERRY_VERSION="${PROJECT_VERSION}")

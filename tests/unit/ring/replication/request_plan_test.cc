@@ -1,0 +1,73 @@
+#include "ring/replication/request_plan.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/unit/ring/replication/ring_request.h"
+#include "tests/unit/ring/topology/ring_data.h"
+
+namespace kvferry::cluster::request_plan_test {
+namespace {
+
+using Reach = RequestPlan::Reach;
+
+class RequestPlanTest : public ::testing::Test {
+ protected:
+  RequestPlan plan(std::string_view text) const {
+    return planner_.plan(RingRequest(read_words(text)).request(),
+                         {.read = Consistency::DcQuorum, .write = Consistency::DcSafeQuorum});
+  }
+  Consistency level(std::string_view text) const { return plan(text).terms.level; }
+
+  RequestPlanner planner_;
+};
+
+TEST_F(RequestPlanTest, GoesByWhatARequestMayChange) {
+  for (const std::string_view write :
+       {"SET k v", "SUNIONSTORE k a", "ZUNIONSTORE k 1 a", "SORT k STORE b", "EVAL return 1 k",
+        "EVALSHA abc 1 k", "GEORADIUS k 1 1 1 m STORE b", "BITFIELD k SET u8 0 1",
+        "GETEX k PERSIST", "JSON.SET k . 1"}) {
+    EXPECT_TRUE(plan(write).terms.is_write) << write;
+    EXPECT_EQ(level(write), Consistency::DcSafeQuorum) << write;
+  }
+  for (const std::string_view read : {"GET k", "PFCOUNT k", "SORT k", "EXISTS k",
+                                      "EVAL_RO return 1 k", "BITFIELD k GET u8 0", "SUNION a b"}) {
+    EXPECT_FALSE(plan(read).terms.is_write) << read;
+    EXPECT_EQ(level(read), Consistency::DcQuorum) << read;
+  }
+}
+
+TEST_F(RequestPlanTest, ReadsTheTimeToLiveAtTheStricterLevel) {
+  EXPECT_FALSE(plan("TTL k").terms.is_write);
+  EXPECT_EQ(level("TTL k"), Consistency::DcSafeQuorum);
+}
+
+TEST_F(RequestPlanTest, AsksTheOwnRackForWhatNoTwoCopiesSayAlike) {
+  for (const std::string_view read :
+       {"HGETALL k", "HKEYS k", "HVALS k", "HSCAN k 0", "SSCAN k 0", "ZSCAN k 0", "PTTL k",
+        "SRANDMEMBER k", "OBJECT IDLETIME k"}) {
+    EXPECT_EQ(level(read), Consistency::DcOne) << read;
+  }
+  EXPECT_EQ(level("SPOP k"), Consistency::DcSafeQuorum);
+}
+
+TEST_F(RequestPlanTest, ComparesSetsWithoutTheirOrderAndArraysByElement) {
+  EXPECT_EQ(plan("SMEMBERS k").terms.match, ReplyMatch::Unordered);
+  EXPECT_EQ(plan("SINTER a b").terms.match, ReplyMatch::Unordered);
+  EXPECT_EQ(plan("MGET a b").terms.match, ReplyMatch::ByElement);
+  EXPECT_EQ(plan("LRANGE k 0 1").terms.match, ReplyMatch::Exact);
+}
+
+TEST_F(RequestPlanTest, KeepsReadsWithoutAKeyHomeAndTellsAllOfScripts) {
+  for (const std::string_view own :
+       {"KEYS *", "SCAN 0", "DBSIZE", "RANDOMKEY", "SCRIPT EXISTS a"}) {
+    EXPECT_EQ(plan(own).reach, Reach::OwnStore) << own;
+  }
+  for (const std::string_view all :
+       {"SCRIPT LOAD x", "SCRIPT FLUSH", "FLUSHALL", "FUNCTION KILL"}) {
+    EXPECT_EQ(plan(all).reach, Reach::AllNodes) << all;
+  }
+  EXPECT_EQ(plan("GET k").reach, Reach::Owners);
+}
+
+}  // namespace
+}  // namespace kvferry::cluster::request_plan_test
