@@ -16,7 +16,7 @@ add_executable(redis_commands_bench redis_commands_bench.cc)
 target_link_libraries(redis_commands_bench PRIVATE kvf_redis_commands benchmark::benchmark benchmark::benchmark_main)
 
 add_executable(link_bench link_bench.cc)
-target_link_libraries(link_bench PRIVATE kvf_pool benchmark::benchmark benchmark::benchmark_main)
+target_link_libraries(link_bench PRIVATE kvf_backend benchmark::benchmark benchmark::benchmark_main)
 
 add_executable(store_bench store_bench.cc)
 target_link_libraries(store_bench PRIVATE kvf_store benchmark::benchmark)

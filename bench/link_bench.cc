@@ -3,7 +3,7 @@
 //
 // To count instructions rather than time, and leave the kernel and the server out:
 //   valgrind --tool=callgrind link_bench --benchmark_filter=... ; callgrind_annotate
-//   --inclusive=yes | grep pool::
+//   --inclusive=yes | grep backend::
 #include <memory>
 #include <string>
 #include <string_view>
@@ -14,7 +14,7 @@
 #include "call/call.h"
 #include "net/loop.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 namespace {
 
 struct Wire {
@@ -57,8 +57,9 @@ class Server final : public net::AcceptHandler, public net::StreamHandler {
 
 class Nobody final : public PoolEvents {
  public:
-  void on_backend_down(const PoolOptions& /*pool*/, const ServerOptions& /*server*/) override {}
-  void on_backend_failure(const PoolOptions& /*pool*/, const ServerOptions& /*server*/,
+  void on_backend_down(const PoolOptions& /*pool*/,
+                       const placement::ServerOptions& /*server*/) override {}
+  void on_backend_failure(const PoolOptions& /*pool*/, const placement::ServerOptions& /*server*/,
                           const Failure& /*failure*/) override {}
 };
 
@@ -121,4 +122,4 @@ BENCHMARK(redis)->ArgName("batch")->Arg(1)->Arg(100);
 BENCHMARK(memcached)->ArgName("batch")->Arg(1)->Arg(100);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -13,7 +13,7 @@
 
 #include "placement/key_hash.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 constexpr std::size_t kKeyBytes = 32;
@@ -95,6 +95,6 @@ void BM_SelectRendezvous(benchmark::State& state) {
 BENCHMARK(BM_SelectRendezvous)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
 
 }  // namespace
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement
 
 BENCHMARK_MAIN();

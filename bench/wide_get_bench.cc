@@ -120,7 +120,7 @@ class Nobody final : public call::Target {
 class Rig final : private lua::PoolMaker,
                   private lua::ScriptEvents,
                   private pool::McpEvents,
-                  private pool::PoolEvents,
+                  private backend::PoolEvents,
                   private call::ReplySink {
  public:
   /// `form` is one of the names above.
@@ -170,26 +170,26 @@ class Rig final : private lua::PoolMaker,
   }
 
  private:
-  static pool::PlacementOptions placement() {
-    pool::PlacementOptions options;
-    options.hash = pool::HashKind::Xxh3;
-    options.distribution = pool::DistributionKind::Jump;
+  static placement::PlacementOptions placement() {
+    placement::PlacementOptions options;
+    options.hash = placement::HashKind::Xxh3;
+    options.distribution = placement::DistributionKind::Jump;
     return options;
   }
   void make_pool() {
     auto snapshot = std::make_shared<pool::PoolSnapshot>();
     snapshot->options.placement = placement();
     for (std::size_t i = 0; i < kBackends; ++i) {
-      pool::ServerOptions server;
+      placement::ServerOptions server;
       server.host = "127.0.0.1";
       server.port = backends_[i]->address().port();
       server.label = server.point_label = "b" + std::to_string(i);
       snapshot->options.servers.push_back(server);
       snapshot->addresses.push_back(backends_[i]->address());
-      snapshot->health.push_back(std::make_shared<pool::BackendHealth>(1));
+      snapshot->health.push_back(std::make_shared<backend::BackendHealth>(1));
     }
-    snapshot->placement = pool::Placement::make(placement(), snapshot->options.servers,
-                                                std::vector<bool>(kBackends, true))
+    snapshot->placement = placement::Placement::make(placement(), snapshot->options.servers,
+                                                     std::vector<bool>(kBackends, true))
                               .value();
     pool_ = std::make_unique<pool::Pool>(
         pool::PoolContext{.loop = *loop_, .calls = calls_, .budget = budget_, .events = *this},
@@ -254,10 +254,11 @@ class Rig final : private lua::PoolMaker,
                         std::size_t /*depth*/, std::string_view /*unread*/) override {}
   void on_marked_bad(const pool::McpBackendOptions& /*backend*/, bool /*is_flapping*/,
                      base::Seconds /*pause*/) override {}
-  void on_backend_down(const pool::PoolOptions& /*pool*/,
-                       const pool::ServerOptions& /*server*/) override {}
-  void on_backend_failure(const pool::PoolOptions& /*pool*/, const pool::ServerOptions& /*server*/,
-                          const pool::Failure& /*failure*/) override {}
+  void on_backend_down(const backend::PoolOptions& /*pool*/,
+                       const placement::ServerOptions& /*server*/) override {}
+  void on_backend_failure(const backend::PoolOptions& /*pool*/,
+                          const placement::ServerOptions& /*server*/,
+                          const backend::Failure& /*failure*/) override {}
 
   base::MemoryBudget budget_{std::size_t{1} << 30};
   std::unique_ptr<net::Loop> loop_;

@@ -36,7 +36,7 @@ std::vector<std::string> read_replies(std::string_view bytes) {
   while (!bytes.empty()) {
     const std::size_t end = std::min(bytes.find(kBetween), bytes.size());
     const std::string_view reply = bytes.substr(0, end);
-    if (is_reply(reply) && !is_error_reply(reply)) {
+    if (is_reply(reply) && !fanout::is_error_reply(reply)) {
       replies.emplace_back(reply);
     }
     bytes.remove_prefix(std::min(end + 1, bytes.size()));
@@ -54,7 +54,7 @@ std::int64_t count_of(std::string_view reply) {
 
 void check_merge(Merge merge, std::vector<std::string> replies) {
   std::string merged;
-  if (!merge_replies(merge, replies, merged)) {
+  if (!fanout::merge_replies(merge, replies, merged)) {
     return;
   }
   require(is_reply(merged));
@@ -67,14 +67,15 @@ void check_merge(Merge merge, std::vector<std::string> replies) {
   }
   if (merge == Merge::Union) {
     std::string again;
-    require(merge_replies(merge, std::vector<std::string>{merged, merged}, again));
+    require(fanout::merge_replies(merge, std::vector<std::string>{merged, merged}, again));
     require(again == merged);
   }
   if (merge == Merge::Sum || merge == Merge::Minimum || merge == Merge::LogicalAnd) {
     std::ranges::reverse(replies);
     std::string turned;
     // A sum may overflow in one order and not in another.
-    require(!merge_replies(merge, replies, turned) ? merge == Merge::Sum : turned == merged);
+    require(!fanout::merge_replies(merge, replies, turned) ? merge == Merge::Sum
+                                                           : turned == merged);
   }
 }
 

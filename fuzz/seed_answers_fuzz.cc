@@ -9,13 +9,12 @@
 
 namespace {
 
-namespace cluster = kvferry::cluster;
-namespace discovery = kvferry::discovery;
+namespace ring = kvferry::ring;
 
-void require_single_owners(const std::vector<cluster::Seed>& listed, const cluster::Seed& known) {
-  std::set<std::tuple<std::string, std::string, cluster::Token>> taken;
-  for (const cluster::Seed& seed : discovery::overlay(listed, {&known, 1})) {
-    for (const cluster::Token token : seed.tokens) {
+void require_single_owners(const std::vector<ring::Seed>& listed, const ring::Seed& known) {
+  std::set<std::tuple<std::string, std::string, ring::Token>> taken;
+  for (const ring::Seed& seed : ring::overlay(listed, {&known, 1})) {
+    for (const ring::Token token : seed.tokens) {
       kvferry::fuzz::require(taken.emplace(seed.datacenter, seed.rack, token).second);
     }
   }
@@ -25,13 +24,12 @@ void require_single_owners(const std::vector<cluster::Seed>& listed, const clust
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  const cluster::Seed self = cluster::parse_seed("a:1:r:d:1").value();
-  if (const auto seeds = cluster::parse_seed_file(text)) {
+  const ring::Seed self = ring::parse_seed("a:1:r:d:1").value();
+  if (const auto seeds = ring::parse_seed_file(text)) {
     require_single_owners(*seeds, self);
   }
-  discovery::Claims claims("/", self, {});
-  if (const auto reply = discovery::etcd::parse_reply(text);
-      reply && claims.apply(reply->entries, {})) {
+  ring::Claims claims("/", self, {});
+  if (const auto reply = ring::etcd::parse_reply(text); reply && claims.apply(reply->entries, {})) {
     require_single_owners(claims.seeds(), self);
     kvferry::fuzz::require(!claims.next_transaction(1, false) || claims.rival().empty());
   }

@@ -5,7 +5,7 @@
 
 #include "net/tls_context.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using call::Call;
 using call::Flow;
@@ -79,7 +79,7 @@ void Backend::refuse(Call& call, const Failure& failure) {
 }
 
 std::string Backend::failure_line(const Failure& failure) const {
-  return pool::failure_line(options(), setup_.server.label, failure);
+  return backend::failure_line(options(), setup_.server.label, failure);
 }
 
 Link* Backend::free_upload_link() {
@@ -436,4 +436,4 @@ void Backend::reap() {
   });
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

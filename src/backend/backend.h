@@ -30,7 +30,7 @@
 #include "net/address.h"
 #include "net/loop.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class Backend;
 
@@ -38,11 +38,13 @@ class Backend;
 class PoolEvents {
  public:
   /// The failure that took the backend down; reported by one worker only.
-  virtual void on_backend_down(const PoolOptions& pool, const ServerOptions& server) = 0;
-  virtual void on_backend_failure(const PoolOptions& pool, const ServerOptions& server,
+  virtual void on_backend_down(const PoolOptions& pool, const placement::ServerOptions& server) = 0;
+  virtual void on_backend_failure(const PoolOptions& pool, const placement::ServerOptions& server,
                                   const Failure& failure) = 0;
   /// What calls that go to `server` name as their answerer; null: nobody.
-  virtual const call::Answerer* answerer_of(const ServerOptions& /*server*/) { return nullptr; }
+  virtual const call::Answerer* answerer_of(const placement::ServerOptions& /*server*/) {
+    return nullptr;
+  }
 
  protected:
   ~PoolEvents() = default;
@@ -58,7 +60,7 @@ class Backend final : public LinkHost, public call::BodySink {
   /// What a backend is made of; `options` must outlive it or be replaced by configure().
   struct Setup {
     const PoolOptions* options = nullptr;
-    ServerOptions server;
+    placement::ServerOptions server;
     net::Address address;  // Unset while the name has no address.
     std::shared_ptr<BackendHealth> health;
     net::TlsContextPtr tls{};                     // Null: connections in clear.
@@ -104,7 +106,7 @@ class Backend final : public LinkHost, public call::BodySink {
   Load load() const;
 
   const call::Answerer* answerer() const { return answerer_; }
-  const ServerOptions& server() const { return setup_.server; }
+  const placement::ServerOptions& server() const { return setup_.server; }
   const std::shared_ptr<BackendHealth>& shared_health() const { return setup_.health; }
 
   // LinkHost
@@ -188,4 +190,4 @@ class Backend final : public LinkHost, public call::BodySink {
   bool is_retired_ = false;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class Backoff {
  public:
@@ -61,4 +61,4 @@ inline std::uint64_t next_random(std::uint64_t& state) noexcept {
   return state;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

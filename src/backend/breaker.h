@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <utility>
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class Breaker {
  public:
@@ -77,4 +77,4 @@ class Breaker {
   bool has_passed_ = false;  // In this second.
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 inline constexpr base::Millis kConnectBurst{100};
 
@@ -45,4 +45,4 @@ class ConnectRate {
   std::atomic<std::int64_t> next_{0};  // The first place that is free.
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

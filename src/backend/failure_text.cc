@@ -5,7 +5,7 @@
 #include <string_view>
 #include <system_error>
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 std::string_view failure_name(FailureKind kind) noexcept {
   switch (kind) {
@@ -187,4 +187,4 @@ void answer_no_backend(call::Call& call, const PoolOptions& options) {
   call::fail(call, failure_line(options, {}, failure), failure.summary());
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

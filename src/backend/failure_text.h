@@ -14,7 +14,7 @@
 #include "backend/stats.h"
 #include "call/call.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 /// A call::Failure with the details that its error text, the log and health tracking need.
 struct Failure {
@@ -58,4 +58,4 @@ void answer_no_backend(call::Call& call, const PoolOptions& options);
 /// the pool wants none.
 std::string redis_place(const PoolOptions& options, const std::string& label);
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

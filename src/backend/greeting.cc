@@ -5,7 +5,7 @@
 
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 namespace {
 
@@ -91,4 +91,4 @@ std::string_view refusal_text(GreetingRefusal refusal) noexcept {
   return {};
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

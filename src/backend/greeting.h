@@ -21,7 +21,7 @@
 #include "backend/options.h"
 #include "protocol/resp/reply_writer.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 struct Greeting {
   enum class Step : std::uint8_t { Auth, Hello, Select, Ping };
@@ -60,4 +60,4 @@ constexpr bool is_lockout(GreetingRefusal refusal) noexcept {
   return refusal == GreetingRefusal::Credentials || refusal == GreetingRefusal::Permission;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

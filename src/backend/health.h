@@ -7,7 +7,7 @@
 #include <atomic>
 #include <cstdint>
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 /// `failure_limit` failures in a row take a backend down; a reply clears the count. Down backends
 /// come back by a probe.
@@ -57,4 +57,4 @@ class BackendHealth {
   std::atomic<std::uint32_t> failure_limit_;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -12,7 +12,7 @@
 #include "protocol/memcache/command.h"
 #include "protocol/memcache/reply.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 struct LateReply {
   memcache::Command command{};  // Of memcached: what was asked, and ...
@@ -42,4 +42,4 @@ class LateReplies {
   std::deque<LateReply> replies_;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

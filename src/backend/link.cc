@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using call::Call;
 using call::Flow;
@@ -424,4 +424,4 @@ void Link::on_drained() {
   }
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -51,7 +51,7 @@
 #include "net/timer.h"
 #include "protocol/memcache/reply_parser.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class Link;
 
@@ -355,4 +355,4 @@ inline constexpr std::size_t kUploadWindowBytes = std::size_t{256} * 1024;
 /// A backend that has refused our credentials is not asked again before this.
 inline constexpr base::Millis kCredentialsRetryMin{5000};
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -17,7 +17,7 @@
 #include "backend/link.h"
 #include "backend/sent_requests.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using call::Call;
 
@@ -111,4 +111,4 @@ void Link::ask_elsewhere() {
   }
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -14,7 +14,7 @@
 #include "backend/sent_requests.h"
 #include "base/check.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using call::Call;
 using call::ReplyPart;
@@ -171,4 +171,4 @@ void Link::answer_lost(CallFifo& calls, const Failure& failure, std::uint64_t se
   }
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using call::Call;
 using call::Flow;
@@ -254,4 +254,4 @@ void Link::continue_delivery() {
   }
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -4,7 +4,7 @@
 #include "backend/link.h"
 #include "base/check.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using call::Call;
 
@@ -69,4 +69,4 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
   return taken;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -11,7 +11,7 @@
 #include "backend/link.h"
 #include "base/check.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using base::Millis;
 using call::Call;
@@ -188,4 +188,4 @@ void Link::give_up(Call& call) {
               is_reply_cut);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

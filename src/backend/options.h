@@ -15,7 +15,7 @@
 #include "placement/placement_options.h"
 #include "placement/server_options.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 /// What happens to the keys of a backend that is down: nothing, all others share them, each goes to
 /// the next backend that is up, and no other key moves, or another pool serves them meanwhile.
@@ -105,8 +105,8 @@ inline constexpr std::uint32_t kUploadLinksMax = 8;
 struct PoolOptions {
   std::string name;
   Protocol protocol = Protocol::Memcached;
-  PlacementOptions placement;
-  std::vector<ServerOptions> servers;  // In the order of the file.
+  placement::PlacementOptions placement;
+  std::vector<placement::ServerOptions> servers;  // In the order of the file.
 
   std::uint32_t server_connections = 1;  // Links per backend and worker.
   bool preconnect = false;
@@ -168,4 +168,4 @@ inline bool returns_by_itself(const PoolOptions& options) {
          options.return_hold.count() == 0;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -7,7 +7,7 @@
 #include "protocol/resp/reply_scanner.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 namespace {
 
 /// A greeting is answered with less; a server that sends more is no Redis server.
@@ -155,4 +155,4 @@ void Probe::decide(bool is_well) {
   verdict(is_well);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "net/loop.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 /// Of a line that spoke against a backend so much is kept.
 inline constexpr std::size_t kRefusalBytesMax = 256;
@@ -76,4 +76,4 @@ class Probe final : private net::StreamHandler {
   std::string refusal_;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

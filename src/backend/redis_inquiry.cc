@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 RedisInquiry::RedisInquiry(net::Loop& loop, base::Millis timeout, Outcome outcome)
     : loop_(loop),
@@ -69,4 +69,4 @@ void RedisInquiry::finish(std::vector<std::string> replies) {
   }
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

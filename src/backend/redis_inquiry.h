@@ -19,7 +19,7 @@
 #include "net/timer.h"
 #include "protocol/resp/reply_scanner.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class RedisInquiry final : private net::StreamHandler {
  public:
@@ -63,4 +63,4 @@ class RedisInquiry final : private net::StreamHandler {
   std::vector<std::string> replies_;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

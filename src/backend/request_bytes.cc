@@ -2,7 +2,7 @@
 
 #include "protocol/memcache/token_walker.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 namespace {
 
 void append_word(std::string& out, std::string_view word) {
@@ -59,4 +59,4 @@ std::string_view unmute(const memcache::Request& request, std::string& scratch) 
   return scratch;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

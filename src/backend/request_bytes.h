@@ -7,7 +7,7 @@
 #include "base/byte_chain.h"
 #include "protocol/memcache/request.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 /// Whether the client asked for silence, so that the bytes must be rewritten: backends are always
 /// asked for an answer, which keeps replies and calls in step; the session hides it.
@@ -19,4 +19,4 @@ inline bool must_unmute(const memcache::Request& request) noexcept {
 /// `out` is cleared first.
 std::string_view unmute(const memcache::Request& request, std::string& scratch);
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

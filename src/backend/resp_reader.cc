@@ -2,7 +2,7 @@
 
 #include "call/target.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 namespace {
 
@@ -48,4 +48,4 @@ RespReader::Outcome RespReader::scan(std::string_view bytes) noexcept {
                                  .is_push = is_push_});
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -16,7 +16,7 @@
 #include "protocol/resp/reply_scanner.h"
 #include "protocol/resp/short_reply.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 /// A reply is passed on in parts from this length on.
 inline constexpr std::size_t kReplyPartBytesMin = 4096;
@@ -66,4 +66,4 @@ class RespReader {
   bool is_push_ = false;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <cstdint>
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class RetryBudget {
  public:
@@ -36,4 +36,4 @@ class RetryBudget {
   std::uint64_t requests_seen_ = 0;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -7,7 +7,7 @@
 #include "protocol/redis_commands/effect.h"
 #include "protocol/resp/request_parser.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using base::Effect;
 using call::Call;
@@ -69,4 +69,4 @@ Effect SentRequests::effect(std::size_t number, std::uint64_t lane) const {
   return effects_[number] == Effect::Read && is_overtaken ? Effect::Write : effects_[number];
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

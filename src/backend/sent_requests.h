@@ -16,7 +16,7 @@
 #include "base/effect.h"
 #include "call/call.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 /// Takes all bytes of `chain` out of it.
 std::string take_all(base::ByteChain& chain);
@@ -40,4 +40,4 @@ class SentRequests {
   std::unordered_map<std::uint64_t, std::size_t> last_writes_;  // By session; counted from 1.
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

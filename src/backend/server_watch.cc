@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using base::Millis;
 using base::SteadyTime;
@@ -64,4 +64,4 @@ std::optional<SteadyTime> ServerWatch::next_check(SteadyTime now) const noexcept
   return std::nullopt;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

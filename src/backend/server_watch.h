@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class ServerWatch {
  public:
@@ -67,4 +67,4 @@ class ServerWatch {
   base::SteadyTime checked_at_{};
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

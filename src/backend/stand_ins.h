@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "call/call.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class StandIns final : public call::ReplySink {
  public:
@@ -40,4 +40,4 @@ class StandIns final : public call::ReplySink {
   std::deque<call::Call> calls_;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

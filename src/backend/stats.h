@@ -9,7 +9,7 @@
 #include "base/histogram.h"
 #include "call/failure.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 using call::FailureKind;
 
@@ -40,4 +40,4 @@ struct BackendStats {
   base::Histogram latency;                            // Queued to answered.
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

@@ -4,7 +4,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 base::Result<void> change_user(const std::string& user) {
   if (user.empty() || geteuid() != 0) {
@@ -23,4 +23,4 @@ base::Result<void> change_user(const std::string& user) {
   return {};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -7,10 +7,10 @@
 
 #include "base/result.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 /// Makes the process run as `user`. It does nothing if `user` is empty or the process is not root.
 /// Errors: NotFound, System.
 base::Result<void> change_user(const std::string& user);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

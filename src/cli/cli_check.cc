@@ -7,7 +7,7 @@
 #include "config/problem.h"
 #include "config/ring/server_loader.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 constexpr std::string_view kCheckUsage =
@@ -57,4 +57,4 @@ int run_check(const std::vector<std::string>& arguments) {
   return run_check(options, stdout, stderr);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

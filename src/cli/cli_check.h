@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 struct CheckOptions {
   std::vector<std::string> paths;  // Files and directories, together one configuration.
@@ -23,4 +23,4 @@ int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err);
 /// The command line behind the word `check`. Exit status 2 when it cannot be understood.
 int run_check(const std::vector<std::string>& arguments);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -10,7 +10,7 @@
 #include "config/ring/server_loader.h"
 #include "config/show.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 constexpr std::string_view kConfigUsage =
@@ -81,4 +81,4 @@ int run_config(const std::vector<std::string>& arguments) {
                         : run_config_convert(paths, stdout, stderr);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 /// Prints every setting of the files in our own form, defaults included, secrets hidden. The
 /// file of a ring node keeps the keys of Dynomite.
@@ -22,4 +22,4 @@ int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, st
 /// `keys` prints docs/configuration.md.
 int run_config(const std::vector<std::string>& arguments);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

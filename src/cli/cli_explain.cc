@@ -17,7 +17,7 @@
 #include "placement/key_hash.h"
 #include "placement/placement.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 constexpr std::size_t kReadBytes = std::size_t{64} << 10;
@@ -37,7 +37,7 @@ constexpr std::string_view kExplainUsage =
 /// A pool and the placement its traffic would have.
 struct Explainer {
   const config::PoolConfig* pool = nullptr;
-  std::shared_ptr<const pool::Placement> placement;  // Null for the embedded store.
+  std::shared_ptr<const placement::Placement> placement;  // Null for the embedded store.
 };
 
 int digit_value(char digit) {
@@ -64,10 +64,10 @@ std::optional<std::string> from_hex(std::string_view digits) {
 }
 
 std::string backend_text(const config::PoolConfig& pool, std::uint32_t index) {
-  if (index == pool::kNoServer) {
+  if (index == placement::kNoServer) {
     return "a new choice for every request";
   }
-  const pool::ServerOptions& server = pool.options.servers[index];
+  const placement::ServerOptions& server = pool.options.servers[index];
   const std::string address =
       server.is_unix ? server.host : fmt::format("{}:{}", server.host, server.port);
   return fmt::format("{} ({}, weight {}; entry {} of the list, line {})", server.label, address,
@@ -105,7 +105,7 @@ class PoolExplainer final : public KeyExplainer {
                                                   : "each request chooses its backend anew");
         continue;
       }
-      const std::vector<pool::Placement::Share> shares = explainer.placement->shares();
+      const std::vector<placement::Placement::Share> shares = explainer.placement->shares();
       fmt::print(out_, "  {:>10} {:>8} {:>8} {:>8}  backend\n", "keys", "share", "ring", "weight");
       for (std::size_t index = 0; index < shares.size(); ++index) {
         const double part = key_count_ == 0 ? 0
@@ -126,7 +126,7 @@ class PoolExplainer final : public KeyExplainer {
         continue;
       }
       const std::uint32_t index = placement->select(key, random_state_);
-      if (index != pool::kNoServer) {
+      if (index != placement::kNoServer) {
         ++counts_[which][index];
       }
     }
@@ -138,8 +138,8 @@ class PoolExplainer final : public KeyExplainer {
       fmt::print(out_, "{}\t-\t-\t-\t-\n", to_hex(key));
       return;
     }
-    const pool::Placement::Explained found = explainer.placement->explain(key);
-    const bool is_found = found.index != pool::kNoServer;
+    const placement::Placement::Explained found = explainer.placement->explain(key);
+    const bool is_found = found.index != placement::kNoServer;
     fmt::print(out_, "{}\t{}\t{}\t{}\t{}\n", to_hex(key), to_hex(found.hashed_part), found.hash,
                is_found ? fmt::format("{}", found.index) : "-",
                is_found ? explainer.pool->options.servers[found.index].label : "-");
@@ -152,14 +152,14 @@ class PoolExplainer final : public KeyExplainer {
       fmt::print(out_, "  backend  the embedded store\n");
       return;
     }
-    const pool::Placement::Explained found = explainer.placement->explain(key);
+    const placement::Placement::Explained found = explainer.placement->explain(key);
     const bool is_whole = found.hashed_part.size() == key.size();
     fmt::print(out_, "  hashed   {}{}\n", shown(found.hashed_part),
                is_whole
                    ? ", the whole key"
                    : fmt::format(", the part inside {}", shown(pool.options.placement.hash_tag)));
     fmt::print(out_, "  hash     {} ({})\n", found.hash,
-               pool::name_of(pool.options.placement.hash));
+               placement::name_of(pool.options.placement.hash));
     if (found.ring_point) {
       fmt::print(out_, "  point    {}\n", *found.ring_point);
     }
@@ -271,9 +271,9 @@ std::vector<Explainer> choose_pools(const ExplainOptions& options, const config:
     if (explainer.pool->protocol == config::PoolProtocol::Store) {
       continue;
     }
-    const pool::PoolOptions& pool = explainer.pool->options;
-    auto placement = pool::Placement::make(pool.placement, pool.servers,
-                                           std::vector<bool>(pool.servers.size(), true));
+    const backend::PoolOptions& pool = explainer.pool->options;
+    auto placement = placement::Placement::make(pool.placement, pool.servers,
+                                                std::vector<bool>(pool.servers.size(), true));
     if (!placement) {
       fmt::print(err, "kvferry explain: pool '{}': {}\n", pool.name, placement.error().text());
       return {};
@@ -416,4 +416,4 @@ int run_explain(const std::vector<std::string>& arguments) {
   return run_explain(options, stdin, stdout, stderr);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

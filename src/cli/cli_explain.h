@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 struct ExplainOptions {
   std::vector<std::string> paths{};  // Configuration files and directories.
@@ -27,4 +27,4 @@ int run_explain(const ExplainOptions& options, std::FILE* in, std::FILE* out, st
 /// The command line behind the word `explain`. Exit status 2 when it cannot be understood.
 int run_explain(const std::vector<std::string>& arguments);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

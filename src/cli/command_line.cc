@@ -10,7 +10,7 @@
 #include "config/address_text.h"
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 constexpr const char* kUsage =
@@ -157,8 +157,8 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       static_cast<void>(std::fputs(kUsage, stdout));
       return exit_with(0);
     case 'V':
-      static_cast<void>(
-          std::printf("kvferry %.*s\n", static_cast<int>(kVersion.size()), kVersion.data()));
+      static_cast<void>(std::printf("kvferry %.*s\n", static_cast<int>(stats::kVersion.size()),
+                                    stats::kVersion.data()));
       return exit_with(0);
     case '?':
       static_cast<void>(std::fputs("Try 'kvferry --help'.\n", stderr));
@@ -195,7 +195,7 @@ CommandLine parse_command_line(int argc, char** argv) {
   return line;
 }
 
-ConfigSource config_source_of(const ServerFlags& flags) {
+runtime::ConfigSource config_source_of(const ServerFlags& flags) {
   const auto apply_flags = [flags](config::Model& model) {
     config::ProcessOptions& process = model.process;
     process.workers = flags.workers.value_or(process.workers);
@@ -204,10 +204,10 @@ ConfigSource config_source_of(const ServerFlags& flags) {
     process.log.level = flags.log_level.value_or(process.log.level);
     process.store.memory_bytes = flags.store_memory_bytes.value_or(process.store.memory_bytes);
   };
-  return {
-      .paths = flags.config_paths,
-      .model = make_store_model({config::ListenerOptions{.endpoint = flags.listen, .where = {}}}),
-      .apply_overrides = apply_flags};
+  return {.paths = flags.config_paths,
+          .model = runtime::make_store_model(
+              {config::ListenerOptions{.endpoint = flags.listen, .where = {}}}),
+          .apply_overrides = apply_flags};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

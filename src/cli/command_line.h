@@ -13,7 +13,7 @@
 #include "config/model.h"
 #include "runtime/config_source.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 /// The flags for serving. A flag takes precedence over the same option in a file.
 struct ServerFlags {
@@ -40,6 +40,6 @@ struct CommandLine {
 CommandLine parse_command_line(int argc, char** argv);
 
 /// Returns the configuration that `flags` describe.
-ConfigSource config_source_of(const ServerFlags& flags);
+runtime::ConfigSource config_source_of(const ServerFlags& flags);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

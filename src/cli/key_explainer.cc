@@ -4,7 +4,7 @@
 
 #include "base/json_text.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 std::string to_hex(std::string_view bytes) {
   std::string out;
@@ -21,4 +21,4 @@ std::string shown(std::string_view bytes) {
   return out;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

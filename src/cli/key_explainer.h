@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 class KeyExplainer {
  public:
@@ -26,4 +26,4 @@ std::string to_hex(std::string_view bytes);
 /// `bytes` in quotes, escaped where a terminal would not show them.
 std::string shown(std::string_view bytes);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -19,19 +19,19 @@ namespace {
 /// The commands of `kvferry <word> ...`; a value is the exit status.
 std::optional<int> run_word(std::string_view word, const std::vector<std::string>& arguments) {
   if (word == "check") {
-    return kvferry::app::run_check(arguments);
+    return kvferry::cli::run_check(arguments);
   }
   if (word == "config") {
-    return kvferry::app::run_config(arguments);
+    return kvferry::cli::run_config(arguments);
   }
   if (word == "explain") {
-    return kvferry::app::run_explain(arguments);
+    return kvferry::cli::run_explain(arguments);
   }
   if (word == "memcached") {
-    return kvferry::app::run_memcached(arguments);
+    return kvferry::cli::run_memcached(arguments);
   }
   if (word == "ring") {
-    return kvferry::app::run_ring(arguments);
+    return kvferry::cli::run_ring(arguments);
   }
   return std::nullopt;
 }
@@ -45,28 +45,28 @@ bool is_called_memcached(std::string_view path) {
 
 int main(int argc, char** argv) {
   if (argc > 0 && is_called_memcached(argv[0])) {
-    return kvferry::app::run_memcached(std::vector<std::string>(argv + 1, argv + argc));
+    return kvferry::cli::run_memcached(std::vector<std::string>(argv + 1, argv + argc));
   }
   if (argc > 1) {
     if (const auto status = run_word(argv[1], std::vector<std::string>(argv + 2, argv + argc))) {
       return *status;
     }
   }
-  const kvferry::app::CommandLine line = kvferry::app::parse_command_line(argc, argv);
+  const kvferry::cli::CommandLine line = kvferry::cli::parse_command_line(argc, argv);
   switch (line.action) {
-    case kvferry::app::CommandLine::Action::Exit:
+    case kvferry::cli::CommandLine::Action::Exit:
       return line.exit_status;
-    case kvferry::app::CommandLine::Action::Check:
-      return kvferry::app::run_check(kvferry::app::CheckOptions{.paths = line.server.config_paths},
+    case kvferry::cli::CommandLine::Action::Check:
+      return kvferry::cli::run_check(kvferry::cli::CheckOptions{.paths = line.server.config_paths},
                                      stdout, stderr);
-    case kvferry::app::CommandLine::Action::Serve:
+    case kvferry::cli::CommandLine::Action::Serve:
       break;
   }
   if (line.is_daemon && daemon(1, 0) != 0) {
     std::perror("kvferry: cannot run in the background");
     return 1;
   }
-  return kvferry::app::serve({.server = {.config = kvferry::app::config_source_of(line.server)},
+  return kvferry::cli::serve({.server = {.config = kvferry::cli::config_source_of(line.server)},
                               .pid_file = line.server.pid_file,
                               .ignored_flags = line.server.idle_flags});
 }

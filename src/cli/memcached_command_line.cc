@@ -14,7 +14,7 @@
 #include "config/lua_reader.h"
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 constexpr std::uint64_t kMegabyte = std::uint64_t{1} << 20;
@@ -292,8 +292,8 @@ bool Reader::take_switch(char letter) {
     case 'i':
       return stop(Action::Print, "kvferry is under the licence in the file LICENSE beside it.\n");
     default:
-      return stop(Action::Print, "memcached " + std::string(kProtocolVersion) + " (kvferry " +
-                                     std::string(kVersion) + ")\n");
+      return stop(Action::Print, "memcached " + std::string(stats::kProtocolVersion) +
+                                     " (kvferry " + std::string(stats::kVersion) + ")\n");
   }
 }
 
@@ -467,4 +467,4 @@ MemcachedCommandLine parse_memcached_command_line(std::span<const std::string> a
   return Reader().read(arguments);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -12,7 +12,7 @@
 
 #include "cli/memcached_options.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 struct MemcachedCommandLine {
   enum class Action : std::uint8_t { Serve, Print, Refuse };
@@ -25,4 +25,4 @@ struct MemcachedCommandLine {
 /// are no options.
 MemcachedCommandLine parse_memcached_command_line(std::span<const std::string> arguments);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

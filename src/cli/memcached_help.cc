@@ -1,6 +1,6 @@
 #include "cli/memcached_help.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 std::string_view memcached_help() noexcept {
   // One option a line, with its long form: scripts look for names in it.
@@ -61,4 +61,4 @@ Not served, and therefore refused: -S (say -Y).
 )";
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

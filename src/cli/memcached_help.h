@@ -3,8 +3,8 @@
 
 #include <string_view>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 std::string_view memcached_help() noexcept;
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <optional>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 /// Names of protocols in front of an address. Clients of every listener of ours choose by their
@@ -133,4 +133,4 @@ bool parse_memcached_listen(std::string_view text, std::vector<config::ListenerO
   return true;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

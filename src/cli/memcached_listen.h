@@ -11,7 +11,7 @@
 
 #include "config/model.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 /// Longest name of a listener.
 inline constexpr std::size_t kTagBytesMax = 8;
@@ -26,4 +26,4 @@ struct ListenMarks {
 bool parse_memcached_listen(std::string_view text, std::vector<config::ListenerOptions>& out,
                             ListenMarks& marks, std::string& error);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

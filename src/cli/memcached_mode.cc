@@ -18,7 +18,7 @@
 #include "net/tls_context.h"
 #include "runtime/config_source.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 bool has_ipv6() {
@@ -77,7 +77,7 @@ std::string_view environment(const char* name) {
   return value == nullptr ? std::string_view{} : std::string_view(value);
 }
 
-void take_test_hooks(ServerOptions& server) {
+void take_test_hooks(runtime::ServerOptions& server) {
   server.has_test_hooks = environment("KVFERRY_TEST_HOOKS") == "1";
   if (server.has_test_hooks) {
     const std::string_view count = environment("KVFERRY_TEST_FAIL_ALLOCATION");
@@ -132,7 +132,7 @@ base::Result<std::vector<config::ListenerOptions>> resolve_listeners(
 }
 
 config::Model memcached_model(const MemcachedOptions& options) {
-  config::Model model = make_store_model(options.listeners);
+  config::Model model = runtime::make_store_model(options.listeners);
   config::PoolConfig& pool = model.pools.front();
   pool.client_idle_timeout = base::Seconds(options.idle_timeout_seconds);
   for (config::ListenerOptions& listener : pool.listeners) {
@@ -197,4 +197,4 @@ int run_memcached(const std::vector<std::string>& arguments) {
   return serve(std::move(process));
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

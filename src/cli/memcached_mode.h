@@ -10,7 +10,7 @@
 #include "cli/memcached_options.h"
 #include "config/model.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 /// Names become addresses and "every interface" becomes 0.0.0.0 and, where the system has IPv6, ::.
 /// Asks the resolver of the system, so it may take a while. Errors: NotFound.
@@ -24,4 +24,4 @@ config::Model memcached_model(const MemcachedOptions& options);
 /// The whole program; gives the exit status.
 int run_memcached(const std::vector<std::string>& arguments);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

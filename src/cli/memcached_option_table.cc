@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 using Value = MemcachedSuboption::Value;
@@ -152,4 +152,4 @@ std::string memcached_suboptions_allowed() {
   return text + ".";
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

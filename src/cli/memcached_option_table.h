@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 struct MemcachedOption {
   char letter;  // Several rows with the same letter are names of one option.
@@ -29,4 +29,4 @@ const MemcachedSuboption* find_memcached_suboption(std::string_view name) noexce
 std::string memcached_options_allowed();
 std::string memcached_suboptions_allowed();
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -10,7 +10,7 @@
 #include "config/model.h"
 #include "net/tls_options.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 inline constexpr std::uint16_t kMemcachedPort = 11211;
 
@@ -53,4 +53,4 @@ struct MemcachedOptions {
   std::vector<std::string> ignored;  // Options that were taken without any effect.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

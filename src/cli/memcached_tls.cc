@@ -7,7 +7,7 @@
 
 #include "stats/tls_settings.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 using net::TlsKeyFormat;
@@ -57,10 +57,10 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
     options.wants_kernel_tls = !name.starts_with("no_");
   } else if (name == "ssl_verify_mode") {
     const auto mode = read_tls_number(value);
-    if (!mode || *mode >= kMemcachedVerifyModes.size()) {
+    if (!mode || *mode >= stats::kMemcachedVerifyModes.size()) {
       return "0 (none), 1 (request), 2 (require) or 3 (once)";
     }
-    tls.verify = kMemcachedVerifyModes[*mode];
+    tls.verify = stats::kMemcachedVerifyModes[*mode];
   } else if (name == "ssl_keyformat") {
     const auto format = find(kKeyFormats, value, 1);
     if (!format) {
@@ -68,7 +68,7 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
     }
     tls.key_format = static_cast<TlsKeyFormat>(*format);
   } else if (name == "ssl_min_version") {
-    const auto version = find(kMemcachedTlsVersions, value, 0);
+    const auto version = find(stats::kMemcachedTlsVersions, value, 0);
     if (!version) {
       return "0 (tlsv1.0), 1 (tlsv1.1), 2 (tlsv1.2) or 3 (tlsv1.3)";
     }
@@ -83,4 +83,4 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
   return {};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

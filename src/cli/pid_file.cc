@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 PidFile::PidFile(std::string path) : path_(std::move(path)) {
   if (!path_.empty()) {
@@ -18,4 +18,4 @@ PidFile::~PidFile() {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

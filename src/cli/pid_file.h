@@ -3,7 +3,7 @@
 
 #include <string>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 class PidFile {
  public:
@@ -18,4 +18,4 @@ class PidFile {
   std::string path_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

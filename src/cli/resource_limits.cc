@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <sys/resource.h>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 constexpr std::size_t kUsualDescriptorLimit = 1024;
@@ -26,4 +26,4 @@ std::size_t descriptors_for_clients(std::size_t descriptors) {
   return descriptors - std::min(kReservedDescriptors, descriptors / 4);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -3,7 +3,7 @@
 
 #include <cstddef>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 /// Raises the soft limit to the hard limit, and returns the limit that is then in force.
 std::size_t raise_descriptor_limit();
@@ -12,4 +12,4 @@ std::size_t raise_descriptor_limit();
 /// and the admin port.
 std::size_t descriptors_for_clients(std::size_t descriptors);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -12,11 +12,11 @@
 #include "ring/topology/ring.h"
 #include "ring/topology/ring_changes.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
-using cluster::Ring;
-using cluster::RingNode;
+using ring::Ring;
+using ring::RingNode;
 
 constexpr std::size_t kBarColumns = 64;
 // What stands for the nodes of a rack in its bar; further ones share the last sign.
@@ -30,12 +30,12 @@ constexpr std::string_view kRingUsage =
     "  --add SEED     a node that joins, as dyn_seeds writes it: host:port:rack:datacenter:tokens\n"
     "  --remove NODE  a node that leaves, by the address for its peers: host:port\n";
 
-base::Result<std::shared_ptr<const Ring>> make_ring(const cluster::RingSurvey& survey) {
+base::Result<std::shared_ptr<const Ring>> make_ring(const ring::RingSurvey& survey) {
   return Ring::make(survey.options, survey.nodes);
 }
 
-std::vector<cluster::NamedNode> named(const config::LoadedNodes& files) {
-  std::vector<cluster::NamedNode> nodes;
+std::vector<ring::NamedNode> named(const config::LoadedNodes& files) {
+  std::vector<ring::NamedNode> nodes;
   nodes.reserve(files.nodes.size());
   for (const config::RingNodeFile& file : files.nodes) {
     nodes.push_back({.file = file.where.file, .config = file.node});
@@ -119,9 +119,9 @@ class RingPicture {
 };
 
 void print_moves(const Ring& before, const Ring& after, std::FILE* out) {
-  const std::vector<cluster::RingMove> moves = cluster::find_moves(before, after);
+  const std::vector<ring::RingMove> moves = ring::find_moves(before, after);
   fmt::print(out, "\nwhat the change moves, in parts of all keys:\n");
-  for (const cluster::RingMove& move : moves) {
+  for (const ring::RingMove& move : moves) {
     const std::string rack = fmt::format("rack {} of {}", move.rack, move.datacenter);
     if (move.from.empty()) {
       fmt::print(out, "  {:>6.2f} %  {}, which is new: copied to {}\n", move.share * 100, rack,
@@ -153,12 +153,12 @@ bool change_nodes(const RingCommandOptions& options, std::vector<RingNode>& node
     nodes.erase(node);
   }
   for (const std::string& text : options.added) {
-    const base::Result<cluster::Seed> seed = cluster::parse_seed(text);
+    const base::Result<ring::Seed> seed = ring::parse_seed(text);
     if (!seed) {
       fmt::print(err, "kvferry ring: {}\n", seed.error().text());
       return false;
     }
-    nodes.push_back(cluster::node_of(seed.value()));
+    nodes.push_back(ring::node_of(seed.value()));
   }
   return true;
 }
@@ -244,13 +244,13 @@ int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) 
   if (files.nodes.empty()) {
     return 1;
   }
-  cluster::RingSurvey survey = cluster::survey_ring(named(files));
+  ring::RingSurvey survey = ring::survey_ring(named(files));
   const auto ring = make_ring(survey);
   if (!ring) {
     return fail(err, ring.error().text());
   }
   RingPicture(**ring, out).print();
-  for (const std::string& point : cluster::find_weak_points(**ring)) {
+  for (const std::string& point : ring::find_weak_points(**ring)) {
     fmt::print(out, "\nnote: {}\n", point);
   }
   if (!options.added.empty() || !options.removed.empty()) {
@@ -300,7 +300,7 @@ int run_ring(const std::vector<std::string>& arguments) {
 
 std::unique_ptr<KeyExplainer> explain_ring(const config::LoadedNodes& files, bool is_tsv,
                                            std::FILE* out, std::FILE* err) {
-  const cluster::RingSurvey survey = cluster::survey_ring(named(files));
+  const ring::RingSurvey survey = ring::survey_ring(named(files));
   for (const std::string& fault : survey.faults) {
     fmt::print(err, "kvferry explain: {}\n", fault);
   }
@@ -312,4 +312,4 @@ std::unique_ptr<KeyExplainer> explain_ring(const config::LoadedNodes& files, boo
   return std::make_unique<RingExplainer>(*ring, is_tsv, out);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -12,7 +12,7 @@
 #include "cli/key_explainer.h"
 #include "config/ring/dynomite_reader.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 struct RingCommandOptions {
   std::vector<std::string> paths{};    // Of files, each of one node.
@@ -31,4 +31,4 @@ int run_ring(const std::vector<std::string>& arguments);
 std::unique_ptr<KeyExplainer> explain_ring(const config::LoadedNodes& files, bool is_tsv,
                                            std::FILE* out, std::FILE* err);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -8,7 +8,7 @@
 #include "cli/resource_limits.h"
 #include "cli/signals.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 namespace {
 
 bool write_standard_error(std::string_view text) {
@@ -21,11 +21,11 @@ int serve(ServeOptions options) {
   options.server.clients_max = descriptors_for_clients(raise_descriptor_limit());
   options.server.diagnostics = write_standard_error;
   options.server.is_interrupted = Signals::is_termination_pending;
-  const auto opened = Server::open(std::move(options.server));
+  const auto opened = runtime::Server::open(std::move(options.server));
   if (!opened) {
     return fail_start(opened.error().text());
   }
-  Server& server = **opened;
+  runtime::Server& server = **opened;
   const auto signals = Signals::watch(server);
   if (!signals) {
     return fail_start(signals.error().text());
@@ -49,4 +49,4 @@ int fail_start(const std::string& reason) {
   return 1;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

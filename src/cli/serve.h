@@ -7,10 +7,10 @@
 
 #include "runtime/server.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 struct ServeOptions {
-  ServerOptions server{};  // serve() sets clients_max, diagnostics and is_interrupted.
+  runtime::ServerOptions server{};  // serve() sets clients_max, diagnostics and is_interrupted.
   std::string pid_file{};
   std::string ignored_flags{};  // Flags of other programs that have no effect, for a warning.
 };
@@ -21,4 +21,4 @@ int serve(ServeOptions options);
 /// Prints why the server cannot start to standard error, and returns the exit status for that.
 int fail_start(const std::string& reason);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

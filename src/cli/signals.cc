@@ -7,9 +7,9 @@
 #include <unistd.h>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
-base::Result<std::unique_ptr<Signals>> Signals::watch(Server& server) {
+base::Result<std::unique_ptr<Signals>> Signals::watch(runtime::Server& server) {
   sigset_t set;
   sigemptyset(&set);
   for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGUSR1}) {
@@ -67,4 +67,4 @@ void Signals::on_signal(int signal) {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

@@ -15,13 +15,13 @@
 #include "net/socket.h"
 #include "runtime/server.h"
 
-namespace kvferry::app {
+namespace kvferry::cli {
 
 class Signals {
  public:
   /// Blocks the signals and receives them on the control loop. Call this before Server::start(), so
   /// that the workers inherit the signal mask. `server` must outlive the result.
-  static base::Result<std::unique_ptr<Signals>> watch(Server& server);
+  static base::Result<std::unique_ptr<Signals>> watch(runtime::Server& server);
 
   /// Returns true if a SIGTERM or SIGINT has arrived that the control loop has not yet received.
   static bool is_termination_pending();
@@ -30,14 +30,14 @@ class Signals {
   Signals& operator=(const Signals&) = delete;
 
  private:
-  Signals(Server& server, int fd) : server_(server), fd_(fd) {}
+  Signals(runtime::Server& server, int fd) : server_(server), fd_(fd) {}
 
   void on_readable(unsigned events);
   void on_signal(int signal);
 
-  Server& server_;
+  runtime::Server& server_;
   net::Fd fd_;
   std::unique_ptr<net::FdWatch> watch_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::cli

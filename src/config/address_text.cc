@@ -128,7 +128,7 @@ ServerParts cut_tcp_server(std::string_view address) {
 }
 
 AddressError parse_tcp_server(std::string_view text, std::string_view address, AddressRules rules,
-                              pool::ServerOptions& out, bool& has_weight) {
+                              placement::ServerOptions& out, bool& has_weight) {
   const ServerParts parts = cut_tcp_server(address);
   has_weight = parts.has_weight;
   if (parts.port.empty() && !has_weight) {
@@ -150,7 +150,7 @@ AddressError parse_tcp_server(std::string_view text, std::string_view address, A
 }
 
 AddressError parse_unix_server(std::string_view text, std::string_view address, AddressRules rules,
-                               pool::ServerOptions& out, bool& has_weight) {
+                               placement::ServerOptions& out, bool& has_weight) {
   const std::size_t colon = address.find(':');
   has_weight = colon != std::string_view::npos;
   if (!has_weight && !rules.weight_may_be_missing) {
@@ -179,7 +179,7 @@ AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint&
   return parse_port(text.substr(colon + 1), rules.port_zero_allowed, out.port);
 }
 
-AddressError parse_server(std::string_view text, AddressRules rules, pool::ServerOptions& out,
+AddressError parse_server(std::string_view text, AddressRules rules, placement::ServerOptions& out,
                           bool& has_weight) {
   const std::size_t blank = text.find(' ');
   const std::string_view address = text.substr(0, blank);

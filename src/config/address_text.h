@@ -36,7 +36,7 @@ AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint&
 
 /// "host:port:weight [name]" or "/path:weight [name]". Labels stay empty. `has_weight` tells
 /// whether the weight is written.
-AddressError parse_server(std::string_view text, AddressRules rules, pool::ServerOptions& out,
+AddressError parse_server(std::string_view text, AddressRules rules, placement::ServerOptions& out,
                           bool& has_weight);
 
 }  // namespace kvferry::config

@@ -1,6 +1,6 @@
 // Bindings for the usual key, whose value is stored in one member of the model.
 //
-//   {{.name = "rise", .type = ValueType::Int, ...}, kOptionField<&pool::PoolOptions::rise>}
+//   {{.name = "rise", .type = ValueType::Int, ...}, kOptionField<&backend::PoolOptions::rise>}
 //
 // The row names the member once, and both reading and writing follow from that.
 // Threads: constant data.
@@ -75,9 +75,10 @@ template <auto... Path>
 inline constexpr Binding<PoolDraft> kOptionField = kPoolField<&PoolConfig::options, Path...>;
 template <auto Member>
 inline constexpr Binding<PoolDraft> kPlacementField =
-    kOptionField<&pool::PoolOptions::placement, Member>;
+    kOptionField<&backend::PoolOptions::placement, Member>;
 template <auto Member>
-inline constexpr Binding<PoolDraft> kRedisField = kOptionField<&pool::PoolOptions::redis, Member>;
+inline constexpr Binding<PoolDraft> kRedisField =
+    kOptionField<&backend::PoolOptions::redis, Member>;
 template <auto Member>
 inline constexpr Binding<PoolDraft> kClientField = kPoolField<&PoolConfig::redis_clients, Member>;
 template <auto Member>

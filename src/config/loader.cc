@@ -277,13 +277,13 @@ class Loading {
     const std::string_view wanted = reference.is_redis ? "redis" : "memcache";
     const std::string_view spoken = reference.is_redis ? "memcache" : "redis";
     problem.names_pool = true;
-    if (pool.options.redis.auth_mode == pool::AuthMode::Passthrough) {
+    if (pool.options.redis.auth_mode == backend::AuthMode::Passthrough) {
       problem.message = fmt::format(
           "pool '{}' has 'auth_mode: passthrough': its servers want to know each client, and those "
           "that come this way have logged in at kvferry",
           pool.name);
       problem.hint = "write auth_mode: proxy there";
-    } else if (is_gutter && pool.options.on_down == pool::OnDown::Pool) {
+    } else if (is_gutter && pool.options.on_down == backend::OnDown::Pool) {
       problem.message = fmt::format(
           "pool '{}' cannot stand in for others, since it needs one that does for itself",
           pool.name);

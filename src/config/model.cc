@@ -9,8 +9,8 @@
 namespace kvferry::config {
 namespace {
 
-pool::PoolOptions without_positions(pool::PoolOptions options) {
-  for (pool::ServerOptions& server : options.servers) {
+backend::PoolOptions without_positions(backend::PoolOptions options) {
+  for (placement::ServerOptions& server : options.servers) {
     server.line = 0;
   }
   return options;

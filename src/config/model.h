@@ -138,7 +138,7 @@ struct PoolConfig {
   Dialect dialect = Dialect::Nutcracker;
   PoolProtocol protocol = PoolProtocol::Memcache;
   std::vector<ListenerOptions> listeners;
-  pool::PoolOptions options;
+  backend::PoolOptions options;
   base::Millis client_idle_timeout{0};  // 0: never.
   ClientOutputLimits client_output_limits;
   Secret redis_auth;

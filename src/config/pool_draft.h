@@ -33,8 +33,8 @@ struct PoolDraft {
   std::uint32_t max_clients = 0;
   bool reuse_port = false;
   bool auto_eject_hosts = false;
-  bool has_weights = false;             // At least one server has a weight.
-  std::optional<pool::OnDown> on_down;  // None: from auto_eject_hosts.
+  bool has_weights = false;                // At least one server has a weight.
+  std::optional<backend::OnDown> on_down;  // None: from auto_eject_hosts.
   bool redis = false;
   std::optional<PoolProtocol> protocol;  // None: from `redis`.
   bool has_restart_wait = false;         // Else a pool that only routes name does not wait.
@@ -43,7 +43,7 @@ struct PoolDraft {
 };
 
 /// Where most keys of a pool put their values.
-inline pool::PoolOptions& options(PoolDraft& pool) {
+inline backend::PoolOptions& options(PoolDraft& pool) {
   return pool.config.options;
 }
 

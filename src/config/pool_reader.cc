@@ -78,7 +78,7 @@ void read_listener(const Node& node, Reader& reader, std::vector<ListenerDraft>&
   listeners.push_back(std::move(listener));
 }
 
-void set_dialect_defaults(Dialect dialect, pool::PoolOptions& options) {
+void set_dialect_defaults(Dialect dialect, backend::PoolOptions& options) {
   if (dialect == Dialect::Kvferry) {
     options.timeout = base::Millis(1000);
     return;
@@ -87,7 +87,7 @@ void set_dialect_defaults(Dialect dialect, pool::PoolOptions& options) {
   options.timeout.reset();
   options.tcpkeepalive = false;
   options.failure_limit = 2;
-  options.error_style = pool::ErrorStyle::Twemproxy;
+  options.error_style = backend::ErrorStyle::Twemproxy;
   options.redis.databases = 1;
 }
 
@@ -193,7 +193,7 @@ void read_servers(const Value& value, Reader& reader, PoolDraft& pool) {
                   fmt::format("an entry of 'servers' must be text, found {}", item->kind_text()));
       continue;
     }
-    pool::ServerOptions server;
+    placement::ServerOptions server;
     bool has_weight = false;
     const AddressError error =
         parse_server(item->text, rules_of(reader.dialect()), server, has_weight);

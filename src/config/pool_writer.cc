@@ -45,7 +45,7 @@ bool has_only_address(const ListenerOptions& listener) {
   return listener == plain;
 }
 
-YamlValue write_server(const pool::ServerOptions& server, bool with_weight) {
+YamlValue write_server(const placement::ServerOptions& server, bool with_weight) {
   std::string out = server.host;
   if (!server.is_unix) {
     const bool is_v6 = server.host.find(':') != std::string::npos;
@@ -84,7 +84,7 @@ YamlValue write_reuseport(const std::vector<ListenerOptions>& listeners, const W
 YamlValue write_servers(const PoolConfig& pool, const Writer& /*writer*/) {
   std::vector<YamlValue> items;
   items.reserve(pool.options.servers.size());
-  for (const pool::ServerOptions& server : pool.options.servers) {
+  for (const placement::ServerOptions& server : pool.options.servers) {
     items.push_back(write_server(server, pool.options.placement.weights_given));
   }
   return yaml_block_list(items);
@@ -92,7 +92,7 @@ YamlValue write_servers(const PoolConfig& pool, const Writer& /*writer*/) {
 
 YamlValue write_latency_monitors(const PoolConfig& pool, const Writer& /*writer*/) {
   YamlEntries monitors;
-  for (const pool::LatencyMonitor& monitor : pool.options.redis.latency_monitors) {
+  for (const backend::LatencyMonitor& monitor : pool.options.redis.latency_monitors) {
     const std::string bounds = fmt::format("[{}]", fmt::join(monitor.bounds_us, ", "));
     monitors.emplace_back(monitor.name,
                           yaml_flow_mapping({{"commands", yaml_flow_list(monitor.commands)},

@@ -39,7 +39,7 @@ void read_address(const Node& node, Reader& reader, std::vector<std::string>& an
 }
 
 /// "get", "all", or either behind a minus sign.
-void read_command(const Node& node, Reader& reader, pool::LatencyMonitor& monitor) {
+void read_command(const Node& node, Reader& reader, backend::LatencyMonitor& monitor) {
   const std::string_view text = node.text;
   const std::string_view name = text.starts_with('-') ? text.substr(1) : text;
   const redis::Command* const command = redis::find_full_name(name);
@@ -54,7 +54,7 @@ void read_command(const Node& node, Reader& reader, pool::LatencyMonitor& monito
   monitor.commands.push_back(word.append(command == nullptr ? name : command->name));
 }
 
-void read_bound(const Node& node, Reader& reader, pool::LatencyMonitor& monitor) {
+void read_bound(const Node& node, Reader& reader, backend::LatencyMonitor& monitor) {
   const WholeNumber number = parse_whole(node.text);
   const std::int64_t least =
       monitor.bounds_us.empty() ? 1 : std::int64_t{monitor.bounds_us.back()} + 1;
@@ -106,7 +106,7 @@ void read_announced(const Value& value, Reader& reader, std::vector<std::string>
 }
 
 void read_latency_monitors(const Value& value, Reader& reader,
-                           std::vector<pool::LatencyMonitor>& monitors) {
+                           std::vector<backend::LatencyMonitor>& monitors) {
   const Node& node = *value.node;
   if (node.entries.size() > kLatencyMonitorsMax) {
     reader.fail(node, "E-range", kMonitors,
@@ -129,7 +129,7 @@ void read_latency_monitors(const Value& value, Reader& reader,
                                 part.key->text));
       }
     }
-    pool::LatencyMonitor monitor{.name = entry.key->text, .commands = {}, .bounds_us = {}};
+    backend::LatencyMonitor monitor{.name = entry.key->text, .commands = {}, .bounds_us = {}};
     read_list(*entry.value, "commands", redis::command_count(), reader,
               [&](const Node& item) { read_command(item, reader, monitor); });
     read_list(*entry.value, "buckets_us", kLatencyBoundsMax, reader,

@@ -24,6 +24,6 @@ void read_announced(const Value& value, Reader& reader, std::vector<std::string>
 
 /// The value of `latency_monitors`: a mapping from names to {commands: [...], buckets_us: [...]}.
 void read_latency_monitors(const Value& value, Reader& reader,
-                           std::vector<pool::LatencyMonitor>& monitors);
+                           std::vector<backend::LatencyMonitor>& monitors);
 
 }  // namespace kvferry::config

@@ -52,7 +52,7 @@ void check_protocol(PoolDraft& pool, Reader& reader) {
     pool.config.options.redis = {};
     return;
   }
-  pool.config.options.protocol = pool::Protocol::Redis;
+  pool.config.options.protocol = backend::Protocol::Redis;
   if (pool.node->find("redis_db") != nullptr && pool.node->find("db_base") != nullptr) {
     reader.fail(key_or_name(pool, "db_base"), "E-range", "db_base",
                 "'db_base' says the same as 'redis_db'", "remove one of the two");
@@ -90,7 +90,7 @@ void check_required_of_pool(const PoolDraft& pool, Reader& reader) {
 }
 
 void check_tls(const PoolDraft& pool, Reader& reader) {
-  const pool::PoolOptions& options = pool.config.options;
+  const backend::PoolOptions& options = pool.config.options;
   if (!options.tls) {
     return;
   }
@@ -103,7 +103,7 @@ void check_tls(const PoolDraft& pool, Reader& reader) {
   }
   const bool has_unix =
       std::any_of(options.servers.begin(), options.servers.end(),
-                  [](const pool::ServerOptions& server) { return server.is_unix; });
+                  [](const placement::ServerOptions& server) { return server.is_unix; });
   if (has_unix && options.tls->verify == net::TlsVerify::Full && options.tls->sni.empty()) {
     reader.fail(key, "E-missing", "sni",
                 "'sni' is missing in 'tls': servers on Unix sockets have no name to verify",
@@ -113,9 +113,9 @@ void check_tls(const PoolDraft& pool, Reader& reader) {
 
 void check_server_names(PoolDraft& pool, Reader& reader) {
   std::map<std::string, const Node*, std::less<>> seen;
-  std::vector<pool::ServerOptions>& servers = pool.config.options.servers;
+  std::vector<placement::ServerOptions>& servers = pool.config.options.servers;
   for (std::size_t index = 0; index < servers.size(); ++index) {
-    pool::fill_labels(servers[index]);
+    placement::fill_labels(servers[index]);
     const Node& node = *pool.server_nodes[index];
     const auto [first, is_new] = seen.emplace(servers[index].label, &node);
     if (!is_new) {
@@ -142,14 +142,14 @@ void check_backoff(const PoolDraft& pool, Reader& reader) {
 /// read.
 void check_gutter(const PoolDraft& pool, Reader& reader) {
   const Node::Entry* const gutter = pool.node->find("gutter");
-  const bool is_wanted = pool.config.options.on_down == pool::OnDown::Pool;
+  const bool is_wanted = pool.config.options.on_down == backend::OnDown::Pool;
   if (is_wanted && gutter == nullptr) {
     reader.fail(value_or_name(pool, "on_down"), "E-missing", "gutter",
                 "'on_down: pool' needs 'gutter', which is missing", "name the pool that stands in");
   } else if (!is_wanted && gutter != nullptr) {
     reader.fail(*gutter->key, "E-missing", "on_down",
                 "'gutter' needs 'on_down: pool', which is missing");
-  } else if (is_wanted && pool.config.options.redis.auth_mode == pool::AuthMode::Passthrough) {
+  } else if (is_wanted && pool.config.options.redis.auth_mode == backend::AuthMode::Passthrough) {
     reader.fail(value_or_name(pool, "on_down"), "E-range", "on_down",
                 "'on_down: pool' contradicts 'auth_mode: passthrough': the servers that judge the "
                 "clients are not those of the other pool",
@@ -160,8 +160,8 @@ void check_gutter(const PoolDraft& pool, Reader& reader) {
 }
 
 void check_slow_lane(const PoolDraft& pool, Reader& reader) {
-  const pool::RedisOptions& redis = pool.config.options.redis;
-  if (!redis.slow_commands.empty() && redis.auth_mode == pool::AuthMode::Passthrough) {
+  const backend::RedisOptions& redis = pool.config.options.redis;
+  if (!redis.slow_commands.empty() && redis.auth_mode == backend::AuthMode::Passthrough) {
     reader.fail(key_or_name(pool, "slow_lane"), "E-range", "slow_lane",
                 "'slow_lane' contradicts 'auth_mode: passthrough', where each user has connections "
                 "of its own",
@@ -170,10 +170,10 @@ void check_slow_lane(const PoolDraft& pool, Reader& reader) {
 }
 
 void check_jump(const PoolDraft& pool, Reader& reader) {
-  if (pool.config.options.placement.distribution != pool::DistributionKind::Jump) {
+  if (pool.config.options.placement.distribution != placement::DistributionKind::Jump) {
     return;
   }
-  const std::vector<pool::ServerOptions>& servers = pool.config.options.servers;
+  const std::vector<placement::ServerOptions>& servers = pool.config.options.servers;
   for (std::size_t index = 0; index < servers.size(); ++index) {
     if (servers[index].weight != 1) {
       reader.fail(*pool.server_nodes[index], "E-range", "servers",
@@ -185,8 +185,8 @@ void check_jump(const PoolDraft& pool, Reader& reader) {
   }
 }
 
-std::string shares_text(const std::vector<pool::ServerOptions>& servers,
-                        const std::vector<pool::Placement::Share>& shares) {
+std::string shares_text(const std::vector<placement::ServerOptions>& servers,
+                        const std::vector<placement::Placement::Share>& shares) {
   std::string out;
   for (std::size_t index = 0; index < shares.size() && index < kSharesShownMax; ++index) {
     out +=
@@ -201,18 +201,19 @@ std::string shares_text(const std::vector<pool::ServerOptions>& servers,
 
 /// W10 and W11. Makes the ring as traffic will see it, so the numbers are the real ones.
 void check_spread(const PoolDraft& pool, Reader& reader) {
-  const pool::PoolOptions& options = pool.config.options;
-  if (options.placement.distribution != pool::DistributionKind::Ketama || options.servers.empty()) {
+  const backend::PoolOptions& options = pool.config.options;
+  if (options.placement.distribution != placement::DistributionKind::Ketama ||
+      options.servers.empty()) {
     return;
   }
-  const auto placement = pool::Placement::make(options.placement, options.servers,
-                                               std::vector<bool>(options.servers.size(), true));
+  const auto placement = placement::Placement::make(
+      options.placement, options.servers, std::vector<bool>(options.servers.size(), true));
   const Node& where = key_or_name(pool, "servers");
   if (!placement) {
     reader.fail(where, "E-range", "servers", placement.error().text());
     return;
   }
-  const std::vector<pool::Placement::Share> shares = (*placement)->shares();
+  const std::vector<placement::Placement::Share> shares = (*placement)->shares();
   const bool is_starved = std::any_of(shares.begin(), shares.end(),
                                       [](const auto& share) { return share.points == 0; });
   const bool is_uneven = std::any_of(shares.begin(), shares.end(), [](const auto& share) {
@@ -305,9 +306,9 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
                            "is defined twice; first at " + first->second.to_string());
     return;
   }
-  pool::PoolOptions& options = pool.config.options;
-  options.on_down =
-      pool.on_down.value_or(pool.auto_eject_hosts ? pool::OnDown::Rehash : pool::OnDown::Keep);
+  backend::PoolOptions& options = pool.config.options;
+  options.on_down = pool.on_down.value_or(pool.auto_eject_hosts ? backend::OnDown::Rehash
+                                                                : backend::OnDown::Keep);
   if (pool.listeners.empty() && !pool.has_restart_wait) {
     options.restart_wait = base::Millis(0);
   }

@@ -8,7 +8,7 @@
 
 #include "call/failure.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 /// A part's reply was cut off.
 inline constexpr call::Failure kLostPart = call::outcome_unknown(call::FailureKind::Closed);
@@ -40,4 +40,4 @@ constexpr call::FailureKind partial_kind(call::Failure first) noexcept {
   return first ? first.kind : call::FailureKind::Rejected;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

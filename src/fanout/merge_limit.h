@@ -14,7 +14,7 @@
 #include "base/byte_chain.h"
 #include "fanout/merge_text.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 /// So much a merge may keep however little memory there is.
 inline constexpr std::size_t kMergeBytesMin = std::size_t{16} * 1024;
@@ -23,7 +23,7 @@ inline constexpr std::size_t kMergeBytesMin = std::size_t{16} * 1024;
 enum class MergeRefusal : std::uint8_t { None, TooLarge, NoMemory };
 
 /// What speaks against one merge keeping `bytes` in all.
-inline MergeRefusal judge_merge(const PoolOptions& options, base::BlockPool& blocks,
+inline MergeRefusal judge_merge(const backend::PoolOptions& options, base::BlockPool& blocks,
                                 std::size_t bytes) noexcept {
   if (bytes > options.redis.max_merge_bytes) {
     return MergeRefusal::TooLarge;
@@ -39,8 +39,8 @@ inline MergeRefusal judge_merge(const PoolOptions& options, base::BlockPool& blo
 }
 
 /// The error that a client gets in the place of the merged reply; `refusal` is not None.
-inline std::string merge_refusal_line(const PoolOptions& options, MergeRefusal refusal) {
+inline std::string merge_refusal_line(const backend::PoolOptions& options, MergeRefusal refusal) {
   return refusal == MergeRefusal::TooLarge ? too_large_line(options) : no_memory_line(options);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

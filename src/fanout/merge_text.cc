@@ -4,15 +4,15 @@
 
 #include "backend/failure_text.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 namespace {
 
 /// What twemproxy says when a part of a command fails, whatever the reason.
 constexpr std::string_view kTwemproxyPartLine = "-ERR Invalid argument\r\n";
 
-bool is_twemproxy(const PoolOptions& options) {
-  return options.error_style == ErrorStyle::Twemproxy;
+bool is_twemproxy(const backend::PoolOptions& options) {
+  return options.error_style == backend::ErrorStyle::Twemproxy;
 }
 
 char to_upper(char letter) {
@@ -21,7 +21,7 @@ char to_upper(char letter) {
 
 }  // namespace
 
-std::string partial_line(const PoolOptions& options, const PartialResult& result) {
+std::string partial_line(const backend::PoolOptions& options, const PartialResult& result) {
   if (is_twemproxy(options)) {
     return std::string(kTwemproxyPartLine);
   }
@@ -46,28 +46,30 @@ std::string_view error_text(std::string_view reply) noexcept {
   return reply.ends_with("\r\n") ? reply.substr(0, reply.size() - 2) : reply;
 }
 
-std::string_view part_failure(const PoolOptions& options, std::string_view reply) noexcept {
+std::string_view part_failure(const backend::PoolOptions& options,
+                              std::string_view reply) noexcept {
   return is_twemproxy(options) ? kTwemproxyPartLine : reply;
 }
 
-std::string bad_part_line(const PoolOptions& options) {
-  return "-BADREPLY kvferry: backend reply does not fit the command" + redis_place(options, {}) +
-         "\r\n";
+std::string bad_part_line(const backend::PoolOptions& options) {
+  return "-BADREPLY kvferry: backend reply does not fit the command" +
+         backend::redis_place(options, {}) + "\r\n";
 }
 
-std::string lost_part_line(const PoolOptions& options) {
-  return failure_line(options, {}, Failure{.kind = FailureKind::Closed, .may_have_run = true});
+std::string lost_part_line(const backend::PoolOptions& options) {
+  return backend::failure_line(
+      options, {}, backend::Failure{.kind = call::FailureKind::Closed, .may_have_run = true});
 }
 
-std::string no_memory_line(const PoolOptions& options) {
+std::string no_memory_line(const backend::PoolOptions& options) {
   return "-OVERLOAD kvferry: too near the memory limit to merge this reply" +
-         redis_place(options, {}) + "\r\n";
+         backend::redis_place(options, {}) + "\r\n";
 }
 
-std::string too_large_line(const PoolOptions& options) {
+std::string too_large_line(const backend::PoolOptions& options) {
   return "-OVERLOAD kvferry: merged reply is larger than " +
-         std::to_string(options.redis.max_merge_bytes) + " bytes" + redis_place(options, {}) +
-         "\r\n";
+         std::to_string(options.redis.max_merge_bytes) + " bytes" +
+         backend::redis_place(options, {}) + "\r\n";
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

@@ -9,7 +9,7 @@
 
 #include "backend/options.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 /// Longest line that tells of a failure, its line end included.
 inline constexpr std::size_t kFailureLineBytesMax = 512;
@@ -24,21 +24,21 @@ struct PartialResult {
 };
 
 /// The error for it, in the wording of the pool.
-std::string partial_line(const PoolOptions& options, const PartialResult& result);
+std::string partial_line(const backend::PoolOptions& options, const PartialResult& result);
 
 /// The text of an error reply ("-ERR x\r\n" or "!5\r\nERR x\r\n"), without its first byte and ends.
 std::string_view error_text(std::string_view reply) noexcept;
 
 /// What a client is told of a part whose reply was the error `reply`: that, or twemproxy's words.
-std::string_view part_failure(const PoolOptions& options, std::string_view reply) noexcept;
+std::string_view part_failure(const backend::PoolOptions& options, std::string_view reply) noexcept;
 
 /// A part was answered with what the command does not give.
-std::string bad_part_line(const PoolOptions& options);
+std::string bad_part_line(const backend::PoolOptions& options);
 /// The reply of a part was cut off.
-std::string lost_part_line(const PoolOptions& options);
+std::string lost_part_line(const backend::PoolOptions& options);
 /// The parts together are larger than may be kept.
-std::string too_large_line(const PoolOptions& options);
+std::string too_large_line(const backend::PoolOptions& options);
 /// They would take memory that others need (merge_limit.h).
-std::string no_memory_line(const PoolOptions& options);
+std::string no_memory_line(const backend::PoolOptions& options);
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

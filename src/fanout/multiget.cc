@@ -14,7 +14,7 @@
 #include "protocol/memcache/item_header.h"
 #include "protocol/memcache/reply.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 using call::Call;
 using call::Flow;
@@ -327,7 +327,7 @@ bool MultiGet::pass_on() {
     pass_joined();
     return true;
   }
-  if (on_partial_ == OnPartial::Error && !is_early_) {
+  if (on_partial_ == backend::OnPartial::Error && !is_early_) {
     if (const Part* failed = first_failed()) {
       finish_failed(*failed);
       return true;
@@ -397,7 +397,7 @@ bool MultiGet::pass_on_key(Key& key) {
       if (part.call != nullptr) {
         return false;
       }
-      if (part.is_failed && on_partial_ == OnPartial::Element) {
+      if (part.is_failed && on_partial_ == backend::OnPartial::Element) {
         pass(part.error.front());
       }
       return true;
@@ -430,7 +430,7 @@ bool MultiGet::pass_on_item(Key& key, Part& part) {
 
 void MultiGet::finish_all() {
   const Part* failed = first_failed();
-  if (failed != nullptr && on_partial_ == OnPartial::Error) {
+  if (failed != nullptr && on_partial_ == backend::OnPartial::Error) {
     finish_failed(*failed);
     return;
   }
@@ -504,4 +504,4 @@ void MultiGet::discard(Call& /*call*/) {
   home_.loop_.defer(resume_task_);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

@@ -27,7 +27,7 @@
 #include "net/loop.h"
 #include "protocol/memcache/value_scanner.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 class MultiGets;
 
@@ -51,7 +51,7 @@ struct MergeWords {
 };
 
 struct MergeRules {
-  OnPartial on_partial;
+  backend::OnPartial on_partial;
   GetForm form;
   const MergeWords& words;
 };
@@ -153,7 +153,7 @@ class MultiGet final : public call::ReplySink, public call::ReplySource {
   std::uint32_t whole_bytes_ = 0;  // Of the items of the parts that take_whole() took to their END.
   std::uint16_t whole_parts_ = 0;  // How many those are.
   std::uint16_t part_count_ = 0;
-  OnPartial on_partial_;
+  backend::OnPartial on_partial_;
   GetForm form_;
   bool is_starting_ = true;  // Parts are being sent: nothing is passed on yet.
   bool is_early_ = false;
@@ -163,4 +163,4 @@ class MultiGet final : public call::ReplySink, public call::ReplySource {
   bool is_broken_ = false;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

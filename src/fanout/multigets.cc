@@ -4,7 +4,7 @@
 #include <memory>
 #include <new>
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 using call::Call;
 
@@ -99,4 +99,4 @@ void MultiGets::release(MultiGet& multiget) {
   release_room(loop_.blocks(), room, &multiget);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

@@ -16,7 +16,7 @@
 #include "net/loop.h"
 #include "protocol/memcache/command.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 /// Places of keys that are kept from one get to the next; the room for more is given back.
 inline constexpr std::size_t kPlacesKeptMax = 4096;
@@ -93,4 +93,4 @@ class MultiGets {
   std::size_t charged_places_ = 0;  // Those of a line of very many keys.
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

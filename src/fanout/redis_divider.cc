@@ -8,7 +8,7 @@
 #include "request/redis_answers.h"
 #include "request/route_command.h"
 
-namespace kvferry::route {
+namespace kvferry::fanout {
 
 using call::Call;
 using call::Target;
@@ -27,15 +27,15 @@ bool is_divisible(const redis::Request& request) {
 
 }  // namespace
 
-void RedisDivider::send_to(Target* target, Call& call, const RedisAsk& ask) {
+void RedisDivider::send_to(Target* target, Call& call, const request::RedisAsk& ask) {
   if (target == nullptr) {
-    refuse_redis(call, kNoRedisRouteError);
+    request::refuse_redis(call, request::kNoRedisRouteError);
   } else {
     ask.send(call, *target);
   }
 }
 
-void RedisDivider::send(Call& call, const RedisAsk& ask) {
+void RedisDivider::send(Call& call, const request::RedisAsk& ask) {
   if (ask.is_block()) [[unlikely]] {
     send_block(call, ask);
     return;
@@ -56,9 +56,10 @@ void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
     // Without keys, or wrong in a way that any server tells. A channel goes the way of a key.
-    const bool has_channel = &request.command == &publish_command() && request.args.size() > 1;
+    const bool has_channel =
+        &request.command == &request::publish_command() && request.args.size() > 1;
     const std::string_view key = has_channel ? request.args[1] : std::string_view();
-    send_to(ways_.find_way(request.command, key), call, RedisAsk(request));
+    send_to(ways_.find_way(request.command, key), call, request::RedisAsk(request));
     return;
   }
   const auto way_of = [&](const redis::KeyPlace& place) {
@@ -68,11 +69,11 @@ void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
   const bool is_one = std::ranges::all_of(
       keys_.all().subspan(1), [&](const redis::KeyPlace& place) { return way_of(place) == first; });
   if (is_one) {
-    send_to(first, call, RedisAsk(request));
+    send_to(first, call, request::RedisAsk(request));
   } else if (is_divisible(request)) {
     send_apart(call, request);
   } else {
-    answer_redis_error(call, kApartError);
+    request::answer_redis_error(call, request::kApartError);
   }
 }
 
@@ -81,7 +82,7 @@ void RedisDivider::send_apart(Call& call, const redis::Request& request) {
   for (std::uint32_t i = 0; i < keys_.size(); ++i) {
     Target* const target = ways_.find_way(request.command, request.args[keys_.all()[i].index]);
     if (target == nullptr) {
-      refuse_redis(call, kNoRedisRouteError);
+      request::refuse_redis(call, request::kNoRedisRouteError);
       return;
     }
     auto part = std::ranges::find(parts, target, &RedisParts::Way::target);
@@ -97,11 +98,11 @@ void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
   std::vector<Target*> targets;
   ways_.list_ways(request.command, targets);
   if (targets.size() < 2) {
-    send_to(targets.empty() ? nullptr : targets.front(), call, RedisAsk(request));
+    send_to(targets.empty() ? nullptr : targets.front(), call, request::RedisAsk(request));
     return;
   }
   if (request.command.merge == redis::Merge::Cursor) {
-    refuse_redis(call, kSeveralPoolsError);
+    request::refuse_redis(call, kSeveralPoolsError);
     return;
   }
   std::vector<RedisParts::Way> parts;
@@ -115,12 +116,12 @@ void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
 std::string_view RedisDivider::find_one_way(const redis::Request& request, Target*& way) {
   redis::find_keys(request.command, request.args, request.arg_count, keys_);
   for (const redis::KeyPlace& key : keys_.all()) {
-    Target* const target = ways_.find_way(exec_command(), request.args[key.index]);
+    Target* const target = ways_.find_way(request::exec_command(), request.args[key.index]);
     if (target == nullptr) {
-      return kNoRedisRouteError;
+      return request::kNoRedisRouteError;
     }
     if (way != nullptr && way != target) {
-      return kApartError;
+      return request::kApartError;
     }
     way = target;
   }
@@ -133,29 +134,29 @@ std::string_view RedisDivider::join(const redis::Request& request, call::BlockPl
     return error;
   }
   if (place.way != nullptr && place.way != way) {
-    return kApartError;
+    return request::kApartError;
   }
   const std::string_view error = way->join(request, place);
   place.way = way;
   return error;
 }
 
-void RedisDivider::send_block(Call& call, const RedisAsk& ask) {
-  RouteCommand block;
+void RedisDivider::send_block(Call& call, const request::RedisAsk& ask) {
+  request::RouteCommand block;
   block.borrow(ask);
-  RouteCommand command;
+  request::RouteCommand command;
   Target* way = nullptr;
   // Each command was let in when it was queued, but routes may have changed since.
   for (std::size_t i = 0; i < block.queued().size(); ++i) {
     block.show_queued(i, command);
     const std::string_view error = find_one_way(*command.ask().request, way);
     if (!error.empty()) {
-      answer_redis_error(call,
-                         std::string("EXECABORT Transaction discarded because of: ").append(error));
+      request::answer_redis_error(
+          call, std::string("EXECABORT Transaction discarded because of: ").append(error));
       return;
     }
   }
-  send_to(way != nullptr ? way : ways_.find_way(exec_command(), {}), call, ask);
+  send_to(way != nullptr ? way : ways_.find_way(request::exec_command(), {}), call, ask);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::fanout

@@ -20,7 +20,7 @@
 #include "protocol/redis_commands/key_places.h"
 #include "request/redis_ask.h"
 
-namespace kvferry::route {
+namespace kvferry::fanout {
 
 /// Knows where requests lead.
 class RedisWays {
@@ -41,13 +41,13 @@ class RedisDivider {
   RedisDivider(const RedisDivider&) = delete;
   RedisDivider& operator=(const RedisDivider&) = delete;
 
-  void send(call::Call& call, const RedisAsk& ask);
+  void send(call::Call& call, const request::RedisAsk& ask);
   /// call::Target::join().
   std::string_view join(const redis::Request& request, call::BlockPlace& place);
 
  private:
-  void send_to(call::Target* target, call::Call& call, const RedisAsk& ask);
-  void send_block(call::Call& call, const RedisAsk& ask);
+  void send_to(call::Target* target, call::Call& call, const request::RedisAsk& ask);
+  void send_block(call::Call& call, const request::RedisAsk& ask);
   /// Where all keys of `request` lead as part of a transaction whose keys lead to `way` so far; the
   /// error when they do not.
   std::string_view find_one_way(const redis::Request& request, call::Target*& way);
@@ -60,4 +60,4 @@ class RedisDivider {
   redis::KeyPlaces keys_;  // Of the request that is being sent.
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::fanout

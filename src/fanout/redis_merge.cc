@@ -8,7 +8,7 @@
 #include "protocol/resp/integer.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 namespace {
 
@@ -189,4 +189,4 @@ bool merge_replies(Merge merge, std::span<const std::string> replies, std::strin
   return false;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

@@ -12,7 +12,7 @@
 
 #include "protocol/redis_commands/command.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 /// Whether `reply` is an error.
 inline bool is_error_reply(std::string_view reply) noexcept {
@@ -29,4 +29,4 @@ bool read_elements(std::string_view reply, std::vector<std::string_view>& elemen
 /// Reads ":12\r\n".
 bool read_number_reply(std::string_view reply, std::int64_t& number) noexcept;
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

@@ -9,7 +9,7 @@
 #include "protocol/resp/array_walker.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::route {
+namespace kvferry::fanout {
 
 using call::Call;
 using call::FailureKind;
@@ -28,11 +28,11 @@ constexpr std::string_view kMisfitLine =
     "-BADREPLY kvferry: backend reply does not fit the command\r\n";
 
 /// Texts that pools have in their own wording, in that of kvferry.
-const pool::PoolOptions& wording() {
-  static const pool::PoolOptions kWording = [] {
-    pool::PoolOptions options;
-    options.protocol = pool::Protocol::Redis;
-    options.redis.error_detail = pool::ErrorDetail::None;
+const backend::PoolOptions& wording() {
+  static const backend::PoolOptions kWording = [] {
+    backend::PoolOptions options;
+    options.protocol = backend::Protocol::Redis;
+    options.redis.error_detail = backend::ErrorDetail::None;
     return options;
   }();
   return kWording;
@@ -147,7 +147,7 @@ void RedisParts::finish() {
   }
   // Without any failed way, every way has run.
   const call::Failure failure =
-      failures_.empty() ? call::outcome_unknown(kind) : pool::merged_failure(kind, failures_);
+      failures_.empty() ? call::outcome_unknown(kind) : merged_failure(kind, failures_);
   Call& call = call_;
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see start().
   delete this;
@@ -161,18 +161,17 @@ void RedisParts::finish() {
 /// False: one is an error, or does not fit.
 bool RedisParts::merge(std::string& merged) const {
   if (command_.merge == Merge::FirstSuccess) {
-    const auto found = std::ranges::find_if_not(replies_, pool::is_error_reply);
+    const auto found = std::ranges::find_if_not(replies_, is_error_reply);
     if (found != replies_.end()) {
       merged = *found;
     }
     return found != replies_.end();
   }
-  if (std::ranges::any_of(replies_, pool::is_error_reply)) {
+  if (std::ranges::any_of(replies_, is_error_reply)) {
     return false;
   }
-  return command_.merge == Merge::KeyedArray
-             ? merge_by_key(merged)
-             : pool::merge_replies(command_.merge, replies_, merged);
+  return command_.merge == Merge::KeyedArray ? merge_by_key(merged)
+                                             : merge_replies(command_.merge, replies_, merged);
 }
 
 /// Elements return to the places of their keys.
@@ -205,7 +204,7 @@ bool RedisParts::merge_by_key(std::string& merged) const {
 }
 
 FailureKind RedisParts::compose_error(std::string& error) const {
-  const auto first = std::ranges::find_if(replies_, pool::is_error_reply);
+  const auto first = std::ranges::find_if(replies_, is_error_reply);
   if (first == replies_.end()) {
     error = kMisfitLine;
     return FailureKind::BadReply;
@@ -216,17 +215,17 @@ FailureKind RedisParts::compose_error(std::string& error) const {
     error = *first;
     return cause.kind;
   }
-  pool::PartialResult result{.command = command_.name, .total = replies_.size()};
+  PartialResult result{.command = command_.name, .total = replies_.size()};
   result.first_failure = *first;
   for (const std::string& reply : replies_) {
     std::int64_t number = 0;
-    if (!pool::is_error_reply(reply)) {
+    if (!is_error_reply(reply)) {
       ++result.done;
-      result.counted += pool::read_number_reply(reply, number) ? number : 0;
+      result.counted += read_number_reply(reply, number) ? number : 0;
     }
   }
-  error = pool::partial_line(wording(), result);
-  return pool::partial_kind(cause);
+  error = partial_line(wording(), result);
+  return partial_kind(cause);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::fanout

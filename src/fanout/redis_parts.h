@@ -21,7 +21,7 @@
 #include "call/target.h"
 #include "protocol/redis_commands/request.h"
 
-namespace kvferry::route {
+namespace kvferry::fanout {
 
 /// Most bytes of all replies together.
 inline constexpr std::size_t kPartsBytesMax = std::size_t{64} << 20;
@@ -74,4 +74,4 @@ class RedisParts final : public call::ReplySink {
   bool says_first_error_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::fanout

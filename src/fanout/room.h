@@ -9,7 +9,7 @@
 
 #include "base/byte_chain.h"
 
-namespace kvferry::pool {
+namespace kvferry::fanout {
 
 struct Room {
   base::Block* block = nullptr;  // Where it lies, when it fits into one ...
@@ -38,4 +38,4 @@ inline void release_room(base::BlockPool& blocks, const Room& room, void* memory
   blocks.budget().release(room.heap_bytes);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::fanout

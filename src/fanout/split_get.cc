@@ -3,7 +3,7 @@
 #include "fanout/merge_failure.h"
 #include "protocol/memcache/token_walker.h"
 
-namespace kvferry::route {
+namespace kvferry::fanout {
 
 using call::Call;
 using call::Flow;
@@ -90,7 +90,7 @@ void SplitGet::finish() {
       kind = part.failure.kind;
     }
   }
-  const call::Failure failure = pool::merged_failure(kind, parts_, &Part::failure);
+  const call::Failure failure = merged_failure(kind, parts_, &Part::failure);
   std::string whole;
   whole.reserve(bytes);
   for (const Part& part : parts_) {
@@ -112,4 +112,4 @@ void SplitGet::finish() {
           .bytes = whole, .code = code, .is_first = true, .is_last = true, .failure = failure});
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::fanout

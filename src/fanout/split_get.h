@@ -16,7 +16,7 @@
 #include "call/call.h"
 #include "call/target.h"
 
-namespace kvferry::route {
+namespace kvferry::fanout {
 
 class SplitGet final : public call::ReplySink {
  public:
@@ -48,4 +48,4 @@ class SplitGet final : public call::ReplySink {
   std::size_t left_ = 0;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::fanout

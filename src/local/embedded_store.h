@@ -9,7 +9,7 @@
 #include "local/redis_store_target.h"
 #include "local/store_target.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 class EmbeddedStore final : public call::Target {
  public:
@@ -44,4 +44,4 @@ class EmbeddedStore final : public call::Target {
   RedisStoreTarget redis_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -2,7 +2,7 @@
 
 #include <vector>
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 NearStore NearStores::of(NearSpace space, std::size_t limit_bytes) {
   const std::scoped_lock lock(mutex_);
@@ -57,4 +57,4 @@ NearStores::Figures NearStores::figures() {
   return sum;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -15,7 +15,7 @@
 
 #include "store/store.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 /// Who numbers a space: two owners may use the same number.
 enum class SpaceOwner : char { Yaml = 'y', Lua = 'l' };
@@ -61,4 +61,4 @@ class NearStores {
   std::map<NearSpace, NearStore> stores_;  // Under mutex_.
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

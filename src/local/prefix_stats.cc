@@ -1,6 +1,6 @@
 #include "local/prefix_stats.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 PrefixStats::Counts* PrefixStats::find(std::string_view key) {
   const std::size_t end = key.find(delimiter_);
@@ -50,4 +50,4 @@ void PrefixStats::dump(std::string& out) {
   }
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

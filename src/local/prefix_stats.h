@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 /// Prefixes that are counted; commands with others are not.
 inline constexpr std::size_t kPrefixesMax = 10000;
@@ -47,4 +47,4 @@ class PrefixStats {
   std::map<std::string, Counts, std::less<>> counts_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -10,7 +10,7 @@
 #include "protocol/redis_commands/request.h"
 #include "request/redis_answers.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 namespace {
 
@@ -93,7 +93,7 @@ void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
 
 void RedisStoreTarget::execute(call::Call& call, const redis::Block& block) {
   if (block.database != 0) [[unlikely]] {
-    refuse_redis(call, kOneDatabaseError);
+    request::refuse_redis(call, kOneDatabaseError);
     return;
   }
   execute_if_same(call, block, {});
@@ -107,7 +107,7 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
     shards.add(watch.key());
   }
   redis::for_each_request(block, [&shards](const redis::Request& request) {
-    redis::StoreCommands::add_shards(request.args, shards);
+    StoreCommands::add_shards(request.args, shards);
     return true;
   });
   {
@@ -192,4 +192,4 @@ void RedisStoreTarget::answer(call::Call& call, const resp::ReplyWriter& reply,
   }
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -19,7 +19,7 @@
 #include "store/key_watch.h"
 #include "store/store.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 /// A buffer of replies that has grown beyond this is given back after the reply.
 inline constexpr std::size_t kRedisReplyBytesKept = std::size_t{64} * 1024;
@@ -61,9 +61,9 @@ class RedisStoreTarget final : public call::Target {
 
   store::Store& store_;
   const base::MemoryBudget& budget_;
-  redis::StoreCommands commands_;
+  StoreCommands commands_;
   StoreHub* hub_;
   std::string reply_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): text is read as far as it was written
 class ReplyText {
@@ -52,4 +52,4 @@ class ReplyText {
   std::size_t size_ = 0;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

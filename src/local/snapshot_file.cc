@@ -14,7 +14,7 @@
 #include "store/snapshot_reader.h"
 #include "store/snapshot_saver.h"
 
-namespace kvferry::app {
+namespace kvferry::local {
 namespace {
 
 /// Read from the file at a time.
@@ -257,4 +257,4 @@ base::Result<void> check_snapshot_place(const std::string& path) {
   return {};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::local

@@ -22,7 +22,7 @@
 #include "store/snapshot_loader.h"
 #include "store/store.h"
 
-namespace kvferry::app {
+namespace kvferry::local {
 
 /// Whether reading or writing has to stop, and why; asked for each megabyte or so, and never within
 /// an item that is written.
@@ -55,4 +55,4 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
 /// Whether a file could be made there at the end, as far as that can be told now.
 base::Result<void> check_snapshot_place(const std::string& path);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::local

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::app {
+namespace kvferry::local {
 namespace {
 
 std::int64_t wall_seconds() noexcept {
@@ -33,4 +33,4 @@ void StoreClock::resume() noexcept {
   paused_at_.store(kRunning, std::memory_order_relaxed);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::local

@@ -8,7 +8,7 @@
 
 #include "store/instant.h"
 
-namespace kvferry::app {
+namespace kvferry::local {
 
 class StoreClock {
  public:
@@ -27,4 +27,4 @@ class StoreClock {
   std::atomic<std::int64_t> paused_at_{kRunning};  // Unmoved time, or kRunning.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::local

@@ -2,7 +2,7 @@
 
 #include <bit>
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 namespace {
 
@@ -61,4 +61,4 @@ std::vector<StatLine> store_stat_lines(const StoreCommandTotals& totals,
   return lines;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -12,7 +12,7 @@
 #include "base/counter.h"
 #include "store/store_stats.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 enum class StoreCount : std::uint8_t {
   CmdGet,
@@ -67,4 +67,4 @@ struct StatLine {
 std::vector<StatLine> store_stat_lines(const StoreCommandTotals& totals,
                                        const store::StoreStats& stats);
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

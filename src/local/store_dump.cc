@@ -7,7 +7,7 @@
 #include "protocol/memcache/base64.h"
 #include "watch/streams.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 namespace {
 
 /// Lines are handed on in parts of about this size.
@@ -73,4 +73,4 @@ void StoreDump::discard(call::Call& call) {
   finish(call, {});
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

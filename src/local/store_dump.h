@@ -10,7 +10,7 @@
 #include "call/call.h"
 #include "store/store.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 class StoreDump final : public call::ReplySource {
  public:
@@ -44,4 +44,4 @@ class StoreDump final : public call::ReplySource {
   bool has_begun_ = false;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -2,7 +2,7 @@
 
 #include <string>
 
-namespace kvferry::route {
+namespace kvferry::local {
 namespace {
 
 std::string begin(std::string_view type, std::string_view key) {
@@ -117,4 +117,4 @@ void EvictionReport::on_evicted(const store::EvictedItem& item, store::Instant n
   hub_.write(watch::Stream::Evictions, fields);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -9,7 +9,7 @@
 #include "store/operations.h"
 #include "watch/hub.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 /// What stands for memcached's size class: we have one.
 inline constexpr unsigned kOnlyClass = 1;
@@ -55,4 +55,4 @@ class EvictionReport final : public store::EvictionObserver {
   watch::Hub& hub_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -5,7 +5,7 @@
 
 #include "protocol/resp/glob.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 using pool::SubscriptionCounts;
 
@@ -101,4 +101,4 @@ std::optional<std::uint64_t> StoreExchange::publish(std::size_t worker, Kind kin
   return sessions;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

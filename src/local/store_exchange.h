@@ -27,7 +27,7 @@
 #include "call/subscriptions.h"
 #include "pool/redis/pubsub/subscription_counts.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 /// Bytes of messages that may wait for one worker.
 inline constexpr std::size_t kInboxBytesMax = std::size_t{64} << 20;
@@ -86,4 +86,4 @@ class StoreExchange {
   std::vector<Inbox> inboxes_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

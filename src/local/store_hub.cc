@@ -7,7 +7,7 @@
 #include "protocol/resp/glob.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 using call::ChannelKind;
 
@@ -142,4 +142,4 @@ void StoreHub::forget(call::Subscriber& subscriber) {
   stats_->subscribers.sub(1);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -21,7 +21,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/reply_writer.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 class StoreHub final : public call::SubscriptionHub {
  public:
@@ -65,4 +65,4 @@ class StoreHub final : public call::SubscriptionHub {
   std::string scratch_;  // Of call::MessageText.
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

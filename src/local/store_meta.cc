@@ -9,7 +9,7 @@
 #include "protocol/memcache/meta_flags.h"
 #include "request/meta_exptime.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 namespace {
 
@@ -138,7 +138,7 @@ struct StoreTarget::MetaGetVisit {
 };
 
 void StoreTarget::add_item_flags(const store::ItemView& item, const MetaFlags& flags) {
-  ShownExptime exptime(flags, now_, item.exptime_before, item.is_new);
+  request::ShownExptime exptime(flags, now_, item.exptime_before, item.is_new);
   for (const char letter : flags.letters()) {
     switch (letter) {
       case 'N':
@@ -184,11 +184,11 @@ void StoreTarget::on_meta_get(call::Call& call, const memcache::Request& request
     options.exptime = store::instant_of_exptime(flags.exptime, now_);
   }
   if (flags.has('N')) {
-    options.vivify = exptime_of_new(flags, now_);
+    options.vivify = request::exptime_of_new(flags, now_);
   }
   if (flags.has('R')) {
     options.recache_below = store::instant_of_exptime(flags.recache_exptime, now_);
-    options.recache_sees_exptime = is_before(flags, 'T', 'R');
+    options.recache_sees_exptime = request::is_before(flags, 'T', 'R');
   }
   MetaGetVisit visit{*this, call, flags};
   const store::ReadResult result = store_.read(
@@ -357,7 +357,7 @@ void StoreTarget::on_meta_arith(call::Call& call, const memcache::Request& reque
     options.exptime = store::instant_of_exptime(flags.exptime, now_);
   }
   if (flags.has('N')) {
-    options.vivify = exptime_of_new(flags, now_);
+    options.vivify = request::exptime_of_new(flags, now_);
   }
   const store::ArithResult result = store_.add_delta(store::Key(key), options, now_);
   count_arith(result.status, options.is_decrement);
@@ -396,8 +396,8 @@ void StoreTarget::answer_number(call::Call& call, std::string_view key, const Me
   } else {
     text_.add("HD");
   }
-  ShownExptime exptime(flags, now_, result.exptime_before,
-                       result.status == store::ArithStatus::Created);
+  request::ShownExptime exptime(flags, now_, result.exptime_before,
+                                result.status == store::ArithStatus::Created);
   for (const char letter : flags.letters()) {
     switch (letter) {
       case 'N':
@@ -462,4 +462,4 @@ void StoreTarget::on_meta_debug(call::Call& call, std::string_view key) {
   answer_text(call, ReplyCode::MetaMe);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

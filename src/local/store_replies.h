@@ -6,7 +6,7 @@
 #include "protocol/memcache/reply.h"
 #include "store/operations.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 struct Line {
   std::string_view text;
@@ -67,4 +67,4 @@ inline Line line_of(store::TouchStatus status) noexcept {
   return kNoMemory;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -5,7 +5,7 @@
 #include "local/store_target.h"
 #include "protocol/memcache/base64.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 using memcache::Command;
 using memcache::ReplyCode;
@@ -96,4 +96,4 @@ void StoreTarget::forget_dump(StoreDump& dump) {
   std::erase_if(dumps_, [&](const auto& each) { return each.get() == &dump; });
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -7,7 +7,7 @@
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/storage_args.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 namespace {
 
@@ -467,4 +467,4 @@ void StoreTarget::on_flush_all(call::Call& call, const memcache::Request& reques
   call::answer(call, "OK\r\n", ReplyCode::Ok);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -27,7 +27,7 @@
 #include "protocol/memcache/request.h"
 #include "store/store.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 struct StoreTargetOptions {
   bool is_flush_enabled = true;
@@ -147,4 +147,4 @@ class StoreTarget final : public call::Target {
   ReplyText text_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

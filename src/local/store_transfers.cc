@@ -7,7 +7,7 @@
 #include "base/line_end.h"
 #include "local/store_target.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 namespace {
 
@@ -87,4 +87,4 @@ void Upload::on_body_lost(call::Call& call) {
   target_.finish_upload(call, *this);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -22,7 +22,7 @@
 #include "protocol/memcache/token_walker.h"
 #include "store/store.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 class StoreTarget;
 
@@ -98,4 +98,4 @@ class Upload final : public call::BodySink {
   std::array<char, store::kInlineBytesMax> small_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -16,32 +16,32 @@ inline constexpr const char* kRequestType = "mcp.request";
 inline constexpr const char* kReplyType = "mcp.response";
 
 struct RequestBox {
-  route::RouteRequest* request = nullptr;  // Null: its client request is over.
-  bool is_owned = false;                   // Made by mcp.request(): lies behind the box.
+  request::RouteRequest* request = nullptr;  // Null: its client request is over.
+  bool is_owned = false;                     // Made by mcp.request(): lies behind the box.
 };
 struct ReplyBox {
-  route::RouteReply* reply = nullptr;
+  request::RouteReply* reply = nullptr;
   bool is_owned = false;  // Lies behind the box.
 };
 
 /// Pushes a box around `request`; the caller cuts it off in time through what is returned.
-RequestBox* push_request(lua_State* lua, route::RouteRequest& request);
-ReplyBox* push_reply(lua_State* lua, route::RouteReply& reply);
+RequestBox* push_request(lua_State* lua, request::RouteRequest& request);
+ReplyBox* push_reply(lua_State* lua, request::RouteReply& reply);
 /// Pushes a new reply that the box owns: it lives as long as scripts refer to it.
-route::RouteReply& push_owned_reply(lua_State* lua);
+request::RouteReply& push_owned_reply(lua_State* lua);
 /// The same for a request, which is empty.
-route::RouteRequest& push_owned_request(lua_State* lua);
+request::RouteRequest& push_owned_request(lua_State* lua);
 /// Argument `index`, which must be a request that a script has made, and not a client's; raises
 /// otherwise.
-route::RouteRequest& check_own_request(lua_State* lua, int index);
+request::RouteRequest& check_own_request(lua_State* lua, int index);
 /// Pushes the request as a client's line, or as one line that stands for a command of Redis.
-void push_request_line(lua_State* lua, const route::RouteRequest& request);
+void push_request_line(lua_State* lua, const request::RouteRequest& request);
 /// Argument `index`, which must be a live request or reply; raises otherwise.
-route::RouteRequest& check_request(lua_State* lua, int index);
-route::RouteReply& check_reply(lua_State* lua, int index);
+request::RouteRequest& check_request(lua_State* lua, int index);
+request::RouteReply& check_reply(lua_State* lua, int index);
 /// Null when it is no live one; raises nothing.
-route::RouteRequest* request_at(lua_State* lua, int index);
-route::RouteReply* reply_at(lua_State* lua, int index);
+request::RouteRequest* request_at(lua_State* lua, int index);
+request::RouteReply* reply_at(lua_State* lua, int index);
 
 /// Bytes that may begin a meta flag where scripts name one.
 inline bool is_flag_letter(char byte) {

@@ -34,15 +34,15 @@ struct ConfigEntry;
 /// closes it when nobody holds this any more.
 struct ScriptRedisPool {
   std::string name;  // Set by control: that of the pool which it is.
-  pool::PoolOptions options;
+  backend::PoolOptions options;
 };
 
 /// A pool that the configuration file of the process declares.
 struct NamedPool {
   enum class Kind : std::uint8_t { None, Memcached, Redis, Store, MemcachedRing, RedisRing };
   std::string name;
-  Kind kind = Kind::None;           // None: there is no such pool.
-  cluster::LevelOverride levels{};  // Of a ring.
+  Kind kind = Kind::None;        // None: there is no such pool.
+  ring::LevelOverride levels{};  // Of a ring.
 
   bool is_ring() const noexcept { return kind == Kind::MemcachedRing || kind == Kind::RedisRing; }
 };

@@ -315,17 +315,17 @@ void Generator::start(Call& call, const memcache::Request& request, bool is_coun
   }
 }
 
-void Generator::serve(Call& call, const route::RedisAsk& ask) {
+void Generator::serve(Call& call, const request::RedisAsk& ask) {
   if (!run_plain(call, ask)) {
     start(call, ask, true);
   }
 }
 
-void Generator::start(Call& call, const route::RedisAsk& ask, bool is_counted) {
+void Generator::start(Call& call, const request::RedisAsk& ask, bool is_counted) {
   if (ScriptSlot* slot = begin(is_counted)) {
     slot->serve(call, ask);
   } else {
-    route::refuse_redis(call, kRedisStartFailure);
+    request::refuse_redis(call, kRedisStartFailure);
   }
 }
 
@@ -351,7 +351,7 @@ bool Generator::run_plain(Call& call, const memcache::Request& request) {
 }
 
 /// A constant text is run as any function: clients of Redis get it when it is a reply.
-bool Generator::run_plain(Call& call, const route::RedisAsk& ask) {
+bool Generator::run_plain(Call& call, const request::RedisAsk& ask) {
   if (free_.empty()) {
     return false;
   }
@@ -402,8 +402,8 @@ Passage Generator::passage(const memcache::Request& request) {
   }
   // memcached's proxy sends a request for each key wherever a function is.
   return Passage{.pool = pool,
-                 .form = pool->options().has_wide_gets.value_or(false) ? pool::GetForm::Wide
-                                                                       : pool::GetForm::Row,
+                 .form = pool->options().has_wide_gets.value_or(false) ? fanout::GetForm::Wide
+                                                                       : fanout::GetForm::Row,
                  .is_for_all_keys = true};
 }
 

@@ -72,7 +72,7 @@ class Generator final : public Hookable {
   using Hookable::send;
   /// Answers with an error when no function can be started.
   void send(call::Call& call, const memcache::Request& request) override;
-  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   Passage passage(const memcache::Request& request) override;
   void acquire() override;
   void release() override;
@@ -102,7 +102,7 @@ class Generator final : public Hookable {
     void send(call::Call& call, const memcache::Request& request) override {
       generator_.start(call, request, false);
     }
-    void serve(call::Call& call, const route::RedisAsk& ask) override {
+    void serve(call::Call& call, const request::RedisAsk& ask) override {
       generator_.start(call, ask, false);
     }
 
@@ -119,7 +119,7 @@ class Generator final : public Hookable {
   std::unique_ptr<ScriptSlot> give_slot(lua_State* lua);
   /// `is_counted`: as one of the requests that clients have under way.
   void start(call::Call& call, const memcache::Request& request, bool is_counted);
-  void start(call::Call& call, const route::RedisAsk& ask, bool is_counted);
+  void start(call::Call& call, const request::RedisAsk& ask, bool is_counted);
   /// A free slot for a request that begins; null: there is none.
   ScriptSlot* begin(bool is_counted);
   void add_free(std::unique_ptr<ScriptSlot> slot);
@@ -130,7 +130,7 @@ class Generator final : public Hookable {
   bool is_unwatched(std::uint32_t handle) const;
   /// Serves a request without Lua when its function is of that kind; false: not so.
   bool run_plain(call::Call& call, const memcache::Request& request);
-  bool run_plain(call::Call& call, const route::RedisAsk& ask);
+  bool run_plain(call::Call& call, const request::RedisAsk& ask);
   void on_plain_done();
   bool wants_to_shrink();
   void acquire_handles();

@@ -20,7 +20,7 @@ namespace kvferry::lua {
 /// Where a get of one key goes when nothing is done with it but passing it on.
 struct Passage {
   pool::McpPool* pool = nullptr;  // Null: it has to be run.
-  pool::GetForm form = pool::GetForm::Row;
+  fanout::GetForm form = fanout::GetForm::Row;
   bool is_for_all_keys = false;  // The same for each key, for as long as nothing else runs.
 };
 

@@ -52,7 +52,7 @@ class Hooks::TagTarget final : public route::RoutingTarget {
     stats.commands[static_cast<std::size_t>(request.command)].add(1);
     hook->send(call, request);
   }
-  void serve(Call& call, const route::RedisAsk& ask) override;
+  void serve(Call& call, const request::RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
   void set_table(const Table& table) { table_ = table; }
@@ -67,7 +67,7 @@ class Hooks::TagTarget final : public route::RoutingTarget {
   RedisHooks redis_hooks_;
 };
 
-void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
+void Hooks::TagTarget::serve(Call& call, const request::RedisAsk& ask) {
   if (call::Target* const pool = hooks_.channel_pool_of(ask)) [[unlikely]] {
     hooks_.stats_.requests.add(1);
     ask.send(call, *pool);
@@ -79,16 +79,16 @@ void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
     return;
   }
   if (ask.is_block() && !hook.target->is_native() && redis_hooks_.find_exec().target == nullptr) {
-    route::refuse_redis(call, kNoExecRoute);
+    request::refuse_redis(call, kNoExecRoute);
     return;
   }
   ScriptStats& stats = hooks_.stats_;
   if (hooks_.limits_.active_max != 0 && stats.active.get() >= hooks_.limits_.active_max) {
-    route::refuse_redis(call, kRedisActiveLimit, call::FailureKind::Overload);
+    request::refuse_redis(call, kRedisActiveLimit, call::FailureKind::Overload);
     return;
   }
   if (!hooks_.has_buffer_room()) {
-    route::refuse_redis(call, kRedisOutOfMemory, call::FailureKind::Overload);
+    request::refuse_redis(call, kRedisOutOfMemory, call::FailureKind::Overload);
     return;
   }
   stats.requests.add(1);
@@ -102,7 +102,7 @@ void Hooks::TagTarget::serve(Call& call, const route::RedisAsk& ask) {
 std::string_view Hooks::TagTarget::join(const redis::Request& request, call::BlockPlace& place) {
   RedisHook hook = redis_hooks_.find_exec();
   if (hook.target == nullptr) {
-    hook = redis_hooks_.find(route::RedisAsk(request));
+    hook = redis_hooks_.find(request::RedisAsk(request));
   }
   if (hook.target != nullptr) {
     return hook.target->join(request, place);
@@ -111,7 +111,7 @@ std::string_view Hooks::TagTarget::join(const redis::Request& request, call::Blo
 }
 
 call::Target* Hooks::TagTarget::next_target(const redis::Command& command, std::string_view key) {
-  if (&command == &route::publish_command()) {
+  if (&command == &request::publish_command()) {
     if (call::Target* const pool = hooks_.channels_.find(key)) {
       return pool;
     }
@@ -122,13 +122,13 @@ call::Target* Hooks::TagTarget::next_target(const redis::Command& command, std::
 
 /// Where a script wants the messages of the channel that `ask` publishes to; null: it does not
 /// publish, or no script says.
-call::Target* Hooks::channel_pool_of(const route::RedisAsk& ask) const {
+call::Target* Hooks::channel_pool_of(const request::RedisAsk& ask) const {
   static const redis::Command* const kPublishToShard = redis::find_command("spublish");
   if (channels_.is_empty() || ask.is_block()) [[likely]] {
     return nullptr;
   }
   const redis::Command& command = ask.command();
-  const bool publishes = &command == &route::publish_command() || &command == kPublishToShard;
+  const bool publishes = &command == &request::publish_command() || &command == kPublishToShard;
   return publishes && ask.request->args.size() > 1 ? channels_.find(ask.request->args[1]) : nullptr;
 }
 
@@ -145,14 +145,14 @@ void Hooks::send_wide(Call& call, const memcache::Request& request, Hookable& ho
   const bool is_within_limits =
       limits_.active_max == 0 || stats_.active.get() + request.key_count <= limits_.active_max;
   if (!is_within_limits || !passed_gets_.start(call, request, hook)) {
-    route::SplitGet::start(calls_, call, request, target);
+    fanout::SplitGet::start(calls_, call, request, target);
   }
 }
 
 /// A command that pools divide, as one command for each of its keys.
 void Hooks::send_each_key(Call& call, const redis::Request& request, Hookable& hook) {
-  if (!route::RedisParts::start_each_key(calls_, call, request, hook)) {
-    hook.serve(call, route::RedisAsk(request));
+  if (!fanout::RedisParts::start_each_key(calls_, call, request, hook)) {
+    hook.serve(call, request::RedisAsk(request));
   }
 }
 

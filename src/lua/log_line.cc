@@ -7,8 +7,8 @@
 
 namespace kvferry::lua {
 
-using route::ResultClass;
-using route::RouteReply;
+using request::ResultClass;
+using request::RouteReply;
 
 namespace {
 
@@ -27,9 +27,9 @@ std::string_view class_name(ResultClass result_class) {
 
 }  // namespace
 
-std::string compose_request_line(const RouteReply* reply, const route::RouteRequest* request,
+std::string compose_request_line(const RouteReply* reply, const request::RouteRequest* request,
                                  std::string_view detail, int client_fd) {
-  const route::RouteCommand* const command = request == nullptr ? nullptr : request->redis();
+  const request::RouteCommand* const command = request == nullptr ? nullptr : request->redis();
   const std::string command_line = command == nullptr ? std::string() : describe_command(*command);
   const std::string_view line = command != nullptr ? std::string_view(command_line)
                                 : request == nullptr

@@ -16,8 +16,9 @@ inline constexpr std::size_t kLogDetailBytesMax = 150;
 inline constexpr std::size_t kLogMessageBytesMax = 512;
 
 /// What follows `ts=... gid=... `; `reply` may be null.
-std::string compose_request_line(const route::RouteReply* reply, const route::RouteRequest* request,
-                                 std::string_view detail, int client_fd);
+std::string compose_request_line(const request::RouteReply* reply,
+                                 const request::RouteRequest* request, std::string_view detail,
+                                 int client_fd);
 /// A message on one line, cut at kLogMessageBytesMax.
 std::string one_line(std::string_view text);
 

@@ -105,8 +105,8 @@ Passage NativeHook::passage(const memcache::Request& request) {
   } else if (child->pool != nullptr) {
     passage =
         Passage{.pool = child->pool,
-                .form = child->pool->options().has_wide_gets.value_or(true) ? pool::GetForm::Wide
-                                                                            : pool::GetForm::Row,
+                .form = child->pool->options().has_wide_gets.value_or(true) ? fanout::GetForm::Wide
+                                                                            : fanout::GetForm::Row,
                 .is_for_all_keys = true};
   }
   passage.is_for_all_keys = passage.is_for_all_keys && children_.size() == 1;
@@ -120,7 +120,7 @@ void NativeHook::send(Call& call, const memcache::Request& request) {
   route_->send(call, request);
 }
 
-void NativeHook::serve(Call& call, const route::RedisAsk& ask) {
+void NativeHook::serve(Call& call, const request::RedisAsk& ask) {
   state_.stats().active.add(1);
   hold();
   call.outer_sink = std::exchange(call.sink, this);
@@ -189,8 +189,8 @@ void NativeHook::let_go() {
   }
 }
 
-void NativeHook::on_logged_reply(const route::RouteReply& reply, const route::RouteRequest& request,
-                                 int client_fd) {
+void NativeHook::on_logged_reply(const request::RouteReply& reply,
+                                 const request::RouteRequest& request, int client_fd) {
   state_.on_reply(reply, &request, client_fd);
 }
 
@@ -342,7 +342,7 @@ void read_counters(lua_State* lua, NativeHook& hook) {
 void read_near(lua_State* lua, NativeHook& hook) {
   hook.options.spec.near_ttl = base::Millis(read_count(lua, "ttl_ms"));
   hook.options.spec.near_value_bytes_max = read_count(lua, "max_value");
-  hook.options.near_space = {.owner = route::SpaceOwner::Lua, .number = read_count(lua, "space")};
+  hook.options.near_space = {.owner = local::SpaceOwner::Lua, .number = read_count(lua, "space")};
   hook.options.spec.near_memory_bytes = read_bytes(lua, "memory");
 }
 

@@ -27,7 +27,7 @@ inline constexpr const char* kNativeHookType = "mcp.native_route";
 struct NativeOptions {
   route::RouteSpec spec;
   route::SharedBucket shared_bucket;  // Null unless a rate limit is global.
-  route::NearSpace near_space;
+  local::NearSpace near_space;
   /// The user counter of each route::RouteEvent, or 0 if the event is not counted.
   std::array<std::uint32_t, route::kRouteEvents> counters{};
 };
@@ -52,7 +52,7 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   // Hookable
   using Hookable::send;
   void send(call::Call& call, const memcache::Request& request) override;
-  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
   bool is_native() const override { return true; }
   Passage passage(const memcache::Request& request) override;
@@ -69,7 +69,7 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   }
 
   // route::RouteHost
-  void on_logged_reply(const route::RouteReply& reply, const route::RouteRequest& request,
+  void on_logged_reply(const request::RouteReply& reply, const request::RouteRequest& request,
                        int client_fd) override;
   void count(route::RouteEvent event) override;
   void on_lingering() override;

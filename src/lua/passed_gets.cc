@@ -5,14 +5,14 @@
 
 namespace kvferry::lua {
 
-using pool::GetForm;
+using fanout::GetForm;
 
 PassedGets::PassedGets(net::Loop& loop, call::CallPool& calls, ScriptStats& stats)
     : stats_(stats), gets_(loop, calls, loop.blocks().budget(), *this) {}
 
 bool PassedGets::start(call::Call& call, const memcache::Request& request, Hookable& hook) {
   const auto head_bytes = static_cast<std::size_t>(request.keys.data() - request.line.data());
-  if (head_bytes > route::SplitGet::kHeadBytesMax) {
+  if (head_bytes > fanout::SplitGet::kHeadBytesMax) {
     return false;
   }
   gets_.begin(request);

@@ -1,9 +1,9 @@
 // PassedGets: gets of several keys whose routes do nothing but pass them on: all keys are placed in
 // one pass, and each backend gets its keys together. Nothing of a route is needed from then on.
 //
-// To clients and in statistics they are what route::SplitGet would make of them: each key counts as
-// a request. Source:    docs/lua.md, "Gets of several keys". Lifetime:  outlives the calls that it
-// has answered for. Threads:   one worker.
+// To clients and in statistics they are what fanout::SplitGet would make of them: each key counts
+// as a request. Source:    docs/lua.md, "Gets of several keys". Lifetime:  outlives the calls that
+// it has answered for. Threads:   one worker.
 #pragma once
 
 #include "lua/hookable.h"
@@ -24,7 +24,7 @@ class PassedGets final : private pool::McpGetEvents {
   bool start(call::Call& call, const memcache::Request& request, Hookable& hook);
 
  private:
-  bool place(const memcache::Request& request, Hookable& hook, pool::GetForm& form);
+  bool place(const memcache::Request& request, Hookable& hook, fanout::GetForm& form);
   // pool::McpGetEvents
   void on_get_over(std::uint32_t key_count) override { stats_.active.sub(key_count); }
   void on_kept(std::size_t bytes) override { stats_.buffer_bytes.add(bytes); }

@@ -165,13 +165,13 @@ void PlainForward::send(Call& call, const memcache::Request& request, call::Targ
     target.send(call, request);
     return;
   }
-  route::RouteRequest blanked;
+  request::RouteRequest blanked;
   blanked.borrow(request);
   call.quiet = blanked.quietness();
   target.send(call, blanked.wire());
 }
 
-void PlainForward::send(Call& call, const route::RedisAsk& ask, call::Target& target) {
+void PlainForward::send(Call& call, const request::RedisAsk& ask, call::Target& target) {
   stats_.active.add(1);
   call.outer_sink = std::exchange(call.sink, this);
   ask.send(call, target);

@@ -50,7 +50,7 @@ class PlainForward final : public call::ReplySink {
   /// Hands the client's call itself on to `target`.
   void send(call::Call& call, const memcache::Request& request, call::Target& target);
 
-  void send(call::Call& call, const route::RedisAsk& ask, call::Target& target);
+  void send(call::Call& call, const request::RedisAsk& ask, call::Target& target);
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

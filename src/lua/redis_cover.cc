@@ -31,14 +31,14 @@ char constant_byte(char byte) {
 bool is_routed(const redis::Command& command) {
   return (command.routing != Routing::Local && command.routing != Routing::Session &&
           command.routing != Routing::Refused) ||
-         &command == &route::exec_command();
+         &command == &request::exec_command();
 }
 
 /// They change what the session is, so it runs them itself.
 bool is_of_session(const redis::Command& command) {
   constexpr std::string_view kNames[] = {"auth", "client|reply", "hello",
                                          "quit", "reset",        "select"};
-  return (command.routing == Routing::Session && &command != &route::exec_command()) ||
+  return (command.routing == Routing::Session && &command != &request::exec_command()) ||
          std::ranges::find(kNames, command.name) != std::end(kNames);
 }
 
@@ -49,9 +49,9 @@ unsigned RedisCover::closeness(const redis::Command& asked) const noexcept {
     case Kind::Any:
       return is_routed(asked) ? 1 : 0;
     case Kind::Read:
-      return is_routed(asked) && !route::may_write(asked) ? 2 : 0;
+      return is_routed(asked) && !request::may_write(asked) ? 2 : 0;
     case Kind::Write:
-      return is_routed(asked) && route::may_write(asked) ? 2 : 0;
+      return is_routed(asked) && request::may_write(asked) ? 2 : 0;
     case Kind::Category:
       return is_routed(asked) && (route::categories_of(asked) & category) != 0 ? 3 : 0;
     case Kind::Command:

@@ -82,7 +82,7 @@ RedisHook RedisHooks::find(const redis::Command& command) const {
   return hook.target != nullptr ? hook : untagged_->find(command);
 }
 
-RedisHook RedisHooks::find(const route::RedisAsk& ask) const {
+RedisHook RedisHooks::find(const request::RedisAsk& ask) const {
   const redis::Command& command = ask.command();
   if (command.id >= by_command_.size() && !unlisted_.empty()) [[unlikely]] {
     if (const RedisHook hook = find_unlisted(ask); hook.target != nullptr) {
@@ -94,7 +94,7 @@ RedisHook RedisHooks::find(const route::RedisAsk& ask) const {
 }
 
 /// The hook of a command that the built-in table does not have, by its name.
-RedisHook RedisHooks::find_unlisted(const route::RedisAsk& ask) const {
+RedisHook RedisHooks::find_unlisted(const request::RedisAsk& ask) const {
   const std::string_view name = name_of(ask.command(), ask.request->args.front());
   const auto found = std::ranges::find_if(
       unlisted_, [&](const auto& each) { return is_same_name(name, each.first); });
@@ -102,9 +102,9 @@ RedisHook RedisHooks::find_unlisted(const route::RedisAsk& ask) const {
 }
 
 RedisHook RedisHooks::find_by_keys(const redis::Block& block) const {
-  route::RouteCommand whole;
-  whole.borrow(route::RedisAsk(block));
-  route::RouteCommand command;
+  request::RouteCommand whole;
+  whole.borrow(request::RedisAsk(block));
+  request::RouteCommand command;
   for (std::size_t i = 0; i < whole.queued().size(); ++i) {
     whole.show_queued(i, command);
     if (command.key_count() != 0) {

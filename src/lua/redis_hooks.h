@@ -50,18 +50,18 @@ class RedisHooks {
   bool is_empty() const { return by_command_.empty(); }
   /// For a transaction whose commands have a native route that of the first one with a key, unless
   /// something is attached to EXEC.
-  RedisHook find(const route::RedisAsk& ask) const;
+  RedisHook find(const request::RedisAsk& ask) const;
   RedisHook find(const redis::Command& command) const;
   /// What is attached to EXEC.
   RedisHook find_exec() const {
-    return by_command_.empty() ? RedisHook() : by_command_[route::exec_command().id];
+    return by_command_.empty() ? RedisHook() : by_command_[request::exec_command().id];
   }
   /// By id: commands of the session that a hook answers; null: none.
   const std::shared_ptr<const std::vector<bool>>& taken_from_session() const { return taken_; }
 
  private:
   RedisHook find_by_keys(const redis::Block& block) const;
-  RedisHook find_unlisted(const route::RedisAsk& ask) const;
+  RedisHook find_unlisted(const request::RedisAsk& ask) const;
 
   const RedisAttachments* own_ = nullptr;
   const RedisAttachments* untagged_ = nullptr;

@@ -36,12 +36,12 @@ Hookable* Router::CommandMap::find(memcache::Command command) const {
 RedisStripper::RedisStripper(std::string prefix, const RedisAttachments& hooks)
     : prefix_(std::move(prefix)), hooks_(hooks) {}
 
-void RedisStripper::serve(call::Call& call, const route::RedisAsk& ask) {
+void RedisStripper::serve(call::Call& call, const request::RedisAsk& ask) {
   const RedisHook hook = hooks_.find(ask.command());
-  route::RouteCommand stripped;
+  request::RouteCommand stripped;
   stripped.borrow(ask);
   if (hook.target == nullptr || !stripped.rename_keys(prefix_, {})) {
-    route::refuse_redis(call, route::kNoRedisRouteError);
+    request::refuse_redis(call, request::kNoRedisRouteError);
     return;
   }
   // Whoever works on the request of a parent would work on the old names.
@@ -50,11 +50,11 @@ void RedisStripper::serve(call::Call& call, const route::RedisAsk& ask) {
 }
 
 std::string_view RedisStripper::join(const redis::Request& request, call::BlockPlace& place) {
-  const RedisHook hook = hooks_.find(route::exec_command());
-  route::RouteCommand stripped;
-  stripped.borrow(route::RedisAsk(request));
+  const RedisHook hook = hooks_.find(request::exec_command());
+  request::RouteCommand stripped;
+  stripped.borrow(request::RedisAsk(request));
   if (hook.target == nullptr || !stripped.rename_keys(prefix_, {})) {
-    return route::kNoRedisRouteError;
+    return request::kNoRedisRouteError;
   }
   return hook.target->join(*stripped.ask().request, place);
 }
@@ -126,7 +126,7 @@ void Router::send(call::Call& call, const memcache::Request& request) {
   hook->send(call, request);
 }
 
-void Router::serve(call::Call& call, const route::RedisAsk& ask) {
+void Router::serve(call::Call& call, const request::RedisAsk& ask) {
   divider_.send(call, ask);
 }
 

@@ -40,7 +40,7 @@ class RedisStripper final : public route::RoutingTarget {
   /// `hooks` outlives it.
   RedisStripper(std::string prefix, const RedisAttachments& hooks);
 
-  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
  private:
@@ -48,7 +48,7 @@ class RedisStripper final : public route::RoutingTarget {
   const RedisAttachments& hooks_;
 };
 
-class Router final : public Hookable, private route::RedisWays {
+class Router final : public Hookable, private fanout::RedisWays {
  public:
   /// What serves each command; null where there is none.
   struct CommandMap {
@@ -75,7 +75,7 @@ class Router final : public Hookable, private route::RedisWays {
   // Hookable
   using Hookable::send;
   void send(call::Call& call, const memcache::Request& request) override;
-  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
   bool is_native() const override { return true; }
   Passage passage(const memcache::Request& request) override;
@@ -94,7 +94,7 @@ class Router final : public Hookable, private route::RedisWays {
     return find_way(command, key);
   }
 
-  // route::RedisWays
+  // fanout::RedisWays
   call::Target* find_way(const redis::Command& command, std::string_view key) override;
   void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) override;
 
@@ -104,7 +104,7 @@ class Router final : public Hookable, private route::RedisWays {
   void for_each(Visit visit);
 
   WorkerState& state_;
-  route::RedisDivider divider_;
+  fanout::RedisDivider divider_;
   std::unordered_map<std::string, CommandMap, TextHash, std::equal_to<>> map_;
   std::vector<std::size_t> sizes_;  // Of the texts in it, longest first.
   std::uint32_t acquired_ = 0;

@@ -12,7 +12,7 @@ namespace kvferry::lua {
 
 using call::Call;
 using memcache::ReplyCode;
-using route::RouteReply;
+using request::RouteReply;
 
 namespace {
 
@@ -242,7 +242,7 @@ bool ScriptSlot::push_new_request(lua_State* lua) {
     return false;
   }
   has_made_objects_ = true;
-  made_requests_.push_back(std::make_unique<route::RouteRequest>());
+  made_requests_.push_back(std::make_unique<request::RouteRequest>());
   made_request_boxes_.push_back(push_request(lua, *made_requests_.back()));
   push_context(lua);
   lua_getiuservalue(lua, -1, kObjectsValue);

@@ -56,7 +56,7 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   /// Runs a request. As a target it serves its parent's handle.
   void send(call::Call& call, const memcache::Request& request) override;
   /// The same for what clients of Redis ask.
-  void serve(call::Call& call, const route::RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
 
   /// Set by the generator: the request counts as one that a client has under way.
   bool is_counted = false;
@@ -68,7 +68,7 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
 
   route::Context& context() { return context_; }
   /// The request that is being served.
-  route::RouteRequest& request() { return *request_; }
+  request::RouteRequest& request() { return *request_; }
   /// Of that request; those of earlier ones are over.
   Ticket ticket() const { return ticket_; }
   /// Whether the userdata at `box` is this slot's rctx.
@@ -100,11 +100,11 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
 
  private:
   // route::ContextHost
-  route::Verdict on_arrival(std::uint32_t handle, route::ResultClass natural) override;
+  route::Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) override;
   void on_wait_over(bool has_timed_out) override;
   void on_settled() override;
 
-  route::RouteRequest* take(call::Call& call);
+  request::RouteRequest* take(call::Call& call);
   void start();
 
   static int build_protected(lua_State* lua);
@@ -115,7 +115,7 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   void fail(bool is_used_up);
   void finish();
   void finish_redis(int result);
-  void answer_with(route::RouteReply& reply);
+  void answer_with(request::RouteReply& reply);
   void answer_redis(std::string_view reply, call::Failure failure = {});
   void answer_script_error();
   /// Reports that the function failed or returned no usable reply. Only clients see `line`.
@@ -137,7 +137,7 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   // What a reply needs comes first, and lies together.
   route::Context context_;
   call::Call* call_ = nullptr;  // Until it is answered.
-  route::RouteRequest* request_ = nullptr;
+  request::RouteRequest* request_ = nullptr;
   lua_State* thread_ = nullptr;
   const void* stack_ = nullptr;     // The coroutine's, as it was made: to be fetched ahead.
   const void* function_ = nullptr;  // The route function; the same.
@@ -155,12 +155,12 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   bool is_settled_ = true;  // The context has ended and nothing of it is in flight.
   bool has_callbacks_ = false;
   bool has_made_objects_ = false;
-  route::RouteRequest own_request_;
+  request::RouteRequest own_request_;
   std::string name_;  // Of the generator, which the collector may destroy before this.
   std::vector<bool> has_callback_;                     // By handle.
   std::vector<std::unique_ptr<ScriptSlot>> children_;  // By handle; null where it is no generator.
-  std::vector<std::unique_ptr<route::RouteRequest>> made_requests_;
-  std::vector<std::unique_ptr<route::RouteReply>> made_replies_;
+  std::vector<std::unique_ptr<request::RouteRequest>> made_requests_;
+  std::vector<std::unique_ptr<request::RouteReply>> made_replies_;
   std::vector<RequestBox*> made_request_boxes_;
   std::vector<ReplyBox*> made_reply_boxes_;
 };

@@ -12,8 +12,8 @@ namespace kvferry::lua {
 
 using call::Call;
 using memcache::ReplyCode;
-using route::ResultClass;
-using route::RouteReply;
+using request::ResultClass;
+using request::RouteReply;
 using route::Verdict;
 
 namespace {
@@ -28,7 +28,7 @@ constexpr call::Failure kScriptFailure = call::not_sent(call::FailureKind::Rejec
 }  // namespace
 
 void ScriptSlot::send(Call& call, const memcache::Request& request) {
-  const route::RouteRequest* const shared = take(call);
+  const request::RouteRequest* const shared = take(call);
   if (request_ == &own_request_) {
     own_request_.borrow(shared != nullptr ? shared->shown() : request);
     charge(request.value.size());
@@ -37,7 +37,7 @@ void ScriptSlot::send(Call& call, const memcache::Request& request) {
   start();
 }
 
-void ScriptSlot::serve(Call& call, const route::RedisAsk& ask) {
+void ScriptSlot::serve(Call& call, const request::RedisAsk& ask) {
   take(call);
   if (request_ == &own_request_) {
     own_request_.borrow(ask);
@@ -48,7 +48,7 @@ void ScriptSlot::serve(Call& call, const route::RedisAsk& ask) {
 }
 
 /// Takes the call over. Returns the request object that somebody before works on, if any.
-route::RouteRequest* ScriptSlot::take(Call& call) {
+request::RouteRequest* ScriptSlot::take(Call& call) {
   KVF_CHECK(!is_busy_);
   is_busy_ = true;
   is_settled_ = false;
@@ -56,7 +56,7 @@ route::RouteRequest* ScriptSlot::take(Call& call) {
   if (parent_ != nullptr) {
     ++parent_->busy_children_;
   }
-  auto* const shared = static_cast<route::RouteRequest*>(call.shared_request);
+  auto* const shared = static_cast<request::RouteRequest*>(call.shared_request);
   // A native route, which is no parent, may be done with its request before this is.
   request_ = parent_ != nullptr && shared != nullptr ? shared : &own_request_;
   return shared;
@@ -241,7 +241,7 @@ void ScriptSlot::answer_with(RouteReply& reply) {
     answer_unusable(kBadResponseLine);
     return;
   }
-  if (!reply.is_ok() && reply.type() != route::AnswerType::Error) {
+  if (!reply.is_ok() && reply.type() != request::AnswerType::Error) {
     answer_failure(kBackendFailureLine, reply.failure()
                                             ? reply.failure()
                                             : call::outcome_unknown(call::FailureKind::BadReply));

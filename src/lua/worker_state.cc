@@ -264,7 +264,7 @@ bool WorkerState::is_sampled(std::uint32_t rate) {
   return rate != 0 && random_state_ % rate == 0;
 }
 
-bool WorkerState::wants_sample(const route::RouteReply* reply, base::Millis deadline,
+bool WorkerState::wants_sample(const request::RouteReply* reply, base::Millis deadline,
                                std::uint32_t rate, bool logs_errors) {
   if (logs_errors && reply != nullptr && !reply->is_ok()) {
     return true;
@@ -275,7 +275,7 @@ bool WorkerState::wants_sample(const route::RouteReply* reply, base::Millis dead
   return is_sampled(rate);
 }
 
-void WorkerState::on_reply(const route::RouteReply& reply, const route::RouteRequest* request,
+void WorkerState::on_reply(const request::RouteReply& reply, const request::RouteRequest* request,
                            int client_fd) {
   if (reply.answerer == nullptr || !reply.answerer->logging.is_on ||
       !setup_.events.wants_requests()) {

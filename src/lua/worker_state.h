@@ -33,9 +33,12 @@
 #include "request/route_reply.h"
 #include "route/routing_target.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 class NearStores;
 class StoreTarget;
+}  // namespace kvferry::local
+
+namespace kvferry::route {
 class WriteGenerations;
 }  // namespace kvferry::route
 
@@ -108,7 +111,7 @@ class PoolMaker {
   virtual call::Target& find_pool(const std::string& name) = 0;
   /// Returns the ring of the process, for requests at `levels`. The result lives as long as the
   /// worker. This is called only after ConfigHost::find_pool() has reported a ring.
-  virtual call::Target* find_ring(const cluster::LevelOverride& /*levels*/) { return nullptr; }
+  virtual call::Target* find_ring(const ring::LevelOverride& /*levels*/) { return nullptr; }
 
  protected:
   ~PoolMaker() = default;
@@ -138,7 +141,7 @@ class LocalTarget final : public route::RoutingTarget {
 
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
-  void serve(call::Call& call, const route::RedisAsk& ask) override { ask.send(call, store_); }
+  void serve(call::Call& call, const request::RedisAsk& ask) override { ask.send(call, store_); }
 
  private:
   call::Target* next_target(const redis::Command& /*command*/, std::string_view /*key*/) override {
@@ -163,8 +166,8 @@ class WorkerState final : private ConfigObjects {
     std::string profile_name{};  // Not empty: what is allocated is counted under this name.
     std::uint64_t failing_allocation = 0;  // Each n-th of requests fails, for tests; 0: none.
     // For native routes that need them; all outlive the state.
-    const route::StoreTarget* clock = nullptr;
-    route::NearStores* near_stores = nullptr;
+    const local::StoreTarget* clock = nullptr;
+    local::NearStores* near_stores = nullptr;
     route::WriteGenerations* writes = nullptr;
     // Null when nothing is known about Redis clients.
     const RedisClients* redis_clients = nullptr;
@@ -200,8 +203,8 @@ class WorkerState final : private ConfigObjects {
   const RedisClients* redis_clients() const { return setup_.redis_clients; }
   RedisScratch& redis_scratch() { return redis_scratch_; }
   /// For near caches; null: there are none.
-  const route::StoreTarget* clock() const { return setup_.clock; }
-  route::NearStores* near_stores() const { return setup_.near_stores; }
+  const local::StoreTarget* clock() const { return setup_.clock; }
+  local::NearStores* near_stores() const { return setup_.near_stores; }
   route::WriteGenerations* writes() const { return setup_.writes; }
   ScriptStats& stats() { return setup_.stats; }
   NameCounts& names() { return setup_.names; }
@@ -271,10 +274,11 @@ class WorkerState final : private ConfigObjects {
   /// The same for a coroutine that has failed, with a traceback; leaves its stack as it is.
   void report_script_error(lua_State* lua);
   /// The reasons of mcp.log_reqsample.
-  bool wants_sample(const route::RouteReply* reply, base::Millis deadline, std::uint32_t rate,
+  bool wants_sample(const request::RouteReply* reply, base::Millis deadline, std::uint32_t rate,
                     bool logs_errors);
   /// A reply has come to a handle: backends may want it logged.
-  void on_reply(const route::RouteReply& reply, const route::RouteRequest* request, int client_fd);
+  void on_reply(const request::RouteReply& reply, const request::RouteRequest* request,
+                int client_fd);
   /// Destroys `slot` once nothing of it is on the stack.
   void bury(std::unique_ptr<ScriptSlot> slot);
 

@@ -5,7 +5,7 @@
 
 #include "placement/hash_bytewise.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 constexpr std::uint32_t kJenkinsStart = 13;
@@ -193,4 +193,4 @@ std::uint32_t hash_jenkins(std::string_view key) noexcept {
   return state.c;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

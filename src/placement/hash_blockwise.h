@@ -8,7 +8,7 @@
 #include "placement/hash_bytewise.h"
 #include "placement/little_endian.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 /// MurmurHash2 with twemproxy's start value. Inline, because it is a common choice on the hot path.
 inline std::uint32_t hash_murmur(std::string_view key) noexcept {
@@ -50,4 +50,4 @@ std::uint32_t hash_hsieh(std::string_view key, ByteSign sign = ByteSign::Signed)
 /// Result c of lookup3's hashlittle with start value 13.
 std::uint32_t hash_jenkins(std::string_view key) noexcept;
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

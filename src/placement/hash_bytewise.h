@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 inline constexpr std::uint64_t kFnv64Offset = 0xcbf29ce484222325U;
 inline constexpr std::uint64_t kFnv64Prime = 0x100000001b3U;
@@ -90,4 +90,4 @@ std::uint32_t hash_fnv1a_32(std::string_view key) noexcept {
   return hash;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

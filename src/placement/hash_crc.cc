@@ -5,7 +5,7 @@
 
 #include "placement/little_endian.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 constexpr std::uint32_t kCrc32Polynomial = 0xedb88320U;  // Reflected.
@@ -108,4 +108,4 @@ std::uint32_t hash_crc16(std::string_view key) noexcept {
   return crc;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

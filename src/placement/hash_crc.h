@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 /// CRC-32 with the polynomial of zlib and Ethernet.
 std::uint32_t hash_crc32a(std::string_view key) noexcept;
@@ -13,4 +13,4 @@ std::uint32_t hash_crc32a(std::string_view key) noexcept;
 /// are the true CRC-16.
 std::uint32_t hash_crc16(std::string_view key) noexcept;
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

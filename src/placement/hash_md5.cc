@@ -7,7 +7,7 @@
 
 #include "placement/little_endian.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 constexpr std::size_t kBlockBytes = 64;
@@ -103,4 +103,4 @@ Md5Words md5_words(std::string_view text) noexcept {
   return state;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 /// The digest as four words; word n is made of digest bytes 4n to 4n + 3, little-endian.
 using Md5Words = std::array<std::uint32_t, 4>;
@@ -20,4 +20,4 @@ inline std::uint32_t hash_md5(std::string_view key) noexcept {
   return md5_words(key)[0];
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

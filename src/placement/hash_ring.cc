@@ -5,7 +5,7 @@
 #include <limits>
 #include <utility>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 constexpr std::uint32_t kPointMax = std::numeric_limits<std::uint32_t>::max();
@@ -84,4 +84,4 @@ std::vector<double> HashRing::arcs(std::size_t owner_count) const {
   return parts;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

@@ -19,7 +19,7 @@
 #include <span>
 #include <vector>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 class HashRing {
  public:
@@ -61,4 +61,4 @@ class HashRing {
   int shift_ = 31;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

@@ -10,7 +10,7 @@
 #include "placement/hash_crc.h"
 #include "placement/hash_md5.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 /// Leading decimal number with an optional sign, as C's atol reads it; 0 when there is none.
@@ -147,4 +147,4 @@ std::string_view name_of(HashKind kind) noexcept {
   return "";
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

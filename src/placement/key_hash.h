@@ -13,7 +13,7 @@
 
 #include "placement/placement_options.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 inline constexpr std::uint32_t kSlotCount = 16384;  // Hash slots of a Redis cluster.
 
@@ -36,4 +36,4 @@ std::string_view hashed_part(std::string_view key, KeyFilter filter,
 /// The name that configuration files give to `kind`, such as "fnv1a_64".
 std::string_view name_of(HashKind kind) noexcept;
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

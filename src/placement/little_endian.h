@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <cstring>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 inline std::uint16_t load_little16(const char* bytes) noexcept {
   std::uint16_t word = 0;
@@ -37,4 +37,4 @@ inline std::uint32_t load_little_tail(const char* bytes, std::size_t size) noexc
   return word;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

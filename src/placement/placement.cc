@@ -9,7 +9,7 @@
 #include "placement/ring_points.h"
 #include "placement/server_label.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 // Up to so many slots modula looks its owner up in a table; beyond, it searches.
@@ -235,7 +235,7 @@ std::string_view Placement::part_of(std::string_view key) const noexcept {
   if (options_.hash_tag.empty()) [[likely]] {
     return key;
   }
-  return pool::hashed_part(key, options_.filter, options_.hash_tag);
+  return placement::hashed_part(key, options_.filter, options_.hash_tag);
 }
 
 std::uint64_t Placement::hash_of(std::string_view part) const noexcept {
@@ -366,4 +366,4 @@ std::vector<Placement::Share> Placement::shares() const {
   return shares;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

@@ -38,7 +38,7 @@
 #include "placement/server_options.h"
 #include "placement/spread_hash.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 /// Instead of an index: no server is live, or (explain only) every request chooses anew.
 inline constexpr std::uint32_t kNoServer = std::numeric_limits<std::uint32_t>::max();
@@ -130,4 +130,4 @@ class Placement {
   std::size_t server_count_ = 0;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

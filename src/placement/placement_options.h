@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 /// Key hashes: twemproxy's twelve, then ours.
 enum class HashKind : std::uint8_t {
@@ -65,4 +65,4 @@ struct PlacementOptions {
   friend bool operator==(const PlacementOptions&, const PlacementOptions&) = default;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

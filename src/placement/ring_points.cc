@@ -8,7 +8,7 @@
 #include "placement/hash_md5.h"
 #include "placement/key_hash.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 constexpr std::uint32_t kPointsPerDigest = 4;
@@ -93,4 +93,4 @@ std::vector<HashRing::Point> memcached_ring_points(std::span<const RingServer> s
   return points;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

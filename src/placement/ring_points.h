@@ -15,7 +15,7 @@
 #include "placement/hash_ring.h"
 #include "placement/placement_options.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 inline constexpr std::uint32_t kKetamaPointsPerServer = 160;
 inline constexpr std::uint32_t kUnweightedPointsPerServer = 100;
@@ -46,4 +46,4 @@ std::vector<HashRing::Point> unweighted_ketama_points(std::span<const RingServer
 std::vector<HashRing::Point> memcached_ring_points(std::span<const RingServer> servers,
                                                    RingNaming naming, std::uint32_t per_server);
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

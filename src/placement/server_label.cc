@@ -1,6 +1,6 @@
 #include "placement/server_label.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 std::string host_and_port(const ServerOptions& server) {
@@ -47,4 +47,4 @@ void fill_labels(ServerOptions& server) {
   server.point_label = point_label_of(server);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

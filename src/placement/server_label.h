@@ -9,7 +9,7 @@
 #include "placement/placement_options.h"
 #include "placement/server_options.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 /// Port that texts leave out, so that rings agree with those of old memcached clients.
 inline constexpr std::uint16_t kPortLeftOut = 11211;
@@ -33,4 +33,4 @@ std::string memcached_ring_label_of(const ServerOptions& server, RingNaming nami
 /// Sets label and point_label from the other members.
 void fill_labels(ServerOptions& server);
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

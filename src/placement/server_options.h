@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 struct ServerOptions {
   std::string host;        // Name, address, or path of a Unix socket.
@@ -19,4 +19,4 @@ struct ServerOptions {
   friend bool operator==(const ServerOptions&, const ServerOptions&) = default;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <limits>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 namespace {
 
 constexpr int kMantissaBits = 53;
@@ -59,4 +59,4 @@ std::uint32_t Rendezvous::best_by_weight(std::uint64_t key_hash) const noexcept 
   return best;
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

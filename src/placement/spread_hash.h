@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 /// Jump consistent hash: bucket in [0, buckets) of a 64-bit `hash`. `buckets` is at least 1.
 /// The quotient is computed in doubles, as memcached's proxy and the paper's authors do.
@@ -51,4 +51,4 @@ class Rendezvous {
   bool has_equal_weights_ = true;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

@@ -76,7 +76,7 @@ class KeptBackends {
 
   const PoolSnapshot& snapshot() const { return *snapshot_; }
   const std::shared_ptr<const PoolSnapshot>& shared_snapshot() const { return snapshot_; }
-  const PoolOptions& options() const { return snapshot_->options; }
+  const backend::PoolOptions& options() const { return snapshot_->options; }
   /// In the order of the snapshot.
   const List& list() const { return backends_; }
   /// Of this pool, for what is drawn by lot.
@@ -89,7 +89,8 @@ class KeptBackends {
     std::unique_ptr<BackendType> backend;
   };
 
-  static bool is_same_server(const ServerOptions& left, const ServerOptions& right) {
+  static bool is_same_server(const placement::ServerOptions& left,
+                             const placement::ServerOptions& right) {
     return left.host == right.host && left.port == right.port && left.name == right.name &&
            left.is_unix == right.is_unix;
   }
@@ -100,13 +101,13 @@ class KeptBackends {
   }
 
   std::unique_ptr<BackendType> keep_or_make(std::size_t index, List& from) {
-    const ServerOptions& server = options().servers[index];
-    Backend::Setup setup{.options = &options(),
-                         .server = server,
-                         .address = snapshot_->addresses[index],
-                         .health = snapshot_->health[index],
-                         .tls = snapshot_->tls,
-                         .connect_rate = snapshot_->connect_rate};
+    const placement::ServerOptions& server = options().servers[index];
+    backend::Backend::Setup setup{.options = &options(),
+                                  .server = server,
+                                  .address = snapshot_->addresses[index],
+                                  .health = snapshot_->health[index],
+                                  .tls = snapshot_->tls,
+                                  .connect_rate = snapshot_->connect_rate};
     if (index < snapshot_->stats.size()) {
       setup.stats = snapshot_->stats[index];
     }
@@ -115,7 +116,7 @@ class KeptBackends {
     });
     if (found == from.end()) {
       return std::make_unique<BackendType>(std::move(setup), context_.loop, context_.events,
-                                           next_random(random_state_));
+                                           backend::next_random(random_state_));
     }
     (*found)->configure(std::move(setup));
     return std::move(*found);

@@ -12,7 +12,7 @@ struct PoolContext {
   net::Loop& loop;
   call::CallPool& calls;
   base::MemoryBudget& budget;
-  PoolEvents& events;
+  backend::PoolEvents& events;
 };
 
 }  // namespace kvferry::pool

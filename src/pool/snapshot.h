@@ -21,18 +21,19 @@ namespace kvferry::pool {
 struct SharedSubscriptionCounts;
 
 struct PoolSnapshot {
-  PoolOptions options;
-  std::shared_ptr<const Placement> placement;
+  backend::PoolOptions options;
+  std::shared_ptr<const placement::Placement> placement;
   std::vector<net::Address> addresses;  // One per server; unset while a name has no address.
-  std::vector<std::shared_ptr<BackendHealth>> health;  // One per server.
-  net::TlsContextPtr tls;                              // Null: connections in clear.
+  std::vector<std::shared_ptr<backend::BackendHealth>> health;  // One per server.
+  net::TlsContextPtr tls;                                       // Null: connections in clear.
   std::shared_ptr<RedisShared> redis;  // Of Redis servers; null: workers share nothing.
   /// Of Redis only: who hears what on all workers; null: each worker counts for itself.
   std::shared_ptr<SharedSubscriptionCounts> subscriptions;
   /// Where the connections of one worker to each server count, beside others of it; none: by
   /// themselves.
-  std::vector<std::shared_ptr<BackendStats>> stats;
-  std::shared_ptr<ConnectRate> connect_rate;  // Null: connections are made as they are needed.
+  std::vector<std::shared_ptr<backend::BackendStats>> stats;
+  std::shared_ptr<backend::ConnectRate>
+      connect_rate;  // Null: connections are made as they are needed.
 };
 
 }  // namespace kvferry::pool

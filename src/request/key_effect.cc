@@ -2,7 +2,7 @@
 
 #include "protocol/memcache/effect.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 using memcache::Command;
 using memcache::MetaFlags;
@@ -65,4 +65,4 @@ std::string_view plain_key(const memcache::Request& request, KeyBuffer& buffer) 
   return memcache::decode_base64_key(request.key, buffer).value_or(request.key);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

@@ -13,7 +13,7 @@
 #include "protocol/memcache/request.h"
 #include "request/route_request.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 enum class KeyEffect : std::uint8_t {
   Reads,    // Asks for nothing but value, client flags, size and CAS unique.
@@ -36,4 +36,4 @@ using KeyBuffer = std::array<char, memcache::kDecodedKeyBytesMax>;
 /// finds what was read under the other form. One that cannot be decoded is given as it is.
 std::string_view plain_key(const memcache::Request& request, KeyBuffer& buffer) noexcept;
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

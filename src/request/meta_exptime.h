@@ -10,7 +10,7 @@
 #include "protocol/memcache/meta_flags.h"
 #include "store/instant.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 /// Whether flag `letter` stands before `other` in the request.
 inline bool is_before(const memcache::MetaFlags& flags, char letter, char other) {
@@ -49,4 +49,4 @@ class ShownExptime {
   bool is_new_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

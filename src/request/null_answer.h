@@ -8,7 +8,7 @@
 #include "protocol/memcache/command.h"
 #include "protocol/memcache/reply.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 struct NullAnswer {
   std::string_view line;  // With its line end; empty for commands that ask for no item.
@@ -48,4 +48,4 @@ constexpr NullAnswer null_answer(memcache::Command command) {
   }
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

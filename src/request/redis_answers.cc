@@ -8,7 +8,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/reply_writer.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 namespace {
 
@@ -187,4 +187,4 @@ void append_empty_answer(const RedisAsk& ask, std::string& reply) {
   }
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

@@ -10,7 +10,7 @@
 #include "call/call.h"
 #include "request/redis_ask.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 /// Error texts for the functions below.
 inline constexpr std::string_view kNoRedisError =
@@ -34,4 +34,4 @@ void append_error_reply(std::string_view text, std::string& reply);
 /// that stores a null, as if nothing had been stored.
 void append_empty_answer(const RedisAsk& ask, std::string& reply);
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

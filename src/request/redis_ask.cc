@@ -2,11 +2,11 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 const redis::Command& publish_command() noexcept {
   static const redis::Command* const kPublish = redis::find_command("publish");
   return *kPublish;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

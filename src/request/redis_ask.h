@@ -14,7 +14,7 @@
 #include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/request.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 /// EXEC, as the command table has it; and PUBLISH.
 const redis::Command& exec_command() noexcept;
@@ -67,4 +67,4 @@ struct RedisAsk {
   }
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

@@ -6,7 +6,7 @@
 #include "protocol/resp/integer.h"
 #include "request/route_reply.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 using memcache::ReplyCode;
 
@@ -154,4 +154,4 @@ void RouteReply::find_redis_value() {
   value_bytes_ = end - begin;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

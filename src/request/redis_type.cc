@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 RedisType type_of(std::string_view reply) noexcept {
   if (reply.empty()) {
@@ -57,4 +57,4 @@ std::string_view text_of_reply(std::string_view reply) noexcept {
   return reply.substr(0, reply.size() < 2 ? 0 : reply.size() - 2);
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 enum class RedisType : std::uint8_t {
   None = 0,
@@ -31,4 +31,4 @@ RedisType type_of(std::string_view reply) noexcept;
 /// The text of a simple string or an error; empty for others.
 std::string_view text_of_reply(std::string_view reply) noexcept;
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

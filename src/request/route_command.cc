@@ -11,7 +11,7 @@
 #include "protocol/resp/request_writer.h"
 
 // NOLINTBEGIN(bugprone-unchecked-optional-access): a command in use has a request or a block
-namespace kvferry::route {
+namespace kvferry::request {
 
 using redis::KeyPlaces;
 using redis::QueuedCommand;
@@ -302,5 +302,5 @@ bool RouteCommand::rename_keys_of_block(std::string_view from, std::string_view 
   return true;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request
 // NOLINTEND(bugprone-unchecked-optional-access)

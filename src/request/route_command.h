@@ -22,7 +22,7 @@
 #include "protocol/redis_commands/request.h"
 #include "request/redis_ask.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 /// Buffers that have grown beyond this are given back by reset(); smaller ones are used again.
 inline constexpr std::size_t kCommandBytesKept = std::size_t{4} * 1024;
@@ -106,4 +106,4 @@ class RouteCommand {
   mutable bool has_keys_ = false;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

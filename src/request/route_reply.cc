@@ -8,7 +8,7 @@
 #include "protocol/memcache/request.h"
 #include "protocol/memcache/token_walker.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 namespace {
 
 using memcache::ReplyCode;
@@ -403,4 +403,4 @@ std::string_view RouteReply::bytes() const {
   return bytes_;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

@@ -16,7 +16,7 @@
 #include "protocol/redis_commands/command.h"
 #include "request/route_request.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 /// A buffer that has grown beyond this is given back by reset(); smaller ones are used again.
 inline constexpr std::size_t kReplyBytesKept = std::size_t{4} * 1024;
@@ -160,4 +160,4 @@ class RouteReply {
   std::string own_bytes_;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

@@ -10,7 +10,7 @@
 #include "protocol/memcache/request_parser.h"
 #include "protocol/memcache/token_walker.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 namespace {
 
 using memcache::Command;
@@ -488,4 +488,4 @@ call::Quiet RouteRequest::quietness() const {
   return request_.command == Command::Mg ? call::Quiet::Miss : call::Quiet::Done;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

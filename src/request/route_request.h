@@ -28,7 +28,7 @@
 #include "protocol/memcache/request.h"
 #include "request/route_command.h"
 
-namespace kvferry::route {
+namespace kvferry::request {
 
 /// Longest line that an edit may make, its line end included. Lines that clients send may be
 /// longer.
@@ -167,4 +167,4 @@ class RouteRequest final : public call::SharedRequest {
   std::unique_ptr<RouteCommand> command_;  // When is_redis_; kept for the next one.
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::request

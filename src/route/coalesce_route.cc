@@ -11,13 +11,13 @@ using memcache::Request;
 namespace {
 
 std::uint64_t key_hash_of(const Request& request) {
-  KeyBuffer buffer;
-  return store::hash_of(plain_key(request, buffer));
+  request::KeyBuffer buffer;
+  return store::hash_of(request::plain_key(request, buffer));
 }
 
 /// The line by which reads are the same: without what only decides whether the client sees the
 /// answer.
-std::string_view line_of(RouteRequest& request) {
+std::string_view line_of(request::RouteRequest& request) {
   std::string_view line = request.wire().line_text();
   while (line.ends_with(' ')) {
     line.remove_suffix(1);
@@ -34,7 +34,7 @@ void CoalesceRoute::start(RouteRun& run) {
     return;
   }
   const std::uint64_t key_hash = key_hash_of(request);
-  if (key_effect_of(request) != KeyEffect::Changes) {
+  if (request::key_effect_of(request) != request::KeyEffect::Changes) {
     start_read(run, key_hash);
     return;
   }
@@ -71,7 +71,8 @@ void CoalesceRoute::on_wait_over(RouteRun& run) {
     return;
   }
   const Request& request = run.request().shown();
-  if (memcache::has_key(request.command) && key_effect_of(request) == KeyEffect::Changes) {
+  if (memcache::has_key(request.command) &&
+      request::key_effect_of(request) == request::KeyEffect::Changes) {
     writes_.advance(key_hash_of(request));
   }
   run.answer_with(0);
@@ -81,7 +82,7 @@ void CoalesceRoute::on_wait_over(RouteRun& run) {
 /// only when it is done with.
 void CoalesceRoute::land(RouteRun& leader, Flight& flight) {
   close(flight);
-  const RouteReply& reply = leader.context().reply(0);
+  const request::RouteReply& reply = leader.context().reply(0);
   const bool is_for_one = reply.is_complete() && reply.is_meta() && reply.find_flag('W').is_found;
   for (RouteRun* const run : flight.joined) {
     if (is_for_one) {

@@ -19,15 +19,15 @@ constexpr std::string_view kNoRedisLine =
 /// A sub-request is malformed, or its target does not serve its protocol.
 constexpr call::Failure kNotSendable = call::not_sent(call::FailureKind::Rejected);
 
-bool counts(WaitMode mode, ResultClass result_class) {
+bool counts(WaitMode mode, request::ResultClass result_class) {
   switch (mode) {
     case WaitMode::Any:
       return true;
     case WaitMode::Good:
-      return result_class == ResultClass::Good;
+      return result_class == request::ResultClass::Good;
     case WaitMode::Ok:
     case WaitMode::FastGood:
-      return result_class == ResultClass::Good || result_class == ResultClass::Ok;
+      return result_class == request::ResultClass::Good || result_class == request::ResultClass::Ok;
   }
   return false;
 }
@@ -53,7 +53,7 @@ Context::~Context() {
   KVF_CHECK(inflight_ == 0);
 }
 
-void Context::begin(const Call& client, const RedisSession& session) {
+void Context::begin(const Call& client, const request::RedisSession& session) {
   session_ = session;
   origin_ = client.origin;
   has_ended_ = false;
@@ -61,7 +61,7 @@ void Context::begin(const Call& client, const RedisSession& session) {
   ++serial_;
 }
 
-void Context::enqueue(std::uint32_t handle, RouteRequest& request) {
+void Context::enqueue(std::uint32_t handle, request::RouteRequest& request) {
   Handle& entry = at(handle);
   if (entry.state != State::Idle) {
     return;
@@ -127,7 +127,7 @@ void Context::send_other(std::uint32_t index) {
   } else {
     Call& call = make_call(index);
     handle.request->redis()->set_session(session_);
-    const RedisAsk ask = handle.request->redis()->ask();
+    const request::RedisAsk ask = handle.request->redis()->ask();
     call.redis_command = ask.command().id;
     call.origin.is_unawaited = origin_.is_unawaited || !wait_.is_for_all;
     ask.send(call, *handle.target);
@@ -188,8 +188,8 @@ bool Context::judge(Handle& handle, bool resumes) {
       counts(wait_.mode, handle.result_class)) {
     handle.is_waited = true;
     ++wait_.done;
-    resumes =
-        resumes || (wait_.mode == WaitMode::FastGood && handle.result_class == ResultClass::Good);
+    resumes = resumes || (wait_.mode == WaitMode::FastGood &&
+                          handle.result_class == request::ResultClass::Good);
   }
   wait_.is_resumed = wait_.is_resumed || resumes;
   return is_wait_over();
@@ -304,7 +304,7 @@ void Context::make_idle(Handle& handle) {
   handle.request = nullptr;
   handle.is_waited = false;
   handle.is_redis = false;
-  handle.result_class = ResultClass::None;
+  handle.result_class = request::ResultClass::None;
   handle.reply.reset();
 }
 
@@ -321,13 +321,13 @@ std::optional<std::uint32_t> Context::best_of(std::span<const std::uint32_t> han
   std::optional<std::uint32_t> ok;
   std::optional<std::uint32_t> rest;
   for (const std::uint32_t index : handles) {
-    const ResultClass found = class_of(index);
-    if (found == ResultClass::Good) {
+    const request::ResultClass found = class_of(index);
+    if (found == request::ResultClass::Good) {
       return index;
     }
-    if (found == ResultClass::Ok) {
+    if (found == request::ResultClass::Ok) {
       ok = index;
-    } else if (found == ResultClass::Any) {
+    } else if (found == request::ResultClass::Any) {
       rest = index;
     }
   }
@@ -337,8 +337,8 @@ std::optional<std::uint32_t> Context::best_of(std::span<const std::uint32_t> han
 std::optional<std::uint32_t> Context::worst_of(std::span<const std::uint32_t> handles) const {
   std::optional<std::uint32_t> worst;
   for (const std::uint32_t index : handles) {
-    const ResultClass found = class_of(index);
-    if (found != ResultClass::None && (!worst || found >= class_of(*worst))) {
+    const request::ResultClass found = class_of(index);
+    if (found != request::ResultClass::None && (!worst || found >= class_of(*worst))) {
       worst = index;
     }
   }

@@ -40,7 +40,7 @@ enum class WaitMode : std::uint8_t { Any = 1, Ok = 2, Good = 3, FastGood = 4 };
 
 /// What a route says to an arrival.
 struct Verdict {
-  ResultClass result_class = ResultClass::Any;
+  request::ResultClass result_class = request::ResultClass::Any;
   bool resumes = false;  // The wait is over, whatever it counts.
 };
 
@@ -49,7 +49,7 @@ class ContextHost {
  public:
   /// A reply has come to `handle`; also after the request has ended. May send nothing and wait for
   /// nothing.
-  virtual Verdict on_arrival(std::uint32_t handle, ResultClass natural) = 0;
+  virtual Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) = 0;
   /// What was waited for has come, or its time is over. Not called from within a wait function.
   virtual void on_wait_over(bool has_timed_out) = 0;
   /// The request has ended and the last of its sub-requests is answered. The context may be reset
@@ -73,11 +73,11 @@ class Context final : public call::ReplySink {
 
   /// Begins a request on behalf of `client`. What is sent to Redis is sent as if it came from
   /// `session`.
-  void begin(const call::Call& client, const RedisSession& session = {});
-  const RedisSession& session() const { return session_; }
+  void begin(const call::Call& client, const request::RedisSession& session = {});
+  const request::RedisSession& session() const { return session_; }
   /// Marks `handle` to be sent by the next wait. Ignored when it was used before in this request.
   /// `request` lives until reset().
-  void enqueue(std::uint32_t handle, RouteRequest& request);
+  void enqueue(std::uint32_t handle, request::RouteRequest& request);
 
   // Waits. Each sends what is queued, in the order of the handles. True: it is over already, and
   // on_wait_over() will not come.
@@ -101,10 +101,10 @@ class Context final : public call::ReplySink {
   bool is_used(std::uint32_t handle) const { return at(handle).state != State::Idle; }
   bool is_complete(std::uint32_t handle) const { return at(handle).state == State::Complete; }
   /// None until it is complete.
-  ResultClass class_of(std::uint32_t handle) const { return at(handle).result_class; }
-  RouteReply& reply(std::uint32_t handle) { return at(handle).reply; }
+  request::ResultClass class_of(std::uint32_t handle) const { return at(handle).result_class; }
+  request::RouteReply& reply(std::uint32_t handle) { return at(handle).reply; }
   /// What was enqueued on it; null before.
-  RouteRequest* request_of(std::uint32_t handle) { return at(handle).request; }
+  request::RouteRequest* request_of(std::uint32_t handle) { return at(handle).request; }
   /// First Good in order; else the last Ok; else the last of the rest. None complete: nothing.
   std::optional<std::uint32_t> best_of(std::span<const std::uint32_t> handles) const;
   /// The worst class, the last one among equals.
@@ -134,14 +134,14 @@ class Context final : public call::ReplySink {
   enum class State : std::uint8_t { Idle, Queued, Active, Complete };
   struct Handle {
     call::Target* target = nullptr;
-    RouteRequest* request = nullptr;
+    request::RouteRequest* request = nullptr;
     base::SteadyTime sent_at{};
     Protocols protocols = Protocols::Memcache;  // Those that the target serves.
     State state = State::Idle;
     bool is_waited = false;  // Counted by a wait, or looked at by one.
     bool is_redis = false;   // Its request and its reply are of Redis.
-    ResultClass result_class = ResultClass::None;
-    RouteReply reply;
+    request::ResultClass result_class = request::ResultClass::None;
+    request::RouteReply reply;
   };
   struct Wait {
     enum class Kind : std::uint8_t { None, Handle, Count, Sleep };
@@ -186,7 +186,7 @@ class Context final : public call::ReplySink {
   call::Origin origin_;  // That of the request that is being served.
   std::uint64_t serial_ =
       0;  // Which request this is: a reply's handling may end it and begin the next.
-  RedisSession session_;
+  request::RedisSession session_;
   std::uint32_t handle_count_;
   std::uint32_t used_ = 0;  // Handles that are not idle.
   std::uint32_t queued_ = 0;

@@ -13,7 +13,7 @@ namespace {
 /// Makes `call` hide the replies that a quiet or noreply request does not want to see.
 void apply_quietness(Call& call, const Request& request) {
   if (request.quiet || request.noreply) {
-    RouteRequest view;
+    request::RouteRequest view;
     view.borrow(request);
     call.quiet = view.quietness();
   }
@@ -49,9 +49,9 @@ void NativeRoute::pass(Call& call, const Request& request, const RouteChild& chi
   blanked_.reset();
 }
 
-void NativeRoute::pass(Call& call, const RedisAsk& ask, const RouteChild& child) {
+void NativeRoute::pass(Call& call, const request::RedisAsk& ask, const RouteChild& child) {
   if (!child.serves_redis()) {
-    refuse_redis(call, kNoRedisError);
+    request::refuse_redis(call, request::kNoRedisError);
     return;
   }
   ask.send(call, *child.target);
@@ -68,9 +68,9 @@ call::Target* NativeRoute::next_target(const redis::Command& /*command*/,
                                                                   : nullptr;
 }
 
-void NativeRoute::answer_null(Call& call, const RedisAsk& ask) {
+void NativeRoute::answer_null(Call& call, const request::RedisAsk& ask) {
   std::string reply;
-  append_empty_answer(ask, reply);
+  request::append_empty_answer(ask, reply);
   call::answer(call, reply, call::redis_reply_code(reply[0], reply[1]));
 }
 
@@ -86,7 +86,7 @@ void NativeRoute::refuse(Call& call, const Request& request, std::string_view li
 }
 
 void NativeRoute::answer_null(Call& call, const Request& request) {
-  const NullAnswer null = null_answer(request.command);
+  const request::NullAnswer null = request::null_answer(request.command);
   if (null.line.empty()) {
     refuse(call, request, kBackendFailureLine);
     return;

@@ -32,8 +32,8 @@ namespace kvferry::route {
 class RouteHost {
  public:
   /// A reply of somebody whose answers are to be logged (call::ReplyLogging) has come.
-  virtual void on_logged_reply(const RouteReply& reply, const RouteRequest& request,
-                               int client_fd) = 0;
+  virtual void on_logged_reply(const request::RouteReply& reply,
+                               const request::RouteRequest& request, int client_fd) = 0;
   virtual void count(RouteEvent event) = 0;
   /// A request that is answered still has sub-requests in flight; and none any more.
   virtual void on_lingering() = 0;
@@ -96,10 +96,10 @@ class NativeRoute : public RoutingTarget {
   void keep_value(call::Call& call, const memcache::Request& request) const;
   /// Hands the call itself on to `child`, which answers it.
   void pass(call::Call& call, const memcache::Request& request, const RouteChild& child);
-  static void pass(call::Call& call, const RedisAsk& ask, const RouteChild& child);
+  static void pass(call::Call& call, const request::RedisAsk& ask, const RouteChild& child);
   /// Answers as if no item existed.
   static void answer_null(call::Call& call, const memcache::Request& request);
-  static void answer_null(call::Call& call, const RedisAsk& ask);
+  static void answer_null(call::Call& call, const request::RedisAsk& ask);
   /// Answers with a line of the route's own.
   static void answer_line(call::Call& call, const memcache::Request& request, std::string_view line,
                           memcache::ReplyCode code);
@@ -108,7 +108,7 @@ class NativeRoute : public RoutingTarget {
 
  private:
   RouteSetup setup_;
-  RouteRequest blanked_;  // Used within pass() only.
+  request::RouteRequest blanked_;  // Used within pass() only.
 };
 
 }  // namespace kvferry::route

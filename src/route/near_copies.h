@@ -56,7 +56,7 @@ class NearCopies {
   };
 
   /// `clock` says what time it is for stores, and outlives this.
-  NearCopies(NearStore store, const StoreTarget& clock, const NearOptions& options)
+  NearCopies(local::NearStore store, const local::StoreTarget& clock, const NearOptions& options)
       : store_(std::move(store)), clock_(clock), options_(options) {}
 
   /// Whether items of `key` can be kept. Scripts make requests with any key.
@@ -77,8 +77,8 @@ class NearCopies {
  private:
   struct Visit;
 
-  NearStore store_;
-  const StoreTarget& clock_;
+  local::NearStore store_;
+  const local::StoreTarget& clock_;
   NearOptions options_;
   std::string found_;    // What look_up() found.
   std::string rest_;     // Used within look_up() only.

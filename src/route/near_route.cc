@@ -43,7 +43,7 @@ void read_classic_numbers(std::string_view line, NearItem& item) {
 }
 
 /// What `reply` says of its item; none when it is not all there, or is one for this client only.
-std::optional<NearItem> item_of(const RouteReply& reply) {
+std::optional<NearItem> item_of(const request::RouteReply& reply) {
   if (!reply.is_complete() || !reply.has_value() || reply.origin() != call::ReplyOrigin::Answerer) {
     return std::nullopt;
   }
@@ -70,15 +70,15 @@ std::optional<NearItem> item_of(const RouteReply& reply) {
 void NearRoute::start(RouteRun& run) {
   const Request& request = run.request().shown();
   const MetaFlags flags = flags_of(request);
-  switch (key_effect_of(request, flags)) {
-    case KeyEffect::Reads:
+  switch (request::key_effect_of(request, flags)) {
+    case request::KeyEffect::Reads:
       start_read(run, flags);
       return;
-    case KeyEffect::Looks:
+    case request::KeyEffect::Looks:
       break;
-    case KeyEffect::Changes: {
-      KeyBuffer buffer;
-      copies_.forget(plain_key(request, buffer));
+    case request::KeyEffect::Changes: {
+      request::KeyBuffer buffer;
+      copies_.forget(request::plain_key(request, buffer));
       break;
     }
   }
@@ -118,15 +118,15 @@ void NearRoute::on_wait_over(RouteRun& run) {
 
 void NearRoute::take_reply(RouteRun& run) {
   const Request& request = run.request().shown();
-  switch (key_effect_of(request)) {
-    case KeyEffect::Looks:
+  switch (request::key_effect_of(request)) {
+    case request::KeyEffect::Looks:
       return;
-    case KeyEffect::Changes: {
-      KeyBuffer buffer;
-      copies_.forget(plain_key(request, buffer));
+    case request::KeyEffect::Changes: {
+      request::KeyBuffer buffer;
+      copies_.forget(request::plain_key(request, buffer));
       return;
     }
-    case KeyEffect::Reads:
+    case request::KeyEffect::Reads:
       break;
   }
   if (run.mark == NearCopies::kNoToken) {

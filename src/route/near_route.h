@@ -21,7 +21,7 @@ namespace kvferry::route {
 class NearRoute final : public WaitingRoute {
  public:
   /// `store` is where it keeps copies. `clock` outlives the route.
-  NearRoute(const RouteSetup& setup, NearStore store, const StoreTarget& clock,
+  NearRoute(const RouteSetup& setup, local::NearStore store, const local::StoreTarget& clock,
             const NearOptions& options)
       : WaitingRoute(setup), copies_(std::move(store), clock, options) {}
 

@@ -23,7 +23,7 @@ void DirectRoute::send(Call& call, const Request& request) {
   pass(call, request, children().front());
 }
 
-void DirectRoute::serve(Call& call, const RedisAsk& ask) {
+void DirectRoute::serve(Call& call, const request::RedisAsk& ask) {
   pass(call, ask, children().front());
 }
 
@@ -31,7 +31,7 @@ void NullRoute::send(Call& call, const Request& request) {
   answer_null(call, request);
 }
 
-void NullRoute::serve(Call& call, const RedisAsk& ask) {
+void NullRoute::serve(Call& call, const request::RedisAsk& ask) {
   answer_null(call, ask);
 }
 
@@ -46,7 +46,7 @@ void RandomRoute::send(Call& call, const Request& request) {
   pass(call, request, draw());
 }
 
-void RandomRoute::serve(Call& call, const RedisAsk& ask) {
+void RandomRoute::serve(Call& call, const request::RedisAsk& ask) {
   pass(call, ask, draw());
 }
 
@@ -74,20 +74,20 @@ void RateLimitRoute::send(Call& call, const Request& request) {
   }
 }
 
-void RateLimitRoute::serve(Call& call, const RedisAsk& ask) {
+void RateLimitRoute::serve(Call& call, const request::RedisAsk& ask) {
   if (lets_pass()) {
     pass(call, ask, children().front());
   } else {
-    refuse_redis(call, kLimitError, call::FailureKind::Overload);
+    request::refuse_redis(call, kLimitError, call::FailureKind::Overload);
   }
 }
 
-EditError TtlRoute::edit(Command command) {
+request::EditError TtlRoute::edit(Command command) {
   if (command != Command::Ms) {
     return edited_.set_token(kExptimeToken, ttl_);
   }
-  const EditError error = edited_.replace_flag_token('T', flag_);
-  return error == EditError::NoSuchToken ? edited_.add_flag('T', ttl_) : error;
+  const request::EditError error = edited_.replace_flag_token('T', flag_);
+  return error == request::EditError::NoSuchToken ? edited_.add_flag('T', ttl_) : error;
 }
 
 void TtlRoute::send(Call& call, const Request& request) {
@@ -98,7 +98,7 @@ void TtlRoute::send(Call& call, const Request& request) {
     return;
   }
   edited_.borrow(request);
-  if (edit(command) != EditError::None) {
+  if (edit(command) != request::EditError::None) {
     refuse(call, request, kTooLongLine);
     return;
   }
@@ -117,8 +117,8 @@ void TtlRoute::send(Call& call, const Request& request) {
   edited_.reset();
 }
 
-void TtlRoute::serve(Call& call, const RedisAsk& /*ask*/) {
-  refuse_redis(call, kNoTtlError);
+void TtlRoute::serve(Call& call, const request::RedisAsk& /*ask*/) {
+  request::refuse_redis(call, kNoTtlError);
 }
 
 }  // namespace kvferry::route

@@ -30,7 +30,7 @@ class DirectRoute final : public NativeRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
-  void serve(call::Call& call, const RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
 };
 
 /// Answers as if no item existed; has no children.
@@ -41,7 +41,7 @@ class NullRoute final : public NativeRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
-  void serve(call::Call& call, const RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
 };
 
 /// Forwards each request to one of its children, drawn by lot.
@@ -53,7 +53,7 @@ class RandomRoute final : public NativeRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
-  void serve(call::Call& call, const RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   const RouteChild& draw();
 
   std::uint64_t state_;
@@ -73,7 +73,7 @@ class RateLimitRoute final : public NativeRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
-  void serve(call::Call& call, const RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   bool take_token();
   /// Whether the limit lets a request pass; counts those that it does not.
   bool lets_pass();
@@ -93,12 +93,12 @@ class TtlRoute final : public NativeRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
-  void serve(call::Call& call, const RedisAsk& ask) override;
-  EditError edit(memcache::Command command);
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
+  request::EditError edit(memcache::Command command);
 
   std::string ttl_;
   std::string flag_;
-  RouteRequest edited_;  // Used within send() only.
+  request::RouteRequest edited_;  // Used within send() only.
 };
 
 }  // namespace kvferry::route

@@ -21,10 +21,10 @@ class RenamedPin final : public call::RedisPin {
 
   bool is_lost() const override { return pin_ == nullptr || pin_->is_lost(); }
   void send(call::Call& call, const redis::Request& request) override {
-    pass(call, RedisAsk(request));
+    pass(call, request::RedisAsk(request));
   }
   void execute(call::Call& call, const redis::Block& block) override {
-    pass(call, RedisAsk(block));
+    pass(call, request::RedisAsk(block));
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
   void release() override {
@@ -37,11 +37,11 @@ class RenamedPin final : public call::RedisPin {
  private:
   ~RenamedPin() = default;
 
-  void pass(call::Call& call, const RedisAsk& ask) {
-    RouteCommand renamed;
+  void pass(call::Call& call, const request::RedisAsk& ask) {
+    request::RouteCommand renamed;
     renamed.borrow(ask);
     if (!renamed.rename_keys(renaming_.from, renaming_.to)) {
-      refuse_redis(call, kTooLargeError);
+      request::refuse_redis(call, kTooLargeError);
     } else if (ask.is_block()) {
       pin_->execute(call, *renamed.ask().block);
     } else {
@@ -61,17 +61,17 @@ class RenameRoute::Child final : public call::Target {
   Child(const Renaming& renaming, call::Target& target) : renaming_(renaming), target_(target) {}
 
   call::Explanation explain(const redis::Request& request) override {
-    RouteCommand renamed;
-    renamed.borrow(RedisAsk(request));
+    request::RouteCommand renamed;
+    renamed.borrow(request::RedisAsk(request));
     renamed.rename_keys(renaming_.from, renaming_.to);
     return target_.explain(*renamed.ask().request);
   }
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request,
                         call::PinUse use) override {
-    RouteCommand renamed;
-    renamed.borrow(RedisAsk(request));
+    request::RouteCommand renamed;
+    renamed.borrow(request::RedisAsk(request));
     if (!renamed.rename_keys(renaming_.from, renaming_.to)) {
-      refuse_redis(call, kTooLargeError);
+      request::refuse_redis(call, kTooLargeError);
       return nullptr;
     }
     call::RedisPinPtr pin = target_.pin(call, *renamed.ask().request, use);
@@ -103,10 +103,10 @@ void RenameRoute::send(call::Call& call, const memcache::Request& request) {
   refuse(call, request, kNoRenameLine);
 }
 
-void RenameRoute::serve(call::Call& call, const RedisAsk& ask) {
-  std::unique_ptr<RouteCommand> renamed = std::exchange(spare_, nullptr);
+void RenameRoute::serve(call::Call& call, const request::RedisAsk& ask) {
+  std::unique_ptr<request::RouteCommand> renamed = std::exchange(spare_, nullptr);
   if (renamed == nullptr) {
-    renamed = std::make_unique<RouteCommand>();
+    renamed = std::make_unique<request::RouteCommand>();
   }
   renamed->borrow(ask);
   if (renamed->rename_keys(renaming_.from, renaming_.to)) {
@@ -114,15 +114,15 @@ void RenameRoute::serve(call::Call& call, const RedisAsk& ask) {
     call.shared_request = nullptr;
     pass(call, renamed->ask(), children().front());
   } else {
-    refuse_redis(call, kTooLargeError);
+    request::refuse_redis(call, kTooLargeError);
   }
   renamed->reset();
   spare_ = std::move(renamed);
 }
 
 std::string_view RenameRoute::join(const redis::Request& request, call::BlockPlace& place) {
-  RouteCommand renamed;
-  renamed.borrow(RedisAsk(request));
+  request::RouteCommand renamed;
+  renamed.borrow(request::RedisAsk(request));
   return renamed.rename_keys(renaming_.from, renaming_.to)
              ? NativeRoute::join(*renamed.ask().request, place)
              : kTooLargeError;

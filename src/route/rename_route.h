@@ -31,7 +31,7 @@ class RenameRoute final : public NativeRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
-  void serve(call::Call& call, const RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
   call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
@@ -40,7 +40,7 @@ class RenameRoute final : public NativeRoute {
   const Renaming renaming_;
   std::unique_ptr<Child> child_;
   /// For the next request; null while one is being sent, whose answer may begin another.
-  std::unique_ptr<RouteCommand> spare_ = std::make_unique<RouteCommand>();
+  std::unique_ptr<request::RouteCommand> spare_ = std::make_unique<request::RouteCommand>();
 };
 
 }  // namespace kvferry::route

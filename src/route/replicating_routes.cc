@@ -57,12 +57,12 @@ void SplitRoute::start(RouteRun& run) {
   }
 }
 
-bool SplitRoute::is_copied(const RouteRequest& request) const {
+bool SplitRoute::is_copied(const request::RouteRequest& request) const {
   constexpr std::uint64_t kHundred = 100;
   if (options_.percent < kHundred && store::hash_of(request.key()) % kHundred >= options_.percent) {
     return false;
   }
-  return !options_.writes_only || may_change(request);
+  return !options_.writes_only || request::may_change(request);
 }
 
 void SplitRoute::on_wait_over(RouteRun& run) {

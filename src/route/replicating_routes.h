@@ -62,7 +62,7 @@ class SplitRoute final : public WaitingRoute {
  private:
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
-  bool is_copied(const RouteRequest& request) const;
+  bool is_copied(const request::RouteRequest& request) const;
 
   SplitOptions options_;
 };

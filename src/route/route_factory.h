@@ -12,9 +12,12 @@
 #include "route/route_spec.h"
 #include "route/token_bucket.h"
 
+namespace kvferry::local {
+class StoreTarget;
+}
+
 namespace kvferry::route {
 
-class StoreTarget;
 class WriteGenerations;
 
 using SharedBucket = std::shared_ptr<SharedTokenBucket>;
@@ -25,10 +28,10 @@ struct RouteResources {
   std::uint64_t seed = 1;  // Seeds the random choices of Random and Failover.
   bool is_redis = false;   // Commands selects by Redis commands, not by those of memcached.
   SharedBucket bucket{};   // The bucket that all workers share. Null gives RateLimit its own.
-  NearSpace near_space{};  // Near caches with equal spaces share their copies.
-  NearStores* near_stores = nullptr;   // NearCache requires this.
-  const StoreTarget* clock = nullptr;  // NearCache requires this.
-  WriteGenerations* writes = nullptr;  // Coalesce requires this.
+  local::NearSpace near_space{};              // Near caches with equal spaces share their copies.
+  local::NearStores* near_stores = nullptr;   // NearCache requires this.
+  const local::StoreTarget* clock = nullptr;  // NearCache requires this.
+  WriteGenerations* writes = nullptr;         // Coalesce requires this.
 };
 
 /// Builds the route that `spec` describes on the children in `setup`; `spec.children` is not read.

@@ -18,8 +18,8 @@ class RouteTree::Host final : public RouteHost {
 
   Host(RouteTree& tree, const Counters& counters) : tree_(tree), counters_(counters) {}
 
-  void on_logged_reply(const RouteReply& /*reply*/, const RouteRequest& /*request*/,
-                       int /*client_fd*/) override {}
+  void on_logged_reply(const request::RouteReply& /*reply*/,
+                       const request::RouteRequest& /*request*/, int /*client_fd*/) override {}
   void count(RouteEvent event) override {
     if (base::Counter* const counter = counters_[static_cast<std::size_t>(event)]) {
       counter->add(1);
@@ -95,7 +95,7 @@ class RouteTree::Builder {
             .bucket = spec.is_bucket_shared ? setup_.buckets[buckets_used_++] : nullptr,
             .near_space = spec.kind == RouteKind::NearCache
                               ? setup_.near_spaces[near_spaces_used_++]
-                              : NearSpace{},
+                              : local::NearSpace{},
             .near_stores = setup_.near_stores,
             .clock = setup_.clock,
             .writes = setup_.writes};
@@ -162,7 +162,7 @@ void RouteTree::send(call::Call& call, const memcache::Request& request) {
     leaf->target->send(call, request);
     return;
   }
-  SplitGet::start(calls_, call, request, *root_.target);
+  fanout::SplitGet::start(calls_, call, request, *root_.target);
 }
 
 /// Routes of scripts show errors of requests that asked for no reply, as memcached's proxy does it.

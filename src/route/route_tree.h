@@ -42,7 +42,7 @@ inline constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
 /// for_each_route() comes to them.
 std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::SteadyTime now);
 
-class RouteTree final : public RoutingTarget, private call::ReplySink, private RedisWays {
+class RouteTree final : public RoutingTarget, private call::ReplySink, private fanout::RedisWays {
  public:
   using RoutingTarget::send;
   /// Used while the tree is made only.
@@ -57,10 +57,10 @@ class RouteTree final : public RoutingTarget, private call::ReplySink, private R
     std::function<base::Counter*(std::string_view name)> counter;
     std::span<const SharedBucket> buckets;  // Of make_shared_buckets().
     /// Of each near cache of the spec, in the order in which for_each_route() comes to them.
-    std::span<const NearSpace> near_spaces{};
+    std::span<const local::NearSpace> near_spaces{};
     /// For near caches: where they keep copies, and the clock of those. Both outlive the tree.
-    NearStores* near_stores = nullptr;
-    const StoreTarget* clock = nullptr;
+    local::NearStores* near_stores = nullptr;
+    const local::StoreTarget* clock = nullptr;
     WriteGenerations* writes = nullptr;  // For coalescing routes. Outlives the tree.
     std::uint64_t seed = 1;              // Of what is drawn by lot.
   };
@@ -70,7 +70,7 @@ class RouteTree final : public RoutingTarget, private call::ReplySink, private R
   ~RouteTree() override;
 
   void send(call::Call& call, const memcache::Request& request) override;
-  void serve(call::Call& call, const RedisAsk& ask) override { divider_.send(call, ask); }
+  void serve(call::Call& call, const request::RedisAsk& ask) override { divider_.send(call, ask); }
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
     return divider_.join(request, place);
   }
@@ -105,7 +105,7 @@ class RouteTree final : public RoutingTarget, private call::ReplySink, private R
   std::vector<std::unique_ptr<NativeRoute>> routes_;
   RouteChild root_;
   std::vector<std::string> prefixes_;  // Of the root, and "" for all other keys.
-  RedisDivider divider_;
+  fanout::RedisDivider divider_;
   std::size_t held_ = 0;
   base::MemoryBudget& budget_;
   std::size_t kept_bytes_ = 0;     // Values and replies of requests that are under way.

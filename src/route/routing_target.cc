@@ -19,14 +19,14 @@ call::Explanation RoutingTarget::explain(const redis::Request& request) {
 call::RedisPinPtr RoutingTarget::pin(call::Call& call, const redis::Request& request,
                                      call::PinUse use) {
   const redis::Command& command =
-      use == call::PinUse::Transaction ? exec_command() : request.command;
+      use == call::PinUse::Transaction ? request::exec_command() : request.command;
   redis::KeyPlaces keys;
   redis::find_keys(request.command, request.args, request.arg_count, keys);
   call::Target* target = keys.is_empty() ? next_target(command, {}) : nullptr;
   for (std::size_t i = 0; i < keys.size(); ++i) {
     call::Target* const next = next_target(command, request.args[keys.all()[i].index]);
     if (i != 0 && next != target) {
-      answer_redis_error(call, kApartError);
+      request::answer_redis_error(call, request::kApartError);
       return nullptr;
     }
     target = next;
@@ -36,7 +36,7 @@ call::RedisPinPtr RoutingTarget::pin(call::Call& call, const redis::Request& req
 }
 
 call::SubscriptionHub* RoutingTarget::hub(std::string_view channel) {
-  call::Target* const target = next_target(publish_command(), channel);
+  call::Target* const target = next_target(request::publish_command(), channel);
   return target == nullptr ? nullptr : target->hub(channel);
 }
 

@@ -21,13 +21,15 @@ class RoutingTarget : public call::Target {
   RoutingTarget& operator=(const RoutingTarget&) = delete;
 
   /// Serves a Redis command or transaction, under the contract of call::Target::send().
-  virtual void serve(call::Call& call, const RedisAsk& ask) = 0;
+  virtual void serve(call::Call& call, const request::RedisAsk& ask) = 0;
 
   using call::Target::send;
   void send(call::Call& call, const redis::Request& request) final {
-    serve(call, RedisAsk(request));
+    serve(call, request::RedisAsk(request));
   }
-  void execute(call::Call& call, const redis::Block& block) final { serve(call, RedisAsk(block)); }
+  void execute(call::Call& call, const redis::Block& block) final {
+    serve(call, request::RedisAsk(block));
+  }
   /// Follows the first key of `request`.
   call::Explanation explain(const redis::Request& request) final;
   /// Requires all keys to have the same next target. The keys of a transaction are routed as EXEC.

@@ -18,23 +18,23 @@ void SelectingRoute::send(call::Call& call, const memcache::Request& request) {
   pass(call, request, *child);
 }
 
-void SelectingRoute::serve(call::Call& call, const RedisAsk& ask) {
-  RouteCommand view;
+void SelectingRoute::serve(call::Call& call, const request::RedisAsk& ask) {
+  request::RouteCommand view;
   view.borrow(ask);
   const RouteChild* child = pick(ask.command(), view.key(), {});
   if (child == nullptr) {
-    refuse_redis(call, kNoRedisRouteError);
+    request::refuse_redis(call, request::kNoRedisRouteError);
     return;
   }
   pass(call, ask, *child);
 }
 
 std::string_view SelectingRoute::join(const redis::Request& request, call::BlockPlace& place) {
-  RouteCommand view;
-  view.borrow(RedisAsk(request));
-  const RouteChild* child = pick(exec_command(), view.key(), {});
+  request::RouteCommand view;
+  view.borrow(request::RedisAsk(request));
+  const RouteChild* child = pick(request::exec_command(), view.key(), {});
   if (child == nullptr || !child->serves_redis()) {
-    return kNoRedisRouteError;
+    return request::kNoRedisRouteError;
   }
   return child->target->join(request, place);
 }
@@ -113,7 +113,8 @@ const RouteChild* ReadWriteRoute::select(memcache::Command command,
 }
 
 void ReadWriteRoute::send(call::Call& call, const memcache::Request& request) {
-  pass(call, request, children()[key_effect_of(request) == KeyEffect::Changes ? 1 : 0]);
+  pass(call, request,
+       children()[request::key_effect_of(request) == request::KeyEffect::Changes ? 1 : 0]);
 }
 
 }  // namespace kvferry::route

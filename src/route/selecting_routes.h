@@ -31,7 +31,7 @@ class SelectingRoute : public NativeRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
-  void serve(call::Call& call, const RedisAsk& ask) final;
+  void serve(call::Call& call, const request::RedisAsk& ask) final;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) final;
   call::Target* next_target(const redis::Command& command, std::string_view key) final;
 };
@@ -113,7 +113,7 @@ class ReadWriteRoute final : public SelectingRoute {
   const RouteChild* select(memcache::Command command, std::string_view key) const override;
   const RouteChild* pick(const redis::Command& command, std::string_view /*key*/,
                          const RouteChild& /*self*/) const override {
-    return &children()[may_write(command) ? 1 : 0];
+    return &children()[request::may_write(command) ? 1 : 0];
   }
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
@@ -125,7 +125,7 @@ class ErrorRoute final : public NativeRoute {
   /// `text` without a line end.
   ErrorRoute(const RouteSetup& setup, std::string_view text)
       : NativeRoute(setup), line_(std::string("SERVER_ERROR ").append(text).append("\r\n")) {
-    append_error_reply(text, redis_line_);
+    request::append_error_reply(text, redis_line_);
   }
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override {
@@ -133,7 +133,7 @@ class ErrorRoute final : public NativeRoute {
   }
 
  private:
-  void serve(call::Call& call, const RedisAsk& /*ask*/) override {
+  void serve(call::Call& call, const request::RedisAsk& /*ask*/) override {
     call::answer(call, redis_line_, memcache::ReplyCode::ServerError);
   }
 

@@ -27,16 +27,16 @@ void RouteRun::begin(Call& call, const Request& request) {
   // Always a copy of its own: some sub-requests may last longer than the one that this is part of.
   request_.borrow(call.shared_request == nullptr
                       ? request
-                      : static_cast<RouteRequest*>(call.shared_request)->shown());
+                      : static_cast<request::RouteRequest*>(call.shared_request)->shown());
   start(call, request.value.size(), {});
 }
 
-void RouteRun::begin(Call& call, const RedisAsk& ask) {
+void RouteRun::begin(Call& call, const request::RedisAsk& ask) {
   request_.borrow(ask);
   start(call, ask.bytes().size(), ask.session());
 }
 
-void RouteRun::start(Call& call, std::size_t value_bytes, const RedisSession& session) {
+void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSession& session) {
   call_ = &call;
   context_.begin(call, session);
   route_.host().hold();
@@ -61,8 +61,8 @@ void RouteRun::enqueue_all() {
   }
 }
 
-Verdict RouteRun::on_arrival(std::uint32_t handle, ResultClass natural) {
-  const RouteReply& reply = context_.reply(handle);
+Verdict RouteRun::on_arrival(std::uint32_t handle, request::ResultClass natural) {
+  const request::RouteReply& reply = context_.reply(handle);
   if (reply.answerer != nullptr && reply.answerer->logging.is_on) [[unlikely]] {
     route_.host().on_logged_reply(reply, *context_.request_of(handle), context_.client_fd());
   }
@@ -82,10 +82,10 @@ void RouteRun::answer_with(std::uint32_t child) {
   answer_like(context_.reply(child));
 }
 
-void RouteRun::answer_like(const RouteReply& reply) {
+void RouteRun::answer_like(const request::RouteReply& reply) {
   if (reply.origin() == ReplyOrigin::Script) {
     answer(reply.bytes(), ReplyCode::Other, ReplyOrigin::Script);
-  } else if (reply.is_empty() || (!reply.is_ok() && reply.type() != AnswerType::Error)) {
+  } else if (reply.is_empty() || (!reply.is_ok() && reply.type() != request::AnswerType::Error)) {
     answer_failure(reply.failure() ? reply.failure()
                                    : call::outcome_unknown(FailureKind::BadReply));
   } else {
@@ -102,13 +102,13 @@ void RouteRun::answer_with_best() {
 }
 
 void RouteRun::answer_null() {
-  if (const RouteCommand* const command = request_.redis()) {
+  if (const request::RouteCommand* const command = request_.redis()) {
     std::string reply;
-    append_empty_answer(command->ask(), reply);
+    request::append_empty_answer(command->ask(), reply);
     answer(reply, call::redis_reply_code(reply[0], reply[1]), ReplyOrigin::Answerer);
     return;
   }
-  const NullAnswer null = null_answer(request_.command());
+  const request::NullAnswer null = request::null_answer(request_.command());
   if (null.line.empty()) {
     answer_failure(call::not_sent(FailureKind::Rejected));
   } else {
@@ -175,7 +175,7 @@ void WaitingRoute::send(Call& call, const Request& request) {
   take_run().begin(call, request);
 }
 
-void WaitingRoute::serve(Call& call, const RedisAsk& ask) {
+void WaitingRoute::serve(Call& call, const request::RedisAsk& ask) {
   if (ask.command().routing == redis::Routing::Blocked) {
     pass(call, ask, children().front());
   } else {

@@ -39,18 +39,20 @@ class RouteRun final : private ContextHost {
 
   /// Begins a request.
   void begin(call::Call& call, const memcache::Request& request);
-  void begin(call::Call& call, const RedisAsk& ask);
+  void begin(call::Call& call, const request::RedisAsk& ask);
   /// Marks a child to be sent the request by the next wait.
   void enqueue(std::uint32_t child) { context_.enqueue(child, request_); }
   void enqueue_all();
   Context& context() { return context_; }
-  RouteRequest& request() { return request_; }
+  request::RouteRequest& request() { return request_; }
   std::uint32_t child_count() const { return context_.handle_count(); }
   /// A definite answer, no miss of a read and no error, has come from `child`.
-  bool is_hit(std::uint32_t child) const { return context_.class_of(child) == ResultClass::Good; }
+  bool is_hit(std::uint32_t child) const {
+    return context_.class_of(child) == request::ResultClass::Good;
+  }
   /// An answer that is no error has come.
   bool is_ok(std::uint32_t child) const {
-    return is_hit(child) || context_.class_of(child) == ResultClass::Ok;
+    return is_hit(child) || context_.class_of(child) == request::ResultClass::Ok;
   }
 
   // The answer to the client; each ends the run, which is not to be touched any more.
@@ -58,7 +60,7 @@ class RouteRun final : private ContextHost {
   /// What came back from `child`; a failure when nothing has.
   void answer_with(std::uint32_t child);
   /// What `reply` says, which may be that of another run.
-  void answer_like(const RouteReply& reply);
+  void answer_like(const request::RouteReply& reply);
   /// An answer that the route has composed.
   void answer_text(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
   /// Context::best_of() all children.
@@ -81,18 +83,18 @@ class RouteRun final : private ContextHost {
   friend class WaitingRoute;
 
   // ContextHost
-  Verdict on_arrival(std::uint32_t handle, ResultClass natural) override;
+  Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) override;
   void on_wait_over(bool has_timed_out) override;
   void on_settled() override;
 
-  void start(call::Call& call, std::size_t value_bytes, const RedisSession& session);
+  void start(call::Call& call, std::size_t value_bytes, const request::RedisSession& session);
   void keep(std::size_t bytes);
   void answer(std::string_view bytes, memcache::ReplyCode code, call::ReplyOrigin origin,
               call::Failure failure = {});
   void free();
 
   WaitingRoute& route_;
-  RouteRequest request_;
+  request::RouteRequest request_;
   Context context_;
   call::Call* call_ = nullptr;  // Until it is answered.
   std::size_t kept_bytes_ = 0;  // Of the request's value and of the replies.
@@ -113,7 +115,7 @@ class WaitingRoute : public NativeRoute {
   virtual void start(RouteRun& run) = 0;
   /// What `run` has waited for has come, or its time is over.
   virtual void on_wait_over(RouteRun& run) = 0;
-  void serve(call::Call& call, const RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
 
  private:
   friend class RouteRun;

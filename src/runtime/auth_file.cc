@@ -4,7 +4,7 @@
 #include <sstream>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 base::Result<std::shared_ptr<const front::Credentials>> read_credentials(const std::string& path) {
   const std::ifstream file(path);
@@ -20,4 +20,4 @@ base::Result<std::shared_ptr<const front::Credentials>> read_credentials(const s
   return std::make_shared<const front::Credentials>(*std::move(credentials));
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -7,9 +7,9 @@
 #include "base/result.h"
 #include "front/credentials.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// The file must consist of lines of the form user:password. Errors: System, InvalidInput.
 base::Result<std::shared_ptr<const front::Credentials>> read_credentials(const std::string& path);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -1,6 +1,6 @@
 #include "runtime/auto_reload.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 void AutoReload::configure(const config::ProcessOptions& process) {
   if (!process.watch || paths_.empty()) {
@@ -25,4 +25,4 @@ void AutoReload::configure(const config::ProcessOptions& process) {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

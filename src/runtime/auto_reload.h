@@ -14,7 +14,7 @@
 #include "runtime/config_watch.h"
 #include "runtime/control_context.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class AutoReload {
  public:
@@ -38,4 +38,4 @@ class AutoReload {
   std::unique_ptr<ConfigWatch> retired_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -4,7 +4,7 @@
 
 #include "config/ring/server_loader.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 base::Result<Configuration> ConfigSource::load(const base::TextSink& warnings) const {
   Configuration configuration{.model = model};
@@ -66,4 +66,4 @@ base::Result<void> check_reloadable(const config::ProcessOptions& running,
   return {};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

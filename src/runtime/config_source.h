@@ -13,12 +13,12 @@
 #include "config/model.h"
 #include "ring/membership/node_config.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// Everything that one load produces.
 struct Configuration {
   config::Model model;
-  std::optional<cluster::NodeConfig> node{};  // Set if the server is a node of a ring.
+  std::optional<ring::NodeConfig> node{};  // Set if the server is a node of a ring.
 };
 
 struct ConfigSource {
@@ -39,4 +39,4 @@ config::Model make_store_model(std::vector<config::ListenerOptions> listeners);
 base::Result<void> check_reloadable(const config::ProcessOptions& running,
                                     const config::ProcessOptions& next);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 namespace fs = std::filesystem;
@@ -187,4 +187,4 @@ void ConfigWatch::on_readable(unsigned /*events*/) {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -18,7 +18,7 @@
 #include "net/loop.h"
 #include "net/timer.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class ConfigWatch {
  public:
@@ -60,4 +60,4 @@ class ConfigWatch {
   std::vector<Folder> folders_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 base::Result<ControlContext> ControlContext::open(const config::ProcessOptions& process,
                                                   const base::TextSink& diagnostics) {
@@ -28,4 +28,4 @@ base::Result<ControlContext> ControlContext::open(const config::ProcessOptions& 
   return control;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -15,7 +15,7 @@
 #include "net/resolver.h"
 #include "runtime/tls_watch.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// No member is null. Each one may use those declared before it, so the order matters.
 struct ControlContext {
@@ -30,4 +30,4 @@ struct ControlContext {
   std::unique_ptr<net::Resolver> resolver;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

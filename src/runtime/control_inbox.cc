@@ -4,7 +4,7 @@
 
 #include "front/redis/later_reply.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 void ControlInbox::on_backend_down(const std::string& pool, const std::string& label) {
   to_.loop.post([this, pool, label] { to_.pools.on_backend_down(pool, label); });
@@ -46,4 +46,4 @@ void ControlInbox::on_worker_ended(std::size_t /*index*/) {
   });
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -19,7 +19,7 @@
 #include "runtime/worker_set.h"
 #include "stats/administration.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class ControlInbox final : public WorkerHost {
  public:
@@ -31,7 +31,7 @@ class ControlInbox final : public WorkerHost {
     RingService& ring;
     UserAccounts& users;
     const StatsCommand& stats;
-    Administration& administration;
+    stats::Administration& administration;
   };
 
   explicit ControlInbox(const Handlers& handlers) : to_(handlers) {}
@@ -51,4 +51,4 @@ class ControlInbox final : public WorkerHost {
   Handlers to_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

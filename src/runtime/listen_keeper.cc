@@ -12,7 +12,7 @@
 #include "front/redis/commands/cluster_face.h"
 #include "pool/mcp/mcp_failure.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 base::Result<net::Address> listen_address_of(const config::Endpoint& endpoint) {
@@ -77,7 +77,7 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
         std::make_shared<const acl::CommandRules>(config::command_rules(slow));
   }
   options.resp.sums_keyspace = pool.options.redis.sums_keyspace;
-  options.resp.passes_logins = pool.options.redis.auth_mode == pool::AuthMode::Passthrough;
+  options.resp.passes_logins = pool.options.redis.auth_mode == backend::AuthMode::Passthrough;
   if (pool.is_cluster) {
     options.resp.cluster = std::make_shared<const front::ClusterFace>(pool.cluster_announce);
   }
@@ -407,4 +407,4 @@ std::vector<int> ListenSet::take_sockets(std::size_t index) {
   return taken;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

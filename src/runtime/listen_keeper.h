@@ -15,7 +15,7 @@
 #include "net/tls_context.h"
 #include "runtime/plan.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// What listeners need besides the model.
 struct ListenerSources {
@@ -71,4 +71,4 @@ class ListenSet {
   std::vector<Entry> entries_;  // Beside plans_.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -11,7 +11,7 @@
 #include "pool/snapshot.h"
 #include "runtime/route_plan.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 struct ListenerPlan {
   net::Address address;      // The bound one; identifies the listener over reloads.
@@ -30,4 +30,4 @@ struct Plan {
   std::vector<ListenerPlan> listeners;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 /// Adapts a ring's listener to `store`, the pool that holds this node's data.
@@ -61,7 +61,7 @@ void PlanPublisher::publish() {
 
 /// Adds to `listener` what depends on the servers behind it.
 void PlanPublisher::describe_backends(ListenerPlan& listener) const {
-  const cluster::NodeConfig* const node = setup_.ring.config();
+  const ring::NodeConfig* const node = setup_.ring.config();
   const bool is_ring = node != nullptr && listener.pool == node->name;
   const std::string pool = is_ring ? node->store_name() : listener.pool;
   setup_.pools.describe_redis_servers(pool, listener.service.resp);
@@ -87,4 +87,4 @@ void PlanPublisher::announce(std::uint64_t version) {
   log.flush();
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

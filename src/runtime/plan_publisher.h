@@ -19,7 +19,7 @@
 #include "runtime/worker_set.h"
 #include "stats/stats_registry.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class PlanPublisher {
  public:
@@ -30,7 +30,7 @@ class PlanPublisher {
     const WorkerSet& workers;
     PoolSet& pools;
     const RingService& ring;
-    StatsRegistry& registry;
+    stats::StatsRegistry& registry;
     ListenerSources listener_sources;  // Its preloaded certificates are used only once.
   };
 
@@ -61,4 +61,4 @@ class PlanPublisher {
   std::uint64_t announced_version_ = 0;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

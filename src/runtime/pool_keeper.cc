@@ -6,16 +6,16 @@
 
 #include "placement/placement.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
-using Change = pool::ServerWatch::Change;
+using Change = backend::ServerWatch::Change;
 
 namespace {
 
 /// Emptying a server may take it a while.
 constexpr base::Millis kFlushTimeout{30'000};
 
-bool is_same_server(const pool::ServerOptions& left, const pool::ServerOptions& right) {
+bool is_same_server(const placement::ServerOptions& left, const placement::ServerOptions& right) {
   return left.host == right.host && left.port == right.port && left.name == right.name &&
          left.is_unix == right.is_unix;
 }
@@ -23,24 +23,24 @@ bool is_same_server(const pool::ServerOptions& left, const pool::ServerOptions& 
 }  // namespace
 
 base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& context,
-                                                           const pool::PoolOptions& options,
+                                                           const backend::PoolOptions& options,
                                                            const PoolKeeper* before) {
   std::unique_ptr<PoolKeeper> keeper(new PoolKeeper(context, options));
-  if (options.protocol == pool::Protocol::Redis) {
+  if (options.protocol == backend::Protocol::Redis) {
     // Sessions go on listening over a reload.
     keeper->subscriptions_ = before != nullptr && before->subscriptions_ != nullptr
                                  ? before->subscriptions_
                                  : std::make_shared<pool::SharedSubscriptionCounts>();
   }
   keeper->connect_rate_ =
-      before != nullptr ? before->connect_rate_ : std::make_shared<pool::ConnectRate>();
+      before != nullptr ? before->connect_rate_ : std::make_shared<backend::ConnectRate>();
   if (auto opened = keeper->open_tls(); !opened) {
     return std::move(opened).error();
   }
   if (auto filled = keeper->fill_servers(before); !filled) {
     return std::move(filled).error();
   }
-  if (options.protocol == pool::Protocol::Redis) {
+  if (options.protocol == backend::Protocol::Redis) {
     keeper->redis_ = before != nullptr && before->redis_ != nullptr
                          ? before->redis_
                          : std::make_shared<pool::RedisShared>();
@@ -64,7 +64,7 @@ base::Result<void> PoolKeeper::open_tls() {
   return {};
 }
 
-void PoolKeeper::take_over(Server& server, const pool::ServerOptions& options,
+void PoolKeeper::take_over(Server& server, const placement::ServerOptions& options,
                            const PoolKeeper& before) {
   for (const auto& old : before.servers_) {
     if (is_same_server(before.options_.servers[old->index], options)) {
@@ -77,14 +77,14 @@ void PoolKeeper::take_over(Server& server, const pool::ServerOptions& options,
 }
 
 base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
-  for (const pool::ServerOptions& options : options_.servers) {
+  for (const placement::ServerOptions& options : options_.servers) {
     auto server = std::make_unique<Server>(*this, rules());
     server->index = servers_.size();
     if (before != nullptr) {
       take_over(*server, options, *before);
     }
     if (server->health == nullptr) {
-      server->health = std::make_shared<pool::BackendHealth>(options_.failure_limit);
+      server->health = std::make_shared<backend::BackendHealth>(options_.failure_limit);
     }
     auto address = options.is_unix ? net::Address::from_path(options.host)
                                    : net::Address::from_ip(options.host, options.port);
@@ -111,17 +111,19 @@ base::Result<void> PoolKeeper::make_snapshot() {
   snapshot->subscriptions = subscriptions_;
   std::vector<bool> is_live;
   for (const auto& server : servers_) {
-    const bool is_out = server->health->order() != pool::BackendHealth::Order::None;
+    const bool is_out = server->health->order() != backend::BackendHealth::Order::None;
     // Without an address nothing is sent there, and where keys are stays as it is.
     snapshot->addresses.push_back(is_out ? net::Address() : server->address);
     snapshot->health.push_back(server->health);
-    is_live.push_back(options_.on_down == pool::OnDown::Keep || (!is_out && !has_fallen(*server)));
+    is_live.push_back(options_.on_down == backend::OnDown::Keep ||
+                      (!is_out && !has_fallen(*server)));
   }
-  using Absent = pool::Placement::Absent;
-  const Absent absent = options_.on_down == pool::OnDown::Next   ? Absent::Succeeded
-                        : options_.on_down == pool::OnDown::Pool ? Absent::Vacant
-                                                                 : Absent::LeftOut;
-  auto placement = pool::Placement::make(options_.placement, options_.servers, is_live, absent);
+  using Absent = placement::Placement::Absent;
+  const Absent absent = options_.on_down == backend::OnDown::Next   ? Absent::Succeeded
+                        : options_.on_down == backend::OnDown::Pool ? Absent::Vacant
+                                                                    : Absent::LeftOut;
+  auto placement =
+      placement::Placement::make(options_.placement, options_.servers, is_live, absent);
   if (!placement) {
     return std::move(placement).error();
   }
@@ -155,9 +157,9 @@ void PoolKeeper::start() {
   }
 }
 
-pool::ServerWatch::Rules PoolKeeper::rules() const {
+backend::ServerWatch::Rules PoolKeeper::rules() const {
   return {.interval = options_.check_interval,
-          .out = pool::returns_by_itself(options_) ? base::Millis(0) : options_.retry_timeout,
+          .out = backend::returns_by_itself(options_) ? base::Millis(0) : options_.retry_timeout,
           .hold = options_.return_hold,
           .rise = options_.rise,
           .fall = options_.fall};
@@ -165,7 +167,8 @@ pool::ServerWatch::Rules PoolKeeper::rules() const {
 
 /// Whether it was taken out of use, and is not back yet.
 bool PoolKeeper::has_fallen(const Server& server) const {
-  return server.watch.state() != pool::ServerWatch::State::In && !pool::returns_by_itself(options_);
+  return server.watch.state() != backend::ServerWatch::State::In &&
+         !backend::returns_by_itself(options_);
 }
 
 void PoolKeeper::await_check(Server& server) {
@@ -213,7 +216,7 @@ void PoolKeeper::on_failed(const std::string& label) {
 
 void PoolKeeper::on_down(const std::string& label) {
   Server* server = find(label);
-  if (server == nullptr || pool::returns_by_itself(options_)) {
+  if (server == nullptr || backend::returns_by_itself(options_)) {
     return;
   }
   if (server->watch.on_failures(context_.loop.now()) == Change::Fallen) {
@@ -229,14 +232,14 @@ bool PoolKeeper::take_out(const std::string& label, base::Millis grace) {
   context_.log.write(
       base::LogLevel::Notice, "pool", "an operator takes a backend out of use",
       {{"pool", options_.name}, {"backend", label}, {"grace_ms", std::to_string(grace.count())}});
-  server->health->set_order(pool::BackendHealth::Order::Drain);
+  server->health->set_order(backend::BackendHealth::Order::Drain);
   publish();
   context_.loop.timers().arm(server->grace_timer, context_.loop.now() + grace);
   return true;
 }
 
 void PoolKeeper::cut(Server& server) {
-  server.health->set_order(pool::BackendHealth::Order::Out);
+  server.health->set_order(backend::BackendHealth::Order::Out);
   publish();
 }
 
@@ -250,7 +253,7 @@ bool PoolKeeper::let_in(const std::string& label) {
   server->grace_timer.cancel();
   server->timer.cancel();
   server->watch.on_returned(context_.loop.now());
-  server->health->set_order(pool::BackendHealth::Order::None);
+  server->health->set_order(backend::BackendHealth::Order::None);
   server->health->on_probed();
   await_check(*server);
   publish();
@@ -276,7 +279,7 @@ void PoolKeeper::probe(Server& server) {
     return;  // Its verdict goes on from here.
   }
   if (server.prober == nullptr) {
-    server.prober = std::make_unique<pool::Probe>(
+    server.prober = std::make_unique<backend::Probe>(
         context_.loop, options_.check_timeout,
         [this, &server](bool is_well) {
           if (server.prober->lacked_descriptor()) {
@@ -285,7 +288,7 @@ void PoolKeeper::probe(Server& server) {
             on_probed(server, is_well);
           }
         },
-        pool::probe_question(options_));
+        backend::probe_question(options_));
   }
   server.prober->start(server.address, tls_, options_.servers[server.index].host);
 }
@@ -303,7 +306,7 @@ void PoolKeeper::on_probed(Server& server, bool is_well) {
       report(server, base::LogLevel::Warning, "backend does not answer");
       break;
     case Change::Ready:
-      if (options_.on_return == pool::OnReturn::Flush) {
+      if (options_.on_return == backend::OnReturn::Flush) {
         flush(server);
         return;
       }
@@ -316,10 +319,10 @@ void PoolKeeper::on_probed(Server& server, bool is_well) {
 /// What it holds is older than what its clients have written elsewhere, or could not write.
 void PoolKeeper::flush(Server& server) {
   if (server.flusher == nullptr) {
-    server.flusher = std::make_unique<pool::Probe>(
+    server.flusher = std::make_unique<backend::Probe>(
         context_.loop, kFlushTimeout,
         [this, &server](bool is_done) { on_flushed(server, is_done); },
-        pool::flush_question(options_));
+        backend::flush_question(options_));
   }
   server.flusher->start(server.address, tls_, options_.servers[server.index].host);
 }
@@ -346,4 +349,4 @@ void PoolKeeper::report(const Server& server, base::LogLevel level, std::string_
                      {{"pool", options_.name}, {"backend", options_.servers[server.index].label}});
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

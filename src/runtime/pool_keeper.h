@@ -5,7 +5,7 @@
 //   checks every check_interval --fall bad ones------+--> snapshot without it
 //                                                              |
 //   snapshot with it <-- (flushed, where that is wanted) <-- well for long enough
-//   (pool::ServerWatch)
+//   (backend::ServerWatch)
 //
 // Under `on_down: keep` and `on_return: serve` workers find out by themselves when a server is
 // back; checks only tell them earlier.
@@ -30,7 +30,7 @@
 #include "pool/redis/pubsub/subscription_counts.h"
 #include "pool/snapshot.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class PoolKeeper {
  public:
@@ -47,7 +47,7 @@ class PoolKeeper {
   /// `before` is the keeper of the same pool in the configuration so far, or null: kept servers
   /// keep address and health.
   static base::Result<std::unique_ptr<PoolKeeper>> make(const Context& context,
-                                                        const pool::PoolOptions& options,
+                                                        const backend::PoolOptions& options,
                                                         const PoolKeeper* before);
   PoolKeeper(const PoolKeeper&) = delete;
   PoolKeeper& operator=(const PoolKeeper&) = delete;
@@ -56,7 +56,7 @@ class PoolKeeper {
   /// refused must ask nobody and change nothing.
   void start();
   const std::shared_ptr<const pool::PoolSnapshot>& snapshot() const { return snapshot_; }
-  const pool::PoolOptions& options() const { return options_; }
+  const backend::PoolOptions& options() const { return options_; }
   /// How often the backend called `label` was ejected.
   std::uint64_t ejections(const std::string& label) const;
 
@@ -73,7 +73,7 @@ class PoolKeeper {
 
  private:
   struct Server {
-    Server(PoolKeeper& keeper_in, const pool::ServerWatch::Rules& rules)
+    Server(PoolKeeper& keeper_in, const backend::ServerWatch::Rules& rules)
         : keeper(keeper_in),
           watch(rules),
           timer(net::Timer::Callback::to<&Server::on_timer>(this)),
@@ -84,28 +84,28 @@ class PoolKeeper {
     PoolKeeper& keeper;
     std::size_t index = 0;
     net::Address address;
-    std::shared_ptr<pool::BackendHealth> health;
-    pool::ServerWatch watch;
+    std::shared_ptr<backend::BackendHealth> health;
+    backend::ServerWatch watch;
     net::Timer timer;                      // Until the next check.
     net::Timer grace_timer;                // Until what it still has is given up.
     std::unique_ptr<net::DnsTracker> dns;  // Null unless the host is a name.
-    std::unique_ptr<pool::Probe> prober;
-    std::unique_ptr<pool::Probe> flusher;
+    std::unique_ptr<backend::Probe> prober;
+    std::unique_ptr<backend::Probe> flusher;
     std::uint64_t ejections = 0;
   };
 
-  PoolKeeper(Context context, pool::PoolOptions options)
+  PoolKeeper(Context context, backend::PoolOptions options)
       : context_(std::move(context)), options_(std::move(options)) {}
 
   /// What a reload must not forget of a server that stays.
-  static void take_over(Server& server, const pool::ServerOptions& options,
+  static void take_over(Server& server, const placement::ServerOptions& options,
                         const PoolKeeper& before);
   base::Result<void> open_tls();
   base::Result<void> fill_servers(const PoolKeeper* before);
   base::Result<void> make_snapshot();
   void publish();
   void on_resolved(Server& server, const base::Result<net::Resolution>& answer);
-  pool::ServerWatch::Rules rules() const;
+  backend::ServerWatch::Rules rules() const;
   bool has_fallen(const Server& server) const;
   void await_check(Server& server);
   void eject(Server& server);
@@ -119,13 +119,13 @@ class PoolKeeper {
   Server* find(const std::string& label);
 
   Context context_;
-  pool::PoolOptions options_;
+  backend::PoolOptions options_;
   net::TlsContextPtr tls_;
-  std::shared_ptr<pool::ConnectRate> connect_rate_;
+  std::shared_ptr<backend::ConnectRate> connect_rate_;
   std::shared_ptr<pool::RedisShared> redis_;                       // Of Redis servers.
   std::shared_ptr<pool::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
   std::vector<std::unique_ptr<Server>> servers_;
   std::shared_ptr<const pool::PoolSnapshot> snapshot_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -4,7 +4,7 @@
 
 #include "config/secret.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 PoolSet::PoolSet(const ControlContext& control, std::function<void()> publish)
     : context_{.loop = *control.loop,
@@ -25,7 +25,7 @@ base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) cons
       return base::Error(password.error().code(),
                          "pool '" + pool.name + "': redis_auth: " + password.error().text());
     }
-    pool::PoolOptions options = pool.options;
+    backend::PoolOptions options = pool.options;
     options.redis.password = std::move(password).value();
     const auto before = keepers_.find(pool.name);
     auto keeper = PoolKeeper::make(context_, options,
@@ -120,4 +120,4 @@ PoolKeeper* PoolSet::find(const std::string& pool) const {
   return found == keepers_.end() ? script_pools_.find(pool) : found->second.get();
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -23,7 +23,7 @@
 #include "runtime/redis_census.h"
 #include "runtime/script_pools.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class PoolSet {
  public:
@@ -67,4 +67,4 @@ class PoolSet {
   ScriptPools script_pools_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -9,7 +9,7 @@
 #include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 constexpr base::Millis kAnswerTimeMax{5000};
@@ -154,9 +154,9 @@ void RedisCensus::look(Server& server) {
 }
 
 void RedisCensus::ask(Server& server, std::string_view requests, std::size_t count,
-                      pool::RedisInquiry::Outcome outcome) {
+                      backend::RedisInquiry::Outcome outcome) {
   server.inquiry =
-      std::make_unique<pool::RedisInquiry>(context_.loop, kAnswerTimeMax, std::move(outcome));
+      std::make_unique<backend::RedisInquiry>(context_.loop, kAnswerTimeMax, std::move(outcome));
   server.inquiry->start({.options = snapshot_->options,
                          .address = server.address,
                          .tls = snapshot_->tls,
@@ -170,7 +170,7 @@ void RedisCensus::rest(Server& server) {
   if (server.is_due) {
     wait_for(server, kLostWait);
   } else if (server.backoff.is_failing()) {
-    wait_for(server, server.backoff.wait(pool::next_random(random_state_)));
+    wait_for(server, server.backoff.wait(backend::next_random(random_state_)));
   } else if (syncs_functions()) {
     wait_for(server, kRound);
   }
@@ -179,7 +179,7 @@ void RedisCensus::rest(Server& server) {
 void RedisCensus::on_info(Server& server, const std::vector<std::string>& replies) {
   if (replies.empty()) {
     server.has_joined = true;  // It comes later than others.
-    server.backoff.on_failure(pool::next_random(random_state_));
+    server.backoff.on_failure(backend::next_random(random_state_));
     rest(server);
     return;
   }
@@ -232,7 +232,7 @@ void RedisCensus::copy_functions(Server& to) {
     return;
   }
   // The other one may be asked for something itself now: this is the inquiry of `to`.
-  to.inquiry = std::make_unique<pool::RedisInquiry>(
+  to.inquiry = std::make_unique<backend::RedisInquiry>(
       context_.loop, kAnswerTimeMax, [this, &to](const std::vector<std::string>& replies) {
         resp::ReplyCursor reply(replies.empty() ? std::string_view() : replies.front());
         std::string_view dump;
@@ -275,4 +275,4 @@ void RedisCensus::refresh() {
   commands_ = std::make_shared<const redis::ExtraCommands>(context_.shelf, all);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -32,7 +32,7 @@
 #include "pool/snapshot.h"
 #include "protocol/redis_commands/extra_commands.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// A version as servers tell it: "7.0.15" is {7, 0, 15}.
 using ServerVersion = std::vector<std::uint32_t>;
@@ -85,16 +85,16 @@ class RedisCensus {
     bool is_due = false;         // It is to be asked as soon as it can be.
     bool has_joined = false;     // It was not there from the begin: it may lack functions.
     bool has_functions = false;  // It can give them to others.
-    pool::Backoff backoff{kRetryMin, kRetryMax};
+    backend::Backoff backoff{kRetryMin, kRetryMax};
     net::Timer timer;  // Until it is asked, or asked again.
-    std::unique_ptr<pool::RedisInquiry> inquiry;
+    std::unique_ptr<backend::RedisInquiry> inquiry;
   };
 
   void ask_soon(Server& server, base::Millis wait);
   void wait_for(Server& server, base::Millis time);
   void look(Server& server);
   void ask(Server& server, std::string_view requests, std::size_t count,
-           pool::RedisInquiry::Outcome outcome);
+           backend::RedisInquiry::Outcome outcome);
   void on_info(Server& server, const std::vector<std::string>& replies);
   void learn_commands(Server& server, const std::vector<std::string>& replies);
   void copy_functions(Server& to);
@@ -119,4 +119,4 @@ class RedisCensus {
   bool is_first_round_ = true;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

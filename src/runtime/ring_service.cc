@@ -3,12 +3,12 @@
 #include "ring/node/ring_console.h"
 #include "ring/node/ring_info.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 base::Result<void> RingService::check_reloadable(
-    const std::optional<cluster::NodeConfig>& node) const {
+    const std::optional<ring::NodeConfig>& node) const {
   if (node.has_value() != (node_ != nullptr) ||
-      (node && !cluster::is_reloadable(node_->config(), *node))) {
+      (node && !ring::is_reloadable(node_->config(), *node))) {
     return base::Error(base::ErrorCode::Unsupported,
                        "of a node of a ring only levels, bucket types, gossip_compat and the "
                        "store can change while kvferry runs; "
@@ -17,24 +17,24 @@ base::Result<void> RingService::check_reloadable(
   return {};
 }
 
-base::Result<void> RingService::prepare(const cluster::NodeConfig& node) {
+base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
   if (node_ != nullptr) {
     return node_->reload_certificates();
   }
   const auto send_gossip = [this](std::string host, std::string payload) {
     workers_.all().front()->gossip(std::move(host), std::move(payload));
   };
-  auto made = NodeKeeper::make({.loop = *control_.loop,
-                                .resolver = *control_.resolver,
-                                .log = *control_.log,
-                                .publish = [this] { publish(); },
-                                .gossip = send_gossip,
-                                .tls_monitor = control_.tls.get()},
-                               node, workers_.count());
+  auto made = ring::NodeKeeper::make({.loop = *control_.loop,
+                                      .resolver = *control_.resolver,
+                                      .log = *control_.log,
+                                      .publish = [this] { publish(); },
+                                      .gossip = send_gossip,
+                                      .tls_monitor = control_.tls.get()},
+                                     node, workers_.count());
   if (!made) {
     return base::Error(made.error().code(), "pool '" + node.name + "': " + made.error().text());
   }
-  auto console = open_ring_console(*control_.loop, *control_.log, **made, collect_metrics_);
+  auto console = ring::open_ring_console(*control_.loop, *control_.log, **made, collect_metrics_);
   if (!console) {
     return base::Error(console.error().code(),
                        "pool '" + node.name + "': " + console.error().text());
@@ -44,7 +44,7 @@ base::Result<void> RingService::prepare(const cluster::NodeConfig& node) {
   return {};
 }
 
-void RingService::commit(const cluster::NodeConfig& node) {
+void RingService::commit(const ring::NodeConfig& node) {
   if (std::exchange(has_joined_, true)) {
     node_->reconfigure(node);
     return;
@@ -57,15 +57,15 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
   if (node_ == nullptr) {
     return;
   }
-  cluster::RingDetails details;
+  ring::RingDetails details;
   for (std::size_t worker = 0; worker < workers_.count(); ++worker) {
     node_->figures(worker)->add_details_to(details);
   }
-  add_ring_details(details, model);
-  for (std::size_t i = 0; i < cluster::kRingFigureNames.size(); ++i) {
-    const auto figure = static_cast<cluster::RingFigure>(i);
-    auto& list = cluster::is_of_now(figure) ? model.ring_now : model.ring;
-    list.push_back({std::string(cluster::kRingFigureNames.at(i)), node_->sum(figure)});
+  ring::add_ring_details(details, model);
+  for (std::size_t i = 0; i < ring::kRingFigureNames.size(); ++i) {
+    const auto figure = static_cast<ring::RingFigure>(i);
+    auto& list = ring::is_of_now(figure) ? model.ring_now : model.ring;
+    list.push_back({std::string(ring::kRingFigureNames.at(i)), node_->sum(figure)});
   }
   node_->collect_seeds(model);
 }
@@ -76,4 +76,4 @@ void RingService::publish() {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

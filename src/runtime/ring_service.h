@@ -20,7 +20,7 @@
 #include "runtime/control_context.h"
 #include "runtime/worker_set.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class RingService {
  public:
@@ -30,22 +30,20 @@ class RingService {
       : control_(control), workers_(workers), collect_metrics_(std::move(collect_metrics)) {}
 
   /// Fails with Unsupported if changing the running server to `node` needs a restart.
-  base::Result<void> check_reloadable(const std::optional<cluster::NodeConfig>& node) const;
+  base::Result<void> check_reloadable(const std::optional<ring::NodeConfig>& node) const;
   /// The first call opens the peer port and the console. Later calls read the certificates again.
   /// After an error nothing has changed; after a success the caller must call commit().
-  base::Result<void> prepare(const cluster::NodeConfig& node);
+  base::Result<void> prepare(const ring::NodeConfig& node);
   /// The first call joins the ring, and must precede the workers' first listeners. Later calls
   /// apply a reloaded configuration.
-  void commit(const cluster::NodeConfig& node);
+  void commit(const ring::NodeConfig& node);
 
   // Workers report these, and only after commit().
   void on_gossip(std::string_view payload) { node_->on_gossip(payload); }
   void on_contacts(const std::vector<std::string>& hosts) { node_->on_contacts(hosts); }
 
   /// Returns null if the server is not a node of a ring.
-  const cluster::NodeConfig* config() const {
-    return node_ == nullptr ? nullptr : &node_->config();
-  }
+  const ring::NodeConfig* config() const { return node_ == nullptr ? nullptr : &node_->config(); }
   void add_metrics_to(admin::MetricsModel& model) const;
 
  private:
@@ -54,9 +52,9 @@ class RingService {
   const ControlContext& control_;
   const WorkerSet& workers_;
   std::function<admin::MetricsModel()> collect_metrics_;
-  std::unique_ptr<NodeKeeper> node_;
+  std::unique_ptr<ring::NodeKeeper> node_;
   std::unique_ptr<admin::AdminServer> console_;
   bool has_joined_ = false;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

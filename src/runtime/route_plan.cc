@@ -3,21 +3,22 @@
 #include <algorithm>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 /// Adds what routes count that `known` does not have yet.
-RouteCounters counters_of(const route::RouteSpec& spec, RouteCounters& known, std::size_t workers) {
-  RouteCounters counters;
+stats::RouteCounters counters_of(const route::RouteSpec& spec, stats::RouteCounters& known,
+                                 std::size_t workers) {
+  stats::RouteCounters counters;
   route::for_each_route(spec, [&](const route::RouteSpec& each) {
     for (std::size_t i = 0; i < route::kRouteEvents; ++i) {
       const std::string name = route::counter_name(each, static_cast<route::RouteEvent>(i));
       if (name.empty()) {
         continue;
       }
-      std::shared_ptr<RouteCounter>& counter = known[name];
+      std::shared_ptr<stats::RouteCounter>& counter = known[name];
       if (counter == nullptr) {
-        counter = std::make_shared<RouteCounter>(workers);
+        counter = std::make_shared<stats::RouteCounter>(workers);
       }
       counters.emplace(name, counter);
     }
@@ -25,8 +26,8 @@ RouteCounters counters_of(const route::RouteSpec& spec, RouteCounters& known, st
   return counters;
 }
 
-std::vector<route::NearSpace> near_spaces_of(const route::RouteSpec& spec, NearSpaces& spaces) {
-  std::vector<route::NearSpace> found;
+std::vector<local::NearSpace> near_spaces_of(const route::RouteSpec& spec, NearSpaces& spaces) {
+  std::vector<local::NearSpace> found;
   route::for_each_route(spec, [&](const route::RouteSpec& each) {
     if (each.kind == route::RouteKind::NearCache) {
       found.push_back(spaces.of(each));
@@ -44,7 +45,7 @@ void NearSpaces::begin() {
   }
 }
 
-route::NearSpace NearSpaces::of(const route::RouteSpec& cache) {
+local::NearSpace NearSpaces::of(const route::RouteSpec& cache) {
   const route::RouteSpec& child = cache.children.front();
   auto found = std::find_if(known_.begin(), known_.end(), [&](const Known& known) {
     return known.memory_bytes == cache.near_memory_bytes && known.child == child;
@@ -55,11 +56,11 @@ route::NearSpace NearSpaces::of(const route::RouteSpec& cache) {
         Known{.child = child, .memory_bytes = cache.near_memory_bytes, .number = ++last_number_});
   }
   found->is_asked_for = true;
-  return {.owner = route::SpaceOwner::Yaml, .number = found->number};
+  return {.owner = local::SpaceOwner::Yaml, .number = found->number};
 }
 
-RouteCounters all_route_counters(const RoutePlans& plans) {
-  RouteCounters counters;
+stats::RouteCounters all_route_counters(const RoutePlans& plans) {
+  stats::RouteCounters counters;
   for (const auto& plan : plans) {
     counters.insert(plan->counters.begin(), plan->counters.end());
   }
@@ -69,13 +70,13 @@ RouteCounters all_route_counters(const RoutePlans& plans) {
 RoutePlans make_route_plans(const std::vector<config::RouteConfig>& entries,
                             const RoutePlans& before, std::size_t workers, base::SteadyTime now,
                             NearSpaces& spaces) {
-  RouteCounters known = all_route_counters(before);
+  stats::RouteCounters known = all_route_counters(before);
   spaces.begin();
   RoutePlans plans;
   for (const config::RouteConfig& entry : entries) {
     const auto kept = std::find_if(before.begin(), before.end(),
                                    [&](const auto& plan) { return plan->config == entry; });
-    std::vector<route::NearSpace> near_spaces = near_spaces_of(entry.spec, spaces);
+    std::vector<local::NearSpace> near_spaces = near_spaces_of(entry.spec, spaces);
     plans.push_back(kept != before.end()
                         ? *kept
                         : std::make_shared<RoutePlan>(
@@ -87,4 +88,4 @@ RoutePlans make_route_plans(const std::vector<config::RouteConfig>& entries,
   return plans;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -12,20 +12,20 @@
 #include "route/route_tree.h"
 #include "stats/route_counter.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 struct RoutePlan {
   config::RouteConfig config;
   std::vector<route::SharedBucket> buckets;
   /// By the names that its routes count under.
-  RouteCounters counters;
+  stats::RouteCounters counters;
   /// Of its near caches, in the order in which route::for_each_route() comes to them.
-  std::vector<route::NearSpace> near_spaces;
+  std::vector<local::NearSpace> near_spaces;
 };
 using RoutePlans = std::vector<std::shared_ptr<const RoutePlan>>;
 
 /// Returns the counters of all `plans`. Plans that use the same name share one counter.
-RouteCounters all_route_counters(const RoutePlans& plans);
+stats::RouteCounters all_route_counters(const RoutePlans& plans);
 
 /// Numbers the spaces of near caches. Two that stand before equal children, with the same memory,
 /// share their copies and find them again after a reload; no number is ever given to others.
@@ -34,7 +34,7 @@ class NearSpaces {
   /// Begins a configuration; spaces that it does not ask for are forgotten by the next one.
   void begin();
   /// Of `cache`, a near cache.
-  route::NearSpace of(const route::RouteSpec& cache);
+  local::NearSpace of(const route::RouteSpec& cache);
 
  private:
   struct Known {
@@ -53,4 +53,4 @@ RoutePlans make_route_plans(const std::vector<config::RouteConfig>& entries,
                             const RoutePlans& before, std::size_t workers, base::SteadyTime now,
                             NearSpaces& spaces);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -7,7 +7,7 @@
 #include "lua/log_line.h"
 #include "runtime/worker/worker.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 using watch::Stream;
 
@@ -302,4 +302,4 @@ void ScriptControl::write_event(std::string_view fields) {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -22,7 +22,7 @@
 #include "runtime/worker/script_worker.h"
 #include "watch/hub.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class Worker;
 
@@ -101,4 +101,4 @@ class ScriptControl final : private lua::ConfigHost {
   std::vector<std::shared_ptr<const lua::UserCounters>> user_counters_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 constexpr std::size_t kNameBytesMax = 60;
@@ -11,9 +11,9 @@ constexpr std::size_t kNameBytesMax = 60;
 }  // namespace
 
 /// By its servers: "lua:a+b", and a number behind it when there is another such pool.
-std::string ScriptPools::make_name(const pool::PoolOptions& options) const {
+std::string ScriptPools::make_name(const backend::PoolOptions& options) const {
   std::string name = "lua:";
-  for (const pool::ServerOptions& server : options.servers) {
+  for (const placement::ServerOptions& server : options.servers) {
     name.append(name.back() == ':' ? "" : "+").append(server.label);
   }
   name.resize(std::min(name.size(), kNameBytesMax));
@@ -29,7 +29,7 @@ base::Result<void> ScriptPools::open(const Wishes& wishes) {
   for (const lua::ConfigValue::RedisPool& wish : wishes) {
     auto entry = std::ranges::find(entries_, wish->options, &Entry::options);
     if (entry == entries_.end()) {
-      pool::PoolOptions options = wish->options;
+      backend::PoolOptions options = wish->options;
       options.name = make_name(options);
       auto keeper = PoolKeeper::make(context_, options, nullptr);
       if (!keeper) {
@@ -73,4 +73,4 @@ PoolKeeper* ScriptPools::find(const std::string& name) const {
   return found == entries_.end() ? nullptr : found->keeper.get();
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -17,7 +17,7 @@
 #include "pool/snapshot.h"
 #include "runtime/pool_keeper.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class ScriptPools {
  public:
@@ -36,15 +36,15 @@ class ScriptPools {
 
  private:
   struct Entry {
-    pool::PoolOptions options;  // Without its name.
+    backend::PoolOptions options;  // Without its name.
     std::unique_ptr<PoolKeeper> keeper;
     std::vector<std::weak_ptr<lua::ScriptRedisPool>> holders;
   };
 
-  std::string make_name(const pool::PoolOptions& options) const;
+  std::string make_name(const backend::PoolOptions& options) const;
 
   PoolKeeper::Context context_;
   std::vector<Entry> entries_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -7,7 +7,7 @@
 #include "config/access_reader.h"
 #include "runtime/auth_file.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 /// The interval at which the log is flushed and the store reclaims expired items.
@@ -319,4 +319,4 @@ void Server::tick() {
   control_loop().timers().arm(tick_timer_, control_loop().now() + kTick);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

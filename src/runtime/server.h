@@ -43,7 +43,7 @@
 #include "stats/stats_registry.h"
 #include "watch/hub.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// What the embedding program provides.
 struct ServerOptions {
@@ -123,7 +123,7 @@ class Server {
   front::ClientLimit client_limit_;
   front::ClientRegistry clients_;
   UserAccounts users_;
-  StatsRegistry registry_;
+  stats::StatsRegistry registry_;
   RingService ring_;
   PoolSet pools_;
   PlanPublisher plans_;
@@ -137,4 +137,4 @@ class Server {
   net::Timer tick_timer_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

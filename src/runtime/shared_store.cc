@@ -6,14 +6,15 @@
 
 #include "local/snapshot_file.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
-AskSnapshotStop stop_after(base::Millis timeout, const std::function<bool()>& is_interrupted) {
+local::AskSnapshotStop stop_after(base::Millis timeout,
+                                  const std::function<bool()>& is_interrupted) {
   return [end = std::chrono::steady_clock::now() + timeout, is_interrupted] {
-    return is_interrupted()                          ? SnapshotStop::IsUnwanted
-           : std::chrono::steady_clock::now() >= end ? SnapshotStop::TimeIsOver
-                                                     : SnapshotStop::GoOn;
+    return is_interrupted()                          ? local::SnapshotStop::IsUnwanted
+           : std::chrono::steady_clock::now() >= end ? local::SnapshotStop::TimeIsOver
+                                                     : local::SnapshotStop::GoOn;
   };
 }
 
@@ -49,9 +50,9 @@ base::Result<void> SharedStore::load_snapshot() {
     return {};
   }
   const base::SteadyTime begin = std::chrono::steady_clock::now();
-  auto read = read_snapshot(options_.snapshot, items_, clock_.now(),
-                            stop_after(options_.snapshot_timeout, is_interrupted_));
-  base::Result<void> place = check_snapshot_place(options_.snapshot);
+  auto read = local::read_snapshot(options_.snapshot, items_, clock_.now(),
+                                   stop_after(options_.snapshot_timeout, is_interrupted_));
+  base::Result<void> place = local::check_snapshot_place(options_.snapshot);
   const bool is_bad = !read || !place;
   if (is_bad) {
     const base::Error& error = read ? place.error() : read.error();
@@ -68,7 +69,7 @@ base::Result<void> SharedStore::load_snapshot() {
                {{"file", options_.snapshot}});
     return {};
   }
-  const SnapshotRead& done = **read;
+  const local::SnapshotRead& done = **read;
   log_.write(done.is_whole ? base::LogLevel::Notice : base::LogLevel::Warning, "store",
              done.is_whole ? "snapshot read" : "snapshot read in part: snapshot_timeout was over",
              {{"file", options_.snapshot},
@@ -86,8 +87,8 @@ base::Result<void> SharedStore::save_snapshot() {
     return {};
   }
   const base::SteadyTime begin = std::chrono::steady_clock::now();
-  auto written = write_snapshot(options_.snapshot, items_, clock_.now(),
-                                stop_after(options_.snapshot_timeout, is_interrupted_));
+  auto written = local::write_snapshot(options_.snapshot, items_, clock_.now(),
+                                       stop_after(options_.snapshot_timeout, is_interrupted_));
   if (!written) {
     log_.write(base::LogLevel::Error, "store", "no snapshot was written",
                {{"error", written.error().text()}});
@@ -106,8 +107,8 @@ void SharedStore::maintain() {
   near_stores_.maintain(clock_.now());
 }
 
-route::StoreTargetOptions SharedStore::target_options() {
-  return route::StoreTargetOptions{.is_flush_enabled = options_.allows_flush,
+local::StoreTargetOptions SharedStore::target_options() {
+  return local::StoreTargetOptions{.is_flush_enabled = options_.allows_flush,
                                    .is_dump_enabled = options_.allows_dump,
                                    .watch = &watch_,
                                    .prefixes = &prefixes_,
@@ -115,7 +116,7 @@ route::StoreTargetOptions SharedStore::target_options() {
 }
 
 std::vector<admin::NamedCount> SharedStore::near_cache_counts() {
-  const route::NearStores::Figures figures = near_stores_.figures();
+  const local::NearStores::Figures figures = near_stores_.figures();
   if (figures.stores == 0) {
     return {};
   }
@@ -125,4 +126,4 @@ std::vector<admin::NamedCount> SharedStore::near_cache_counts() {
           {"evictions", figures.evictions}};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -24,7 +24,7 @@
 #include "store/store.h"
 #include "watch/hub.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class SharedStore {
  public:
@@ -55,13 +55,13 @@ class SharedStore {
   void maintain();
 
   store::Store& items() { return items_; }
-  StoreClock& clock() { return clock_; }
-  route::PrefixStats& prefixes() { return prefixes_; }
-  route::NearStores& near_stores() { return near_stores_; }
-  route::StoreExchange& exchange() { return exchange_; }
+  local::StoreClock& clock() { return clock_; }
+  local::PrefixStats& prefixes() { return prefixes_; }
+  local::NearStores& near_stores() { return near_stores_; }
+  local::StoreExchange& exchange() { return exchange_; }
   route::WriteGenerations& writes() { return writes_; }
   /// Returns the options for each worker's StoreTarget. Only the control thread may call this.
-  route::StoreTargetOptions target_options();
+  local::StoreTargetOptions target_options();
   /// Returns the totals of all near caches, or nothing if there is no near cache.
   std::vector<admin::NamedCount> near_cache_counts();
 
@@ -70,13 +70,13 @@ class SharedStore {
   watch::Hub& watch_;
   base::Log& log_;
   std::function<bool()> is_interrupted_;
-  route::EvictionReport eviction_report_;
-  StoreClock clock_;
-  route::PrefixStats prefixes_;
+  local::EvictionReport eviction_report_;
+  local::StoreClock clock_;
+  local::PrefixStats prefixes_;
   store::Store items_;
-  route::NearStores near_stores_;
-  route::StoreExchange exchange_;
+  local::NearStores near_stores_;
+  local::StoreExchange exchange_;
   route::WriteGenerations writes_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

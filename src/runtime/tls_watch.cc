@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 void TlsWatch::on_tls_handshake(net::TlsRole role, bool is_resumed) {
   Counts& counts = counts_[static_cast<std::size_t>(role)];
@@ -51,4 +51,4 @@ TlsWatch::Figures TlsWatch::figures(net::TlsRole role) const {
   return figures;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "net/tls_context.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// Time between two lines of one kind.
 inline constexpr base::Seconds kTlsLogInterval{60};
@@ -58,4 +58,4 @@ class TlsWatch final : public net::TlsMonitor {
   std::map<Key, Throttle> throttles_;  // Bounded by the labels that were ever configured.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -8,7 +8,7 @@
 #include "config/text_file.h"
 #include "front/redis/resp_client.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 /// The first sentence is Redis's own, because clients may match it.
@@ -66,4 +66,4 @@ void UserAccounts::replace(acl::UserList users) {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

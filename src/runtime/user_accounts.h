@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "front/redis/client_registry.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class UserAccounts {
  public:
@@ -34,4 +34,4 @@ class UserAccounts {
   std::string acl_file_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

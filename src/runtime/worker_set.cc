@@ -6,7 +6,7 @@
 
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 std::size_t available_cpus() {
@@ -48,7 +48,7 @@ base::Result<void> WorkerSet::start(Worker::Setup setup) {
     ++running_;
   }
   setup.log->write(base::LogLevel::Notice, "app", "started",
-                   {{"version", kVersion},
+                   {{"version", stats::kVersion},
                     {"workers", std::to_string(count_)},
                     {"io", engine_name()},
                     {"io_reason", workers_.front()->fallback_reason()}});
@@ -82,4 +82,4 @@ void WorkerSet::stop() {
   running_ = 0;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -14,7 +14,7 @@
 #include "config/model.h"
 #include "runtime/worker/worker.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class WorkerSet {
  public:
@@ -47,4 +47,4 @@ class WorkerSet {
   std::optional<base::Millis> drain_timeout_;  // Set once draining has begun.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -9,7 +9,7 @@
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
 using memcache::Command;
@@ -159,4 +159,4 @@ bool Administration::move_clock(std::string_view text, std::string& out) const {
   return true;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -12,13 +12,13 @@
 #include "protocol/memcache/request.h"
 #include "store/store.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 class Administration {
  public:
   struct Setup {
     store::Store* store = nullptr;
-    StoreClock* clock = nullptr;
+    local::StoreClock* clock = nullptr;
     bool allows_shutdown = false;
     bool has_test_hooks = false;
     std::function<void()> end;             // Asks the server to drain.
@@ -44,4 +44,4 @@ class Administration {
   Setup setup_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

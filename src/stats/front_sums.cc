@@ -1,6 +1,6 @@
 #include "stats/front_sums.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 FrontSums sum_fronts(StatsRegistry& registry) {
   FrontSums sums;
@@ -56,4 +56,4 @@ PubsubSums sum_pubsubs(StatsRegistry& registry) {
   return all;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

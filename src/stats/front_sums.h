@@ -15,7 +15,7 @@
 #include "protocol/memcache/reply.h"
 #include "stats/stats_registry.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 struct FrontSums {
   std::uint64_t connections = 0;
@@ -58,4 +58,4 @@ struct PubsubSums {
 std::map<std::string, PubsubSums> sum_pubsubs_by_pool(StatsRegistry& registry);
 PubsubSums sum_pubsubs(StatsRegistry& registry);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

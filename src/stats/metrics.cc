@@ -7,7 +7,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "stats/front_sums.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
 admin::FrontMetrics& front_of(std::vector<admin::FrontMetrics>& fronts,
@@ -105,15 +105,15 @@ admin::BackendMetrics& backend_of(std::vector<admin::BackendMetrics>& backends,
   if (entry.health->is_down()) {
     backend.state = entry.is_ejecting ? admin::BackendState::Ejected : admin::BackendState::Down;
   }
-  for (std::size_t i = 0; i < pool::kFailureKinds; ++i) {
+  for (std::size_t i = 0; i < backend::kFailureKinds; ++i) {
     backend.errors.push_back(
-        {std::string(pool::failure_name(static_cast<pool::FailureKind>(i))), 0});
+        {std::string(backend::failure_name(static_cast<call::FailureKind>(i))), 0});
   }
   backends.push_back(std::move(backend));
   return backends.back();
 }
 
-void add(admin::BackendMetrics& backend, const pool::BackendStats& stats) {
+void add(admin::BackendMetrics& backend, const backend::BackendStats& stats) {
   backend.links += stats.links_up.get();
   backend.inflight += stats.inflight.get();
   backend.queue_bytes += stats.queue_bytes.get();
@@ -126,7 +126,7 @@ void add(admin::BackendMetrics& backend, const pool::BackendStats& stats) {
   backend.pins += stats.pins.get();
   backend.waiting += stats.waiting.get();
   backend.watch_lost += stats.watch_lost.get();
-  for (std::size_t i = 0; i < pool::kFailureKinds; ++i) {
+  for (std::size_t i = 0; i < backend::kFailureKinds; ++i) {
     backend.errors[i].value += stats.failures[i].get();
   }
   backend.latency.add(stats.latency);
@@ -161,12 +161,12 @@ admin::MetricsModel collect_metrics(StatsRegistry& registry, store::Store& store
     }
   }
   if (serves_store) {
-    for (const route::StatLine& stat :
-         route::store_stat_lines(registry.store_totals(), store.snapshot())) {
+    for (const local::StatLine& stat :
+         local::store_stat_lines(registry.store_totals(), store.snapshot())) {
       model.store.push_back({std::string(stat.name), stat.value});
     }
   }
   return model;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -5,9 +5,9 @@
 #include "stats/stats_registry.h"
 #include "store/store.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 /// Everything but the process's own numbers.
 admin::MetricsModel collect_metrics(StatsRegistry& registry, store::Store& store);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

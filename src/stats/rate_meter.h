@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 /// The mean rate of `Count` counters since the last question that lies a second or more back.
 template <std::size_t Count>
@@ -44,4 +44,4 @@ class RateMeter {
   Values rates_{};
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -2,7 +2,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 void CommandFigures::add(const CommandFigures& other) noexcept {
   calls += other.calls;
@@ -80,7 +80,7 @@ void FrontFigures::remove(const FrontFigures& earlier) {
   bytes_sent -= earlier.bytes_sent;
 }
 
-BackendFigures BackendFigures::of(const pool::BackendStats& stats) {
+BackendFigures BackendFigures::of(const backend::BackendStats& stats) {
   BackendFigures figures;
   figures.requests = stats.requests.get();
   figures.bytes_sent = stats.bytes_sent.get();
@@ -118,7 +118,7 @@ void RedisFigures::reset() {
     fronts.push_back(entry.stats);
   }
   fronts_.reset(fronts);
-  std::vector<std::shared_ptr<const pool::BackendStats>> backends;
+  std::vector<std::shared_ptr<const backend::BackendStats>> backends;
   for (const StatsRegistry::BackendEntry& entry : registry_.backends()) {
     backends.push_back(entry.stats);
   }
@@ -133,4 +133,4 @@ FrontFigures RedisFigures::fronts() const {
   return sum;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -23,7 +23,7 @@
 #include "protocol/redis_commands/command.h"
 #include "stats/stats_registry.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 struct CommandFigures {
   std::uint64_t calls = 0;
@@ -55,10 +55,10 @@ struct BackendFigures {
   std::uint64_t requests = 0;
   std::uint64_t bytes_sent = 0;
   std::uint64_t bytes_received = 0;
-  std::array<std::uint64_t, pool::kFailureKinds> failures{};
+  std::array<std::uint64_t, backend::kFailureKinds> failures{};
   base::HistogramSum latency;
 
-  static BackendFigures of(const pool::BackendStats& stats);
+  static BackendFigures of(const backend::BackendStats& stats);
   void add(const BackendFigures& other) noexcept;
   void remove(const BackendFigures& earlier) noexcept;
 };
@@ -101,14 +101,14 @@ class RedisFigures {
   void reset();
   /// Of all listeners on all workers.
   FrontFigures fronts() const;
-  BackendFigures backend(const std::shared_ptr<const pool::BackendStats>& stats) const {
+  BackendFigures backend(const std::shared_ptr<const backend::BackendStats>& stats) const {
     return backends_.read(stats);
   }
 
  private:
   StatsRegistry& registry_;
   ResetPoint<front::ServiceStats, FrontFigures> fronts_;
-  ResetPoint<pool::BackendStats, BackendFigures> backends_;
+  ResetPoint<backend::BackendStats, BackendFigures> backends_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -11,7 +11,7 @@
 #include "stats/front_sums.h"
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
 using Sources = RedisInfoSources;
@@ -226,4 +226,4 @@ void compose_redis_info(const RedisInfoSources& sources, std::span<const std::st
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

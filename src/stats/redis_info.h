@@ -21,7 +21,7 @@
 #include "stats/stats_registry.h"
 #include "store/store.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 /// What INFO is made from.
 struct RedisInfoSources {
@@ -36,7 +36,7 @@ struct RedisInfoSources {
   std::string_view io_engine;
   // Of the listener whose client asks.
   const front::RespOptions& asker;
-  const std::vector<pool::LatencyMonitor>& monitors;
+  const std::vector<backend::LatencyMonitor>& monitors;
 
   /// The embedded store answers the asker.
   bool serves_store() const noexcept { return asker.pool.empty(); }
@@ -60,4 +60,4 @@ bool compose_latency_monitors(const RedisInfoSources& sources,
 /// Appends "name:value" and a line end.
 void info_line(std::string& out, std::string_view name, std::string_view value);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

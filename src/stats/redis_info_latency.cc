@@ -7,10 +7,10 @@
 #include "protocol/resp/words.h"
 #include "stats/redis_info.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
-using pool::LatencyMonitor;
+using backend::LatencyMonitor;
 
 /// The monitor that is always there.
 const LatencyMonitor& usual_monitor() {
@@ -134,4 +134,4 @@ bool compose_latency_monitors(const RedisInfoSources& sources,
   return true;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -7,7 +7,7 @@
 
 #include "stats/redis_info.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
 /// A server, or all of a pool, summed over the workers.
@@ -54,7 +54,7 @@ std::string figures_text(const Sum& sum) {
       count_errors(figures));
   for (std::size_t i = 0; i < figures.failures.size(); ++i) {
     if (figures.failures[i] != 0) {
-      text += fmt::format(",errors_{}={}", pool::failure_name(static_cast<pool::FailureKind>(i)),
+      text += fmt::format(",errors_{}={}", backend::failure_name(static_cast<call::FailureKind>(i)),
                           figures.failures[i]);
     }
   }
@@ -104,4 +104,4 @@ void info_slow_log(const RedisInfoSources& sources, std::string& out) {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

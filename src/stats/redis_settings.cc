@@ -10,7 +10,7 @@
 
 #include "config/scalar.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
 using config::WholeNumber;
@@ -202,4 +202,4 @@ std::string change_redis_settings(const SettingsPlace& place, const RedisSetting
   return {};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

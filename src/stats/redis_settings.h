@@ -16,7 +16,7 @@
 #include "front/service.h"
 #include "store/store.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 using RedisSettings = std::vector<std::pair<std::string, std::string>>;
 
@@ -35,4 +35,4 @@ RedisSettings redis_settings(const SettingsPlace& place);
 /// Takes all of `changes` over, whose names are in small letters, or none. Gives the error.
 std::string change_redis_settings(const SettingsPlace& place, const RedisSettings& changes);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -13,7 +13,7 @@
 
 #include "base/counter.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 class RouteCounter {
  public:
@@ -35,4 +35,4 @@ class RouteCounter {
 /// Counters by the name under which they are reported.
 using RouteCounters = std::map<std::string, std::shared_ptr<RouteCounter>, std::less<>>;
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

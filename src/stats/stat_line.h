@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 /// Appends `STAT name value` and a line end.
 inline void stat_line(std::string& out, std::string_view name, std::string_view value) {
@@ -15,4 +15,4 @@ inline void stat_line(std::string& out, std::string_view name, std::uint64_t val
   stat_line(out, name, std::to_string(value));
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

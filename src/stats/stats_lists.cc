@@ -16,7 +16,7 @@
 #include "stats/tls_settings.h"
 #include "store/record.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
 /// In the order in which memcached looks for a shortened name.
@@ -162,7 +162,7 @@ void append_items(const StatsSources& sources, std::string& out) {
     return;
   }
   const auto add = [&](std::string_view name, std::uint64_t value) {
-    stat_line(out, "items:" + std::to_string(route::kOnlyClass) + ":" + std::string(name), value);
+    stat_line(out, "items:" + std::to_string(local::kOnlyClass) + ":" + std::string(name), value);
   };
   add("number", stats.curr_items);
   for (const char* name :
@@ -192,14 +192,14 @@ void append_items(const StatsSources& sources, std::string& out) {
 }
 
 void append_slabs(const StatsSources& sources, std::string& out) {
-  using route::StoreCount;
+  using local::StoreCount;
   const store::StoreStats stats = sources.store.snapshot();
-  const route::StoreCommandTotals totals = sources.registry.store_totals();
+  const local::StoreCommandTotals totals = sources.registry.store_totals();
   const auto total = [&](StoreCount what) { return totals[static_cast<std::size_t>(what)]; };
   const bool has_items = stats.curr_items != 0;
   if (has_items) {
     const auto add = [&](std::string_view name, std::uint64_t value) {
-      stat_line(out, std::to_string(route::kOnlyClass) + ":" + std::string(name), value);
+      stat_line(out, std::to_string(local::kOnlyClass) + ":" + std::string(name), value);
     };
     const std::uint64_t frames = stats.allocated_bytes / store::kFrameBytes;
     add("chunk_size", store::kFrameBytes);
@@ -290,7 +290,7 @@ void answer_cachedump(const StatsSources& sources, std::string_view words, std::
     out += "CLIENT_ERROR Illegal slab id\r\n";
     return;
   }
-  if (number == route::kOnlyClass) {
+  if (number == local::kOnlyClass) {
     ItemList list{out, limit == 0 ? kCachedumpBytesMax : limit};
     store::WalkPlace place;
     while (
@@ -301,4 +301,4 @@ void answer_cachedump(const StatsSources& sources, std::string_view words, std::
   out += "END\r\n";
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

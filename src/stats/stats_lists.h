@@ -9,7 +9,7 @@
 
 #include "stats/stats_text.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 /// The whole name of a list that `word` is the beginning of, as memcached looks for it; empty when
 /// there is none.
@@ -27,4 +27,4 @@ void answer_detail(const StatsSources& sources, std::string_view words, std::str
 /// stats cachedump <class> <limit>
 void answer_cachedump(const StatsSources& sources, std::string_view words, std::string& out);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 std::string_view StatsRegistry::state_of(const BackendEntry& entry,
                                          std::string_view so_far) noexcept {
-  using Order = pool::BackendHealth::Order;
+  using Order = backend::BackendHealth::Order;
   switch (entry.health->order()) {
     case Order::Drain:
       return "draining";
@@ -55,27 +55,27 @@ void StatsRegistry::add(const PubsubEntry& entry) {
   pubsubs_.push_back(WeakPubsub{.pool = entry.pool, .stats = entry.stats, .counts = entry.counts});
 }
 
-void StatsRegistry::add(const route::StoreCommandStats& stats) {
+void StatsRegistry::add(const local::StoreCommandStats& stats) {
   const std::lock_guard lock(mutex_);
   stores_.push_back(&stats);
 }
 
-void StatsRegistry::remove(const route::StoreCommandStats& stats) {
+void StatsRegistry::remove(const local::StoreCommandStats& stats) {
   const std::lock_guard lock(mutex_);
   std::erase(stores_, &stats);
 }
 
-route::StoreCommandTotals StatsRegistry::sum_stores() const {
-  route::StoreCommandTotals totals{};
-  for (const route::StoreCommandStats* stats : stores_) {
+local::StoreCommandTotals StatsRegistry::sum_stores() const {
+  local::StoreCommandTotals totals{};
+  for (const local::StoreCommandStats* stats : stores_) {
     stats->add_to(totals);
   }
   return totals;
 }
 
-route::StoreCommandTotals StatsRegistry::store_totals() {
+local::StoreCommandTotals StatsRegistry::store_totals() {
   const std::lock_guard lock(mutex_);
-  route::StoreCommandTotals totals = sum_stores();
+  local::StoreCommandTotals totals = sum_stores();
   for (std::size_t i = 0; i < totals.size(); ++i) {
     totals[i] -= std::min(totals[i], stores_before_[i]);
   }
@@ -150,4 +150,4 @@ std::vector<StatsRegistry::PubsubEntry> StatsRegistry::pubsubs() {
   return alive;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -22,7 +22,7 @@
 #include "pool/redis/pubsub/subscription_counts.h"
 #include "stats/route_counter.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 class StatsRegistry {
  public:
@@ -36,8 +36,8 @@ class StatsRegistry {
     std::string label;
     std::string address;
     bool is_ejecting = false;  // The pool takes backends that are down out of its placement.
-    std::shared_ptr<const pool::BackendHealth> health;
-    std::shared_ptr<const pool::BackendStats> stats;
+    std::shared_ptr<const backend::BackendHealth> health;
+    std::shared_ptr<const backend::BackendStats> stats;
   };
 
   /// up, down, ejected (its keys are elsewhere), draining, forced_down: as operators read it.
@@ -56,10 +56,10 @@ class StatsRegistry {
   void add(const BackendEntry& entry);
   void add(const PubsubEntry& entry);
   /// Counters of one worker's way to the embedded store; it removes them before they go.
-  void add(const route::StoreCommandStats& stats);
-  void remove(const route::StoreCommandStats& stats);
+  void add(const local::StoreCommandStats& stats);
+  void remove(const local::StoreCommandStats& stats);
   /// Since the start or the last reset.
-  route::StoreCommandTotals store_totals();
+  local::StoreCommandTotals store_totals();
   void reset_store_totals();
 
   /// What native routes of YAML count, by name; of the configuration that was set last.
@@ -82,8 +82,8 @@ class StatsRegistry {
     std::string label;
     std::string address;
     bool is_ejecting = false;
-    std::weak_ptr<const pool::BackendHealth> health;
-    std::weak_ptr<const pool::BackendStats> stats;
+    std::weak_ptr<const backend::BackendHealth> health;
+    std::weak_ptr<const backend::BackendStats> stats;
   };
 
   struct WeakPubsub {
@@ -97,11 +97,11 @@ class StatsRegistry {
   std::vector<WeakBackend> backends_;
   std::vector<WeakPubsub> pubsubs_;
   RouteCounters route_counters_;
-  route::StoreCommandTotals sum_stores() const;
+  local::StoreCommandTotals sum_stores() const;
 
-  std::vector<const route::StoreCommandStats*> stores_;
-  route::StoreCommandTotals
+  std::vector<const local::StoreCommandStats*> stores_;
+  local::StoreCommandTotals
       stores_before_{};  // What a reset takes off: only workers write their counters.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

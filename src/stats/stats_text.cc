@@ -11,7 +11,7 @@
 #include "stats/stats_lists.h"
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 using memcache::Command;
 
@@ -120,7 +120,7 @@ void idle(std::string& out) {
 void backends(const StatsSources& sources, std::string& out) {
   for (const auto& entry : sources.registry.backends()) {
     const std::string prefix = entry.pool + ":" + entry.label + ":";
-    const pool::BackendStats& stats = *entry.stats;
+    const backend::BackendStats& stats = *entry.stats;
     stat_line(out, prefix + "address", entry.address);
     stat_line(out, prefix + "state",
               entry.health->is_down() ? (entry.is_ejecting ? "ejected" : "down") : "up");
@@ -129,11 +129,11 @@ void backends(const StatsSources& sources, std::string& out) {
     stat_line(out, prefix + "requests", stats.requests.get());
     stat_line(out, prefix + "bytes_sent", stats.bytes_sent.get());
     stat_line(out, prefix + "bytes_received", stats.bytes_received.get());
-    for (std::size_t i = 0; i < pool::kFailureKinds; ++i) {
-      stat_line(
-          out,
-          prefix + "failed_" + std::string(pool::failure_name(static_cast<pool::FailureKind>(i))),
-          stats.failures[i].get());
+    for (std::size_t i = 0; i < backend::kFailureKinds; ++i) {
+      stat_line(out,
+                prefix + "failed_" +
+                    std::string(backend::failure_name(static_cast<call::FailureKind>(i))),
+                stats.failures[i].get());
     }
   }
 }
@@ -145,8 +145,8 @@ bool compose_stats(const StatsSources& sources, std::string_view words, std::str
   const std::string_view list = find_stats_list(word);
   if (word.empty()) {
     general(sources, out);
-    for (const route::StatLine& stat :
-         route::store_stat_lines(sources.registry.store_totals(), sources.store.snapshot())) {
+    for (const local::StatLine& stat :
+         local::store_stat_lines(sources.registry.store_totals(), sources.store.snapshot())) {
       stat_line(out, stat.name, stat.value);
     }
     idle(out);
@@ -183,4 +183,4 @@ bool compose_stats(const StatsSources& sources, std::string_view words, std::str
   return true;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

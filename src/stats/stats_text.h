@@ -14,7 +14,7 @@
 #include "store/store.h"
 #include "watch/hub.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 struct StatsSources {
   StatsRegistry& registry;
@@ -23,7 +23,7 @@ struct StatsSources {
   std::size_t threads = 0;
   const front::ClientLimit& clients;
   const config::Model& settings;  // A copy that no reload changes.
-  route::PrefixStats& prefixes;
+  local::PrefixStats& prefixes;
   watch::Hub& watch;
   store::Instant now;
 };
@@ -32,4 +32,4 @@ struct StatsSources {
 /// list or its beginning. False when it is none of them.
 bool compose_stats(const StatsSources& sources, std::string_view words, std::string& out);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

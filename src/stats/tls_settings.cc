@@ -4,7 +4,7 @@
 
 #include "stats/stat_line.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 namespace {
 
 std::string_view yes_no(bool flag) {
@@ -40,4 +40,4 @@ void append_tls_settings(const config::MemcachedCompat& options, std::string& ou
             kMemcachedTlsVersions[static_cast<std::size_t>(tls.min_version)]);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

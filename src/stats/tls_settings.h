@@ -10,7 +10,7 @@
 #include "config/model.h"
 #include "net/tls_options.h"
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 /// The index is the value of ssl_verify_mode.
 inline constexpr std::array kMemcachedVerifyModes = {net::TlsVerify::None, net::TlsVerify::Request,
@@ -21,4 +21,4 @@ inline constexpr std::array<std::string_view, 4> kMemcachedTlsVersions = {"tlsv1
 
 void append_tls_settings(const config::MemcachedCompat& options, std::string& out);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-namespace kvferry::app {
+namespace kvferry::stats {
 
 /// As project(VERSION) in CMakeLists.txt says it.
 inline constexpr std::string_view kVersion = KVFERRY_VERSION;
@@ -12,4 +12,4 @@ inline constexpr std::string_view kVersion = KVFERRY_VERSION;
 /// them, so it begins with the memcached release whose behaviour is offered.
 inline constexpr std::string_view kProtocolVersion = "1.6.45-kvferry-" KVFERRY_VERSION;
 
-}  // namespace kvferry::app
+}  // namespace kvferry::stats

@@ -10,7 +10,7 @@
 
 namespace kvferry::sim {
 
-using cluster::Failure;
+using ring::Failure;
 
 /// Who waits for the answer of a coordinator.
 class Cluster::Client final : public call::ReplySink {
@@ -35,7 +35,7 @@ class Cluster::Client final : public call::ReplySink {
 };
 
 /// A coordinator in one life of a machine, and its connections.
-class Cluster::Node final : public cluster::RingNodes {
+class Cluster::Node final : public ring::RingNodes {
  public:
   Node(Cluster& home, std::size_t machine, Scope scope)
       : home_(home),
@@ -61,10 +61,10 @@ class Cluster::Node final : public cluster::RingNodes {
     if (operation.value != 0) {
       words.push_back(std::to_string(operation.value));
     }
-    coordinator_.send(call, cluster::RingRequest(std::move(words)).request());
+    coordinator_.send(call, ring::RingRequest(std::move(words)).request());
   }
 
-  const cluster::Coordinator& coordinator() const noexcept { return coordinator_; }
+  const ring::Coordinator& coordinator() const noexcept { return coordinator_; }
 
   std::span<const Failure> failures(bool /*is_write*/) const override { return failures_; }
   call::Target& target(std::uint32_t node, bool is_forward) override {
@@ -97,17 +97,17 @@ class Cluster::Node final : public cluster::RingNodes {
     bool is_forward = false;
   };
 
-  static const cluster::RequestPlanner& planner() {
-    static const cluster::RequestPlanner kPlanner;
+  static const ring::RequestPlanner& planner() {
+    static const ring::RequestPlanner kPlanner;
     return kPlanner;
   }
 
   /// Makes links to the members that the machine knows by now, and the ring of them.
-  cluster::RingView connect() {
+  ring::RingView connect() {
     const auto known = home_.ring_.machine(machine_).members->snapshot();
-    std::vector<cluster::RingNode> nodes;
+    std::vector<ring::RingNode> nodes;
     std::uint32_t self = 0;
-    for (const cluster::Member& member : known->members) {
+    for (const ring::Member& member : known->members) {
       const std::size_t to = machine_of(member.host);
       if (scope_ == Scope::Ring || home_.datacenter_of(to) == home_.datacenter_of(machine_)) {
         self = member.is_self ? static_cast<std::uint32_t>(nodes.size()) : self;
@@ -116,14 +116,14 @@ class Cluster::Node final : public cluster::RingNodes {
         forwards_.emplace_back(*this, to, true);
       }
     }
-    return {cluster::Ring::make({}, std::move(nodes)).value(), self};
+    return {ring::Ring::make({}, std::move(nodes)).value(), self};
   }
 
   void ask(const Exchange& begun) {
     Exchange& exchange = exchanges_.emplace_back(begun);
     home_.world_.after(home_.ring_.real_time(machine_, kTimeout), [this, &exchange] {
       if (exchange.call != nullptr) {
-        end(exchange, cluster::redis_error(text_of(Failure::Lost)), true);
+        end(exchange, ring::redis_error(text_of(Failure::Lost)), true);
       }
     });
     if (network_.life(machine_) != life_) {
@@ -163,7 +163,7 @@ class Cluster::Node final : public cluster::RingNodes {
                          .is_last = true};
     if (is_lost) {
       part.failure = call::outcome_unknown(call::FailureKind::Timeout);
-    } else if (exchange.to != machine_ && cluster::is_error_of_node(reply)) {
+    } else if (exchange.to != machine_ && ring::is_error_of_node(reply)) {
       part.failure = to_call_failure(Failure::Declined);  // As PeerLink does.
     }
     call::Call& call = *std::exchange(exchange.call, nullptr);
@@ -179,7 +179,7 @@ class Cluster::Node final : public cluster::RingNodes {
   std::deque<Link> forwards_;
   std::vector<Failure> failures_;
   std::deque<Exchange> exchanges_;
-  cluster::Coordinator coordinator_;
+  ring::Coordinator coordinator_;
 };
 
 Cluster::Cluster(World& world, const Shape& shape)

@@ -32,7 +32,7 @@ struct Operation {
   std::size_t machine = 0;  // Its coordinator.
   std::string key{};
   std::uint64_t value = 0;  // To write; 0: it reads.
-  cluster::Consistency level = cluster::Consistency::DcSafeQuorum;
+  ring::Consistency level = ring::Consistency::DcSafeQuorum;
   Order order = Order::Kept;  // Any: it shares no connection with those before it.
   std::function<void(const Operation&)> done{};
 

@@ -20,7 +20,7 @@
 namespace kvferry::sim {
 namespace cluster_sim_test {
 
-using cluster::Consistency;
+using ring::Consistency;
 
 /// What stories have come across: a check that never applies proves nothing.
 struct Coverage {
@@ -161,7 +161,7 @@ class ClusterStory {
       EXPECT_EQ(read.reply, reply_with(write.value)) << "all that acknowledged could be reached";
     } else if (!read.is_good()) {
       ++coverage_.refused;
-      EXPECT_TRUE(cluster::is_error_of_node(read.reply) || read.reply == Cluster::kStoreError)
+      EXPECT_TRUE(ring::is_error_of_node(read.reply) || read.reply == Cluster::kStoreError)
           << read.reply;
     } else if (const std::uint64_t value = value_in(read.reply); value < write.value) {
       ++coverage_.overtaken;

@@ -27,8 +27,7 @@ std::uint64_t records_merged(GossipRing& ring) {
 bool all_know_of_standby(GossipRing& ring) {
   for (std::size_t i = 0; i < ring.size(); ++i) {
     const auto records = ring.machine(i).members->all_records(ring.now_at(i));
-    if (std::ranges::count(records, cluster::NodeState::Standby, &dnode::GossipRecord::state) ==
-        0) {
+    if (std::ranges::count(records, ring::NodeState::Standby, &dnode::GossipRecord::state) == 0) {
       return false;
     }
   }
@@ -39,7 +38,7 @@ bool all_know_of_standby(GossipRing& ring) {
 void introduce_all(GossipRing& ring) {
   std::vector<dnode::GossipRecord> records;
   for (std::size_t i = 0; i < ring.size(); ++i) {
-    ring.machine(i).members->set_state(cluster::NodeState::Normal, ring.now_at(i));
+    ring.machine(i).members->set_state(ring::NodeState::Normal, ring.now_at(i));
     records.push_back(ring.machine(i).members->own_records().front());
   }
   for (std::size_t i = 0; i < ring.size(); ++i) {
@@ -57,9 +56,9 @@ Cost measure(std::size_t size) {
   }
   introduce_all(ring);
   const std::uint64_t before = records_merged(ring);
-  ring.machine(0).members->set_state(cluster::NodeState::Standby, ring.now_at(0));
+  ring.machine(0).members->set_state(ring::NodeState::Standby, ring.now_at(0));
   int rounds = 0;
-  for (; !all_know_of_standby(ring) && rounds <= cluster::gossip_rounds_max(size); ++rounds) {
+  for (; !all_know_of_standby(ring) && rounds <= ring::gossip_rounds_max(size); ++rounds) {
     world.run_for(kInterval);
   }
   const double turns = static_cast<double>(size) * rounds;
@@ -78,10 +77,10 @@ TEST(GossipCost, OfANodeGrowsNoFasterThanTheRing) {
     }
     const Cost cost = measure(size);
     std::printf("| %zu | %.0f | %.0f | %d | %d |\n", size, cost.bytes, cost.records, cost.rounds,
-                cluster::gossip_rounds_max(size));
+                ring::gossip_rounds_max(size));
     EXPECT_LE(cost.bytes, kRecordBytesMax * static_cast<double>(size));
     EXPECT_LE(cost.records, static_cast<double>(size));
-    EXPECT_LE(cost.rounds, cluster::gossip_rounds_max(size));
+    EXPECT_LE(cost.rounds, ring::gossip_rounds_max(size));
   }
 }
 

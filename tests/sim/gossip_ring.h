@@ -37,12 +37,12 @@ inline std::size_t machine_of(std::string_view host) {
 class GossipRing {
  public:
   struct Machine {
-    cluster::SelfNode self;            // What it is configured to be.
-    std::vector<cluster::Seed> seeds;  // Whom it is configured to know.
+    ring::SelfNode self;            // What it is configured to be.
+    std::vector<ring::Seed> seeds;  // Whom it is configured to know.
     std::chrono::seconds clock_error{0};
-    int timer_percent = 100;                       // How long its timers take.
-    std::unique_ptr<cluster::Membership> members;  // While it runs.
-    std::unique_ptr<cluster::Gossip> gossip;
+    int timer_percent = 100;                    // How long its timers take.
+    std::unique_ptr<ring::Membership> members;  // While it runs.
+    std::unique_ptr<ring::Gossip> gossip;
   };
 
   GossipRing(World& world, std::size_t machines)
@@ -52,7 +52,7 @@ class GossipRing {
   std::size_t size() const noexcept { return machines_.size(); }
   Network& network() noexcept { return network_; }
 
-  cluster::Moment now_at(std::size_t number) const {
+  ring::Moment now_at(std::size_t number) const {
     const auto since = world_.now().time_since_epoch();
     return {.steady = world_.now(),
             .wall = std::chrono::sys_seconds(std::chrono::seconds(1'800'000'000)) +
@@ -73,7 +73,7 @@ class GossipRing {
     machines_[number].timer_percent = 95 + static_cast<int>(world_.below(11));
   }
 
-  cluster::Token draw_token() { return {.magnitude = static_cast<std::uint32_t>(world_.random())}; }
+  ring::Token draw_token() { return {.magnitude = static_cast<std::uint32_t>(world_.random())}; }
   /// Configures the machine as a node of that rack, with some token.
   void place(std::size_t number, std::size_t datacenter, std::size_t rack) {
     machines_[number].self = {.datacenter = "dc" + std::to_string(datacenter),
@@ -82,8 +82,8 @@ class GossipRing {
                               .port = 8101,
                               .tokens = {draw_token()}};
   }
-  cluster::Seed seed_of(std::size_t number) const {
-    const cluster::SelfNode& self = machines_[number].self;
+  ring::Seed seed_of(std::size_t number) const {
+    const ring::SelfNode& self = machines_[number].self;
     return {self.host, self.port, self.rack, self.datacenter, self.tokens, {}};
   }
 
@@ -99,12 +99,12 @@ class GossipRing {
   }
   void start(std::size_t number) {
     Machine& machine = machines_[number];
-    const cluster::Moment now = now_at(number);
+    const ring::Moment now = now_at(number);
     network_.start(number);
-    machine.members = std::make_unique<cluster::Membership>(
-        machine.self, cluster::MembershipOptions{.interval = kInterval}, now);
+    machine.members = std::make_unique<ring::Membership>(
+        machine.self, ring::MembershipOptions{.interval = kInterval}, now);
     machine.members->merge_seeds(machine.seeds, now);
-    machine.gossip = std::make_unique<cluster::Gossip>(*machine.members, kPayloadBytesMax);
+    machine.gossip = std::make_unique<ring::Gossip>(*machine.members, kPayloadBytesMax);
     plan_round(number, world_.between(base::Micros(0), kInterval));
   }
   void stop(std::size_t number) {
@@ -130,11 +130,11 @@ class GossipRing {
   }
 
   void run_round(std::size_t number) {
-    const cluster::GossipRound round =
+    const ring::GossipRound round =
         machines_[number].gossip->on_round(now_at(number), world_.random());
     for (const std::string& text : round.payloads) {
       const auto payload = std::make_shared<const std::string>(text);
-      for (const cluster::GossipAddress& target : round.targets) {
+      for (const ring::GossipAddress& target : round.targets) {
         const std::size_t to = machine_of(target.host);
         bytes_sent_ += payload->size();
         network_.send(number, to, Order::Any, [this, to, payload] {

@@ -14,7 +14,7 @@
 namespace kvferry::sim {
 namespace gossip_sim_test {
 
-using cluster::NodeState;
+using ring::NodeState;
 
 /// What a seed does to a ring of up to 60 nodes.
 class GossipStory {
@@ -104,7 +104,7 @@ class GossipStory {
 
   void expect_that_all_see_who_lives() {
     for (const std::size_t machine : seated()) {
-      for (const cluster::Member& member : ring_.machine(machine).members->snapshot()->members) {
+      for (const ring::Member& member : ring_.machine(machine).members->snapshot()->members) {
         ASSERT_EQ(member.is_alive && member.state != NodeState::Down, lives(member))
             << "h" << machine << " of " << member.host;
       }
@@ -141,9 +141,9 @@ class GossipStory {
   }
 
   /// A machine may run without a token, or in another rack than a list of seeds says.
-  bool lives(const cluster::Member& member) {
+  bool lives(const ring::Member& member) {
     const std::size_t machine = machine_of(member.host);
-    const cluster::SelfNode& self = ring_.machine(machine).self;
+    const ring::SelfNode& self = ring_.machine(machine).self;
     return is_seated(machine) && self.rack == member.rack && self.datacenter == member.datacenter;
   }
 
@@ -162,7 +162,7 @@ class GossipStory {
     const std::size_t holder = machine_of(record.host);
     const auto& tokens = ring_.machine(holder).self.tokens;
     return ring_.network().is_up(holder) &&
-           std::ranges::count(tokens, record.token, &cluster::Token::magnitude) != 0;
+           std::ranges::count(tokens, record.token, &ring::Token::magnitude) != 0;
   }
 
   void cause_trouble() {
@@ -245,7 +245,7 @@ class GossipStory {
       std::erase(returning_, machine);
     }
     has_rivals_ = true;
-    cluster::SelfNode& self = ring_.machine(spare).self;
+    ring::SelfNode& self = ring_.machine(spare).self;
     const std::string host = self.host;
     self = ring_.machine(machine).self;
     self.host = host;
@@ -279,11 +279,11 @@ TEST_P(GossipSim, ConvergesWithinTheStatedNumberOfRounds) {
     story.live_through_trouble();
     story.calm_down();
     if (story.has_rivals()) {
-      story.run_rounds(cluster::takeover_rounds_max(story.nodes()));
+      story.run_rounds(ring::takeover_rounds_max(story.nodes()));
     } else {
-      story.run_rounds(cluster::gossip_rounds_max(story.nodes()));
+      story.run_rounds(ring::gossip_rounds_max(story.nodes()));
       story.expect_that_all_know_the_same();
-      story.run_rounds(cluster::kSilentRounds);
+      story.run_rounds(ring::kSilentRounds);
     }
     story.expect_that_all_know_the_same();
     story.expect_that_all_see_who_lives();

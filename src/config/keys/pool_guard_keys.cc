@@ -17,7 +17,7 @@ constexpr Key<Pool> kGuardKeys[] = {
       .doc =
           "With `on_down: pool`, the pool that serves the keys of a server for as long as that is "
           "down: another one with the same protocol, or one with `protocol: store`."},
-     kOptionField<&pool::PoolOptions::gutter, &pool::GutterOptions::pool>},
+     kOptionField<&backend::PoolOptions::gutter, &backend::GutterOptions::pool>},
     {{.name = "gutter_ttl",
       .type = ValueType::Duration,
       .least = 1,
@@ -26,9 +26,10 @@ constexpr Key<Pool> kGuardKeys[] = {
       .doc =
           "What is written to the pool that `gutter` names lives no longer than this, so that it "
           "is gone before the server fails again."},
-     {read_field<Pool, &PoolConfig::options, &pool::PoolOptions::gutter, &pool::GutterOptions::ttl>,
+     {read_field<Pool, &PoolConfig::options, &backend::PoolOptions::gutter,
+                 &backend::GutterOptions::ttl>,
       [](const PoolConfig& pool, const Writer& writer) {
-        const pool::GutterOptions& gutter = pool.options.gutter;
+        const backend::GutterOptions& gutter = pool.options.gutter;
         return gutter.pool.empty() ? YamlValue() : writer.value(gutter.ttl);
       }}},
     {{.name = "auth_mode",
@@ -41,7 +42,7 @@ constexpr Key<Pool> kGuardKeys[] = {
           "and `redis_user` are for kvferry's own questions then.",
       .choices = kAuthModeWords,
       .scope = Scope::RedisServers},
-     kRedisField<&pool::RedisOptions::auth_mode>},
+     kRedisField<&backend::RedisOptions::auth_mode>},
     {{.name = "max_user_lanes",
       .type = ValueType::Int,
       .least = 1,
@@ -52,7 +53,7 @@ constexpr Key<Pool> kGuardKeys[] = {
           "worker. A further one takes the place of the one that was not used for the longest, "
           "and is refused while all are busy.",
       .scope = Scope::RedisServers},
-     kRedisField<&pool::RedisOptions::max_user_lanes>},
+     kRedisField<&backend::RedisOptions::max_user_lanes>},
     {{.name = "info_keyspace",
       .type = ValueType::Enum,
       .default_text = "none",
@@ -61,7 +62,7 @@ constexpr Key<Pool> kGuardKeys[] = {
              "time.",
       .choices = kInfoKeyspaceWords,
       .scope = Scope::RedisServers},
-     kRedisField<&pool::RedisOptions::sums_keyspace>},
+     kRedisField<&backend::RedisOptions::sums_keyspace>},
     {{.name = "slow_lane",
       .type = ValueType::List,
       .hint = "write a list such as [eval, fcall, sort]",
@@ -83,7 +84,7 @@ constexpr Key<Pool> kGuardKeys[] = {
           "true: a server that answers less than half of its requests in time gets half of them, "
           "then a quarter, down to one a second for each worker, and more again as it answers. "
           "The others are refused at once."},
-     kOptionField<&pool::PoolOptions::has_breaker>},
+     kOptionField<&backend::PoolOptions::has_breaker>},
     {{.name = "connect_rate",
       .type = ValueType::Int,
       .most = 1000000,
@@ -92,7 +93,7 @@ constexpr Key<Pool> kGuardKeys[] = {
           "Most new connections to the servers of the pool in a second, over all workers, so that "
           "a server which comes back is not met by all at once. Requests wait meanwhile, within "
           "their timeouts. 0: any number."},
-     kOptionField<&pool::PoolOptions::connect_rate>},
+     kOptionField<&backend::PoolOptions::connect_rate>},
     {{.name = "flush_delay_us",
       .type = ValueType::Int,
       .most = 1000,
@@ -101,7 +102,7 @@ constexpr Key<Pool> kGuardKeys[] = {
           "While requests are under way a worker waits for so many microseconds between two looks "
           "at its connections, so that more requests leave together: less work for the servers, "
           "and so much more time for each request. The largest of all pools holds for all."},
-     kOptionField<&pool::PoolOptions::flush_delay>},
+     kOptionField<&backend::PoolOptions::flush_delay>},
 };
 
 }  // namespace

@@ -18,7 +18,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .most = kDayMillis,
       .doc = "How long a request may wait for a connection to its server. Without this key as long "
              "as `timeout` says."},
-     kOptionField<&pool::PoolOptions::queue_timeout>},
+     kOptionField<&backend::PoolOptions::queue_timeout>},
     {{.name = "stall_timeout",
       .type = ValueType::Duration,
       .least = 1,
@@ -26,7 +26,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc = "A request without an answer within `timeout` fails alone; its connection stays, and "
              "what comes late is dropped. After so long without that answer the connection is "
              "closed. Without this key after three times `timeout`, and 1s at least."},
-     kOptionField<&pool::PoolOptions::stall_timeout>},
+     kOptionField<&backend::PoolOptions::stall_timeout>},
     {{.name = "restart_wait",
       .type = ValueType::Duration,
       .most = kHourMillis,
@@ -50,7 +50,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .default_text = "30s",
       .doc = "A connection that was unused for so long is asked whether it is still there before a "
              "request is sent on it; 0s: never."},
-     kOptionField<&pool::PoolOptions::idle_check>},
+     kOptionField<&backend::PoolOptions::idle_check>},
     {{.name = "retries",
       .type = ValueType::Int,
       .most = 10,
@@ -58,12 +58,12 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc = "How often a request is sent again when its connection is lost before the answer, in "
              "its old order and within its `timeout`. Which ones, the next three keys say. Those "
              "that were not sent yet move to the next connection in any case."},
-     kOptionField<&pool::PoolOptions::retries>},
+     kOptionField<&backend::PoolOptions::retries>},
     {{.name = "retry_reads",
       .type = ValueType::Bool,
       .default_text = "true",
       .doc = "Whether commands that change nothing are sent again."},
-     kOptionField<&pool::PoolOptions::retry_reads>},
+     kOptionField<&backend::PoolOptions::retry_reads>},
     {{.name = "retry_writes",
       .type = ValueType::Enum,
       .default_text = "off",
@@ -71,14 +71,14 @@ constexpr Key<Pool> kLinkKeys[] = {
              "the like) are sent again too. What another client has written in between is lost "
              "then, and the answer may be that of the second time.",
       .choices = kRetryWritesWords},
-     kOptionField<&pool::PoolOptions::retry_writes>},
+     kOptionField<&backend::PoolOptions::retry_writes>},
     {{.name = "retry_budget",
       .type = ValueType::Int,
       .most = 100,
       .default_text = "10",
       .doc = "Percent of the requests to a server that may be sent again, so that a server in "
              "trouble does not get twice its load."},
-     kOptionField<&pool::PoolOptions::retry_budget>},
+     kOptionField<&backend::PoolOptions::retry_budget>},
     {{.name = "check_interval",
       .type = ValueType::Duration,
       .most = kHourMillis,
@@ -86,21 +86,21 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc =
           "How often each server is asked whether it is well, by `PING` or `version`, also while "
           "nobody uses it; 0s: only while it is down. One that loads its data is not well."},
-     kOptionField<&pool::PoolOptions::check_interval>},
+     kOptionField<&backend::PoolOptions::check_interval>},
     {{.name = "check_timeout",
       .type = ValueType::Duration,
       .least = 1,
       .most = kHourMillis,
       .default_text = "1s",
       .doc = "How long the answer may take."},
-     kOptionField<&pool::PoolOptions::check_timeout>},
+     kOptionField<&backend::PoolOptions::check_timeout>},
     {{.name = "fall",
       .type = ValueType::Int,
       .least = 1,
       .most = 1000,
       .default_text = "3",
       .doc = "Checks in a row without a good answer after which a server is down."},
-     kOptionField<&pool::PoolOptions::fall>},
+     kOptionField<&backend::PoolOptions::fall>},
     {{.name = "rise",
       .type = ValueType::Int,
       .least = 1,
@@ -109,13 +109,13 @@ constexpr Key<Pool> kLinkKeys[] = {
       .doc = "Good answers in a row after which a server that is down may come back, once "
              "`server_retry_timeout` is over. That time doubles, up to 5m, for a server that falls "
              "again soon. Without `check_interval` one answer is enough."},
-     kOptionField<&pool::PoolOptions::rise>},
+     kOptionField<&backend::PoolOptions::rise>},
     {{.name = "return_hold",
       .type = ValueType::Duration,
       .most = kDayMillis,
       .default_text = "0s",
       .doc = "How long a server that comes back has to be well before it gets requests."},
-     kOptionField<&pool::PoolOptions::return_hold>},
+     kOptionField<&backend::PoolOptions::return_hold>},
     {{.name = "on_return",
       .type = ValueType::Enum,
       .default_text = "serve",
@@ -123,7 +123,7 @@ constexpr Key<Pool> kLinkKeys[] = {
              "values that have changed meanwhile: the databases of the pool by `FLUSHDB`, "
              "memcached by `flush_all`. For caches only.",
       .choices = kOnReturnWords},
-     kOptionField<&pool::PoolOptions::on_return>},
+     kOptionField<&backend::PoolOptions::on_return>},
     {{.name = "slow_client_timeout",
       .type = ValueType::Duration,
       .least = 1,
@@ -131,7 +131,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .default_text = "10s",
       .doc =
           "How long a client that does not read its reply may hold up a connection to a server."},
-     kOptionField<&pool::PoolOptions::slow_client_timeout>},
+     kOptionField<&backend::PoolOptions::slow_client_timeout>},
     {{.name = "error_detail",
       .type = ValueType::Enum,
       .default_text = "pool",
@@ -139,7 +139,7 @@ constexpr Key<Pool> kLinkKeys[] = {
              "nothing, the pool, or the pool and the server.",
       .choices = kErrorDetailWords,
       .scope = Scope::RedisServers},
-     kRedisField<&pool::RedisOptions::error_detail>},
+     kRedisField<&backend::RedisOptions::error_detail>},
 };
 
 }  // namespace

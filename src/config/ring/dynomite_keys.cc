@@ -14,16 +14,16 @@
 namespace kvferry::config {
 namespace {
 
-using cluster::NodeConfig;
+using ring::NodeConfig;
 
 constexpr std::int64_t kBytesMax = std::int64_t{1} << 40;
 constexpr std::int64_t kPathBytesMax = 4096;
 
-// In the order of cluster::KeyHash.
+// In the order of ring::KeyHash.
 constexpr std::array<std::string_view, 14> kNodeHashWords = {
     "one_at_a_time", "md5",      "crc16", "crc32",  "crc32a",  "fnv1_64", "fnv1a_64",
     "fnv1_32",       "fnv1a_32", "hsieh", "murmur", "jenkins", "murmur3", "murmur3_x64_64"};
-// The first two in the order of cluster::Distribution; what follows are other names for them.
+// The first two in the order of ring::Distribution; what follows are other names for them.
 constexpr std::array<std::string_view, 6> kNodeDistributionWords = {
     "vnode", "random_slicing", "random-slicing", "ketama", "modula", "random"};
 constexpr std::size_t kFirstLegacyWord = 3;
@@ -31,10 +31,10 @@ constexpr std::array<std::string_view, 6> kDataStoreWords = {"0", "redis",    "v
                                                              "1", "memcache", "memcached"};
 constexpr std::size_t kFirstMemcacheWord = 3;
 constexpr std::array<std::string_view, 3> kLaterDataStoreWords = {"2", "noxu", "dyniak"};
-// In the order of cluster::SeedProvider.
+// In the order of ring::SeedProvider.
 constexpr std::array<std::string_view, 5> kSeedProviderWords = {
     "simple_provider", "florida_provider", "dns_provider", "file_provider", "etcd_provider"};
-// In the order of cluster::SecureOption.
+// In the order of ring::SecureOption.
 constexpr std::array<std::string_view, 4> kSecureWords = {"none", "rack", "datacenter", "all"};
 constexpr std::array<std::string_view, 5> kNodeLogWords = {"default", "rfc5424", "rfc3164", "json",
                                                            "ndjson"};
@@ -52,7 +52,7 @@ NodeConfig& config(NodeDraft& draft) {
   return draft.file.node;
 }
 
-void set_address(const Value& value, Reader& reader, cluster::NodeAddress& address) {
+void set_address(const Value& value, Reader& reader, ring::NodeAddress& address) {
   const Endpoint& endpoint = value.endpoint;
   if (!endpoint.is_unix() && endpoint.port == 0) {
     reader.fail(*value.node, "E-addr", value.info->name, "port must be from 1 to 65535, found 0");
@@ -61,13 +61,13 @@ void set_address(const Value& value, Reader& reader, cluster::NodeAddress& addre
   address = {.host = endpoint.host, .port = endpoint.port, .path = endpoint.path};
 }
 
-cluster::Distribution distribution_of(const Value& value, Reader& reader) {
+ring::Distribution distribution_of(const Value& value, Reader& reader) {
   if (value.choice >= kFirstLegacyWord) {
     reader.note(Severity::Notice, *value.node, "N03", value.info->name,
                 "'" + value.text + "' is an old name here, and means vnode");
-    return cluster::Distribution::Vnode;
+    return ring::Distribution::Vnode;
   }
-  return value.choice == 0 ? cluster::Distribution::Vnode : cluster::Distribution::RandomSlicing;
+  return value.choice == 0 ? ring::Distribution::Vnode : ring::Distribution::RandomSlicing;
 }
 
 void ignore_key(NodeDraft& /*draft*/, const Value& value, Reader& reader) {
@@ -159,13 +159,11 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .choices = kDataStoreWords,
       .later_choices = kLaterDataStoreWords},
      {[](NodeDraft& draft, const Value& value, Reader&) {
-        config(draft).protocol = value.choice < kFirstMemcacheWord
-                                     ? cluster::StoreProtocol::Redis
-                                     : cluster::StoreProtocol::Memcache;
+        config(draft).protocol = value.choice < kFirstMemcacheWord ? ring::StoreProtocol::Redis
+                                                                   : ring::StoreProtocol::Memcache;
       },
       [](const RingNodeFile& file, const Writer&) {
-        return yaml_plain(file.node.protocol == cluster::StoreProtocol::Redis ? "redis"
-                                                                              : "memcache");
+        return yaml_plain(file.node.protocol == ring::StoreProtocol::Redis ? "redis" : "memcache");
       }}},
     {{.name = "redis_requirepass",
       .type = ValueType::Secret,
@@ -197,14 +195,14 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .default_text = "murmur",
       .doc = "Function that turns a key into a place on the ring. All nodes have the same.",
       .choices = kNodeHashWords},
-     kNodeField<&NodeConfig::ring, &cluster::RingOptions::hash>},
+     kNodeField<&NodeConfig::ring, &ring::RingOptions::hash>},
     {{.name = "hash_tag",
       .type = ValueType::TwoBytes,
       .hint = "write the opening and the closing byte in quotes, such as \"{}\"",
       .doc =
           "Two bytes. Only what stands between the first of each in a key is hashed, if it is not "
           "empty."},
-     kNodeField<&NodeConfig::ring, &cluster::RingOptions::hash_tag>},
+     kNodeField<&NodeConfig::ring, &ring::RingOptions::hash_tag>},
     {{.name = "distribution",
       .type = ValueType::Enum,
       .default_text = "vnode",
@@ -283,7 +281,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
         read_consistency(value, reader, config(draft).read_consistency);
       },
       [](const RingNodeFile& file, const Writer&) {
-        return yaml_plain(cluster::name_of(file.node.read_consistency));
+        return yaml_plain(ring::name_of(file.node.read_consistency));
       }}},
     {{.name = "write_consistency",
       .type = ValueType::Text,
@@ -293,7 +291,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
         read_consistency(value, reader, config(draft).write_consistency);
       },
       [](const RingNodeFile& file, const Writer&) {
-        return yaml_plain(cluster::name_of(file.node.write_consistency));
+        return yaml_plain(ring::name_of(file.node.write_consistency));
       }}},
     {{.name = "bucket_types",
       .type = ValueType::List,
@@ -451,17 +449,17 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "Certificate for TLS between nodes."},
-     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::cert>},
+     kNodeField<&NodeConfig::peer_tls, &ring::PeerTls::cert>},
     {{.name = "peer_tls_key",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "Its private key."},
-     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::key>},
+     kNodeField<&NodeConfig::peer_tls, &ring::PeerTls::key>},
     {{.name = "peer_tls_ca",
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .doc = "The authority of the other nodes' certificates."},
-     kNodeField<&NodeConfig::peer_tls, &cluster::PeerTls::ca>},
+     kNodeField<&NodeConfig::peer_tls, &ring::PeerTls::ca>},
     {{.name = "peer_tls_profiles",
       .type = ValueType::Mapping,
       .hint = "write the name of a datacenter, and below it cert, key and ca",

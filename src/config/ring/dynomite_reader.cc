@@ -20,9 +20,9 @@
 namespace kvferry::config {
 namespace {
 
-using cluster::Consistency;
-using cluster::NodeConfig;
-using cluster::Token;
+using ring::Consistency;
+using ring::NodeConfig;
+using ring::Token;
 
 constexpr std::array<std::string_view, 4> kBucketKeys = {"name", "read_consistency",
                                                          "write_consistency", "n_val"};
@@ -59,15 +59,15 @@ bool check_small_mapping(const Node& mapping, std::string_view owner,
 
 void fail_level(const Node& node, std::string_view key, Reader& reader) {
   reader.fail(node, "E-enum", key,
-              fmt::format("'{}' must be one of {}, found '{}'", key,
-                          join(cluster::kConsistencyWords), printable(node.text, 80)));
+              fmt::format("'{}' must be one of {}, found '{}'", key, join(ring::kConsistencyWords),
+                          printable(node.text, 80)));
 }
 
 std::optional<Consistency> read_level(const Node* node, std::string_view key, Reader& reader) {
   if (node == nullptr) {
     return std::nullopt;
   }
-  const std::optional<Consistency> level = cluster::find_consistency(node->text);
+  const std::optional<Consistency> level = ring::find_consistency(node->text);
   if (!level) {
     fail_level(*node, key, reader);
   }
@@ -84,8 +84,7 @@ std::string with_good_weight(std::string text) {
   return text;
 }
 
-void check_pair(const cluster::PeerTls& tls, const Node& node, std::string_view key,
-                Reader& reader) {
+void check_pair(const ring::PeerTls& tls, const Node& node, std::string_view key, Reader& reader) {
   if (tls.cert.empty() != tls.key.empty()) {
     reader.fail(node, "E-missing", key,
                 fmt::format("a certificate needs its key: {} is missing",
@@ -126,7 +125,7 @@ void check_required(const NodeDraft& draft, Reader& reader) {
   }
   check_node_store(draft, reader);
   const bool has_others = draft.node->find("dyn_seeds") != nullptr || draft.file.node.has_gossip ||
-                          draft.file.node.seed_provider != cluster::SeedProvider::Simple;
+                          draft.file.node.seed_provider != ring::SeedProvider::Simple;
   if (has_others && draft.node->find("dyn_listen") == nullptr) {
     reader.fail(*draft.name_node, "E-missing", "dyn_listen",
                 "'dyn_listen' is missing; the other nodes could not reach this one",
@@ -141,7 +140,7 @@ void check_required(const NodeDraft& draft, Reader& reader) {
 
 void check_addresses(const NodeDraft& draft, Reader& reader) {
   const NodeConfig& node = draft.file.node;
-  const std::array<std::pair<std::string_view, const cluster::NodeAddress*>, 3> listeners = {
+  const std::array<std::pair<std::string_view, const ring::NodeAddress*>, 3> listeners = {
       {{"listen", &node.listen},
        {"dyn_listen", &node.peer_listen},
        {"stats_listen", &node.admin_listen}}};
@@ -172,8 +171,8 @@ void check_tokens(const NodeDraft& draft, Reader& reader) {
   using Rack = std::pair<std::string_view, std::string_view>;
   std::map<std::string, Rack> racks{{own, {node.datacenter, node.rack}}};
   for (std::size_t at = 0; at < node.seeds.size(); ++at) {
-    const cluster::Seed& seed = node.seeds[at];
-    const std::string name = cluster::NodeAddress{.host = seed.host, .port = seed.port}.to_string();
+    const ring::Seed& seed = node.seeds[at];
+    const std::string name = ring::NodeAddress{.host = seed.host, .port = seed.port}.to_string();
     if (const Rack rack(seed.datacenter, seed.rack);
         racks.try_emplace(name, rack).first->second != rack) {
       reader.fail(*draft.seed_nodes[at], "E-dup", "dyn_seeds", name + " is named in two racks",
@@ -193,24 +192,23 @@ void check_tokens(const NodeDraft& draft, Reader& reader) {
 
 void check_ring(const NodeDraft& draft, Reader& reader) {
   const NodeConfig& node = draft.file.node;
-  const auto is_sliced = [](std::optional<cluster::Distribution> distribution) {
-    return distribution == cluster::Distribution::RandomSlicing;
+  const auto is_sliced = [](std::optional<ring::Distribution> distribution) {
+    return distribution == ring::Distribution::RandomSlicing;
   };
   if ((is_sliced(node.ring.distribution) || is_sliced(node.shadow_distribution)) &&
-      !cluster::is_wide(node.ring.hash)) {
+      !ring::is_wide(node.ring.hash)) {
     reader.fail(
         place_of(draft, is_sliced(node.ring.distribution) ? "distribution" : "distribution_shadow"),
         "E-range", "distribution",
         "random_slicing needs a hash of 64 bits; all keys would have one owner",
         "write hash: murmur3_x64_64");
   }
-  if (node.ring.hash == cluster::KeyHash::Murmur3 ||
-      node.ring.hash == cluster::KeyHash::Murmur3X64) {
+  if (node.ring.hash == ring::KeyHash::Murmur3 || node.ring.hash == ring::KeyHash::Murmur3X64) {
     reader.note(Severity::Warning, place_of(draft, "hash"), "W22", "hash",
                 "nodes of Dynomite's C implementation place keys otherwise with this hash");
   }
   std::set<std::string_view> racks{node.rack};
-  for (const cluster::Seed& seed : node.seeds) {
+  for (const ring::Seed& seed : node.seeds) {
     if (seed.datacenter == node.datacenter) {
       racks.insert(seed.rack);
     }
@@ -218,7 +216,7 @@ void check_ring(const NodeDraft& draft, Reader& reader) {
   const bool has_quorum =
       node.read_consistency != Consistency::DcOne || node.write_consistency != Consistency::DcOne;
   if (has_quorum && racks.size() < 2 && !node.seeds.empty() &&
-      node.seed_provider == cluster::SeedProvider::Simple) {
+      node.seed_provider == ring::SeedProvider::Simple) {
     reader.note(Severity::Warning, *draft.name_node, "W21", "rack",
                 fmt::format("datacenter '{}' has one rack, so there is one copy of each key, and "
                             "nothing to agree with",
@@ -335,14 +333,14 @@ void read_store(const Value& value, Reader& reader, NodeDraft& draft) {
                 fmt::format("an entry of 'servers' must be text, found {}", item.kind_text()));
     return;
   }
-  pool::ServerOptions server;
+  placement::ServerOptions server;
   bool has_weight = false;
   const AddressError error = parse_server(with_good_weight(item.text), {}, server, has_weight);
   if (error.is_set()) {
     reader.fail(item, error.code, "servers", error.message);
     return;
   }
-  cluster::NodeAddress& store = draft.file.node.store;
+  ring::NodeAddress& store = draft.file.node.store;
   (server.is_unix ? store.path : store.host) = server.host;
   store.port = server.port;
 }
@@ -352,7 +350,7 @@ void read_tokens(const Value& value, Reader& reader, NodeDraft& draft) {
   draft.file.node.tokens.clear();
   for (bool goes_on = true; goes_on;) {
     const std::string_view text = rest.substr(0, rest.find(','));
-    const std::optional<Token> token = cluster::parse_token(text);
+    const std::optional<Token> token = ring::parse_token(text);
     if (!token) {
       reader.fail_value(value, "E-token",
                         fmt::format("token must be a number from 0 to 4294967295, found '{}'",
@@ -383,7 +381,7 @@ void read_seeds(const Value& value, Reader& reader, NodeDraft& draft) {
                   fmt::format("an entry of 'dyn_seeds' must be text, found {}", item->kind_text()));
       continue;
     }
-    base::Result<cluster::Seed> seed = cluster::parse_seed(item->text);
+    base::Result<ring::Seed> seed = ring::parse_seed(item->text);
     if (!seed) {
       reader.fail(*item, "E-seed", "dyn_seeds", seed.error().text());
       continue;
@@ -415,7 +413,7 @@ void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft) {
                   "write only what stands before the first '/' of the keys");
       continue;
     }
-    cluster::BucketType type{.name = name->text};
+    ring::BucketType type{.name = name->text};
     type.levels.read = read_level(value_of(*item, "read_consistency"), "read_consistency", reader);
     type.levels.write =
         read_level(value_of(*item, "write_consistency"), "write_consistency", reader);
@@ -442,9 +440,9 @@ void read_peer_profiles(const Value& value, Reader& reader, NodeDraft& draft) {
     if (!check_small_mapping(*entry.value, "peer_tls_profiles", kProfileKeys, reader)) {
       continue;
     }
-    cluster::PeerTls tls{.cert = text_of(value_of(*entry.value, "cert")),
-                         .key = text_of(value_of(*entry.value, "key")),
-                         .ca = text_of(value_of(*entry.value, "ca"))};
+    ring::PeerTls tls{.cert = text_of(value_of(*entry.value, "cert")),
+                      .key = text_of(value_of(*entry.value, "key")),
+                      .ca = text_of(value_of(*entry.value, "ca"))};
     check_pair(tls, *entry.key, "peer_tls_profiles", reader);
     draft.file.node.peer_tls_profiles.emplace_back(entry.key->text, std::move(tls));
   }

@@ -28,7 +28,7 @@ inline constexpr std::size_t kNodeSeedsMax = 4096;
 
 /// A node as its file has it.
 struct RingNodeFile {
-  cluster::NodeConfig node{};
+  ring::NodeConfig node{};
   Secret store_password{};
   bool logs_json = false;
   Position where{};
@@ -60,7 +60,7 @@ const Node& place_of(const NodeDraft& draft, std::string_view key);
 void read_store(const Value& value, Reader& reader, NodeDraft& draft);
 void read_tokens(const Value& value, Reader& reader, NodeDraft& draft);
 void read_seeds(const Value& value, Reader& reader, NodeDraft& draft);
-void read_consistency(const Value& value, Reader& reader, cluster::Consistency& level);
+void read_consistency(const Value& value, Reader& reader, ring::Consistency& level);
 void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft);
 void read_peer_profiles(const Value& value, Reader& reader, NodeDraft& draft);
 

@@ -10,16 +10,16 @@
 namespace kvferry::config {
 namespace {
 
-std::string join_tokens(const std::vector<cluster::Token>& tokens) {
+std::string join_tokens(const std::vector<ring::Token>& tokens) {
   std::string out;
-  for (const cluster::Token& token : tokens) {
+  for (const ring::Token& token : tokens) {
     out += fmt::format("{}{}", out.empty() ? "" : ",", token.magnitude);
   }
   return out;
 }
 
-YamlValue write_level(std::optional<cluster::Consistency> level) {
-  return level ? yaml_plain(cluster::name_of(*level)) : YamlValue();
+YamlValue write_level(std::optional<ring::Consistency> level) {
+  return level ? yaml_plain(ring::name_of(*level)) : YamlValue();
 }
 
 }  // namespace
@@ -38,12 +38,12 @@ std::string node_to_yaml(const RingNodeFile& file, Model model) {
                      to_yaml(model, YamlForm::Everything));
 }
 
-YamlValue write_node_address(const cluster::NodeAddress& address) {
+YamlValue write_node_address(const ring::NodeAddress& address) {
   return address.is_set() ? yaml_scalar(address.to_string()) : YamlValue();
 }
 
 YamlValue write_store(const RingNodeFile& file, const Writer& /*writer*/) {
-  const cluster::NodeAddress& store = file.node.store;
+  const ring::NodeAddress& store = file.node.store;
   return store.is_set() ? yaml_block_list({yaml_scalar(store.to_string() + ":1")}) : YamlValue();
 }
 
@@ -54,8 +54,8 @@ YamlValue write_tokens(const RingNodeFile& file, const Writer& /*writer*/) {
 YamlValue write_seeds(const RingNodeFile& file, const Writer& /*writer*/) {
   std::vector<YamlValue> items;
   items.reserve(file.node.seeds.size());
-  for (const cluster::Seed& seed : file.node.seeds) {
-    const cluster::NodeAddress address{.host = seed.host, .port = seed.port};
+  for (const ring::Seed& seed : file.node.seeds) {
+    const ring::NodeAddress address{.host = seed.host, .port = seed.port};
     items.push_back(yaml_scalar(fmt::format("{}:{}:{}:{}{}{}", address.to_string(), seed.rack,
                                             seed.datacenter, join_tokens(seed.tokens),
                                             seed.name.empty() ? "" : " ", seed.name)));
@@ -66,7 +66,7 @@ YamlValue write_seeds(const RingNodeFile& file, const Writer& /*writer*/) {
 YamlValue write_bucket_types(const RingNodeFile& file, const Writer& writer) {
   std::vector<YamlValue> items;
   items.reserve(file.node.bucket_types.size());
-  for (const cluster::BucketType& type : file.node.bucket_types) {
+  for (const ring::BucketType& type : file.node.bucket_types) {
     items.push_back(yaml_flow_mapping({{"name", yaml_scalar(type.name)},
                                        {"read_consistency", write_level(type.levels.read)},
                                        {"write_consistency", write_level(type.levels.write)},

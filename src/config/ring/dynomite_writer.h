@@ -17,7 +17,7 @@ namespace kvferry::config {
 std::string node_to_yaml(const RingNodeFile& file, Model model);
 
 // Values of single keys.
-YamlValue write_node_address(const cluster::NodeAddress& address);
+YamlValue write_node_address(const ring::NodeAddress& address);
 YamlValue write_store(const RingNodeFile& file, const Writer& writer);
 YamlValue write_tokens(const RingNodeFile& file, const Writer& writer);
 YamlValue write_seeds(const RingNodeFile& file, const Writer& writer);

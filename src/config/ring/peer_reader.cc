@@ -14,7 +14,7 @@ namespace {
 
 /// `text` is "host" or "host:port", and comes from `origin`.
 void set_advertised(std::string text, std::string_view origin, NodeDraft& draft, Reader& reader) {
-  cluster::NodeConfig& node = draft.file.node;
+  ring::NodeConfig& node = draft.file.node;
   const bool has_port =
       text.starts_with('[') ? !text.ends_with(']') : std::ranges::count(text, ':') == 1;
   if (!has_port) {
@@ -38,8 +38,8 @@ void read_advertised(NodeDraft& draft, Reader& reader) {
     set_advertised(place_of(draft, "advertise").text, "'advertise'", draft, reader);
     return;
   }
-  const cluster::NodeConfig& node = draft.file.node;
-  if (!node.has_gossip && node.seed_provider != cluster::SeedProvider::Etcd) {
+  const ring::NodeConfig& node = draft.file.node;
+  if (!node.has_gossip && node.seed_provider != ring::SeedProvider::Etcd) {
     return;  // It tells nobody where it is.
   }
   for (const char* const name : {"DYN_ADVERTISE_ADDR", "EC2_PUBLIC_HOSTNAME", "PUBLIC_HOSTNAME"}) {
@@ -51,7 +51,7 @@ void read_advertised(NodeDraft& draft, Reader& reader) {
   }
 }
 
-bool is_own_seed(const cluster::Seed& seed, const cluster::NodeConfig& node) {
+bool is_own_seed(const ring::Seed& seed, const ring::NodeConfig& node) {
   return seed.datacenter == node.datacenter && seed.rack == node.rack &&
          seed.tokens == node.tokens && seed.port == node.peer_listen.port &&
          (seed.host == node.peer_listen.host || !node.peer_listen.names_host());
@@ -61,9 +61,9 @@ bool is_own_seed(const cluster::Seed& seed, const cluster::NodeConfig& node) {
 
 void complete_advertised(NodeDraft& draft, Reader& reader) {
   read_advertised(draft, reader);
-  cluster::NodeConfig& node = draft.file.node;
+  ring::NodeConfig& node = draft.file.node;
   const auto own = std::ranges::find_if(
-      node.seeds, [&](const cluster::Seed& seed) { return is_own_seed(seed, node); });
+      node.seeds, [&](const ring::Seed& seed) { return is_own_seed(seed, node); });
   if (own == node.seeds.end()) {
     return;
   }
@@ -75,7 +75,7 @@ void complete_advertised(NodeDraft& draft, Reader& reader) {
 }
 
 void check_peer_options(const NodeDraft& draft, Reader& reader) {
-  const cluster::NodeConfig& node = draft.file.node;
+  const ring::NodeConfig& node = draft.file.node;
   const auto has_several_tokens = [](const auto& one) { return one.tokens.size() > 1; };
   if (node.has_c_nodes &&
       (has_several_tokens(node) || std::ranges::any_of(node.seeds, has_several_tokens))) {
@@ -84,8 +84,7 @@ void check_peer_options(const NodeDraft& draft, Reader& reader) {
                 "Dynomite's C nodes know only one token of each node",
                 "give each node one token, or remove gossip_compat when the last C node is gone");
   }
-  if (node.refuses_plain_frames() &&
-      (node.secure != cluster::SecureOption::All || node.has_gossip)) {
+  if (node.refuses_plain_frames() && (node.secure != ring::SecureOption::All || node.has_gossip)) {
     reader.fail(place_of(draft, "peer_auth"), "E-missing", "peer_auth",
                 "'peer_auth: strict' would refuse what other nodes send in the clear",
                 "set peer_tls_cert, peer_tls_key and peer_tls_ca; or secure_server_option: all "

@@ -12,13 +12,13 @@
 namespace kvferry::config {
 namespace {
 
-using cluster::SeedOptions;
-using cluster::SeedProvider;
+using ring::SeedOptions;
+using ring::SeedProvider;
 
 constexpr std::int64_t kSeedMillisMax = 3'600'000;
 
 /// "http://host:port", "https://host:port" or "host:port".
-std::optional<cluster::SeedEndpoint> parse_seed_endpoint(std::string_view text) {
+std::optional<ring::SeedEndpoint> parse_seed_endpoint(std::string_view text) {
   const bool has_tls = text.starts_with("https://");
   if (has_tls || text.starts_with("http://")) {
     text.remove_prefix(text.find("//") + 2);
@@ -27,7 +27,7 @@ std::optional<cluster::SeedEndpoint> parse_seed_endpoint(std::string_view text) 
   if (text.find('/') != std::string_view::npos || parse_endpoint(text, {}, endpoint).is_set()) {
     return std::nullopt;
   }
-  return cluster::SeedEndpoint{.host = endpoint.host, .port = endpoint.port, .has_tls = has_tls};
+  return ring::SeedEndpoint{.host = endpoint.host, .port = endpoint.port, .has_tls = has_tls};
 }
 
 void read_seed_endpoints(SeedOptions& options, const Value& value, Reader& reader) {
@@ -52,8 +52,8 @@ void read_seed_path(SeedOptions& options, const Value& value, Reader& reader) {
 YamlValue write_seed_endpoints(const SeedOptions& options, const Writer& writer) {
   std::vector<std::string> urls;
   urls.reserve(options.endpoints.size());
-  for (const cluster::SeedEndpoint& endpoint : options.endpoints) {
-    const cluster::NodeAddress address{.host = endpoint.host, .port = endpoint.port};
+  for (const ring::SeedEndpoint& endpoint : options.endpoints) {
+    const ring::NodeAddress address{.host = endpoint.host, .port = endpoint.port};
     urls.push_back((endpoint.has_tls ? "https://" : "http://") + address.to_string());
   }
   return writer.value(urls);
@@ -96,7 +96,7 @@ std::string variable_or(const char* name, const char* otherwise) {
 /// Completes the options of one provider. Problems are shown where the file names it.
 class SeedCompletion {
  public:
-  SeedCompletion(cluster::NodeConfig& node, const Node& place, Reader& reader)
+  SeedCompletion(ring::NodeConfig& node, const Node& place, Reader& reader)
       : node_(node), options_(node.seed_options), place_(place), reader_(reader) {}
 
   void complete() {
@@ -150,7 +150,7 @@ class SeedCompletion {
       require(endpoint.has_value(), "E-addr",
               "DYNOMITE_FLORIDA_IP and DYNOMITE_FLORIDA_PORT make no address",
               "correct them, or add dyn_seed_options: { endpoints: [...] }");
-      options_.endpoints.push_back(endpoint.value_or(cluster::SeedEndpoint()));
+      options_.endpoints.push_back(endpoint.value_or(ring::SeedEndpoint()));
     }
   }
 
@@ -168,15 +168,15 @@ class SeedCompletion {
     require(!node_.has_gossip, "E-unsupported",
             "gossip could give a token to another node than etcd does",
             "write enable_gossip: false; etcd tells all nodes of each other");
-    require(node_.tokens.size() <= cluster::kEtcdTokensMax, "E-range",
-            fmt::format("a node may claim {} tokens in etcd", cluster::kEtcdTokensMax),
+    require(node_.tokens.size() <= ring::kEtcdTokensMax, "E-range",
+            fmt::format("a node may claim {} tokens in etcd", ring::kEtcdTokensMax),
             "give it fewer");
     require(node_.peer_address().names_host(), "E-addr",
             "etcd has to be told where other nodes reach this one",
             "write the address of this machine in dyn_listen or advertise");
   }
 
-  const cluster::NodeConfig& node_;
+  const ring::NodeConfig& node_;
   SeedOptions& options_;
   const Node& place_;
   Reader& reader_;

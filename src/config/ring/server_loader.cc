@@ -10,7 +10,7 @@
 namespace kvferry::config {
 namespace {
 
-using cluster::NodeConfig;
+using ring::NodeConfig;
 
 void complain(Loaded& loaded, const RingNodeFile& file, Severity severity, std::string_view key,
               std::string message, std::string_view hint = {}) {
@@ -59,7 +59,7 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   pool.where = file.where;
   pool.dialect = Dialect::Dynomite;
   pool.client_idle_timeout = node.client_idle_timeout;
-  const bool is_redis = node.protocol == cluster::StoreProtocol::Redis;
+  const bool is_redis = node.protocol == ring::StoreProtocol::Redis;
   pool.protocol = is_redis ? PoolProtocol::Redis : PoolProtocol::Memcache;
   if (is_redis && node.store_pool.empty()) {
     pool.redis_auth = file.store_password;
@@ -71,14 +71,14 @@ PoolConfig ring_pool(const RingNodeFile& file) {
                                            .backlog = node.backlog,
                                            .max_clients = node.clients_max,
                                            .where = file.where});
-  pool::PoolOptions& options = pool.options;
+  backend::PoolOptions& options = pool.options;
   options.name = node.name;
-  options.protocol = is_redis ? pool::Protocol::Redis : pool::Protocol::Memcached;
+  options.protocol = is_redis ? backend::Protocol::Redis : backend::Protocol::Memcached;
   options.redis.databases = 1;
   if (!node.store_pool.empty()) {
     return pool;
   }
-  pool::ServerOptions& server = options.servers.emplace_back();
+  placement::ServerOptions& server = options.servers.emplace_back();
   server.is_unix = !node.store.path.empty();
   server.host = server.is_unix ? node.store.path : node.store.host;
   server.port = node.store.port;
@@ -108,7 +108,7 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
     }
     if (pool.name == file.node.store_pool) {
       // Clients of a ring get one wording of errors, whatever the dialect of the store's pool.
-      pool.options.error_style = pool::ErrorStyle::Kvferry;
+      pool.options.error_style = backend::ErrorStyle::Kvferry;
     }
   }
 }

@@ -18,7 +18,7 @@ namespace kvferry::config {
 struct LoadedServer {
   Loaded loaded{};
   /// The node of a ring that the server is. The first pool of the model stands for it then.
-  std::optional<cluster::NodeConfig> node{};
+  std::optional<ring::NodeConfig> node{};
 };
 
 /// The files as they are written: the node has not adjusted the other pools to itself yet.

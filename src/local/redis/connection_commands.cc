@@ -3,7 +3,7 @@
 
 #include "local/redis/store_commands.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 void StoreCommands::echo(Request& request) {
   request.reply.bulk(request.args[1]);
@@ -43,4 +43,4 @@ void StoreCommands::unwatch(Request& request) {
   request.reply.simple("OK");
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

@@ -5,7 +5,7 @@
 
 #include "protocol/resp/integer.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 namespace {
 
@@ -48,4 +48,4 @@ store::Instant instant_of(std::int64_t at_ms) noexcept {
   return store::Instant{static_cast<std::uint32_t>(std::min(seconds, kLast))};
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

@@ -10,7 +10,7 @@
 
 #include "store/instant.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 /// How a command counts.
 struct ExpiryForm {
@@ -40,4 +40,4 @@ inline std::int64_t milliseconds_of(store::Instant instant) noexcept {
   return std::int64_t{instant.get()} * 1000;
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

@@ -4,7 +4,7 @@
 
 #include "local/redis/store_commands.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 using store::EditOptions;
 using store::ItemCopy;
@@ -130,4 +130,4 @@ void StoreCommands::persist(Request& request) {
   }
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

@@ -8,7 +8,7 @@
 #include "protocol/resp/glob.h"
 #include "protocol/resp/integer.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 namespace {
 
@@ -186,4 +186,4 @@ void StoreCommands::flush(Request& request) {
   request.reply.simple("OK");
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

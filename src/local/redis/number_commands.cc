@@ -9,7 +9,7 @@
 #include "local/redis/store_commands.h"
 #include "protocol/resp/integer.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 using store::EditOptions;
 using store::ItemCopy;
@@ -143,4 +143,4 @@ void StoreCommands::increment_by_float(Request& request) {
   }
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <fmt/format.h>
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 namespace {
 
@@ -209,4 +209,4 @@ void StoreCommands::write_error(Request& request, store::EditStatus status) {
   }
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

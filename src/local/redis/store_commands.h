@@ -15,7 +15,7 @@
 #include "protocol/resp/reply_writer.h"
 #include "store/store.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 /// How often an edit is begun again because others have changed the item meanwhile. Each time one
 /// of them has got on, so with a handful of workers this is never reached.
@@ -189,4 +189,4 @@ bool StoreCommands::edit(Request& request, std::string_view key_bytes, Decide de
   return false;
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

@@ -6,7 +6,7 @@
 #include "local/redis/store_commands.h"
 #include "protocol/resp/integer.h"
 
-namespace kvferry::redis {
+namespace kvferry::local {
 
 using store::EditOptions;
 using store::EditStatus;
@@ -391,4 +391,4 @@ void StoreCommands::set_range(Request& request) {
   }
 }
 
-}  // namespace kvferry::redis
+}  // namespace kvferry::local

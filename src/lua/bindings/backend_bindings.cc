@@ -203,16 +203,16 @@ int new_ring(lua_State* lua) {
 /// the number of one.
 struct NamedDistribution {
   const char* name;
-  pool::DistributionKind kind;
+  placement::DistributionKind kind;
 };
 constexpr NamedDistribution kRedisDistributions[] = {
-    {"dist_ketama", pool::DistributionKind::Ketama},
-    {"dist_modula", pool::DistributionKind::Modula},
-    {"dist_random", pool::DistributionKind::Random},
-    {"dist_rendezvous", pool::DistributionKind::Rendezvous},
+    {"dist_ketama", placement::DistributionKind::Ketama},
+    {"dist_modula", placement::DistributionKind::Modula},
+    {"dist_random", placement::DistributionKind::Random},
+    {"dist_rendezvous", placement::DistributionKind::Rendezvous},
 };
 
-bool read_redis_distribution(lua_State* lua, pool::PlacementOptions& placement) {
+bool read_redis_distribution(lua_State* lua, placement::PlacementOptions& placement) {
   bool is_one = false;
   if (lua_getfield(lua, 2, "dist") == LUA_TTABLE) {
     is_one = lua_getfield(lua, -1, "new") == LUA_TNUMBER;
@@ -226,15 +226,15 @@ bool read_redis_distribution(lua_State* lua, pool::PlacementOptions& placement) 
   return is_one;
 }
 
-void read_distribution(lua_State* lua, pool::PlacementOptions& placement) {
-  placement.distribution = pool::DistributionKind::Jump;
+void read_distribution(lua_State* lua, placement::PlacementOptions& placement) {
+  placement.distribution = placement::DistributionKind::Jump;
   if (lua_getfield(lua, 2, "dist") != LUA_TNIL) {
     if (lua_istable(lua, -1) == 0 || lua_getfield(lua, -1, "new") == LUA_TNIL) {
       raise(lua, "key distribution object missing 'new' function");
     }
     const lua_CFunction function = lua_tocfunction(lua, -1);
     if (function == &new_ring) {
-      placement.distribution = pool::DistributionKind::RingMemcached;
+      placement.distribution = placement::DistributionKind::RingMemcached;
     } else if (function != &new_jump) {
       raise(lua, "key distribution object is none of mcp.dist_jump_hash and mcp.dist_ring_hash");
     }
@@ -243,17 +243,17 @@ void read_distribution(lua_State* lua, pool::PlacementOptions& placement) {
   lua_pop(lua, 1);
 }
 
-void read_ring(lua_State* lua, pool::PlacementOptions& placement) {
+void read_ring(lua_State* lua, placement::PlacementOptions& placement) {
   if (lua_getfield(lua, 2, "omode") != LUA_TNIL) {
     const std::string_view mode = check_text(lua, -1);
     if (mode == "default") {
-      placement.ring_naming = pool::RingNaming::Default;
+      placement.ring_naming = placement::RingNaming::Default;
     } else if (mode == "ketama") {
-      placement.ring_naming = pool::RingNaming::Ketama;
+      placement.ring_naming = placement::RingNaming::Ketama;
     } else if (mode == "twemproxy") {
-      placement.ring_naming = pool::RingNaming::Twemproxy;
+      placement.ring_naming = placement::RingNaming::Twemproxy;
     } else if (mode == "evcache") {
-      placement.ring_naming = pool::RingNaming::Evcache;
+      placement.ring_naming = placement::RingNaming::Evcache;
     } else {
       raise(lua, "ring_hash: bad omode argument");
     }
@@ -268,25 +268,25 @@ void read_ring(lua_State* lua, pool::PlacementOptions& placement) {
   lua_pop(lua, 2);
 }
 
-void read_hash(lua_State* lua, pool::PlacementOptions& placement) {
-  placement.hash = pool::HashKind::Xxh3;
+void read_hash(lua_State* lua, placement::PlacementOptions& placement) {
+  placement.hash = placement::HashKind::Xxh3;
   if (lua_getfield(lua, 2, "hash") != LUA_TNIL) {
-    placement.hash = *static_cast<pool::HashKind*>(luaL_checkudata(lua, -1, kHashType));
+    placement.hash = *static_cast<placement::HashKind*>(luaL_checkudata(lua, -1, kHashType));
   }
   if (lua_getfield(lua, 2, "seed") != LUA_TNIL) {
-    placement.hash_seed = pool::hash_xxh3(check_text(lua, -1), 0);
+    placement.hash_seed = placement::hash_xxh3(check_text(lua, -1), 0);
   }
   lua_pop(lua, 2);
 }
 
-void read_filter(lua_State* lua, pool::PlacementOptions& placement) {
-  placement.filter = pool::KeyFilter::HashTag;  // Without a tag: the whole key.
+void read_filter(lua_State* lua, placement::PlacementOptions& placement) {
+  placement.filter = placement::KeyFilter::HashTag;  // Without a tag: the whole key.
   if (lua_getfield(lua, 2, "filter") != LUA_TNIL) {
     const std::string_view name = check_text(lua, -1);
     if (name == "stop") {
-      placement.filter = pool::KeyFilter::MemcachedStop;
+      placement.filter = placement::KeyFilter::MemcachedStop;
     } else if (name == "tags") {
-      placement.filter = pool::KeyFilter::MemcachedTags;
+      placement.filter = placement::KeyFilter::MemcachedTags;
     } else {
       raise_format(lua, "unknown hash filter specified: %s", lua_tostring(lua, -1));
     }
@@ -297,8 +297,8 @@ void read_filter(lua_State* lua, pool::PlacementOptions& placement) {
     if (conf.size() < kFilterBytesMin || conf.size() > kFilterBytesMax) {
       raise(lua, "hash filter conf must be between 2 and 5 characters");
     }
-    placement.hash_tag.assign(placement.filter == pool::KeyFilter::MemcachedTags ? conf.substr(0, 2)
-                                                                                 : conf);
+    placement.hash_tag.assign(
+        placement.filter == placement::KeyFilter::MemcachedTags ? conf.substr(0, 2) : conf);
     lua_pop(lua, 1);
   }
   lua_pop(lua, 1);
@@ -318,7 +318,7 @@ void read_pool_options(lua_State* lua, McpPoolOptions& options) {
   read_distribution(lua, options.placement);
   read_hash(lua, options.placement);
   read_filter(lua, options.placement);
-  if (options.placement.distribution == pool::DistributionKind::RingMemcached) {
+  if (options.placement.distribution == placement::DistributionKind::RingMemcached) {
     read_ring(lua, options.placement);
   }
 }
@@ -348,8 +348,8 @@ int make_redis_pool(lua_State* lua) {
   auto* const pointer = std::construct_at(static_cast<ConfigValue::RedisPool*>(memory));
   luaL_setmetatable(lua, kConfigRedisPoolType);
   *pointer = std::make_shared<ScriptRedisPool>();
-  pool::PoolOptions& options = (*pointer)->options;
-  options.protocol = pool::Protocol::Redis;
+  backend::PoolOptions& options = (*pointer)->options;
+  options.protocol = backend::Protocol::Redis;
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, 1));
   if (count == 0) {
     return raise(lua, "mcp.pool: a pool of Redis needs a backend");
@@ -365,7 +365,7 @@ int make_redis_pool(lua_State* lua) {
   }
   read_hash(lua, options.placement);
   read_filter(lua, options.placement);
-  if (options.placement.distribution == pool::DistributionKind::RingMemcached) {
+  if (options.placement.distribution == placement::DistributionKind::RingMemcached) {
     read_ring(lua, options.placement);
   }
   return 1;
@@ -409,23 +409,23 @@ constexpr luaL_Reg kBackendFunctions[] = {
     {"backend", &make_backend}, {"pool", &make_pool}, {nullptr, nullptr}};
 
 /// Those of twemproxy, beside hash_xxhash.
-constexpr std::pair<const char*, pool::HashKind> kHashes[] = {
-    {"hash_one_at_a_time", pool::HashKind::OneAtATime},
-    {"hash_md5", pool::HashKind::Md5},
-    {"hash_crc16", pool::HashKind::Crc16},
-    {"hash_crc32", pool::HashKind::Crc32},
-    {"hash_crc32a", pool::HashKind::Crc32a},
-    {"hash_fnv1_64", pool::HashKind::Fnv1_64},
-    {"hash_fnv1a_64", pool::HashKind::Fnv1a_64},
-    {"hash_fnv1_32", pool::HashKind::Fnv1_32},
-    {"hash_fnv1a_32", pool::HashKind::Fnv1a_32},
-    {"hash_hsieh", pool::HashKind::Hsieh},
-    {"hash_murmur", pool::HashKind::Murmur},
-    {"hash_jenkins", pool::HashKind::Jenkins},
+constexpr std::pair<const char*, placement::HashKind> kHashes[] = {
+    {"hash_one_at_a_time", placement::HashKind::OneAtATime},
+    {"hash_md5", placement::HashKind::Md5},
+    {"hash_crc16", placement::HashKind::Crc16},
+    {"hash_crc32", placement::HashKind::Crc32},
+    {"hash_crc32a", placement::HashKind::Crc32a},
+    {"hash_fnv1_64", placement::HashKind::Fnv1_64},
+    {"hash_fnv1a_64", placement::HashKind::Fnv1a_64},
+    {"hash_fnv1_32", placement::HashKind::Fnv1_32},
+    {"hash_fnv1a_32", placement::HashKind::Fnv1a_32},
+    {"hash_hsieh", placement::HashKind::Hsieh},
+    {"hash_murmur", placement::HashKind::Murmur},
+    {"hash_jenkins", placement::HashKind::Jenkins},
 };
 
-void push_hash(lua_State* lua, pool::HashKind kind) {
-  *static_cast<pool::HashKind*>(lua_newuserdatauv(lua, sizeof(pool::HashKind), 0)) = kind;
+void push_hash(lua_State* lua, placement::HashKind kind) {
+  *static_cast<placement::HashKind*>(lua_newuserdatauv(lua, sizeof(placement::HashKind), 0)) = kind;
   luaL_setmetatable(lua, kHashType);
 }
 
@@ -433,7 +433,7 @@ void push_hash(lua_State* lua, pool::HashKind kind) {
 
 void define_placement_objects(lua_State* lua) {
   define_type(lua, kHashType, kNoFunctions, kNoFunctions);
-  push_hash(lua, pool::HashKind::Xxh3);
+  push_hash(lua, placement::HashKind::Xxh3);
   lua_setfield(lua, -2, "hash_xxhash");
   lua_newtable(lua);
   lua_pushcfunction(lua, &new_jump);
@@ -442,7 +442,7 @@ void define_placement_objects(lua_State* lua) {
   lua_newtable(lua);
   lua_pushcfunction(lua, &new_ring);
   lua_setfield(lua, -2, "new");
-  push_hash(lua, pool::HashKind::Md5);
+  push_hash(lua, placement::HashKind::Md5);
   lua_setfield(lua, -2, "hash");
   lua_setfield(lua, -2, "dist_ring_hash");
   lua_Integer place = 0;

@@ -11,8 +11,8 @@ namespace kvferry::lua {
 namespace {
 
 using memcache::Command;
-using route::AnswerCode;
-using route::ResultClass;
+using request::AnswerCode;
+using request::ResultClass;
 
 struct NamedCommand {
   const char* name;

@@ -12,8 +12,8 @@
 
 namespace kvferry::lua {
 
-using route::ResultClass;
-using route::RouteRequest;
+using request::ResultClass;
+using request::RouteRequest;
 using route::WaitMode;
 
 namespace {
@@ -48,7 +48,7 @@ std::uint32_t check_handle(lua_State* lua, const ScriptSlot& slot, int index, co
 
 RouteRequest& check_sendable(lua_State* lua, int index) {
   RouteRequest& request = check_request(lua, index);
-  if (const route::RouteCommand* const command = request.redis()) {
+  if (const request::RouteCommand* const command = request.redis()) {
     if (command->is_empty()) {
       raise(lua, "cannot queue a request without a command");
     }
@@ -61,7 +61,7 @@ RouteRequest& check_sendable(lua_State* lua, int index) {
 /// Whether running it at two places is more than twice the same: transactions, and what waits and
 /// then takes something away.
 bool runs_once(const RouteRequest* request) {
-  const route::RouteCommand* const command = request == nullptr ? nullptr : request->redis();
+  const request::RouteCommand* const command = request == nullptr ? nullptr : request->redis();
   return command != nullptr &&
          (command->is_block() || command->command().routing == redis::Routing::Blocked);
 }

@@ -7,7 +7,7 @@
 #include "protocol/resp/words.h"
 #include "request/redis_type.h"
 
-namespace kvferry::route {
+namespace kvferry::lua {
 namespace {
 
 using ValueKind = InspectValue::Kind;
@@ -39,7 +39,7 @@ std::string_view find_piece(std::string_view key, char separator, std::int64_t p
   return key.substr(0, key.find(separator));
 }
 
-InspectValues inspect_flag(const InspectStep& step, const FlagToken& flag) {
+InspectValues inspect_flag(const InspectStep& step, const request::FlagToken& flag) {
   InspectValues values{boolean_result(flag.is_found), InspectValue{}};
   if (!flag.is_found) {
     return values;
@@ -68,20 +68,20 @@ InspectValue inspect_key(const InspectStep& step, std::string_view key) {
   return piece.empty() ? InspectValue{} : text_value(piece);
 }
 
-std::size_t word_count(const RouteRequest& request) {
-  const RouteCommand* const command = request.redis();
+std::size_t word_count(const request::RouteRequest& request) {
+  const request::RouteCommand* const command = request.redis();
   return command != nullptr ? command->words().size() : request.token_count();
 }
 
 /// Token `number`, which there is.
-std::string_view line_word_at(const RouteRequest& request, std::size_t number) {
-  const RouteCommand* const command = request.redis();
+std::string_view line_word_at(const request::RouteRequest& request, std::size_t number) {
+  const request::RouteCommand* const command = request.redis();
   return command != nullptr ? command->words()[number - 1] : request.token(number);
 }
 
 /// Of Redis "client list", as scripts call commands, is "client|list".
-bool is_command(const RouteRequest& request, std::string_view text) {
-  const RouteCommand* const command = request.redis();
+bool is_command(const request::RouteRequest& request, std::string_view text) {
+  const request::RouteCommand* const command = request.redis();
   if (command == nullptr) {
     return memcache::command_name(request.command()) == text;
   }
@@ -90,7 +90,7 @@ bool is_command(const RouteRequest& request, std::string_view text) {
                             [](char byte) { return byte == ' ' ? '|' : resp::small_letter(byte); });
 }
 
-bool has_word(const RouteRequest& request, std::string_view text) {
+bool has_word(const request::RouteRequest& request, std::string_view text) {
   for (std::size_t number = 2; number <= word_count(request); ++number) {
     if (std::ranges::equal(line_word_at(request, number), text, {}, &resp::small_letter,
                            &resp::small_letter)) {
@@ -100,7 +100,7 @@ bool has_word(const RouteRequest& request, std::string_view text) {
   return false;
 }
 
-InspectValues inspect_words(const InspectStep& step, const RouteRequest& request) {
+InspectValues inspect_words(const InspectStep& step, const request::RouteRequest& request) {
   if (step.kind == InspectKind::CommandIs) {
     return {boolean_result(is_command(request, step.text)), InspectValue{}};
   }
@@ -125,18 +125,19 @@ InspectValues inspect_words(const InspectStep& step, const RouteRequest& request
   return values;
 }
 
-InspectValue inspect_redis_reply(const InspectStep& step, const RouteReply& reply) {
+InspectValue inspect_redis_reply(const InspectStep& step, const request::RouteReply& reply) {
   const std::string_view bytes = reply.is_redis() ? reply.bytes() : std::string_view();
-  const RedisType type = type_of(bytes);
+  const request::RedisType type = request::type_of(bytes);
   if (step.kind == InspectKind::ReplyType) {
     return {.kind = ValueKind::Integer, .integer = static_cast<std::int64_t>(type)};
   }
   if (step.kind == InspectKind::ReplyError) {
-    const std::string_view text = text_of_reply(bytes);
-    return boolean_result(type == RedisType::Error && text.substr(0, text.find(' ')) == step.text);
+    const std::string_view text = request::text_of_reply(bytes);
+    return boolean_result(type == request::RedisType::Error &&
+                          text.substr(0, text.find(' ')) == step.text);
   }
   InspectValue value;
-  if (type == RedisType::Integer &&
+  if (type == request::RedisType::Integer &&
       resp::read_integer(bytes.substr(1, bytes.find('\r') - 1), value.integer)) {
     value.kind = ValueKind::Integer;
   }
@@ -151,7 +152,7 @@ std::size_t result_count(InspectKind kind) noexcept {
   return has_two ? 2 : 1;
 }
 
-InspectValues inspect(const InspectStep& step, const RouteRequest& request) noexcept {
+InspectValues inspect(const InspectStep& step, const request::RouteRequest& request) noexcept {
   if (step.kind <= InspectKind::KeyIs) {
     return {inspect_key(step, request.key()), InspectValue{}};
   }
@@ -161,7 +162,7 @@ InspectValues inspect(const InspectStep& step, const RouteRequest& request) noex
   return reads_request(step.kind) ? inspect_words(step, request) : InspectValues{};
 }
 
-InspectValues inspect(const InspectStep& step, const RouteReply& reply) noexcept {
+InspectValues inspect(const InspectStep& step, const request::RouteReply& reply) noexcept {
   if (reads_flag(step.kind)) {
     return inspect_flag(step, reply.find_flag(step.letter));
   }
@@ -169,4 +170,4 @@ InspectValues inspect(const InspectStep& step, const RouteReply& reply) noexcept
                                 : InspectValues{};
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::lua

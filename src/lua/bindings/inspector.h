@@ -15,7 +15,7 @@
 #include "request/route_reply.h"
 #include "request/route_request.h"
 
-namespace kvferry::route {
+namespace kvferry::lua {
 
 enum class InspectKind : std::uint8_t {
   // Of requests.
@@ -69,8 +69,8 @@ struct InspectValue {
 using InspectValues = std::array<InspectValue, 2>;
 
 /// Requests without flags have none, and steps for replies find nothing.
-InspectValues inspect(const InspectStep& step, const RouteRequest& request) noexcept;
+InspectValues inspect(const InspectStep& step, const request::RouteRequest& request) noexcept;
 /// The same for replies.
-InspectValues inspect(const InspectStep& step, const RouteReply& reply) noexcept;
+InspectValues inspect(const InspectStep& step, const request::RouteReply& reply) noexcept;
 
-}  // namespace kvferry::route
+}  // namespace kvferry::lua

@@ -12,11 +12,6 @@
 namespace kvferry::lua {
 namespace {
 
-using route::InspectKind;
-using route::InspectStep;
-using route::InspectValue;
-using route::InspectValues;
-
 constexpr const char* kInspectorWord = "inspector";
 constexpr BoxType kInspector{.name = "mcp.inspector", .registry_name = "mcp.inspector"};
 
@@ -59,7 +54,7 @@ InspectKind read_inspect_kind(const StepReader& reader, bool reads_replies) {
   }
   const auto* const found = std::ranges::find(kInspectKinds, *name, &NamedInspectKind::name);
   if (found == kInspectKinds.end() ||
-      !(reads_replies ? route::reads_reply(found->kind) : route::reads_request(found->kind))) {
+      !(reads_replies ? reads_reply(found->kind) : reads_request(found->kind))) {
     reader.refuse("step incompatible with inspector type");
   }
   return found->kind;
@@ -104,7 +99,7 @@ std::int64_t read_word_number(const StepReader& reader) {
 void read_inspect_step(const StepReader& reader, Inspector& inspector, int maps) {
   InspectStep& step = inspector.steps.emplace_back();
   step.kind = read_inspect_kind(reader, inspector.reads_replies);
-  inspector.results += static_cast<int>(route::result_count(step.kind));
+  inspector.results += static_cast<int>(result_count(step.kind));
   if (step.kind == InspectKind::KeyPiece) {
     read_piece(reader, step, maps);
     return;
@@ -201,7 +196,7 @@ void look_up(lua_State* lua, int number) {
 
 void push_values(lua_State* lua, const InspectStep& step, int number, const InspectValues& values) {
   push_inspected(lua, values[0]);
-  if (route::result_count(step.kind) == 2) {
+  if (result_count(step.kind) == 2) {
     push_inspected(lua, values[1]);
   }
   if (step.has_map && values[0].kind != InspectValue::Kind::Nothing) {
@@ -223,7 +218,7 @@ int run(lua_State* lua, const Inspector& inspector, const Subject& subject) {
                   "inspector ran out of stack space for results");
   for (std::size_t i = 0; i < inspector.steps.size(); ++i) {
     const InspectStep& step = inspector.steps[i];
-    push_values(lua, step, static_cast<int>(i) + 1, route::inspect(step, subject));
+    push_values(lua, step, static_cast<int>(i) + 1, lua::inspect(step, subject));
   }
   return inspector.results;
 }
@@ -237,10 +232,10 @@ int inspect(lua_State* lua) {
   constexpr const char* kWrongObject = "invalid argument to inspector object";
   const Inspector& inspector = check_inspector(lua);
   if (!inspector.reads_replies) {
-    const route::RouteRequest* const request = request_at(lua, 2);
+    const request::RouteRequest* const request = request_at(lua, 2);
     return request == nullptr ? luaL_argerror(lua, 2, kWrongObject) : run(lua, inspector, *request);
   }
-  const route::RouteReply* const reply = reply_at(lua, 2);
+  const request::RouteReply* const reply = reply_at(lua, 2);
   if (reply == nullptr) {
     return luaL_argerror(lua, 2, kWrongObject);
   }

@@ -8,7 +8,7 @@
 #include "base/line_end.h"
 #include "request/null_answer.h"
 
-namespace kvferry::route {
+namespace kvferry::lua {
 namespace {
 
 using memcache::Command;
@@ -19,7 +19,7 @@ constexpr std::size_t kMetaCodeBytes = 2;
 
 /// The word of null_answer(); empty for commands that ask for no item.
 std::string_view nothing_there(Command command) {
-  std::string_view line = null_answer(command).line;
+  std::string_view line = request::null_answer(command).line;
   line.remove_suffix(std::min<std::size_t>(line.size(), 2));
   return line;
 }
@@ -39,7 +39,7 @@ void Mutator::finish() {
   arguments_.resize(count);
 }
 
-MutateResult Mutator::write(RouteRequest& request) {
+MutateResult Mutator::write(request::RouteRequest& request) {
   KVF_DCHECK(!request.has_value());
   const MutateResult composed = compose();
   if (composed != MutateResult::Written) {
@@ -48,7 +48,7 @@ MutateResult Mutator::write(RouteRequest& request) {
   return request.assign(line_, value_) ? MutateResult::Written : MutateResult::Malformed;
 }
 
-MutateResult Mutator::write(RouteReply& reply) {
+MutateResult Mutator::write(request::RouteReply& reply) {
   KVF_DCHECK(reply.is_empty());
   const MutateResult composed = compose();
   if (composed != MutateResult::Written) {
@@ -66,7 +66,7 @@ MutateResult Mutator::compose() {
       return MutateResult::Unusable;
     }
   }
-  if (is_too_long_ || line_.size() + base::kLineEnd.size() > kEditedLineBytesMax) {
+  if (is_too_long_ || line_.size() + base::kLineEnd.size() > request::kEditedLineBytesMax) {
     return MutateResult::TooLong;
   }
   line_ += base::kLineEnd;
@@ -126,7 +126,7 @@ bool Mutator::copy_flag(const MutateStep& step, const MutateArgument& from) {
   return false;
 }
 
-bool Mutator::append_flag(const MutateStep& step, bool is_meta, const FlagToken& flag) {
+bool Mutator::append_flag(const MutateStep& step, bool is_meta, const request::FlagToken& flag) {
   if (!is_meta) {
     return false;
   }
@@ -170,7 +170,7 @@ bool Mutator::append(std::string_view word, std::string_view rest) {
   if (size == 0) {
     return true;
   }
-  if (size > kEditedLineBytesMax || line_.size() > kEditedLineBytesMax) {
+  if (size > request::kEditedLineBytesMax || line_.size() > request::kEditedLineBytesMax) {
     is_too_long_ = true;  // What does not fit is not copied either.
     return true;
   }
@@ -182,4 +182,4 @@ bool Mutator::append(std::string_view word, std::string_view rest) {
   return true;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::lua

@@ -22,7 +22,7 @@
 #include "request/route_reply.h"
 #include "request/route_request.h"
 
-namespace kvferry::route {
+namespace kvferry::lua {
 
 enum class MutateKind : std::uint8_t {
   // Into requests.
@@ -76,8 +76,8 @@ struct MutateArgument {
   enum class Kind : std::uint8_t { Nothing, True, Text, Request, Reply, Other };
   Kind kind = Kind::Nothing;
   std::string_view text{};
-  const RouteRequest* request = nullptr;
-  const RouteReply* reply = nullptr;
+  const request::RouteRequest* request = nullptr;
+  const request::RouteReply* reply = nullptr;
 };
 
 enum class MutateResult : std::uint8_t {
@@ -98,16 +98,16 @@ class Mutator {
   std::span<MutateArgument> arguments() { return arguments_; }
 
   /// `request` has no value; it may be one of the arguments.
-  MutateResult write(RouteRequest& request);
+  MutateResult write(request::RouteRequest& request);
   /// `reply` is empty.
-  MutateResult write(RouteReply& reply);
+  MutateResult write(request::RouteReply& reply);
 
   // Of Redis: mutator_redis.cc. What flags say is not for it.
 
   /// As write(), a command whose words are what the steps give.
-  MutateResult write_command(RouteRequest& request);
+  MutateResult write_command(request::RouteRequest& request);
   /// A reply in `version`; one step makes all of it.
-  MutateResult write_redis(RouteReply& reply, resp::Version version);
+  MutateResult write_redis(request::RouteReply& reply, resp::Version version);
 
  private:
   MutateResult compose();
@@ -116,7 +116,7 @@ class Mutator {
   bool copy_flag(const MutateStep& step, const MutateArgument& from);
   bool copy_all_flags(const MutateArgument& from);
   bool copy_value(const MutateArgument& from);
-  bool append_flag(const MutateStep& step, bool is_meta, const FlagToken& flag);
+  bool append_flag(const MutateStep& step, bool is_meta, const request::FlagToken& flag);
   /// Appends a word made of two pieces. Always true, so that steps can end with it.
   bool append(std::string_view word, std::string_view rest = {});
   bool add_word(const MutateStep& step);
@@ -134,4 +134,4 @@ class Mutator {
   std::size_t key_place_ = 0;            // 0: there is no key yet.
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::lua

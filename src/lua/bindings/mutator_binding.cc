@@ -11,12 +11,8 @@
 namespace kvferry::lua {
 namespace {
 
-using route::MutateArgument;
-using route::MutateKind;
-using route::MutateResult;
-using route::MutateStep;
-using route::RouteReply;
-using route::RouteRequest;
+using request::RouteReply;
+using request::RouteRequest;
 
 constexpr const char* kMutatorWord = "mutator";
 constexpr std::size_t kCommandBytesMax = 20;
@@ -30,7 +26,7 @@ struct MutatorBox {
   bool writes_replies = false;
   bool is_for_redis = false;  // Whatever it copies.
   bool is_over = false;       // Emptied by a script that called its finalizer.
-  route::Mutator mutator{};
+  Mutator mutator{};
 };
 static_assert(alignof(MutatorBox) <= alignof(lua_Integer), "what Lua aligns userdata to");
 
@@ -68,7 +64,7 @@ MutateKind read_mutate_kind(const StepReader& reader, bool writes_replies) {
   }
   const auto* const found = std::ranges::find(kMutateKinds, *name, &NamedMutateKind::name);
   if (found == kMutateKinds.end() ||
-      !(writes_replies ? route::fits_reply(found->kind) : route::fits_request(found->kind))) {
+      !(writes_replies ? fits_reply(found->kind) : fits_request(found->kind))) {
     reader.refuse("step incompatible with mutator type");
   }
   return found->kind;
@@ -160,7 +156,7 @@ std::size_t read_trimmed_bytes(const StepReader& reader, const char* name) {
 
 void read_mutate_step(const StepReader& reader, MutatorBox& box) {
   MutateStep& step = box.mutator.add(read_mutate_kind(reader, box.writes_replies));
-  box.is_for_redis = box.is_for_redis || route::is_for_redis(step.kind);
+  box.is_for_redis = box.is_for_redis || lua::is_for_redis(step.kind);
   switch (step.kind) {
     case MutateKind::SetCommand: {
       constexpr std::string_view kMark = "redis:";
@@ -269,7 +265,7 @@ MutateArgument argument_at(lua_State* lua, int index) {
   return {.kind = Kind::Other};
 }
 
-void read_arguments(lua_State* lua, route::Mutator& mutator) {
+void read_arguments(lua_State* lua, Mutator& mutator) {
   const int last = std::min(lua_gettop(lua), kFirstMutatorArgument + kStepsMax);
   for (int i = kFirstMutatorArgument; i <= last; ++i) {
     if (lua_type(lua, i) == LUA_TNUMBER) {

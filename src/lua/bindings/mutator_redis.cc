@@ -5,15 +5,15 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/integer.h"
 
-namespace kvferry::route {
+namespace kvferry::lua {
 
 using Kind = MutateArgument::Kind;
 
 namespace {
 
 /// The value of a request of either protocol; null data: it has none.
-std::string_view value_of(const RouteRequest& request) {
-  if (const RouteCommand* const command = request.redis()) {
+std::string_view value_of(const request::RouteRequest& request) {
+  if (const request::RouteCommand* const command = request.redis()) {
     return command->value();
   }
   const std::string_view value = request.value_with_end();
@@ -21,8 +21,8 @@ std::string_view value_of(const RouteRequest& request) {
                                             : value.substr(0, value.size() - base::kLineEndBytes);
 }
 
-std::string_view command_of(const RouteRequest& request) {
-  const RouteCommand* const command = request.redis();
+std::string_view command_of(const request::RouteRequest& request) {
+  const request::RouteCommand* const command = request.redis();
   return command != nullptr ? command->words().front() : memcache::command_name(request.command());
 }
 
@@ -99,7 +99,7 @@ bool Mutator::add_word(const MutateStep& step) {
   return word.has_value();
 }
 
-MutateResult Mutator::write_command(RouteRequest& request) {
+MutateResult Mutator::write_command(request::RouteRequest& request) {
   words_.clear();
   prefix_ = {};
   key_place_ = 0;
@@ -119,16 +119,17 @@ MutateResult Mutator::write_command(RouteRequest& request) {
   for (const std::string_view word : words_) {
     size_bytes += word.size();
   }
-  if (size_bytes > kCommandBytesMax) {
+  if (size_bytes > request::kCommandBytesMax) {
     return MutateResult::TooLong;
   }
   // It may be one of the arguments, whose words must live until they are copied.
-  RouteCommand& command = request.redis() != nullptr ? *request.redis() : request.begin_command();
+  request::RouteCommand& command =
+      request.redis() != nullptr ? *request.redis() : request.begin_command();
   command.assign(words_, {});
   return MutateResult::Written;
 }
 
-MutateResult Mutator::write_redis(RouteReply& reply, resp::Version version) {
+MutateResult Mutator::write_redis(request::RouteReply& reply, resp::Version version) {
   if (steps_.size() != 1) {
     return MutateResult::Malformed;
   }
@@ -173,4 +174,4 @@ MutateResult Mutator::write_redis(RouteReply& reply, resp::Version version) {
   return MutateResult::Written;
 }
 
-}  // namespace kvferry::route
+}  // namespace kvferry::lua

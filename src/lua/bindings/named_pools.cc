@@ -16,7 +16,7 @@ int collect_named_pool(lua_State* lua) {
 }
 
 /// Pushes what the file has under the name that is argument 1.
-const NamedPool& push_declared_pool(lua_State* lua, const cluster::LevelOverride& levels) {
+const NamedPool& push_declared_pool(lua_State* lua, const ring::LevelOverride& levels) {
   const std::string_view name = check_text(lua, 1);
   void* memory = lua_newuserdatauv(lua, sizeof(ConfigValue::Named), 0);
   auto* const pointer = std::construct_at(static_cast<ConfigValue::Named*>(memory));
@@ -36,8 +36,8 @@ int find_named_pool(lua_State* lua) {
 }
 
 int find_named_ring(lua_State* lua) {
-  const cluster::LevelOverride levels =
-      lua_isnoneornil(lua, 2) ? cluster::LevelOverride() : read_ring_levels(lua, 2, {});
+  const ring::LevelOverride levels =
+      lua_isnoneornil(lua, 2) ? ring::LevelOverride() : read_ring_levels(lua, 2, {});
   if (!push_declared_pool(lua, levels).is_ring()) {
     return raise_format(lua, "mcp.ring: there is no node of a ring '%s' in the configuration file",
                         lua_tostring(lua, 1));

@@ -93,7 +93,7 @@ int ok_answer(lua_State* lua) {
 int error_answer(lua_State* lua) {
   const std::string_view text = check_text(lua, 1);
   RedisScratch& scratch = begin(lua);
-  route::append_error_reply(text, scratch.two);
+  request::append_error_reply(text, scratch.two);
   scratch.three = scratch.two;
   return push_answer(lua);
 }
@@ -200,7 +200,7 @@ int map(lua_State* lua) {
 
 /// mcp.route_local: what the session would have answered to the request of the function that runs.
 int answer_as_session(lua_State* lua) {
-  const route::RouteRequest& request = check_request(lua, 1);
+  const request::RouteRequest& request = check_request(lua, 1);
   const WorkerState& state = Vm::owner_of<WorkerState>(lua);
   ScriptSlot* const slot = state.running_slot();
   const RedisClients* const clients = state.redis_clients();

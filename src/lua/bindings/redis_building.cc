@@ -6,8 +6,8 @@
 
 namespace kvferry::lua {
 
-using route::RouteReply;
-using route::RouteRequest;
+using request::RouteReply;
+using request::RouteRequest;
 
 namespace {
 

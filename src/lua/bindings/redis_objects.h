@@ -37,9 +37,9 @@ struct RedisScratch {
 };
 
 /// What mcp.T_... say of a reply.
-using route::RedisType;
-using route::text_of_reply;
-using route::type_of;
+using request::RedisType;
+using request::text_of_reply;
+using request::type_of;
 
 /// Whether `text` is one whole reply.
 bool is_redis_reply(std::string_view text) noexcept;
@@ -59,19 +59,19 @@ int push_redis_element(lua_State* lua, std::string_view reply, int index);
 std::string_view redis_answer_at(lua_State* lua, int index, resp::Version version);
 
 /// A command on one line, with its keys; other words are "?", since they may be secrets.
-std::string describe_command(const route::RouteCommand& command);
+std::string describe_command(const request::RouteCommand& command);
 
 // Functions on requests whose arguments are on the stack as those of the method are.
 
 const luaL_Reg* redis_request_methods();
-int redis_key(lua_State* lua, const route::RouteCommand& command);
-int redis_token(lua_State* lua, route::RouteCommand& command);
-int redis_token_integer(lua_State* lua, const route::RouteCommand& command);
+int redis_key(lua_State* lua, const request::RouteCommand& command);
+int redis_token(lua_State* lua, request::RouteCommand& command);
+int redis_token_integer(lua_State* lua, const request::RouteCommand& command);
 /// Takes bytes off the first key, which is longer than both together.
-int redis_trim_key(lua_State* lua, route::RouteCommand& command, std::size_t left,
+int redis_trim_key(lua_State* lua, request::RouteCommand& command, std::size_t left,
                    std::size_t right);
 /// What the command would set.
-int redis_value(lua_State* lua, const route::RouteCommand& command);
+int redis_value(lua_State* lua, const request::RouteCommand& command);
 
 /// Adds constants for Redis to the table at the top of the stack: mcp.RESP_... are looked up when
 /// they are used first.

@@ -9,7 +9,7 @@
 
 namespace kvferry::lua {
 
-using pool::PoolOptions;
+using backend::PoolOptions;
 
 namespace {
 
@@ -73,7 +73,7 @@ void take_times(const ScriptBackend& backend, PoolOptions& pool) {
 
 /// Calls no Lua. False: the port is none.
 bool add_server(const ScriptBackend& backend, PoolOptions& pool) {
-  pool::ServerOptions server;
+  placement::ServerOptions server;
   server.host = backend.host;
   server.weight = backend.weight;
   server.name = backend.label;
@@ -82,7 +82,7 @@ bool add_server(const ScriptBackend& backend, PoolOptions& pool) {
   if (error != std::errc{} || stop != end || server.port == 0) {
     return false;
   }
-  pool::fill_labels(server);
+  placement::fill_labels(server);
   pool.servers.push_back(std::move(server));
   return true;
 }
@@ -123,10 +123,10 @@ void add_redis_backend(lua_State* lua, const ScriptBackend& backend, PoolOptions
 void read_redis_pool(lua_State* lua, PoolOptions& pool) {
   read_number(lua, 2, "databases", 1, kDatabasesMax, pool.redis.databases);
   if (const auto is_strict = read_word(lua, "same_slot", "backend", "strict")) {
-    pool.redis.same_slot = *is_strict ? pool::SameSlot::Strict : pool::SameSlot::Backend;
+    pool.redis.same_slot = *is_strict ? backend::SameSlot::Strict : backend::SameSlot::Backend;
   }
   if (const auto is_rehash = read_word(lua, "on_down", "keep", "rehash")) {
-    pool.on_down = *is_rehash ? pool::OnDown::Rehash : pool::OnDown::Keep;
+    pool.on_down = *is_rehash ? backend::OnDown::Rehash : backend::OnDown::Keep;
   }
 }
 

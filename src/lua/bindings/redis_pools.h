@@ -29,8 +29,8 @@ struct ScriptBackend : pool::McpBackendOptions {
 /// Reads the fields of the table at 1 that only backends with protocol = "redis" have.
 void read_redis_backend(lua_State* lua, ScriptBackend& backend);
 /// Takes `backend` into the pool; raises when it does not go with those before.
-void add_redis_backend(lua_State* lua, const ScriptBackend& backend, pool::PoolOptions& pool);
+void add_redis_backend(lua_State* lua, const ScriptBackend& backend, backend::PoolOptions& pool);
 /// Reads the options at 2 that only such pools have. Placement is read as for others.
-void read_redis_pool(lua_State* lua, pool::PoolOptions& pool);
+void read_redis_pool(lua_State* lua, backend::PoolOptions& pool);
 
 }  // namespace kvferry::lua

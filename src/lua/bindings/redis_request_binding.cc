@@ -17,8 +17,8 @@
 namespace kvferry::lua {
 
 using redis::Routing;
-using route::RouteCommand;
-using route::RouteRequest;
+using request::RouteCommand;
+using request::RouteRequest;
 
 namespace {
 
@@ -217,7 +217,7 @@ int set_token(lua_State* lua) {
     return redis_token(lua, *command);
   }
   const std::size_t place = check_place(lua, 2);
-  if (request.set_token(place, check_text(lua, 3)) != route::EditError::None) {
+  if (request.set_token(place, check_text(lua, 3)) != request::EditError::None) {
     return raise(lua, "set_token(): request malformed after edit");
   }
   return 0;

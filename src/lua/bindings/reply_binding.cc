@@ -11,7 +11,7 @@
 namespace kvferry::lua {
 namespace {
 
-using route::RouteReply;
+using request::RouteReply;
 
 // As with requests, only what must be destroyed has a finalizer.
 constexpr BoxType kShownReply{.name = kReplyType, .registry_name = kReplyType};

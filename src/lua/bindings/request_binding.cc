@@ -15,11 +15,11 @@
 namespace kvferry::lua {
 namespace {
 
-using route::EditError;
-using route::FlagToken;
-using route::RouteCommand;
-using route::RouteReply;
-using route::RouteRequest;
+using request::EditError;
+using request::FlagToken;
+using request::RouteCommand;
+using request::RouteReply;
+using request::RouteRequest;
 
 // Boxes of requests that live elsewhere have no finalizer, so that the collector need not keep them
 // for another cycle.
@@ -64,7 +64,7 @@ int make_request(lua_State* lua) {
   if (!line.ends_with(kLineEnd)) {
     return raise(lua, "request must end with \r\n");
   }
-  if (line.size() > route::kEditedLineBytesMax) {
+  if (line.size() > request::kEditedLineBytesMax) {
     return raise(lua, "request length too long");
   }
   const std::string_view value = check_value(lua, 2);
@@ -319,7 +319,7 @@ struct Match {
 };
 
 Match match(const RouteRequest& request, const RouteReply& reply) {
-  using route::AnswerType;
+  using request::AnswerType;
   if (request.is_redis()) {
     return {.is_match = true};
   }

@@ -6,10 +6,10 @@ namespace kvferry::lua {
 namespace {
 
 void read_ring_level(lua_State* lua, int index, const char* name,
-                     std::optional<cluster::Consistency>& level) {
+                     std::optional<ring::Consistency>& level) {
   const int type = lua_getfield(lua, index, name);
   if (type != LUA_TNIL) {
-    level = cluster::find_consistency(type == LUA_TSTRING ? text_at(lua, -1) : std::string_view());
+    level = ring::find_consistency(type == LUA_TSTRING ? text_at(lua, -1) : std::string_view());
     if (!level) {
       raise_format(lua, "%s must be dc_one, dc_quorum, dc_safe_quorum or dc_each_safe_quorum",
                    name);
@@ -20,7 +20,7 @@ void read_ring_level(lua_State* lua, int index, const char* name,
 
 }  // namespace
 
-cluster::LevelOverride read_ring_levels(lua_State* lua, int index, cluster::LevelOverride levels) {
+ring::LevelOverride read_ring_levels(lua_State* lua, int index, ring::LevelOverride levels) {
   luaL_checktype(lua, index, LUA_TTABLE);
   read_ring_level(lua, index, "read", levels.read);
   read_ring_level(lua, index, "write", levels.write);

@@ -9,6 +9,6 @@
 namespace kvferry::lua {
 
 /// `levels`, but for those that the table at `index` sets; raises on a word that is no level.
-cluster::LevelOverride read_ring_levels(lua_State* lua, int index, cluster::LevelOverride levels);
+ring::LevelOverride read_ring_levels(lua_State* lua, int index, ring::LevelOverride levels);
 
 }  // namespace kvferry::lua

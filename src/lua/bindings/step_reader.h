@@ -45,7 +45,7 @@ class StepReader {
 
 /// What a step stores of a text: longer ones could never fit into a line, nor be found in one.
 inline std::string_view stored_part(std::string_view text) {
-  return text.substr(0, route::kEditedLineBytesMax);
+  return text.substr(0, request::kEditedLineBytesMax);
 }
 
 }  // namespace kvferry::lua

@@ -198,15 +198,15 @@ int log_message(lua_State* lua) {
 }
 
 /// The response at `index`: nil and texts count as none.
-const route::RouteReply* check_logged_reply(lua_State* lua, int index) {
+const request::RouteReply* check_logged_reply(lua_State* lua, int index) {
   if (lua_isnoneornil(lua, index) || lua_type(lua, index) == LUA_TSTRING) {
     return nullptr;
   }
   return &check_reply(lua, index);
 }
 
-void write_request(WorkerState& state, const route::RouteReply* reply,
-                   const route::RouteRequest& request, std::string_view detail, lua_Integer fd) {
+void write_request(WorkerState& state, const request::RouteReply* reply,
+                   const request::RouteRequest& request, std::string_view detail, lua_Integer fd) {
   state.events().on_request(compose_request_line(reply, &request, detail, static_cast<int>(fd)));
 }
 
@@ -215,8 +215,8 @@ int log_request(lua_State* lua) {
   if (!state.events().wants_requests()) {
     return 0;
   }
-  const route::RouteRequest& request = check_request(lua, 1);
-  const route::RouteReply* reply = check_logged_reply(lua, 2);
+  const request::RouteRequest& request = check_request(lua, 1);
+  const request::RouteReply* reply = check_logged_reply(lua, 2);
   const std::string_view detail = lua_isnoneornil(lua, 3) ? std::string_view{} : check_text(lua, 3);
   const lua_Integer fd = luaL_optinteger(lua, 4, state.running_fd());
   write_request(state, reply, request, detail, fd);
@@ -232,8 +232,8 @@ int log_sample(lua_State* lua) {
   const lua_Integer rate = luaL_checkinteger(lua, 2);
   luaL_checktype(lua, 3, LUA_TBOOLEAN);
   const bool logs_errors = lua_toboolean(lua, 3) != 0;
-  const route::RouteRequest& request = check_request(lua, 4);
-  const route::RouteReply* reply = check_logged_reply(lua, 5);
+  const request::RouteRequest& request = check_request(lua, 4);
+  const request::RouteReply* reply = check_logged_reply(lua, 5);
   const std::string_view detail = lua_isnoneornil(lua, 6) ? std::string_view{} : check_text(lua, 6);
   const lua_Integer fd = luaL_optinteger(lua, 7, state.running_fd());
   const auto bounded_rate = static_cast<std::uint32_t>(std::min<lua_Integer>(
@@ -347,7 +347,7 @@ void WorkerState::take_ring_levels(lua_State* lua, int index, int options,
   const auto* const box = static_cast<const PoolBox*>(luaL_testudata(lua, index, kPoolType));
   if (box != nullptr && box->ring != nullptr) {
     child.target = setup_.pools.find_ring(read_ring_levels(lua, options, box->ring->levels));
-  } else if (read_ring_levels(lua, options, {}) != cluster::LevelOverride()) {
+  } else if (read_ring_levels(lua, options, {}) != ring::LevelOverride()) {
     raise(lua, "read and write are options for handles of a ring only");
   }
 }

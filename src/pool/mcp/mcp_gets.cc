@@ -8,19 +8,20 @@ using call::Call;
 
 namespace {
 
-constexpr MergeWords kMcpMergeWords{.cut_line = kMcpFailureLine,
-                                    .foreign_key_line = kMcpFailureLine};
+constexpr fanout::MergeWords kMcpMergeWords{.cut_line = kMcpFailureLine,
+                                            .foreign_key_line = kMcpFailureLine};
 /// Requests of one part for which room is kept.
 constexpr std::size_t kBytesKeptMax = std::size_t{64} * 1024;
 
 bool can_be_wide(const memcache::Request& request) {
-  return may_line_be_long(request.command) || request.line.size() <= kTouchLineBytesMax;
+  return fanout::may_line_be_long(request.command) ||
+         request.line.size() <= fanout::kTouchLineBytesMax;
 }
 
 }  // namespace
 
 void McpGets::begin(const memcache::Request& request) {
-  MultiGets::begin(request.key_count);
+  fanout::MultiGets::begin(request.key_count);
 }
 
 bool McpGets::add(std::string_view key, McpPool& pool) {
@@ -29,7 +30,7 @@ bool McpGets::add(std::string_view key, McpPool& pool) {
     return false;
   }
   if (server->get_part_ == 0) {
-    if (servers_.size() == kGetPartsMax) {
+    if (servers_.size() == fanout::kGetPartsMax) {
       return false;
     }
     servers_.push_back(server);
@@ -51,14 +52,15 @@ void McpGets::abandon() {
   end();
 }
 
-void McpGets::send(Call& parent, const memcache::Request& request, GetForm form) {
+void McpGets::send(Call& parent, const memcache::Request& request, fanout::GetForm form) {
   if (!can_be_wide(request)) {
-    form = GetForm::Row;
+    form = fanout::GetForm::Row;
   }
   forget_servers();
-  MultiGet& multiget =
+  fanout::MultiGet& multiget =
       make(parent, request.keys.size(), servers_.size(),
-           MergeRules{.on_partial = OnPartial::Element, .form = form, .words = kMcpMergeWords});
+           fanout::MergeRules{
+               .on_partial = backend::OnPartial::Element, .form = form, .words = kMcpMergeWords});
   const auto head_bytes = static_cast<std::size_t>(request.keys.data() - request.line.data());
   for (std::uint16_t part = 0; part < part_count(multiget); ++part) {
     send_part(multiget, part, request.line.substr(0, head_bytes), form);
@@ -68,11 +70,11 @@ void McpGets::send(Call& parent, const memcache::Request& request, GetForm form)
   start_passing(multiget);
 }
 
-void McpGets::send_part(const MultiGet& multiget, std::uint16_t index, std::string_view head,
-                        GetForm form) {
+void McpGets::send_part(const fanout::MultiGet& multiget, std::uint16_t index,
+                        std::string_view head, fanout::GetForm form) {
   Call& call = call_of(multiget, index);
   bytes_.clear();
-  if (form == GetForm::Row) {
+  if (form == fanout::GetForm::Row) {
     call.reply_count = key_count_of(multiget, index);
     for_each_key(multiget, index,
                  [&](std::string_view key) { bytes_.append(head).append(key).append("\r\n"); });

@@ -34,10 +34,10 @@ class McpGetEvents {
   ~McpGetEvents() = default;
 };
 
-class McpGets final : public MultiGets {
+class McpGets final : public fanout::MultiGets {
  public:
   McpGets(net::Loop& loop, call::CallPool& calls, base::MemoryBudget& budget, McpGetEvents& events)
-      : MultiGets(loop, calls, budget), events_(events) {}
+      : fanout::MultiGets(loop, calls, budget), events_(events) {}
 
   void begin(const memcache::Request& request);
   /// `key` lies in the request's line and is none that is too long. False when it cannot be asked
@@ -45,15 +45,15 @@ class McpGets final : public MultiGets {
   bool add(std::string_view key, McpPool& pool);
   void abandon();
   /// Sends the keys that were added, which are those of `request`, and answers `parent`.
-  void send(call::Call& parent, const memcache::Request& request, GetForm form);
+  void send(call::Call& parent, const memcache::Request& request, fanout::GetForm form);
 
  private:
   void on_over(std::uint32_t key_count) override { events_.on_get_over(key_count); }
   void on_kept(std::size_t bytes) override { events_.on_kept(bytes); }
   void on_dropped(std::size_t bytes) override { events_.on_dropped(bytes); }
   void forget_servers();
-  void send_part(const MultiGet& multiget, std::uint16_t index, std::string_view head,
-                 GetForm form);
+  void send_part(const fanout::MultiGet& multiget, std::uint16_t index, std::string_view head,
+                 fanout::GetForm form);
 
   McpGetEvents& events_;
   // Scratch from begin() to send(), kept to spare allocations.

@@ -283,7 +283,7 @@ void McpLink::on_read_timer() {
   if (is_paused_) {
     // The silence is our own: a client that does not read holds everyone up.
     Call& front = *calls_.front();
-    arm(kStallNotice);
+    arm(backend::kStallNotice);
     if (front.next_at_target != nullptr) {
       front.sink->on_blocked(front);
     }

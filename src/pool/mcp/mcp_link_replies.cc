@@ -187,7 +187,7 @@ bool McpLink::pass_on(Call& call, const ReplyPart& part) {
   if (flow == Flow::Pause && phase_ == Phase::Ready) {
     is_paused_ = true;
     stream_->pause_reading();
-    arm(kStallNotice);
+    arm(backend::kStallNotice);
   }
   return phase_ == Phase::Ready;
 }

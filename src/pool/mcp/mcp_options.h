@@ -46,9 +46,9 @@ struct McpBackendOptions {
 
 struct McpPoolOptions {
   std::vector<std::shared_ptr<const McpBackendOptions>> backends;  // In array order; may be empty.
-  PlacementOptions placement;
+  placement::PlacementOptions placement;
   /// Made from the two by place_mcp_pool(), once for all workers; null: each makes its own.
-  std::shared_ptr<const Placement> placed;
+  std::shared_ptr<const placement::Placement> placed;
   /// Of the key under which backends are shared: other prefix, other connections.
   std::string prefix;
   /// Whether gets of several keys ask a backend once for all of its keys; unset: as the route is.

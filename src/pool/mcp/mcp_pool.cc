@@ -10,8 +10,8 @@ namespace kvferry::pool {
 
 namespace {
 
-ServerOptions server_of(const McpBackendOptions& backend) {
-  ServerOptions server;
+placement::ServerOptions server_of(const McpBackendOptions& backend) {
+  placement::ServerOptions server;
   server.host = backend.host;
   server.label = backend.label;
   std::from_chars(backend.port.data(), backend.port.data() + backend.port.size(), server.port);
@@ -20,13 +20,15 @@ ServerOptions server_of(const McpBackendOptions& backend) {
 
 }  // namespace
 
-base::Result<std::shared_ptr<const Placement>> place_mcp_pool(const McpPoolOptions& options) {
-  std::vector<ServerOptions> servers;
+base::Result<std::shared_ptr<const placement::Placement>> place_mcp_pool(
+    const McpPoolOptions& options) {
+  std::vector<placement::ServerOptions> servers;
   servers.reserve(options.backends.size());
   for (const auto& backend : options.backends) {
     servers.push_back(server_of(*backend));
   }
-  return Placement::make(options.placement, servers, std::vector<bool>(servers.size(), true));
+  return placement::Placement::make(options.placement, servers,
+                                    std::vector<bool>(servers.size(), true));
 }
 
 McpPool::McpPool(std::shared_ptr<const McpPoolOptions> options, McpBackends& backends)
@@ -45,8 +47,8 @@ McpPool::~McpPool() = default;
 
 McpServer* McpPool::select(std::string_view key) {
   const std::uint32_t index =
-      placement_ == nullptr ? kNoServer : placement_->select(key, random_state_);
-  return index == kNoServer ? nullptr : backends_[index].get();
+      placement_ == nullptr ? placement::kNoServer : placement_->select(key, random_state_);
+  return index == placement::kNoServer ? nullptr : backends_[index].get();
 }
 
 void McpPool::send(call::Call& call, const memcache::Request& request) {

@@ -1,7 +1,7 @@
 // McpPool: the backends of a script behind one hash, as a target for calls.
 //
 // Requests go to the backend of their key as they are, whatever they ask; a bad backend is not
-// skipped. Several keys in one request are not split: others do that (McpGets, route::SplitGet).
+// skipped. Several keys in one request are not split: others do that (McpGets, fanout::SplitGet).
 //
 // Source:    docs/lua.md, "Pools".
 // Threads:   one worker; place_mcp_pool() anywhere.
@@ -22,7 +22,8 @@ namespace kvferry::pool {
 
 /// Computes the placement, once for all workers: the value of McpPoolOptions::placed. An error when
 /// the options cannot be served.
-base::Result<std::shared_ptr<const Placement>> place_mcp_pool(const McpPoolOptions& options);
+base::Result<std::shared_ptr<const placement::Placement>> place_mcp_pool(
+    const McpPoolOptions& options);
 
 class McpPool final : public call::Target {
  public:
@@ -40,14 +41,14 @@ class McpPool final : public call::Target {
   McpServer* select(std::string_view key);
 
   const McpPoolOptions& options() const { return *options_; }
-  const Placement* placement() const { return placement_.get(); }
+  const placement::Placement* placement() const { return placement_.get(); }
   const std::vector<std::shared_ptr<McpServer>>& backends() const { return backends_; }
 
  private:
   std::shared_ptr<const McpPoolOptions> options_;
-  std::shared_ptr<const Placement> placement_;        // Null: there is none.
-  std::vector<std::shared_ptr<McpServer>> backends_;  // In the order of the options.
-  std::uint64_t random_state_ = 1;                    // Asked for by Placement, and not used.
+  std::shared_ptr<const placement::Placement> placement_;  // Null: there is none.
+  std::vector<std::shared_ptr<McpServer>> backends_;       // In the order of the options.
+  std::uint64_t random_state_ = 1;                         // Asked for by Placement, and not used.
 };
 
 }  // namespace kvferry::pool

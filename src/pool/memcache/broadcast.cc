@@ -11,7 +11,7 @@ using call::ReplyPart;
 using memcache::ReplyCode;
 
 void Broadcast::start(call::CallPool& calls, Call& parent,
-                      const std::vector<std::unique_ptr<Backend>>& backends,
+                      const std::vector<std::unique_ptr<backend::Backend>>& backends,
                       std::string_view bytes) {
   // Released by itself after the last answer, which may come from within the loop; one more is
   // counted until it has ended.
@@ -47,8 +47,9 @@ void Broadcast::finish_if_done() {
     return;
   }
   if (code_ == ReplyCode::None) {
-    call::fail(parent_, "SERVER_ERROR kvferry: no backend\r\n", call::not_sent(FailureKind::Down));
-  } else if (const call::Failure failure = merged_failure(kind_, failures_)) {
+    call::fail(parent_, "SERVER_ERROR kvferry: no backend\r\n",
+               call::not_sent(call::FailureKind::Down));
+  } else if (const call::Failure failure = fanout::merged_failure(kind_, failures_)) {
     call::fail(parent_, answer_, failure);
   } else {
     call::answer(parent_, answer_, code_);

@@ -13,15 +13,18 @@
 
 #include "call/call.h"
 
-namespace kvferry::pool {
-
+namespace kvferry::backend {
 class Backend;
+}
+
+namespace kvferry::pool {
 
 class Broadcast final : public call::ReplySink {
  public:
   /// Sends `bytes` to all of `backends` and answers `parent` when the last has answered.
   static void start(call::CallPool& calls, call::Call& parent,
-                    const std::vector<std::unique_ptr<Backend>>& backends, std::string_view bytes);
+                    const std::vector<std::unique_ptr<backend::Backend>>& backends,
+                    std::string_view bytes);
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 

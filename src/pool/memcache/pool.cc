@@ -23,7 +23,7 @@ void Pool::send(Call& call, const memcache::Request& request) {
   if (PoolGets::is_for(request)) {
     if (!gets_.start(call, request, *kept_.snapshot().placement, backends(), options().on_partial,
                      kept_.random_state())) {
-      answer_no_backend(call, options());
+      backend::answer_no_backend(call, options());
     }
     return;
   }
@@ -32,22 +32,22 @@ void Pool::send(Call& call, const memcache::Request& request) {
     return;
   }
   const std::uint32_t index = kept_.snapshot().placement->select(request.key, kept_.random_state());
-  if (index == kNoServer) [[unlikely]] {
+  if (index == placement::kNoServer) [[unlikely]] {
     if (gutter_.is_there()) {
       gutter_.send(call, request);
     } else {
-      answer_no_backend(call, options());
+      backend::answer_no_backend(call, options());
     }
     return;
   }
   send_to_one(*backends()[index], call, request);
 }
 
-void Pool::send_to_one(Backend& backend, Call& call, const memcache::Request& request) {
+void Pool::send_to_one(backend::Backend& backend, Call& call, const memcache::Request& request) {
   // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
   std::string_view bytes(request.line.data(), request.size_bytes);
-  if (must_unmute(request)) [[unlikely]] {
-    bytes = unmute(request, scratch_);
+  if (backend::must_unmute(request)) [[unlikely]] {
+    bytes = backend::unmute(request, scratch_);
   }
   if (!request.has_complete_value) [[unlikely]] {
     backend.start_upload(call, bytes);
@@ -61,7 +61,8 @@ void Pool::broadcast(Call& call, const memcache::Request& request) {
     call::answer(call, "ERROR\r\n", ReplyCode::Error);
     return;
   }
-  const std::string_view bytes = must_unmute(request) ? unmute(request, scratch_) : request.line;
+  const std::string_view bytes =
+      backend::must_unmute(request) ? backend::unmute(request, scratch_) : request.line;
   Broadcast::start(context_.calls, call, backends(), bytes);
 }
 

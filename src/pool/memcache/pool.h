@@ -48,16 +48,16 @@ class Pool final : public call::Target {
   /// is replaced.
   void set_gutter(call::Target* gutter) { gutter_.lead_to(gutter, options().gutter.ttl); }
 
-  const PoolOptions& options() const { return kept_.options(); }
-  const std::vector<std::unique_ptr<Backend>>& backends() const { return kept_.list(); }
+  const backend::PoolOptions& options() const { return kept_.options(); }
+  const std::vector<std::unique_ptr<backend::Backend>>& backends() const { return kept_.list(); }
 
  private:
-  void send_to_one(Backend& backend, call::Call& call, const memcache::Request& request);
+  void send_to_one(backend::Backend& backend, call::Call& call, const memcache::Request& request);
   void send_to_many(call::Call& call, const memcache::Request& request);
   void broadcast(call::Call& call, const memcache::Request& request);
 
   PoolContext context_;
-  KeptBackends<Backend> kept_;
+  KeptBackends<backend::Backend> kept_;
   Gutter gutter_;
   PoolGets gets_;
   std::string scratch_;  // Requests that must be rewritten.

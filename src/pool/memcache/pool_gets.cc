@@ -15,7 +15,7 @@ using call::Call;
 
 namespace {
 
-constexpr MergeWords kPoolMergeWords{
+constexpr fanout::MergeWords kPoolMergeWords{
     .cut_line = "SERVER_ERROR kvferry: connection to backend lost\r\n",
     .foreign_key_line = "SERVER_ERROR kvferry: backend sent a key that was not asked for\r\n"};
 
@@ -47,24 +47,25 @@ class GetHead {
 };
 
 constexpr std::size_t kTouchKeysBytesMax =
-    kTouchLineBytesMax - GetHead::kBytesMax - base::kLineEnd.size();
+    fanout::kTouchLineBytesMax - GetHead::kBytesMax - base::kLineEnd.size();
 static_assert(1 + memcache::kKeyBytesMax <= kTouchKeysBytesMax);
 /// Two parts in a row of one backend have more than fits into one; a backend's last part may be
 /// small, and no pool has so many of them.
-static_assert(2 * memcache::kGetLineBytesMax / kTouchKeysBytesMax <= kGetPartsMax / 2);
+static_assert(2 * memcache::kGetLineBytesMax / kTouchKeysBytesMax <= fanout::kGetPartsMax / 2);
 
 }  // namespace
 
-bool PoolGets::start(Call& parent, const memcache::Request& request, const Placement& placement,
-                     const std::vector<std::unique_ptr<Backend>>& backends, OnPartial on_partial,
-                     std::uint64_t& random_state) {
+bool PoolGets::start(Call& parent, const memcache::Request& request,
+                     const placement::Placement& placement,
+                     const std::vector<std::unique_ptr<backend::Backend>>& backends,
+                     backend::OnPartial on_partial, std::uint64_t& random_state) {
   begin(request.key_count);
   // The gutter counts as one more backend.
   const auto gutter_place = static_cast<std::uint32_t>(backends.size());
   const bool is_placed = place_keys(request, placement, gutter_place, random_state);
   if (is_placed) {
     const std::size_t keys_bytes_max =
-        may_line_be_long(request.command) ? memcache::kGetLineBytesMax : kTouchKeysBytesMax;
+        fanout::may_line_be_long(request.command) ? memcache::kGetLineBytesMax : kTouchKeysBytesMax;
     number_parts(backends.size() + 1, keys_bytes_max);
     send(parent, request, backends, on_partial);
   }
@@ -72,12 +73,12 @@ bool PoolGets::start(Call& parent, const memcache::Request& request, const Place
   return is_placed;
 }
 
-bool PoolGets::place_keys(const memcache::Request& request, const Placement& placement,
+bool PoolGets::place_keys(const memcache::Request& request, const placement::Placement& placement,
                           std::uint32_t gutter_place, std::uint64_t& random_state) {
   memcache::KeyWalker walker(request.keys);
   for (std::string_view key = walker.next(); !key.empty(); key = walker.next()) {
     std::uint32_t backend = placement.select(key, random_state);
-    if (backend == kNoServer) [[unlikely]] {
+    if (backend == placement::kNoServer) [[unlikely]] {
       if (!gutter_.is_there()) {
         return false;
       }
@@ -94,7 +95,7 @@ void PoolGets::number_parts(std::size_t backend_count, std::size_t keys_bytes_ma
   for (Place& place : places()) {
     OpenPart& part = open_parts_[place.part];
     const std::size_t bytes = 1 + place.key.size();
-    if (part.number == kNoServer || bytes > keys_bytes_max - part.keys_bytes) {
+    if (part.number == placement::kNoServer || bytes > keys_bytes_max - part.keys_bytes) {
       part.number = static_cast<std::uint32_t>(backend_of_part_.size());
       part.keys_bytes = 0;
       backend_of_part_.push_back(place.part);
@@ -108,19 +109,22 @@ void PoolGets::number_parts(std::size_t backend_count, std::size_t keys_bytes_ma
 }
 
 void PoolGets::send(Call& parent, const memcache::Request& request,
-                    const std::vector<std::unique_ptr<Backend>>& backends, OnPartial on_partial) {
+                    const std::vector<std::unique_ptr<backend::Backend>>& backends,
+                    backend::OnPartial on_partial) {
   if (backend_of_part_.size() == 1 && backend_of_part_.front() == backends.size()) [[unlikely]] {
     gutter_.send(parent, request);
     return;
   }
   // Only a merge can put something else in the place of the backend's failure.
-  if (backend_of_part_.size() == 1 && !is_too_long(request) && on_partial == OnPartial::Error) {
+  if (backend_of_part_.size() == 1 && !is_too_long(request) &&
+      on_partial == backend::OnPartial::Error) {
     backends[backend_of_part_.front()]->forward(parent, request.line);
     return;
   }
-  MultiGet& multiget =
+  fanout::MultiGet& multiget =
       make(parent, request.keys.size(), backend_of_part_.size(),
-           MergeRules{.on_partial = on_partial, .form = GetForm::Wide, .words = kPoolMergeWords});
+           fanout::MergeRules{
+               .on_partial = on_partial, .form = fanout::GetForm::Wide, .words = kPoolMergeWords});
   const GetHead head(request);
   for (std::uint16_t part = 0; part < part_count(multiget); ++part) {
     if (backend_of_part_[part] == backends.size()) [[unlikely]] {
@@ -132,18 +136,18 @@ void PoolGets::send(Call& parent, const memcache::Request& request,
   start_passing(multiget);
 }
 
-void PoolGets::send_to_gutter(const MultiGet& multiget, std::uint16_t index,
+void PoolGets::send_to_gutter(const fanout::MultiGet& multiget, std::uint16_t index,
                               std::string_view head) {
   std::string line(head);
   for_each_key(multiget, index, [&](std::string_view key) { line.append(" ").append(key); });
   gutter_.send_line(call_of(multiget, index), line.append(base::kLineEnd));
 }
 
-void PoolGets::send_part(const MultiGet& multiget, std::uint16_t index, Backend& backend,
-                         std::string_view head) {
+void PoolGets::send_part(const fanout::MultiGet& multiget, std::uint16_t index,
+                         backend::Backend& backend, std::string_view head) {
   Call& call = call_of(multiget, index);
-  Failure why;
-  Link* link = backend.admit(call, why);
+  backend::Failure why;
+  backend::Link* link = backend.admit(call, why);
   if (link == nullptr) {
     backend.refuse(call, why);
     return;

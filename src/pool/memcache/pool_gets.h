@@ -13,16 +13,19 @@
 #include "placement/placement.h"
 #include "protocol/memcache/request.h"
 
+namespace kvferry::backend {
+class Backend;
+}
+
 namespace kvferry::pool {
 
-class Backend;
 class Gutter;
 
-class PoolGets final : public MultiGets {
+class PoolGets final : public fanout::MultiGets {
  public:
   /// `gutter` gets the keys that have no backend, where it is there; it outlives this.
   PoolGets(net::Loop& loop, call::CallPool& calls, base::MemoryBudget& budget, Gutter& gutter)
-      : MultiGets(loop, calls, budget), gutter_(gutter) {}
+      : fanout::MultiGets(loop, calls, budget), gutter_(gutter) {}
 
   /// Whether `request` may not go to its backend as it came.
   static bool is_for(const memcache::Request& request) {
@@ -32,30 +35,32 @@ class PoolGets final : public MultiGets {
   /// answers `parent`. When all keys belong to one backend the request goes there as it came, if it
   /// may.
   /// False, with nothing done, when no server is live.
-  bool start(call::Call& parent, const memcache::Request& request, const Placement& placement,
-             const std::vector<std::unique_ptr<Backend>>& backends, OnPartial on_partial,
-             std::uint64_t& random_state);
+  bool start(call::Call& parent, const memcache::Request& request,
+             const placement::Placement& placement,
+             const std::vector<std::unique_ptr<backend::Backend>>& backends,
+             backend::OnPartial on_partial, std::uint64_t& random_state);
 
  private:
-  bool place_keys(const memcache::Request& request, const Placement& placement,
+  bool place_keys(const memcache::Request& request, const placement::Placement& placement,
                   std::uint32_t gutter_place, std::uint64_t& random_state);
   static bool is_too_long(const memcache::Request& request) {
-    return request.line.size() > kTouchLineBytesMax && request.key_count != 0 &&
-           memcache::is_retrieval(request.command) && !may_line_be_long(request.command);
+    return request.line.size() > fanout::kTouchLineBytesMax && request.key_count != 0 &&
+           memcache::is_retrieval(request.command) && !fanout::may_line_be_long(request.command);
   }
   /// Puts numbers of parts in place of those of backends. A part has at most `keys_bytes_max` bytes
   /// of keys and blanks before them.
   void number_parts(std::size_t backend_count, std::size_t keys_bytes_max);
   void send(call::Call& parent, const memcache::Request& request,
-            const std::vector<std::unique_ptr<Backend>>& backends, OnPartial on_partial);
-  static void send_part(const MultiGet& multiget, std::uint16_t index, Backend& backend,
-                        std::string_view head);
-  void send_to_gutter(const MultiGet& multiget, std::uint16_t index, std::string_view head);
+            const std::vector<std::unique_ptr<backend::Backend>>& backends,
+            backend::OnPartial on_partial);
+  static void send_part(const fanout::MultiGet& multiget, std::uint16_t index,
+                        backend::Backend& backend, std::string_view head);
+  void send_to_gutter(const fanout::MultiGet& multiget, std::uint16_t index, std::string_view head);
 
   Gutter& gutter_;
   // Scratch of start(), kept to spare allocations.
   struct OpenPart {
-    std::uint32_t number = kNoServer;  // kNoServer outside of number_parts().
+    std::uint32_t number = placement::kNoServer;  // kNoServer outside of number_parts().
     std::size_t keys_bytes = 0;
   };
   std::vector<OpenPart> open_parts_;  // Of each backend, the last one.

@@ -7,53 +7,55 @@
 
 namespace kvferry::pool {
 
-RedisBackend::RedisBackend(Backend::Setup setup, net::Loop& loop, PoolEvents& events,
-                           std::uint64_t random_seed)
+RedisBackend::RedisBackend(backend::Backend::Setup setup, net::Loop& loop,
+                           backend::PoolEvents& events, std::uint64_t random_seed)
     : setup_(std::move(setup)),
       loop_(loop),
       events_(events),
       pins_(loop),
       random_state_(random_seed | 1) {
   if (setup_.stats == nullptr) {
-    setup_.stats = std::make_shared<BackendStats>();
+    setup_.stats = std::make_shared<backend::BackendStats>();
   }
   add_lane(resp::Version::Two, 0);
 }
 
-Backend::Setup RedisBackend::setup_of(resp::Version version, std::uint32_t database) const {
-  Backend::Setup setup = setup_;
-  const RedisOptions& redis = setup_.options->redis;
-  setup.greeting =
-      redis_greeting(redis, version, database == kNoDatabase ? 0 : redis.db_base + database);
+backend::Backend::Setup RedisBackend::setup_of(resp::Version version,
+                                               std::uint32_t database) const {
+  backend::Backend::Setup setup = setup_;
+  const backend::RedisOptions& redis = setup_.options->redis;
+  setup.greeting = backend::redis_greeting(redis, version,
+                                           database == kNoDatabase ? 0 : redis.db_base + database);
   return setup;
 }
 
-Backend& RedisBackend::add_lane(resp::Version version, std::uint32_t database) {
-  lanes_.push_back(Lane{.version = version,
-                        .database = database,
-                        .backend = std::make_unique<Backend>(setup_of(version, database), loop_,
-                                                             events_, next_random(random_state_))});
-  Backend& backend = *lanes_.back().backend;
+backend::Backend& RedisBackend::add_lane(resp::Version version, std::uint32_t database) {
+  lanes_.push_back(
+      Lane{.version = version,
+           .database = database,
+           .backend = std::make_unique<backend::Backend>(
+               setup_of(version, database), loop_, events_, backend::next_random(random_state_))});
+  backend::Backend& backend = *lanes_.back().backend;
   if (is_retired_) {
     backend.retire();
   }
   return backend;
 }
 
-Backend& RedisBackend::other_lane(resp::Version version, std::uint32_t database) {
+backend::Backend& RedisBackend::other_lane(resp::Version version, std::uint32_t database) {
   const auto found = std::find_if(lanes_.begin(), lanes_.end(), [&](const Lane& lane) {
     return lane.version == version && lane.database == database;
   });
   return found == lanes_.end() ? add_lane(version, database) : *found->backend;
 }
 
-void RedisBackend::configure(Backend::Setup setup) {
+void RedisBackend::configure(backend::Backend::Setup setup) {
   if (setup.stats == nullptr) {
     setup.stats = setup_.stats;
   }
-  const Backend::Setup before = setup_of(resp::Version::Two, 0);
+  const backend::Backend::Setup before = setup_of(resp::Version::Two, 0);
   setup_ = std::move(setup);
-  const bool has_moved = Backend::has_moved(before, setup_of(resp::Version::Two, 0));
+  const bool has_moved = backend::Backend::has_moved(before, setup_of(resp::Version::Two, 0));
   for (Lane& lane : lanes_) {
     lane.backend->configure(setup_of(lane.version, lane.database));
   }
@@ -77,15 +79,15 @@ void RedisBackend::shut() {
   pins_.shut();
 }
 
-void RedisBackend::note_failure(const Failure& failure) {
+void RedisBackend::note_failure(const backend::Failure& failure) {
   events_.on_backend_failure(*setup_.options, setup_.server, failure);
-  if (speaks_against_server(*setup_.options, failure) && setup_.health->on_failure()) {
+  if (backend::speaks_against_server(*setup_.options, failure) && setup_.health->on_failure()) {
     events_.on_backend_down(*setup_.options, setup_.server);
   }
 }
 
 void RedisBackend::note_well() {
-  if (returns_by_itself(*setup_.options)) {
+  if (backend::returns_by_itself(*setup_.options)) {
     setup_.health->on_probed();  // As a lane's reply: nobody probes where nothing is ejected.
   } else {
     setup_.health->on_reply();

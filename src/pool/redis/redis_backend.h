@@ -22,12 +22,12 @@ namespace kvferry::pool {
 class RedisBackend {
  public:
   /// The greeting in `setup` is not used: each lane has its own.
-  RedisBackend(Backend::Setup setup, net::Loop& loop, PoolEvents& events,
+  RedisBackend(backend::Backend::Setup setup, net::Loop& loop, backend::PoolEvents& events,
                std::uint64_t random_seed);
 
   /// Connections of `version` to `database` of clients. Clients may select only as many databases
   /// as the pool says, which bounds the number of lanes.
-  Backend& lane(resp::Version version, std::uint32_t database) {
+  backend::Backend& lane(resp::Version version, std::uint32_t database) {
     if (version == resp::Version::Two && database == 0) [[likely]] {
       return *lanes_.front().backend;
     }
@@ -38,11 +38,11 @@ class RedisBackend {
   RedisPins& pins() { return pins_; }
   /// Connections that carry nothing which takes long, for commands that a server answers while a
   /// script keeps it busy: it reads nothing behind the script itself. In no particular database.
-  Backend& control_lane(resp::Version version) { return other_lane(version, kNoDatabase); }
+  backend::Backend& control_lane(resp::Version version) { return other_lane(version, kNoDatabase); }
   KnownScripts& known_scripts() { return known_scripts_; }
 
   // As those of Backend, for all lanes.
-  void configure(Backend::Setup setup);
+  void configure(backend::Backend::Setup setup);
   void preconnect() { lanes_.front().backend->preconnect(); }
   void retire();
   void shut();
@@ -62,15 +62,15 @@ class RedisBackend {
   }
 
   /// For connections beside the lanes: what they are made with, and what health hears of them.
-  const Backend::Setup& setup() const { return setup_; }
-  void note_failure(const Failure& failure);
+  const backend::Backend::Setup& setup() const { return setup_; }
+  void note_failure(const backend::Failure& failure);
   void note_well();
 
-  const ServerOptions& server() const { return setup_.server; }
+  const placement::ServerOptions& server() const { return setup_.server; }
   const net::Address& address() const { return setup_.address; }
-  const std::shared_ptr<BackendHealth>& shared_health() const { return setup_.health; }
-  const std::shared_ptr<BackendStats>& shared_stats() const { return setup_.stats; }
-  BackendStats& stats() { return *setup_.stats; }
+  const std::shared_ptr<backend::BackendHealth>& shared_health() const { return setup_.health; }
+  const std::shared_ptr<backend::BackendStats>& shared_stats() const { return setup_.stats; }
+  backend::BackendStats& stats() { return *setup_.stats; }
 
  private:
   static constexpr std::uint32_t kNoDatabase = ~std::uint32_t{0};
@@ -78,16 +78,16 @@ class RedisBackend {
   struct Lane {
     resp::Version version;
     std::uint32_t database;  // Of clients.
-    std::unique_ptr<Backend> backend;
+    std::unique_ptr<backend::Backend> backend;
   };
 
-  Backend& other_lane(resp::Version version, std::uint32_t database);
-  Backend& add_lane(resp::Version version, std::uint32_t database);
-  Backend::Setup setup_of(resp::Version version, std::uint32_t database) const;
+  backend::Backend& other_lane(resp::Version version, std::uint32_t database);
+  backend::Backend& add_lane(resp::Version version, std::uint32_t database);
+  backend::Backend::Setup setup_of(resp::Version version, std::uint32_t database) const;
 
-  Backend::Setup setup_;
+  backend::Backend::Setup setup_;
   net::Loop& loop_;
-  PoolEvents& events_;
+  backend::PoolEvents& events_;
   std::vector<Lane> lanes_;  // The first one is that of version 2 and database 0.
   RedisPins pins_;           // They use the lanes.
   KnownScripts known_scripts_;

@@ -42,11 +42,11 @@ std::string select_request(std::uint32_t database) {
 
 /// "-<begin><text of reply><end>\r\n", of one line and not too long.
 std::string error_line(std::string_view begin, std::string_view reply, std::string_view end) {
-  std::string text(error_text(reply));
+  std::string text(fanout::error_text(reply));
   std::replace_if(
       text.begin(), text.end(), [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
   const std::size_t fixed_bytes = 1 + begin.size() + end.size() + 2;
-  text.resize(std::min(text.size(), kFailureLineBytesMax - fixed_bytes));
+  text.resize(std::min(text.size(), fanout::kFailureLineBytesMax - fixed_bytes));
   return std::string("-").append(begin).append(text).append(end).append("\r\n");
 }
 
@@ -60,10 +60,10 @@ std::string shifted_select(std::string_view bytes, std::uint32_t db_base) {
   return select_request(db_base + static_cast<std::uint32_t>(database));
 }
 
-void RedisBlock::start(const PoolContext& context, Backend& lane, Call& parent,
+void RedisBlock::start(const PoolContext& context, backend::Backend& lane, Call& parent,
                        const Block& block) {
-  Failure why;
-  Link* const link = lane.admit(parent, why);
+  backend::Failure why;
+  backend::Link* const link = lane.admit(parent, why);
   if (link == nullptr) {
     lane.refuse(parent, why);
     return;
@@ -73,8 +73,8 @@ void RedisBlock::start(const PoolContext& context, Backend& lane, Call& parent,
 
 void RedisBlock::start(const PoolContext& context, const Road& road, Call& parent,
                        const Block& block) {
-  Room room;
-  char* const memory = acquire_room(context.loop.blocks(), sizeof(RedisBlock), room);
+  fanout::Room room;
+  char* const memory = fanout::acquire_room(context.loop.blocks(), sizeof(RedisBlock), room);
   auto& made = *new (memory) RedisBlock(context, road, parent);
   made.room_ = room;
   parent.source = &made;
@@ -130,11 +130,11 @@ Flow RedisBlock::on_reply(Call& call, const ReplyPart& part) {
     return flow;
   }
   const bool is_misplaced = left == 1 && exec_left_ == 2 && memcache::is_error(part.code);
-  auto& link = static_cast<Link&>(*call.source);  // It may have moved before it was sent.
+  auto& link = static_cast<backend::Link&>(*call.source);  // It may have moved before it was sent.
   context_.calls.release(call);
   leave();
-  if (is_misplaced && link.phase() == Link::Phase::Up) {
-    link.shut(FailureKind::BadReply);  // It is in a database that it is not to be in.
+  if (is_misplaced && link.phase() == backend::Link::Phase::Up) {
+    link.shut(call::FailureKind::BadReply);  // It is in a database that it is not to be in.
   }
   return flow;
 }
@@ -147,7 +147,7 @@ void RedisBlock::note_queued(bool is_multi, const ReplyPart& part) {
     // What followed was no transaction to the server.
     refusal_ = error_line("ERR kvferry: the backend refused MULTI (", part.bytes,
                           "); the commands may have run");
-    refusal_failure_ = call::outcome_unknown(FailureKind::Rejected);
+    refusal_failure_ = call::outcome_unknown(call::FailureKind::Rejected);
   } else if (!is_multi && part.bytes != kQueued) {
     refusal_ = error_line("EXECABORT Transaction discarded because of: ", part.bytes, {});
   }
@@ -196,10 +196,10 @@ void RedisBlock::discard(Call& call) {
 }
 
 void RedisBlock::leave() {
-  const Room room = room_;
+  const fanout::Room room = room_;
   base::BlockPool& blocks = context_.loop.blocks();
   this->~RedisBlock();
-  release_room(blocks, room, this);
+  fanout::release_room(blocks, room, this);
 }
 
 }  // namespace kvferry::pool

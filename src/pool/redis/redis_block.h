@@ -35,14 +35,14 @@ class RedisBlock final : public call::Relay {
  public:
   /// The link that a block is written to, which takes it.
   struct Road {
-    Backend& lane;
-    Link& link;
+    backend::Backend& lane;
+    backend::Link& link;
     RedisPin* pin = nullptr;  // Whose link it is, if any; hears that the block has run.
   };
 
   /// Writes `block` to a link of `lane` that is `parent`'s, or answers `parent` with the reason why
   /// not.
-  static void start(const PoolContext& context, Backend& lane, call::Call& parent,
+  static void start(const PoolContext& context, backend::Backend& lane, call::Call& parent,
                     const redis::Block& block);
   static void start(const PoolContext& context, const Road& road, call::Call& parent,
                     const redis::Block& block);
@@ -62,8 +62,8 @@ class RedisBlock final : public call::Relay {
   void leave();
 
   PoolContext context_;
-  Backend& lane_;
-  Link& link_;
+  backend::Backend& lane_;
+  backend::Link& link_;
   RedisPin* pin_;
   call::Call* parent_;               // Null once it has its whole reply.
   std::string refusal_;              // The error line that takes the place of EXEC's.
@@ -74,7 +74,7 @@ class RedisBlock final : public call::Relay {
   bool is_begun_ = false;            // The parent has a part of its reply.
   bool is_discarding_ = false;       // It wants no more of it.
   bool is_replaced_ = false;  // The reply is an error in place of which refusal_ is passed on.
-  Room room_;
+  fanout::Room room_;
 };
 
 }  // namespace kvferry::pool

@@ -62,8 +62,8 @@ void RedisBroadcast::send(Call& parent, const Request& request) {
     call.command = parent.command;
     call.redis_command = parent.redis_command;
     call.owner_index = static_cast<std::uint32_t>(i);
-    Backend& lane = is_urgent ? backends[i]->control_lane(request.version)
-                              : backends[i]->lane(request.version, request.database);
+    backend::Backend& lane = is_urgent ? backends[i]->control_lane(request.version)
+                                       : backends[i]->lane(request.version, request.database);
     lane.forward(call, request.bytes);
   }
   if (--left_ == 0) {
@@ -78,7 +78,7 @@ Flow RedisBroadcast::on_reply(Call& call, const ReplyPart& part) {
   }
   if (part.is_last) {
     is_over_[index] = true;
-    failures_[index] = part.is_broken ? kLostPart : part.failure;
+    failures_[index] = part.is_broken ? fanout::kLostPart : part.failure;
     context_.calls.release(call);
     if (--left_ == 0) {
       if (is_answered_) {
@@ -94,12 +94,12 @@ Flow RedisBroadcast::on_reply(Call& call, const ReplyPart& part) {
 void RedisBroadcast::take(std::string& reply, const ReplyPart& part) {
   if (part.is_broken) {
     kept_bytes_ -= reply.size();
-    reply = lost_part_line(options());
+    reply = fanout::lost_part_line(options());
     kept_bytes_ += reply.size();
     return;
   }
   kept_bytes_ += part.bytes.size();
-  refusal_ = judge_merge(options(), context_.loop.blocks(), kept_bytes_);
+  refusal_ = fanout::judge_merge(options(), context_.loop.blocks(), kept_bytes_);
   if (is_refused()) {
     drop_replies();
     return;
@@ -125,10 +125,11 @@ void RedisBroadcast::on_timeout() {
   if (is_answered_) {
     return;
   }
-  PoolOptions limits = options();
+  backend::PoolOptions limits = options();
   limits.timeout = options().redis.broadcast_timeout;
-  const Failure timeout{.kind = FailureKind::Timeout, .error = 0, .may_have_run = true};
-  const std::string line = failure_line(limits, {}, timeout);
+  const backend::Failure timeout{
+      .kind = call::FailureKind::Timeout, .error = 0, .may_have_run = true};
+  const std::string line = backend::failure_line(limits, {}, timeout);
   for (std::size_t i = 0; i < replies_.size(); ++i) {
     if (!is_over_[i]) {
       replies_[i] = line;
@@ -136,7 +137,7 @@ void RedisBroadcast::on_timeout() {
     }
   }
   if (is_refused()) {
-    answer(merge_refusal_line(options(), refusal_), kMergeTooLarge);
+    answer(fanout::merge_refusal_line(options(), refusal_), fanout::kMergeTooLarge);
   } else if (merge_ == Merge::FirstSuccess) {
     answer_first_success();
   } else {
@@ -146,7 +147,7 @@ void RedisBroadcast::on_timeout() {
 
 /// One of them is enough; else the error that tells most.
 void RedisBroadcast::answer_first_success() {
-  const auto is_error = [](const std::string& reply) { return is_error_reply(reply); };
+  const auto is_error = [](const std::string& reply) { return fanout::is_error_reply(reply); };
   auto found = std::ranges::find_if_not(replies_, is_error);
   if (found == replies_.end()) {
     found = std::ranges::find_if_not(replies_, is_of_no_interest);
@@ -157,12 +158,12 @@ void RedisBroadcast::answer_first_success() {
 void RedisBroadcast::answer_merged() {
   timer_.cancel();
   if (is_refused()) {
-    answer(merge_refusal_line(options(), refusal_), kMergeTooLarge);
+    answer(fanout::merge_refusal_line(options(), refusal_), fanout::kMergeTooLarge);
     return;
   }
   if (replies_.empty()) {
-    const Failure down{.kind = FailureKind::Down};
-    answer(failure_line(options(), {}, down), down.summary());
+    const backend::Failure down{.kind = call::FailureKind::Down};
+    answer(backend::failure_line(options(), {}, down), down.summary());
     return;
   }
   if (merge_ == Merge::FirstSuccess) {
@@ -170,45 +171,47 @@ void RedisBroadcast::answer_merged() {
     return;
   }
   if (std::ranges::any_of(replies_,
-                          [](const std::string& reply) { return is_error_reply(reply); })) {
+                          [](const std::string& reply) { return fanout::is_error_reply(reply); })) {
     answer_failed();
     return;
   }
   std::string merged;
-  const bool is_merged = merge_replies(merge_, replies_, merged) &&
+  const bool is_merged = fanout::merge_replies(merge_, replies_, merged) &&
                          (expected_.empty() || merged == expected_) &&
                          (revise_ == nullptr || revise_(merged));
   if (is_merged) {
     answer(std::move(merged), {});
   } else {
-    answer(bad_part_line(options()), kBadPart);
+    answer(fanout::bad_part_line(options()), fanout::kBadPart);
   }
 }
 
 void RedisBroadcast::answer_failed() {
   const auto is_same = [this](const std::string& reply) { return reply == replies_.front(); };
-  if (is_error_reply(replies_.front()) && std::ranges::all_of(replies_, is_same)) {
+  if (fanout::is_error_reply(replies_.front()) && std::ranges::all_of(replies_, is_same)) {
     answer_with(0);
     return;
   }
-  PartialResult result{.command = command_.name, .total = replies_.size()};
+  fanout::PartialResult result{.command = command_.name, .total = replies_.size()};
   call::Failure first_failure;
   for (std::size_t i = 0; i < replies_.size(); ++i) {
     const std::string& reply = replies_[i];
     std::int64_t number = 0;
-    if (!is_error_reply(reply)) {
+    if (!fanout::is_error_reply(reply)) {
       ++result.done;
-      result.counted += merge_ == Merge::Sum && read_number_reply(reply, number) ? number : 0;
+      result.counted +=
+          merge_ == Merge::Sum && fanout::read_number_reply(reply, number) ? number : 0;
     } else if (result.first_failure.empty()) {
       result.first_failure = reply;
       first_failure = failures_[i];
     }
   }
-  answer(partial_line(options(), result), merged_failure(partial_kind(first_failure), failures_));
+  answer(fanout::partial_line(options(), result),
+         fanout::merged_failure(fanout::partial_kind(first_failure), failures_));
 }
 
 void RedisBroadcast::answer_with(std::size_t index) {
-  answer(replies_[index], merged_failure(failures_[index].kind, failures_));
+  answer(replies_[index], fanout::merged_failure(failures_[index].kind, failures_));
 }
 
 void RedisBroadcast::answer(std::string line, call::Failure failure) {

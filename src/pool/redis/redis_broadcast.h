@@ -55,8 +55,8 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   RedisBroadcast(const PoolContext& context, const Kept& kept, call::Call& parent,
                  const redis::Command& command, Merging merging);
 
-  const PoolOptions& options() const { return kept_.options(); }
-  bool is_refused() const { return refusal_ != MergeRefusal::None; }
+  const backend::PoolOptions& options() const { return kept_.options(); }
+  bool is_refused() const { return refusal_ != fanout::MergeRefusal::None; }
   void send(call::Call& parent, const redis::Request& request);
   void take(std::string& reply, const call::ReplyPart& part);
   void drop_replies();
@@ -89,7 +89,7 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   std::string merged_;
   call::Failure failure_{};  // Of merged_.
   std::size_t passed_bytes_ = 0;
-  MergeRefusal refusal_ = MergeRefusal::None;
+  fanout::MergeRefusal refusal_ = fanout::MergeRefusal::None;
   bool is_answered_ = false;  // merged_ is the reply.
   bool is_paused_ = false;
   bool is_discarding_ = false;

@@ -24,12 +24,12 @@ Explanation RedisPool::explain(const Request& request) {
   redis::KeyOutcome outcome = redis::KeyOutcome::Found;
   const std::string_view error = find_all_keys(request, outcome);
   told.error = has_one_shard() ? std::string_view() : error;
-  const Placement& placement = *kept_.snapshot().placement;
+  const placement::Placement& placement = *kept_.snapshot().placement;
   std::set<std::string> servers;
   for (const redis::KeyPlace& place : keys_.all()) {
     const std::string_view key = request.args[place.index];
-    Placement::Explained found = placement.explain(key);
-    const bool is_found = found.index != kNoServer;
+    placement::Placement::Explained found = placement.explain(key);
+    const bool is_found = found.index != placement::kNoServer;
     told.keys.push_back(
         {.key = std::string(key),
          .hashed = std::string(found.hashed_part),

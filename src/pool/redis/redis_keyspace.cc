@@ -58,7 +58,7 @@ std::string keyspace_lines(const KeyspaceSums& sums, std::uint32_t db_base, std:
   return lines;
 }
 
-RedisKeyspace::RedisKeyspace(const PoolContext& context, const PoolOptions& options,
+RedisKeyspace::RedisKeyspace(const PoolContext& context, const backend::PoolOptions& options,
                              std::size_t backends, Done done)
     : context_(context),
       db_base_(options.redis.db_base),
@@ -69,7 +69,7 @@ RedisKeyspace::RedisKeyspace(const PoolContext& context, const PoolOptions& opti
 
 void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done done) {
   static const redis::CommandId kInfo = redis::find_command("info")->id;
-  const PoolOptions& options = kept.options();
+  const backend::PoolOptions& options = kept.options();
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself, see leave_if_over()
   auto* const asker = new RedisKeyspace(context, options, kept.list().size(), std::move(done));
   net::Loop& loop = context.loop;

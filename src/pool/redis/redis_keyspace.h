@@ -49,8 +49,8 @@ class RedisKeyspace final : public call::ReplySink {
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 
  private:
-  RedisKeyspace(const PoolContext& context, const PoolOptions& options, std::size_t backends,
-                Done done);
+  RedisKeyspace(const PoolContext& context, const backend::PoolOptions& options,
+                std::size_t backends, Done done);
 
   void tell();
   void leave_if_over();

@@ -17,7 +17,7 @@ using redis::Request;
 
 namespace {
 
-using Answer = Backend::VersionAnswer;
+using Answer = backend::Backend::VersionAnswer;
 
 }  // namespace
 
@@ -44,7 +44,7 @@ Call& RedisLift::over(const PoolContext& context, const Kept& kept, Call& call,
   return wrap(context, {.kept = &kept, .database = request.database}, call, request);
 }
 
-Call& RedisLift::over(const PoolContext& context, const Backend& lane, Call& call,
+Call& RedisLift::over(const PoolContext& context, const backend::Backend& lane, Call& call,
                       const redis::Block& block) {
   if (block.version == resp::Version::Two || lane.version_answer() == Answer::Yes) [[likely]] {
     return call;
@@ -60,7 +60,7 @@ Call& RedisLift::over(const PoolContext& context, const Backend& lane, Call& cal
   return lift->start();
 }
 
-void RedisLift::start_upload(const PoolContext& context, Backend& lane, Call& call,
+void RedisLift::start_upload(const PoolContext& context, backend::Backend& lane, Call& call,
                              const Request& request) {
   Call& lifted = over(context, lane, call, request);
   if (&lifted == &call) [[likely]] {

@@ -29,25 +29,25 @@ class RedisLift final : public call::Relay, public call::BodySink, public call::
 
   /// The call to send in the place of `call`: that itself, where nothing is in doubt. `request`
   /// goes to `lane` alone, ...
-  static call::Call& over(const PoolContext& context, const Backend& lane, call::Call& call,
-                          const redis::Request& request) {
+  static call::Call& over(const PoolContext& context, const backend::Backend& lane,
+                          call::Call& call, const redis::Request& request) {
     const bool is_sure = request.version == resp::Version::Two ||
-                         lane.version_answer() == Backend::VersionAnswer::Yes;
+                         lane.version_answer() == backend::Backend::VersionAnswer::Yes;
     return is_sure ? call : wrap(context, {.lane = &lane}, call, request);
   }
   /// ... to several of `kept`, ...
   static call::Call& over(const PoolContext& context, const Kept& kept, call::Call& call,
                           const redis::Request& request);
   /// ... or is a transaction.
-  static call::Call& over(const PoolContext& context, const Backend& lane, call::Call& call,
-                          const redis::Block& block);
+  static call::Call& over(const PoolContext& context, const backend::Backend& lane,
+                          call::Call& call, const redis::Block& block);
   /// The same where everybody who may answer is asked in version 2 only.
   static call::Call& always(const PoolContext& context, call::Call& call,
                             const redis::Request& request) {
     return wrap(context, {}, call, request);
   }
   /// Starts a streamed request, as Backend::start_upload() does.
-  static void start_upload(const PoolContext& context, Backend& lane, call::Call& call,
+  static void start_upload(const PoolContext& context, backend::Backend& lane, call::Call& call,
                            const redis::Request& request);
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -61,7 +61,7 @@ class RedisLift final : public call::Relay, public call::BodySink, public call::
   /// Who may answer: one lane, or the backends of a pool in a database; neither: somebody who does
   /// not know version 3.
   struct Answerers {
-    const Backend* lane = nullptr;
+    const backend::Backend* lane = nullptr;
     const Kept* kept = nullptr;
     std::uint32_t database = 0;
   };

@@ -30,12 +30,12 @@ RedisLogin::RedisLogin(RedisLogins& home, const PoolContext& context, std::strin
 RedisLogin::~RedisLogin() = default;
 
 void RedisLogin::follow(const PoolSnapshot& base,
-                        const std::vector<std::shared_ptr<BackendStats>>& stats) {
+                        const std::vector<std::shared_ptr<backend::BackendStats>>& stats) {
   auto snapshot = std::make_shared<PoolSnapshot>(base);
   snapshot->stats = stats;
   snapshot->options.preconnect = false;
-  RedisOptions& redis = snapshot->options.redis;
-  redis.auth_mode = AuthMode::Proxy;
+  backend::RedisOptions& redis = snapshot->options.redis;
+  redis.auth_mode = backend::AuthMode::Proxy;
   redis.is_of_client = true;
   redis.user = user_;
   redis.password = password_;
@@ -68,7 +68,7 @@ bool RedisLogin::is_ready(Call& call) {
   }
   if (!home_->make_room()) {
     const std::string line = home_->full_line();
-    call::fail(call, line, call::not_sent(FailureKind::Overload));
+    call::fail(call, line, call::not_sent(call::FailureKind::Overload));
     return false;
   }
   phase_ = Phase::Open;
@@ -94,7 +94,7 @@ void RedisLogin::resume(Call& call) {
                                       .is_first = false,
                                       .is_last = true,
                                       .is_broken = true,
-                                      .failure = call::not_sent(FailureKind::Handshake)});
+                                      .failure = call::not_sent(call::FailureKind::Handshake)});
 }
 
 void RedisLogin::send(Call& call, const redis::Request& request) {
@@ -121,14 +121,16 @@ call::SubscriptionHub* RedisLogin::hub(std::string_view /*channel*/) {
   return phase_ == Phase::Open ? pool_->hub() : nullptr;
 }
 
-void RedisLogin::on_backend_down(const PoolOptions& pool, const ServerOptions& server) {
+void RedisLogin::on_backend_down(const backend::PoolOptions& pool,
+                                 const placement::ServerOptions& server) {
   events_.on_backend_down(pool, server);
 }
 
-void RedisLogin::on_backend_failure(const PoolOptions& pool, const ServerOptions& server,
-                                    const Failure& failure) {
+void RedisLogin::on_backend_failure(const backend::PoolOptions& pool,
+                                    const placement::ServerOptions& server,
+                                    const backend::Failure& failure) {
   // A user who only lacks the permission for a database stays logged in.
-  if (failure.refusal == GreetingRefusal::Credentials && phase_ != Phase::Over) {
+  if (failure.refusal == backend::GreetingRefusal::Credentials && phase_ != Phase::Over) {
     phase_ = Phase::Over;
     home_->on_refused();
   }

@@ -31,7 +31,7 @@ class RedisLogins;
 class RedisLogin final : public call::RedisLogin,
                          public call::Target,
                          public call::ReplySource,
-                         private PoolEvents {
+                         private backend::PoolEvents {
  public:
   using call::Target::send;
   enum class Phase : std::uint8_t { Resting, Open, Over };
@@ -42,7 +42,8 @@ class RedisLogin final : public call::RedisLogin,
   RedisLogin& operator=(const RedisLogin&) = delete;
 
   /// Takes what the pool is now; the first time before anything else.
-  void follow(const PoolSnapshot& base, const std::vector<std::shared_ptr<BackendStats>>& stats);
+  void follow(const PoolSnapshot& base,
+              const std::vector<std::shared_ptr<backend::BackendStats>>& stats);
   /// Its connections, whoever may have them; not counted as use.
   RedisPool& pool() { return *pool_; }
   Phase phase() const { return phase_; }
@@ -78,9 +79,10 @@ class RedisLogin final : public call::RedisLogin,
 
  private:
   // PoolEvents
-  void on_backend_down(const PoolOptions& pool, const ServerOptions& server) override;
-  void on_backend_failure(const PoolOptions& pool, const ServerOptions& server,
-                          const Failure& failure) override;
+  void on_backend_down(const backend::PoolOptions& pool,
+                       const placement::ServerOptions& server) override;
+  void on_backend_failure(const backend::PoolOptions& pool, const placement::ServerOptions& server,
+                          const backend::Failure& failure) override;
 
   /// Whether requests may go to its pool; else `call` is answered.
   bool is_ready(call::Call& call);
@@ -88,7 +90,7 @@ class RedisLogin final : public call::RedisLogin,
 
   RedisLogins* home_;  // Null once it has ended.
   PoolContext context_;
-  PoolEvents& events_;
+  backend::PoolEvents& events_;
   std::string user_;
   std::string password_;
   std::unique_ptr<RedisPool> pool_;

@@ -88,8 +88,8 @@ void RedisLogins::ask(const std::shared_ptr<RedisLogin>& login, Call& call,
                       std::string_view bytes) {
   RedisPool& pool = login->pool();
   const std::uint32_t index = pool.first_up();
-  if (index == kNoServer) {
-    answer_no_backend(call, base_->options);
+  if (index == placement::kNoServer) {
+    backend::answer_no_backend(call, base_->options);
     return;
   }
   pool.backends()[index]->control_lane(resp::Version::Two).forward(call, bytes);
@@ -144,7 +144,8 @@ bool RedisLogins::make_room() {
 std::string RedisLogins::full_line() const {
   const std::string reason =
       "connections of " + std::to_string(base_->options.redis.max_user_lanes) + " users are in use";
-  return failure_line(base_->options, {}, Failure{.kind = FailureKind::Overload, .detail = reason});
+  return backend::failure_line(
+      base_->options, {}, backend::Failure{.kind = call::FailureKind::Overload, .detail = reason});
 }
 
 void RedisLogins::keep_house() {

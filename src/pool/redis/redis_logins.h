@@ -30,7 +30,7 @@ inline constexpr std::size_t kLoginBytesMax = 16384;
 
 class RedisLogins final : public call::RedisLogins {
  public:
-  using Stats = std::vector<std::shared_ptr<BackendStats>>;
+  using Stats = std::vector<std::shared_ptr<backend::BackendStats>>;
 
   /// `stats` are the counters of the pool's backends.
   RedisLogins(const PoolContext& context, std::shared_ptr<const PoolSnapshot> base, Stats stats);

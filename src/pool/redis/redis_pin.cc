@@ -43,10 +43,13 @@ const Effects& effects() {
 
 }  // namespace
 
-RedisPin::RedisPin(RedisPins& home, const PoolContext& context, Backend& lane)
-    : home_(home), context_(context), lane_(lane), link_(*this, context.loop, Link::Use::Pinned) {}
+RedisPin::RedisPin(RedisPins& home, const PoolContext& context, backend::Backend& lane)
+    : home_(home),
+      context_(context),
+      lane_(lane),
+      link_(*this, context.loop, backend::Link::Use::Pinned) {}
 
-std::optional<FailureKind> RedisPin::take(PinUse use) {
+std::optional<call::FailureKind> RedisPin::take(PinUse use) {
   KVF_CHECK(phase_ == Phase::Idle);
   if (const auto refusal = link_.admit()) {
     go();
@@ -62,12 +65,13 @@ std::optional<FailureKind> RedisPin::take(PinUse use) {
 
 /// False: `call` is answered.
 bool RedisPin::can_write(Call& call) {
-  std::optional<FailureKind> refusal = FailureKind::Closed;  // It is not made anew behind a client.
-  if (phase_ == Phase::Held && link_.phase() != Link::Phase::Down) {
+  std::optional<call::FailureKind> refusal =
+      call::FailureKind::Closed;  // It is not made anew behind a client.
+  if (phase_ == Phase::Held && link_.phase() != backend::Link::Phase::Down) {
     refusal = link_.admit();
   }
   if (refusal) {
-    lane_.refuse(call, Failure{.kind = *refusal, .error = 0, .may_have_run = false});
+    lane_.refuse(call, backend::Failure{.kind = *refusal, .error = 0, .may_have_run = false});
   }
   return !refusal;
 }
@@ -247,7 +251,7 @@ void RedisPin::release() {
       link_.retire();
       break;
   }
-  if (link_.phase() == Link::Phase::Down) {
+  if (link_.phase() == backend::Link::Phase::Down) {
     go();
   } else if (link_.is_empty()) {
     become_idle();
@@ -280,7 +284,7 @@ void RedisPin::drop(std::string_view why) {
 
 void RedisPin::shut() {
   link_.retire();
-  link_.shut(FailureKind::Draining);
+  link_.shut(call::FailureKind::Draining);
   on_closed_link();
 }
 
@@ -310,29 +314,31 @@ void RedisPin::go() {
   home_.reap_later();
 }
 
-std::string RedisPin::failure_line(const Failure& failure) const {
-  if (failure.kind == FailureKind::Timeout && failure.may_have_run && use_ == PinUse::Waiting) {
-    PoolOptions options = lane_.options();  // Rare: a server has forgotten a request that waits.
+std::string RedisPin::failure_line(const backend::Failure& failure) const {
+  if (failure.kind == call::FailureKind::Timeout && failure.may_have_run &&
+      use_ == PinUse::Waiting) {
+    backend::PoolOptions options =
+        lane_.options();  // Rare: a server has forgotten a request that waits.
     options.timeout = wait_max_;
-    return pool::failure_line(options, lane_.server().label, failure);
+    return backend::failure_line(options, lane_.server().label, failure);
   }
-  if (failure.kind == FailureKind::Draining) {
-    Failure told = failure;
+  if (failure.kind == call::FailureKind::Draining) {
+    backend::Failure told = failure;
     told.detail = why_dropped_;
     return lane_.failure_line(told);
   }
   return lane_.failure_line(failure);
 }
 
-void RedisPin::on_link_proven(Link& link) {
+void RedisPin::on_link_proven(backend::Link& link) {
   home_.on_reached();
   lane_.on_link_proven(link);
 }
 
-void RedisPin::on_link_failed(Link& link, const Failure& failure) {
-  const bool was_connecting = failure.kind == FailureKind::ConnectRefused ||
-                              failure.kind == FailureKind::ConnectTimeout ||
-                              failure.kind == FailureKind::Handshake;
+void RedisPin::on_link_failed(backend::Link& link, const backend::Failure& failure) {
+  const bool was_connecting = failure.kind == call::FailureKind::ConnectRefused ||
+                              failure.kind == call::FailureKind::ConnectTimeout ||
+                              failure.kind == call::FailureKind::Handshake;
   if (was_connecting) {
     home_.on_unreachable(lane_.options(), lane_.random());
   }
@@ -340,8 +346,8 @@ void RedisPin::on_link_failed(Link& link, const Failure& failure) {
   on_closed_link();
 }
 
-void RedisPin::on_link_empty(Link& /*link*/) {
-  if (link_.phase() == Link::Phase::Down) {
+void RedisPin::on_link_empty(backend::Link& /*link*/) {
+  if (link_.phase() == backend::Link::Phase::Down) {
     on_closed_link();
   } else if (phase_ == Phase::Leaving) {
     become_idle();

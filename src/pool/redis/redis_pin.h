@@ -40,17 +40,17 @@ struct IdlePinTag;
 inline constexpr base::Millis kWaitGrace{1000};
 
 class RedisPin final : public call::RedisPin,
-                       public LinkHost,
+                       public backend::LinkHost,
                        public call::ReplySink,
                        public base::ListHook<IdlePinTag> {
  public:
   enum class Phase : std::uint8_t { Idle, Held, Lost, Leaving, Gone };
 
   /// `lane` says how the connection is set up, and outlives this.
-  RedisPin(RedisPins& home, const PoolContext& context, Backend& lane);
+  RedisPin(RedisPins& home, const PoolContext& context, backend::Backend& lane);
 
   /// Begins to belong to a client. A value is the reason why it cannot.
-  std::optional<FailureKind> take(call::PinUse use);
+  std::optional<call::FailureKind> take(call::PinUse use);
   /// The server is gone or another one, or the keys are elsewhere (`why`, a constant): whoever has
   /// it loses it.
   void drop(std::string_view why);
@@ -62,7 +62,7 @@ class RedisPin final : public call::RedisPin,
   void on_executed() { debt_ = debt_ == Debt::Close ? Debt::Close : Debt::Nothing; }
 
   Phase phase() const { return phase_; }
-  const Backend& lane() const { return lane_; }
+  const backend::Backend& lane() const { return lane_; }
   base::SteadyTime idle_since() const { return idle_since_; }
   /// Whether `is_here(key)` for all the keys that its client counts on.
   template <typename IsHere>
@@ -88,19 +88,19 @@ class RedisPin final : public call::RedisPin,
 
   // LinkHost
   const net::Address& address() const override { return lane_.address(); }
-  const PoolOptions& options() const override { return lane_.options(); }
-  BackendStats& stats() override { return lane_.stats(); }
-  std::string failure_line(const Failure& failure) const override;
+  const backend::PoolOptions& options() const override { return lane_.options(); }
+  backend::BackendStats& stats() override { return lane_.stats(); }
+  std::string failure_line(const backend::Failure& failure) const override;
   std::uint64_t random() override { return lane_.random(); }
   bool wants_reconnect() const override { return false; }
   bool secure(net::Stream& stream) override { return lane_.secure(stream); }
-  const Greeting& greeting() const override { return lane_.greeting(); }
+  const backend::Greeting& greeting() const override { return lane_.greeting(); }
   void on_version_told(bool has_version) override { lane_.on_version_told(has_version); }
-  void on_link_proven(Link& link) override;
-  void on_link_failed(Link& link, const Failure& failure) override;
-  void on_link_stalled(Link& /*link*/) override {}  // It blocks nobody else.
+  void on_link_proven(backend::Link& link) override;
+  void on_link_failed(backend::Link& link, const backend::Failure& failure) override;
+  void on_link_stalled(backend::Link& /*link*/) override {}  // It blocks nobody else.
   void ask_again(call::Call& /*call*/, std::string_view /*request*/) override { KVF_CHECK(false); }
-  void on_link_empty(Link& link) override;
+  void on_link_empty(backend::Link& link) override;
 
   // call::ReplySink, for what it says by itself.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -126,8 +126,8 @@ class RedisPin final : public call::RedisPin,
 
   RedisPins& home_;
   PoolContext context_;
-  Backend& lane_;
-  Link link_;
+  backend::Backend& lane_;
+  backend::Link link_;
   RedisScripts* scripts_ = nullptr;
   base::CarryBuffer keys_;  // Those that its client counts on: of each its length, then its bytes.
   std::int64_t client_id_ = 0;  // What the server calls this connection; 0: that is not known.

@@ -20,7 +20,7 @@ RedisPins::~RedisPins() {
 }
 
 /// `refusal_` says so then.
-bool RedisPins::is_full(const RedisOptions& options, PinUse use) {
+bool RedisPins::is_full(const backend::RedisOptions& options, PinUse use) {
   const std::uint32_t waiting = count_of(PinUse::Waiting);
   const std::uint32_t used = waiting + count_of(PinUse::Transaction);
   const bool is_waiting_full =
@@ -33,15 +33,16 @@ bool RedisPins::is_full(const RedisOptions& options, PinUse use) {
   return true;
 }
 
-RedisPin* RedisPins::acquire(const PoolContext& context, Backend& lane, PinUse use, Failure& why) {
-  why = Failure{.kind = FailureKind::Overload, .error = 0, .may_have_run = false};
+RedisPin* RedisPins::acquire(const PoolContext& context, backend::Backend& lane, PinUse use,
+                             backend::Failure& why) {
+  why = backend::Failure{.kind = call::FailureKind::Overload, .error = 0, .may_have_run = false};
   if (is_full(lane.options().redis, use)) {
     why.detail = refusal_;
     return nullptr;
   }
   RedisPin* pin = find_idle(lane);
   if (pin == nullptr && loop_.now() < closed_until_) {
-    why.kind = FailureKind::Down;
+    why.kind = call::FailureKind::Down;
     return nullptr;
   }
   if (pin == nullptr) {
@@ -57,7 +58,7 @@ RedisPin* RedisPins::acquire(const PoolContext& context, Backend& lane, PinUse u
   return pin;
 }
 
-RedisPin* RedisPins::find_idle(const Backend& lane) {
+RedisPin* RedisPins::find_idle(const backend::Backend& lane) {
   for (RedisPin* pin = idle_.front(); pin != nullptr; pin = idle_.next(*pin)) {
     if (&pin->lane() == &lane) {
       pin->unlink();
@@ -67,7 +68,7 @@ RedisPin* RedisPins::find_idle(const Backend& lane) {
   return nullptr;
 }
 
-RedisPin& RedisPins::make(const PoolContext& context, Backend& lane) {
+RedisPin& RedisPins::make(const PoolContext& context, backend::Backend& lane) {
   if (pins_.size() >= lane.options().redis.max_pins && !idle_.empty()) {
     idle_.back()->shut();  // Of another lane; it makes room.
   }
@@ -106,7 +107,7 @@ void RedisPins::on_reached() {
   closed_until_ = {};
 }
 
-void RedisPins::on_unreachable(const PoolOptions& options, std::uint64_t random) {
+void RedisPins::on_unreachable(const backend::PoolOptions& options, std::uint64_t random) {
   backoff_.set_limits(options.backoff_min, options.backoff_max);
   closed_until_ = loop_.now() + backoff_.on_failure(random);
 }

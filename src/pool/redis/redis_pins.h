@@ -36,7 +36,8 @@ class RedisPins {
 
   /// A connection as those of `lane`, which outlives it. Null: there is none, for the reason in
   /// `why`, whose texts are valid until the next call.
-  RedisPin* acquire(const PoolContext& context, Backend& lane, call::PinUse use, Failure& why);
+  RedisPin* acquire(const PoolContext& context, backend::Backend& lane, call::PinUse use,
+                    backend::Failure& why);
   /// Takes those from their clients that have a key for which `is_here(key)` is false.
   template <typename IsHere>
   void drop_moved(IsHere is_here) {
@@ -62,16 +63,16 @@ class RedisPins {
   void keep(RedisPin& pin);
   void on_reached();
   /// Others are not tried before some time has passed.
-  void on_unreachable(const PoolOptions& options, std::uint64_t random);
+  void on_unreachable(const backend::PoolOptions& options, std::uint64_t random);
   void reap_later() { loop_.defer(reap_task_); }
   /// To be used within one request.
   redis::KeyPlaces& places() { return places_; }
 
  private:
-  RedisPin* find_idle(const Backend& lane);
-  RedisPin& make(const PoolContext& context, Backend& lane);
+  RedisPin* find_idle(const backend::Backend& lane);
+  RedisPin& make(const PoolContext& context, backend::Backend& lane);
   std::uint32_t& count_of(call::PinUse use) { return counts_[static_cast<std::size_t>(use)]; }
-  bool is_full(const RedisOptions& options, call::PinUse use);
+  bool is_full(const backend::RedisOptions& options, call::PinUse use);
   void reap();
   void on_idle_timer();
 
@@ -82,7 +83,7 @@ class RedisPins {
   net::Task reap_task_;  // They are destroyed outside of their own callbacks.
   redis::KeyPlaces places_;
   std::uint32_t counts_[2] = {};  // In use, by what for.
-  Backoff backoff_{base::Millis(0), base::Millis(0)};
+  backend::Backoff backoff_{base::Millis(0), base::Millis(0)};
   base::SteadyTime closed_until_{};  // No new connection is tried before.
   std::string refusal_;
 };

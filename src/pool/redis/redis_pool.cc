@@ -47,9 +47,9 @@ bool asks_replicas(const redis::Command& command) {
 }
 
 /// Refuses a request that a Redis server would have accepted.
-void reject(Call& call, std::string_view text, const PoolOptions& options) {
-  call::fail(call, "-" + std::string(text) + redis_place(options, {}) + "\r\n",
-             call::not_sent(FailureKind::Rejected));
+void reject(Call& call, std::string_view text, const backend::PoolOptions& options) {
+  call::fail(call, "-" + std::string(text) + backend::redis_place(options, {}) + "\r\n",
+             call::not_sent(call::FailureKind::Rejected));
 }
 
 /// Answers with an error that a Redis server would give too. That is a reply, not a failure.
@@ -178,8 +178,8 @@ std::string_view RedisPool::find_all_keys(const Request& request, redis::KeyOutc
 }
 
 std::uint32_t RedisPool::place_together(const Request& request) {
-  const Placement& placement = *kept_.snapshot().placement;
-  const bool is_strict = options().redis.same_slot == SameSlot::Strict;
+  const placement::Placement& placement = *kept_.snapshot().placement;
+  const bool is_strict = options().redis.same_slot == backend::SameSlot::Strict;
   const std::string_view first = request.args[keys_.all().front().index];
   const std::uint32_t index = place(first);
   for (const redis::KeyPlace& key : keys_.all().subspan(1)) {
@@ -213,13 +213,13 @@ void RedisPool::send_keyless(Call& call, const Request& request) {
 
 void RedisPool::send_keyless_script(Call& call, const Request& request) {
   switch (options().redis.keyless_scripts) {
-    case KeylessScripts::First:
+    case backend::KeylessScripts::First:
       send_script(first_up(), call, request);
       return;
-    case KeylessScripts::Any:
+    case backend::KeylessScripts::Any:
       send_script(next_up(), call, request);
       return;
-    case KeylessScripts::All: {
+    case backend::KeylessScripts::All: {
       scripts_.note(request);
       const std::string eval = scripts_.spell_out(request);
       Request spelled = request;
@@ -227,7 +227,7 @@ void RedisPool::send_keyless_script(Call& call, const Request& request) {
       broadcast(call, spelled, redis::Merge::FirstOfAll);
       return;
     }
-    case KeylessScripts::Refuse:
+    case backend::KeylessScripts::Refuse:
       reject(call, kKeylessError, options());
       return;
   }
@@ -240,7 +240,7 @@ std::uint32_t RedisPool::first_up() const {
     }
   }
   // A call may be what finds the server well again.
-  return backends().empty() ? kNoServer : 0;
+  return backends().empty() ? placement::kNoServer : 0;
 }
 
 std::uint32_t RedisPool::next_up() {
@@ -251,7 +251,7 @@ std::uint32_t RedisPool::next_up() {
       return index;
     }
   }
-  return kNoServer;
+  return placement::kNoServer;
 }
 
 void RedisPool::send_to_all(Call& call, const Request& request) {
@@ -293,7 +293,7 @@ void RedisPool::ask_who_listens(Call& call, const Request& request) {
 }
 
 std::string_view RedisPool::join(const Request& request, call::BlockPlace& place) {
-  const Placement& placement = *kept_.snapshot().placement;
+  const placement::Placement& placement = *kept_.snapshot().placement;
   if (has_one_shard() || !placement.is_stable()) {
     return {};
   }
@@ -302,12 +302,12 @@ std::string_view RedisPool::join(const Request& request, call::BlockPlace& place
     return error;
   }
   if (keys_.is_empty() && request.command.key_rule == redis::KeyRule::Script &&
-      options().redis.keyless_scripts == KeylessScripts::Refuse) {
+      options().redis.keyless_scripts == backend::KeylessScripts::Refuse) {
     return kKeylessError;
   }
   const auto fits = [&](std::string_view key) {
     const std::uint32_t shard = this->place(key);
-    const std::uint64_t slot = options().redis.same_slot == SameSlot::Strict
+    const std::uint64_t slot = options().redis.same_slot == backend::SameSlot::Strict
                                    ? std::hash<std::string_view>()(placement.hashed_part(key))
                                    : shard;
     if (!place.is_known) {
@@ -327,13 +327,13 @@ void RedisPool::execute(Call& call, const Block& block) {
   if (!has_database(call, block.database)) {
     return;
   }
-  std::uint32_t index = kNoServer;
+  std::uint32_t index = placement::kNoServer;
   if (const std::string_view error = place_block(block, index); !error.empty()) {
     answer_error(call, "EXECABORT Transaction discarded because of: " + std::string(error));
-  } else if (index == kNoServer && gutter_.is_there()) {
+  } else if (index == placement::kNoServer && gutter_.is_there()) {
     gutter_.execute(call, block);
-  } else if (index == kNoServer) {
-    answer_no_backend(call, options());
+  } else if (index == placement::kNoServer) {
+    backend::answer_no_backend(call, options());
   } else {
     SpelledBlock spelled;
     Block run = block;
@@ -341,7 +341,7 @@ void RedisPool::execute(Call& call, const Block& block) {
       run.commands = spelled.commands;
       run.bytes = spelled.bytes;
     }
-    Backend& lane = backends()[index]->lane(block.version, block.database);
+    backend::Backend& lane = backends()[index]->lane(block.version, block.database);
     RedisBlock::start(context_, lane, RedisLift::over(context_, lane, call, block), run);
   }
 }
@@ -389,18 +389,18 @@ call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUs
     refuse_command(call, request);
     return nullptr;
   }
-  std::uint32_t index = kNoServer;
+  std::uint32_t index = placement::kNoServer;
   if (const std::string_view error = place_pin(request, index); !error.empty()) {
     answer_error(call, error);
     return nullptr;
   }
-  if (index == kNoServer) {
-    answer_no_backend(call, options());
+  if (index == placement::kNoServer) {
+    backend::answer_no_backend(call, options());
     return nullptr;
   }
   RedisBackend& backend = *backends()[index];
-  Backend& lane = backend.lane(request.version, request.database);
-  Failure why;
+  backend::Backend& lane = backend.lane(request.version, request.database);
+  backend::Failure why;
   RedisPin* const pin = backend.pins().acquire(context_, lane, use, why);
   if (pin == nullptr) {
     lane.refuse(call, why);
@@ -411,11 +411,11 @@ call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUs
 }
 
 void RedisPool::send_to(std::uint32_t index, Call& call, const Request& request) {
-  if (index == kNoServer) [[unlikely]] {
+  if (index == placement::kNoServer) [[unlikely]] {
     send_elsewhere(call, request);
     return;
   }
-  Backend& lane = backends()[index]->lane(request.version, request.database);
+  backend::Backend& lane = backends()[index]->lane(request.version, request.database);
   call.answerer = lane.answerer();  // Another call may travel in its place.
   if (!request.is_complete() || (request.bytes.size() >= call::kApartBytesMin &&
                                  options().sends_large_apart && !call.origin.is_unawaited))
@@ -426,7 +426,7 @@ void RedisPool::send_to(std::uint32_t index, Call& call, const Request& request)
   lane.forward(RedisLift::over(context_, lane, call, request), request.bytes);
 }
 
-void RedisPool::upload(Backend& lane, Call& call, const Request& request) {
+void RedisPool::upload(backend::Backend& lane, Call& call, const Request& request) {
   if (!request.is_complete()) {
     RedisLift::start_upload(context_, lane, call, request);
     return;
@@ -439,7 +439,7 @@ void RedisPool::upload(Backend& lane, Call& call, const Request& request) {
 
 void RedisPool::send_script(std::uint32_t index, Call& call, const Request& request) {
   if (request.command.key_rule != redis::KeyRule::Script || !request.is_complete() ||
-      index == kNoServer) {
+      index == placement::kNoServer) {
     send_to(index, call, request);
     return;
   }
@@ -456,7 +456,7 @@ void RedisPool::send_script(std::uint32_t index, Call& call, const Request& requ
     return;
   }
   RedisBackend& backend = *backends()[index];
-  Backend& lane = backend.lane(request.version, request.database);
+  backend::Backend& lane = backend.lane(request.version, request.database);
   scripts_.send(backend, lane, RedisLift::over(context_, lane, call, request), request);
 }
 
@@ -468,7 +468,7 @@ void RedisPool::send_elsewhere(Call& call, const Request& request) {
   if (gutter_.is_there() && is_for_keys) {
     gutter_.send(call, request);
   } else {
-    answer_no_backend(call, options());
+    backend::answer_no_backend(call, options());
   }
 }
 

@@ -101,7 +101,7 @@ class RedisPool final : public call::Target {
   /// Where scripts without keys run, so that they all meet at one backend.
   std::uint32_t first_up() const;
 
-  const PoolOptions& options() const { return kept_.options(); }
+  const backend::PoolOptions& options() const { return kept_.options(); }
   const Backends& backends() const { return kept_.list(); }
 
  private:
@@ -119,14 +119,14 @@ class RedisPool final : public call::Target {
   void ask_who_listens(call::Call& call, const redis::Request& request);
   void follow_auth_mode();
   void follow_slow_lane();
-  std::vector<std::shared_ptr<BackendStats>> shared_stats() const;
+  std::vector<std::shared_ptr<backend::BackendStats>> shared_stats() const;
   /// Where a command runs that has no key: one after the other.
   std::uint32_t next_up();
   void send_to(std::uint32_t index, call::Call& call, const redis::Request& request);
   /// As send_to(), for commands that may name a script.
   void send_script(std::uint32_t index, call::Call& call, const redis::Request& request);
   /// As send_to(), for requests that are streamed or large.
-  void upload(Backend& lane, call::Call& call, const redis::Request& request);
+  void upload(backend::Backend& lane, call::Call& call, const redis::Request& request);
   /// Of requests whose keys have no backend now.
   void send_elsewhere(call::Call& call, const redis::Request& request);
   void refuse_command(call::Call& call, const redis::Request& request) const;

@@ -37,8 +37,8 @@ void RedisPool::apply(std::shared_ptr<const PoolSnapshot> snapshot) {
   }
 }
 
-std::vector<std::shared_ptr<BackendStats>> RedisPool::shared_stats() const {
-  std::vector<std::shared_ptr<BackendStats>> stats;
+std::vector<std::shared_ptr<backend::BackendStats>> RedisPool::shared_stats() const {
+  std::vector<std::shared_ptr<backend::BackendStats>> stats;
   stats.reserve(backends().size());
   for (const auto& backend : backends()) {
     stats.push_back(backend->shared_stats());
@@ -52,7 +52,7 @@ void RedisPool::follow_slow_lane() {
   }
   auto snapshot = std::make_shared<PoolSnapshot>(kept_.snapshot());
   snapshot->options.redis.slow_commands.clear();
-  snapshot->options.redis.auth_mode = AuthMode::Proxy;
+  snapshot->options.redis.auth_mode = backend::AuthMode::Proxy;
   snapshot->stats = shared_stats();
   if (slow_lane_ == nullptr) {
     slow_lane_ = std::make_unique<RedisPool>(context_, std::move(snapshot));
@@ -70,7 +70,7 @@ void RedisPool::set_gutter(call::Target* gutter) {
 
 /// Users have connections to the backends that there are now.
 void RedisPool::follow_auth_mode() {
-  if (options().redis.auth_mode == AuthMode::Proxy) {
+  if (options().redis.auth_mode == backend::AuthMode::Proxy) {
     if (logins_ != nullptr) {
       logins_->retire();
     }
@@ -85,7 +85,7 @@ void RedisPool::follow_auth_mode() {
 }
 
 call::RedisLogins* RedisPool::logins() const {
-  return options().redis.auth_mode == AuthMode::Proxy ? nullptr : logins_.get();
+  return options().redis.auth_mode == backend::AuthMode::Proxy ? nullptr : logins_.get();
 }
 
 void RedisPool::count_keys(std::function<void(std::string_view lines)> done) {

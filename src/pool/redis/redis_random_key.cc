@@ -21,7 +21,7 @@ constexpr std::string_view kRandomKeyRequest = "*1\r\n$9\r\nRANDOMKEY\r\n";
 
 void RedisRandomKey::start(const PoolContext& context, Kept& kept, Call& parent,
                            const redis::Request& request) {
-  const auto first = static_cast<std::uint32_t>(next_random(kept.random_state()) >> 33U);
+  const auto first = static_cast<std::uint32_t>(backend::next_random(kept.random_state()) >> 33U);
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
   auto* const search = new RedisRandomKey(context, kept, parent, request, first);
   search->ask();
@@ -32,8 +32,8 @@ void RedisRandomKey::ask() {
   const auto count = static_cast<std::uint32_t>(kept_.list().size());
   if (count == 0) {  // A reload has left none.
     Call& parent = parent_;
-    const Failure down{.kind = FailureKind::Down};
-    const std::string line = failure_line(kept_.options(), {}, down);
+    const backend::Failure down{.kind = call::FailureKind::Down};
+    const std::string line = backend::failure_line(kept_.options(), {}, down);
     const call::Failure failure{.kind = down.kind, .may_have_run = may_have_run_};
     delete this;  // NOLINT(cppcoreguidelines-owning-memory): see start()
     call::fail(parent, line, failure);
@@ -51,7 +51,7 @@ void RedisRandomKey::ask() {
 Flow RedisRandomKey::on_reply(Call& call, const ReplyPart& part) {
   const bool is_error = part.is_first && memcache::is_error(part.code);
   const bool is_none = part.is_first && (is_error || part.code == ReplyCode::NotFound);
-  may_have_run_ = may_have_run_ || part_may_have_run(part.failure);
+  may_have_run_ = may_have_run_ || fanout::part_may_have_run(part.failure);
   if (is_none && part.is_last) {
     if (is_error && error_.empty()) {
       error_ = part.bytes;
@@ -70,7 +70,7 @@ Flow RedisRandomKey::on_reply(Call& call, const ReplyPart& part) {
     passed.bytes = error;
     passed.code = ReplyCode::ServerError;
     passed.failure = {.kind = error_kind_,
-                      .may_have_run = error_kind_ != FailureKind::None && may_have_run_};
+                      .may_have_run = error_kind_ != call::FailureKind::None && may_have_run_};
   }
   if (part.is_last) {
     context_.calls.release(call);

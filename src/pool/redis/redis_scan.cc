@@ -149,12 +149,12 @@ Flow RedisScan::on_reply(Call& call, const ReplyPart& part) {
     if (!part.is_last) {
       return Flow::Continue;
     }
-    first = bad_part_line(kept_.options());
+    first = fanout::bad_part_line(kept_.options());
     passed = ReplyPart{.bytes = first,
                        .code = ReplyCode::ServerError,
                        .is_first = true,
                        .is_last = true,
-                       .failure = kBadPart};
+                       .failure = fanout::kBadPart};
   }
   if (part.is_last) {
     context_.calls.release(call);

@@ -17,7 +17,7 @@ constexpr std::string_view kLoadHead = "*3\r\n$6\r\nSCRIPT\r\n$4\r\nLOAD\r\n";
 
 }  // namespace
 
-void RedisScriptCall::ask(Link& link, const Body& body) {
+void RedisScriptCall::ask(backend::Link& link, const Body& body) {
   std::size_t bytes = 0;
   const auto write = [&](std::string_view piece) {
     link.write(piece);
@@ -44,15 +44,15 @@ void RedisScriptCall::ask(Link& link, const Body& body) {
 }
 
 void RedisScriptCall::ask_again() {
-  Failure why;
-  Link* const link = lane_.admit(parent_, why);
+  backend::Failure why;
+  backend::Link* const link = lane_.admit(parent_, why);
   if (link != nullptr) {
     ask(*link, home_.body_to_load(*link, digest_));
     is_loaded_ = true;  // By this request, or by one before it.
     return;
   }
   Call& parent = parent_;
-  Backend& lane = lane_;
+  backend::Backend& lane = lane_;
   leave();
   lane.refuse(parent, why);
 }
@@ -105,10 +105,10 @@ void RedisScriptCall::on_blocked(Call& /*call*/) {
 }
 
 void RedisScriptCall::leave() {
-  const Room room = room_;
+  const fanout::Room room = room_;
   base::BlockPool& blocks = home_.context_.loop.blocks();
   this->~RedisScriptCall();
-  release_room(blocks, room, this);
+  fanout::release_room(blocks, room, this);
 }
 
 }  // namespace kvferry::pool

@@ -27,17 +27,17 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
  public:
   using Body = std::shared_ptr<const std::string>;
 
-  RedisScriptCall(RedisScripts& home, RedisBackend& backend, Backend& lane, call::Call& parent,
-                  const ScriptDigest& digest)
+  RedisScriptCall(RedisScripts& home, RedisBackend& backend, backend::Backend& lane,
+                  call::Call& parent, const ScriptDigest& digest)
       : home_(home), backend_(backend), lane_(lane), parent_(parent), digest_(digest) {}
 
   /// Where the request lies, behind this object in the same memory.
-  void set_memory(const Room& room, std::string_view request) {
+  void set_memory(const fanout::Room& room, std::string_view request) {
     room_ = room;
     request_ = request;
   }
   /// Writes the request to `link`, which has admitted the parent; behind SCRIPT LOAD with a `body`.
-  void ask(Link& link, const Body& body);
+  void ask(backend::Link& link, const Body& body);
   /// The same over whatever link the client has now. Answers the parent when there is none.
   void ask_again();
   /// Tells the client that the script is missing. This object is gone then.
@@ -52,7 +52,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   /// Calls of the client that wait at the link.
   std::uint32_t later_calls() const { return link_->count_lane(parent_.origin.lane); }
   /// SCRIPT LOAD was written to `link` with it, and is not answered.
-  bool loads(const ScriptDigest& digest, const Link& link) const {
+  bool loads(const ScriptDigest& digest, const backend::Link& link) const {
     return has_load_ && link_ == &link && digest_ == digest;
   }
 
@@ -65,12 +65,12 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
 
   RedisScripts& home_;
   RedisBackend& backend_;
-  Backend& lane_;
+  backend::Backend& lane_;
   call::Call& parent_;
-  Link* link_ = nullptr;  // The last one that it was written to.
+  backend::Link* link_ = nullptr;  // The last one that it was written to.
   ScriptDigest digest_;
   std::string_view request_;
-  Room room_;
+  fanout::Room room_;
   std::uint32_t left_ = 0;  // Replies that have not ended.
   bool has_load_ = false;   // SCRIPT LOAD is what the first of them answers.
   bool is_loaded_ = false;  // The server was given the script.

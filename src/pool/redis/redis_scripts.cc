@@ -103,10 +103,10 @@ void RedisScripts::note_known(RedisBackend& backend, const ScriptDigest& digest)
 
 /// The body when the server is to be given it before it is asked.
 std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& backend,
-                                                              const Link& link,
+                                                              const backend::Link& link,
                                                               const ScriptDigest& digest) {
   const KnownScripts::Answer answer =
-      link.phase() == Link::Phase::Up
+      link.phase() == backend::Link::Phase::Up
           ? backend.known_scripts().has(digest, epoch_of(backend, shared_), context_.loop.now())
           : KnownScripts::Answer::Unknown;
   if (answer == KnownScripts::Answer::Known) [[likely]] {
@@ -119,7 +119,7 @@ std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& back
   return body_to_load(link, digest);
 }
 
-std::shared_ptr<const std::string> RedisScripts::body_to_load(const Link& link,
+std::shared_ptr<const std::string> RedisScripts::body_to_load(const backend::Link& link,
                                                               const ScriptDigest& digest) {
   for (RedisScriptCall* call = asked_.front(); call != nullptr; call = asked_.next(*call)) {
     if (call->loads(digest, link)) {
@@ -129,22 +129,23 @@ std::shared_ptr<const std::string> RedisScripts::body_to_load(const Link& link,
   return shared_.scripts.find(digest);
 }
 
-void RedisScripts::send(RedisBackend& backend, Backend& lane, Call& parent,
+void RedisScripts::send(RedisBackend& backend, backend::Backend& lane, Call& parent,
                         const Request& request) {
   const std::optional<ScriptDigest> digest = ScriptDigest::parse(request.args[1]);
   if (!digest) {
     lane.forward(parent, request.bytes);  // No script has such a name: the server says so.
     return;
   }
-  Failure why;
-  Link* const link = lane.admit(parent, why);
+  backend::Failure why;
+  backend::Link* const link = lane.admit(parent, why);
   if (link == nullptr) {
     lane.refuse(parent, why);
     return;
   }
   const std::size_t size = request.bytes.size();
-  Room room;
-  char* const memory = acquire_room(context_.loop.blocks(), sizeof(RedisScriptCall) + size, room);
+  fanout::Room room;
+  char* const memory =
+      fanout::acquire_room(context_.loop.blocks(), sizeof(RedisScriptCall) + size, room);
   char* const bytes = memory + sizeof(RedisScriptCall);
   std::memcpy(bytes, request.bytes.data(), size);
   auto& made = *new (memory) RedisScriptCall(*this, backend, lane, parent, *digest);

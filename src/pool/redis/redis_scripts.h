@@ -65,7 +65,7 @@ class RedisScripts {
   /// What every server has to answer to `request`; empty when that cannot be told.
   static std::string expected_reply(const redis::Request& request);
   /// Sends `request`, which is EVALSHA and complete, over `lane` of `backend`, or answers `parent`.
-  void send(RedisBackend& backend, Backend& lane, call::Call& parent,
+  void send(RedisBackend& backend, backend::Backend& lane, call::Call& parent,
             const redis::Request& request);
   /// `request`, which is complete, as EVAL; empty when it is not EVALSHA of a script that is known.
   std::string spell_out(const redis::Request& request);
@@ -81,10 +81,11 @@ class RedisScripts {
 
   /// The body of a script that the server is to be given before it is asked for it over `link`;
   /// null when it has got it, or nobody knows the body.
-  std::shared_ptr<const std::string> missing_body(RedisBackend& backend, const Link& link,
+  std::shared_ptr<const std::string> missing_body(RedisBackend& backend, const backend::Link& link,
                                                   const ScriptDigest& digest);
   /// The same for a server that has not got it, unless it is on its way over `link` already.
-  std::shared_ptr<const std::string> body_to_load(const Link& link, const ScriptDigest& digest);
+  std::shared_ptr<const std::string> body_to_load(const backend::Link& link,
+                                                  const ScriptDigest& digest);
   void note_known(RedisBackend& backend, const ScriptDigest& digest);
   /// `missing` was answered with NOSCRIPT.
   void on_missing(RedisScriptCall& missing);

@@ -42,7 +42,7 @@ base::BlockPool& RedisSplit::blocks() const {
   return home_.loop_.blocks();
 }
 
-const PoolOptions& RedisSplit::options() const {
+const backend::PoolOptions& RedisSplit::options() const {
   return home_.options();
 }
 
@@ -62,7 +62,7 @@ Flow RedisSplit::on_reply(Call& call, const ReplyPart& reply) {
 
 void RedisSplit::take(Part& part, const ReplyPart& reply) {
   if (reply.is_broken) {
-    fail(part, lost_part_line(options()), kLostPart);
+    fail(part, fanout::lost_part_line(options()), fanout::kLostPart);
     return;
   }
   if (reply.is_first && memcache::is_error(reply.code)) {
@@ -79,7 +79,7 @@ void RedisSplit::take(Part& part, const ReplyPart& reply) {
       return;
     case Merge::Sum:
     case Merge::Minimum:
-      if (!read_number_reply(reply.bytes, part.number) || part.number < 0 ||
+      if (!fanout::read_number_reply(reply.bytes, part.number) || part.number < 0 ||
           part.number > kPartNumberMax) {
         fail_as_bad(part);
       }
@@ -152,7 +152,7 @@ bool RedisSplit::measure_kept(Part& part) {
 
 void RedisSplit::keep(Part& part, std::string_view bytes) {
   kept_bytes_ += bytes.size();
-  refusal_ = judge_merge(options(), blocks(), kept_bytes_);
+  refusal_ = fanout::judge_merge(options(), blocks(), kept_bytes_);
   if (is_refused()) {
     for (std::uint32_t i = 0; i < part_count_; ++i) {
       parts_[i].bytes.clear();
@@ -170,7 +170,7 @@ void RedisSplit::fail(Part& part, std::string_view error, call::Failure failure)
 }
 
 void RedisSplit::fail_as_bad(Part& part) {
-  fail(part, bad_part_line(options()), kBadPart);
+  fail(part, fanout::bad_part_line(options()), fanout::kBadPart);
 }
 
 void RedisSplit::finish_part(Part& part) {
@@ -187,7 +187,8 @@ const RedisSplit::Part* RedisSplit::first_failed() const {
 
 void RedisSplit::finish_all() {
   if (is_refused()) {
-    finish(merge_refusal_line(options(), refusal_), ReplyCode::ServerError, kMergeTooLarge);
+    finish(fanout::merge_refusal_line(options(), refusal_), ReplyCode::ServerError,
+           fanout::kMergeTooLarge);
   } else if (is_keyed()) {
     finish_elements();
   } else {
@@ -203,11 +204,12 @@ std::string RedisSplit::partial_error(const Part& first_failed, std::int64_t cou
     is_shard_done = is_shard_done && !parts_[i].is_failed;
   }
   const auto done = std::ranges::count_if(is_done, [](const auto& shard) { return shard.second; });
-  return partial_line(options(), PartialResult{.command = command_.name,
-                                               .done = static_cast<std::size_t>(done),
-                                               .total = is_done.size(),
-                                               .counted = counted,
-                                               .first_failure = first_failed.error});
+  return fanout::partial_line(options(),
+                              fanout::PartialResult{.command = command_.name,
+                                                    .done = static_cast<std::size_t>(done),
+                                                    .total = is_done.size(),
+                                                    .counted = counted,
+                                                    .first_failure = first_failed.error});
 }
 
 void RedisSplit::finish_numbers() {
@@ -222,9 +224,9 @@ void RedisSplit::finish_numbers() {
   }
   const Part* failed = first_failed();
   // OK, or 1, may not be said of what did not happen.
-  const bool may_hide = on_partial_ == OnPartial::Null && merge_ == Merge::Sum;
+  const bool may_hide = on_partial_ == backend::OnPartial::Null && merge_ == Merge::Sum;
   if (failed != nullptr && !may_hide) {
-    finish_failed(partial_error(*failed, sum), partial_kind(failed->failure));
+    finish_failed(partial_error(*failed, sum), fanout::partial_kind(failed->failure));
     return;
   }
   if (failed != nullptr) {
@@ -240,11 +242,11 @@ void RedisSplit::finish_numbers() {
 
 void RedisSplit::finish_elements() {
   const Part* failed = first_failed();
-  if (failed != nullptr && on_partial_ == OnPartial::Error) {
-    finish_failed(part_failure(options(), failed->error), failed->failure.kind);
+  if (failed != nullptr && on_partial_ == backend::OnPartial::Error) {
+    finish_failed(fanout::part_failure(options(), failed->error), failed->failure.kind);
     return;
   }
-  if (failed != nullptr && on_partial_ == OnPartial::Null) {
+  if (failed != nullptr && on_partial_ == backend::OnPartial::Null) {
     home_.count(RedisEvent::PartialNull);
   }
   if (merged_bytes_max() <= kComposeBytesMax) {
@@ -256,10 +258,10 @@ void RedisSplit::finish_elements() {
 }
 
 std::string_view RedisSplit::substitute(const Part& part) const {
-  if (on_partial_ == OnPartial::Null) {
+  if (on_partial_ == backend::OnPartial::Null) {
     return version_ == resp::Version::Two ? "$-1\r\n" : "_\r\n";
   }
-  return part_failure(options(), part.error);
+  return fanout::part_failure(options(), part.error);
 }
 
 std::size_t RedisSplit::merged_bytes_max() const {
@@ -335,7 +337,7 @@ void RedisSplit::pass(std::string_view bytes) {
 
 void RedisSplit::finish_failed(std::string_view error, call::FailureKind kind) {
   finish(error, ReplyCode::ServerError,
-         merged_failure(kind, std::span(parts_, part_count_), &Part::failure));
+         fanout::merged_failure(kind, std::span(parts_, part_count_), &Part::failure));
 }
 
 void RedisSplit::finish(std::string_view bytes, ReplyCode code, call::Failure failure) {

@@ -70,7 +70,7 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   };
 
   bool is_keyed() const { return merge_ == redis::Merge::KeyedArray; }
-  bool is_refused() const { return refusal_ != MergeRefusal::None; }
+  bool is_refused() const { return refusal_ != fanout::MergeRefusal::None; }
   void take(Part& part, const call::ReplyPart& reply);
   void take_elements(Part& part, const call::ReplyPart& reply);
   /// Finds the elements of `part` in `bytes`, in which its reply goes on. False when it is none.
@@ -97,7 +97,7 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   const Part* first_failed() const;
   std::string partial_error(const Part& first_failed, std::int64_t counted) const;
   base::BlockPool& blocks() const;
-  const PoolOptions& options() const;
+  const backend::PoolOptions& options() const;
 
   RedisSplits& home_;
   call::Call& parent_;
@@ -105,7 +105,7 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   net::Task resume_task_;
   Key* keys_ = nullptr;
   Part* parts_ = nullptr;
-  Room room_;
+  fanout::Room room_;
   std::size_t kept_bytes_ = 0;
   std::uint32_t key_count_ = 0;
   std::uint32_t part_count_ = 0;
@@ -113,8 +113,8 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   std::uint32_t next_key_ = 0;  // First one that was not passed on.
   redis::Merge merge_;
   resp::Version version_;
-  OnPartial on_partial_;
-  MergeRefusal refusal_ = MergeRefusal::None;
+  backend::OnPartial on_partial_;
+  fanout::MergeRefusal refusal_ = fanout::MergeRefusal::None;
   bool is_starting_ = true;  // Parts are being sent: nothing is passed on yet.
   bool has_passed_ = false;  // The parent's sink has taken something.
   bool is_parent_paused_ = false;

@@ -18,14 +18,14 @@ using redis::Request;
 
 std::uint32_t RedisSplits::place(const Request& request) {
   places_.clear();
-  const Placement& placement = *kept_.snapshot().placement;
-  std::uint32_t first = kNoServer;
+  const placement::Placement& placement = *kept_.snapshot().placement;
+  std::uint32_t first = placement::kNoServer;
   bool is_one = true;
   for (std::size_t at = 1; at < request.args.size(); at += stride_of(request.command)) {
     std::uint32_t backend = placement.select(request.args[at], kept_.random_state());
-    if (backend == kNoServer) [[unlikely]] {
+    if (backend == placement::kNoServer) [[unlikely]] {
       if (!gutter_.is_there()) {
-        return kNoServer;
+        return placement::kNoServer;
       }
       backend = gutter_place();
     }
@@ -35,19 +35,19 @@ std::uint32_t RedisSplits::place(const Request& request) {
   }
   const std::uint32_t batch = options().redis.split_batch;
   if (is_one && first == gutter_place()) [[unlikely]] {
-    return kNoServer;  // It goes there whole.
+    return placement::kNoServer;  // It goes there whole.
   }
   return is_one && (batch == 0 || places_.size() <= batch) ? first : kSeveral;
 }
 
 void RedisSplits::number_parts() {
   const std::uint32_t batch = options().redis.split_batch;
-  part_of_backend_.assign(kept_.list().size() + 1, kNoServer);
+  part_of_backend_.assign(kept_.list().size() + 1, placement::kNoServer);
   backend_of_part_.clear();
   keys_of_part_.clear();
   for (std::uint32_t& place : places_) {
     std::uint32_t& part = part_of_backend_[place];
-    if (part == kNoServer || (batch != 0 && keys_of_part_[part] == batch)) {
+    if (part == placement::kNoServer || (batch != 0 && keys_of_part_[part] == batch)) {
       part = static_cast<std::uint32_t>(backend_of_part_.size());
       backend_of_part_.push_back(place);
       keys_of_part_.push_back(0);
@@ -75,8 +75,8 @@ RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge
   const std::size_t part_count = backend_of_part_.size();
   const std::size_t bytes = sizeof(RedisSplit) + part_count * sizeof(RedisSplit::Part) +
                             places_.size() * sizeof(RedisSplit::Key);
-  Room room;
-  char* memory = acquire_room(loop_.blocks(), bytes, room);
+  fanout::Room room;
+  char* memory = fanout::acquire_room(loop_.blocks(), bytes, room);
   auto& split = *new (memory) RedisSplit(*this, parent, request, merge);
   split.room_ = room;
   memory += sizeof(RedisSplit);
@@ -145,7 +145,8 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
     return;
   }
   Call& call = *split.parts_[index].call;
-  Backend& lane = kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
+  backend::Backend& lane =
+      kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
   if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart &&
       !call.origin.is_unawaited) [[unlikely]] {
     base::ByteChain bytes;
@@ -154,8 +155,8 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
     RedisUpload::start(context_, lane, call, std::move(bytes));
     return;
   }
-  Failure why;
-  Link* link = lane.admit(call, why);
+  backend::Failure why;
+  backend::Link* link = lane.admit(call, why);
   if (link == nullptr) {
     lane.refuse(call, why);
     return;
@@ -171,7 +172,7 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
 
 /// Room that a request of very many keys took is not kept.
 void RedisSplits::trim() {
-  if (places_.capacity() > kPlacesKeptMax) {
+  if (places_.capacity() > fanout::kPlacesKeptMax) {
     places_ = std::vector<std::uint32_t>();
   }
 }
@@ -180,9 +181,9 @@ void RedisSplits::release(RedisSplit& split) {
   for (std::uint32_t i = 0; i < split.part_count_; ++i) {
     split.parts_[i].~Part();
   }
-  const Room room = split.room_;
+  const fanout::Room room = split.room_;
   split.~RedisSplit();
-  release_room(loop_.blocks(), room, &split);
+  fanout::release_room(loop_.blocks(), room, &split);
 }
 
 }  // namespace kvferry::pool

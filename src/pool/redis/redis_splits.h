@@ -43,7 +43,7 @@ class RedisSplits {
   /// backend of all of them, or kSeveral, or kNoServer when none is live. More keys than
   /// `split_batch` are kSeveral too.
   std::uint32_t place(const redis::Request& request);
-  static constexpr std::uint32_t kSeveral = kNoServer - 1;
+  static constexpr std::uint32_t kSeveral = placement::kNoServer - 1;
   /// Sends the parts of `request`, whose keys were just placed: kSeveral. Their replies are merged
   /// by KeyedArray, Sum, Minimum or AllOk.
   void start(call::Call& parent, const redis::Request& request, redis::Merge merge);
@@ -51,7 +51,7 @@ class RedisSplits {
  private:
   friend class RedisSplit;
 
-  const PoolOptions& options() const { return kept_.options(); }
+  const backend::PoolOptions& options() const { return kept_.options(); }
   void count(RedisEvent event) { counts_.add(event); }
   void number_parts();
   RedisSplit& make(call::Call& parent, const redis::Request& request, redis::Merge merge);

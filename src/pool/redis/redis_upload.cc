@@ -15,7 +15,7 @@ RedisUpload::RedisUpload(const PoolContext& context, Call& parent, base::ByteCha
       rest_(std::move(request)),
       feed_task_(net::Task::Callback::to<&RedisUpload::feed>(this)) {}
 
-void RedisUpload::start(const PoolContext& context, Backend& lane, Call& parent,
+void RedisUpload::start(const PoolContext& context, backend::Backend& lane, Call& parent,
                         base::ByteChain request) {
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
   auto* const upload = new RedisUpload(context, parent, std::move(request));

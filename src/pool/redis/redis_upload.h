@@ -23,7 +23,7 @@ namespace kvferry::pool {
 class RedisUpload final : public call::Relay, public call::BodySource {
  public:
   /// Sends `request`, which is that of `parent`, over an exclusive link of `lane`.
-  static void start(const PoolContext& context, Backend& lane, call::Call& parent,
+  static void start(const PoolContext& context, backend::Backend& lane, call::Call& parent,
                     base::ByteChain request);
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

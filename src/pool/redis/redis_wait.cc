@@ -56,8 +56,8 @@ call::RedisPinPtr RedisWait::make(const PoolContext& context, const Kept& kept, 
   auto* const made = new RedisWait(context, kept);
   call::RedisPinPtr owner(made);
   for (const auto& backend : kept.list()) {
-    Backend& lane = backend->lane(request.version, request.database);
-    Failure why;
+    backend::Backend& lane = backend->lane(request.version, request.database);
+    backend::Failure why;
     RedisPin* const pin = backend->pins().acquire(context, lane, PinUse::Waiting, why);
     if (pin == nullptr) {
       lane.refuse(call, why);
@@ -99,9 +99,9 @@ void RedisWait::ask(std::size_t index, const Request& request, bool is_ping) {
 Flow RedisWait::on_reply(Call& call, const ReplyPart& part) {
   if (call.owner_index != kPingTag) {
     std::string& reply = replies_[call.owner_index];
-    failures_[call.owner_index] = part.is_broken ? kLostPart : part.failure;
+    failures_[call.owner_index] = part.is_broken ? fanout::kLostPart : part.failure;
     if (part.is_broken) {
-      reply = lost_part_line(kept_.options());
+      reply = fanout::lost_part_line(kept_.options());
     } else {
       reply += part.bytes;
     }
@@ -121,15 +121,15 @@ void RedisWait::end_one() {
   Call& parent = *std::exchange(parent_, nullptr);
   std::string reply;
   call::Failure failure;
-  const auto failed =
-      std::ranges::find_if(replies_, [](const std::string& each) { return is_error_reply(each); });
+  const auto failed = std::ranges::find_if(
+      replies_, [](const std::string& each) { return fanout::is_error_reply(each); });
   if (failed != replies_.end()) {
     reply = *failed;
     const auto index = static_cast<std::size_t>(failed - replies_.begin());
-    failure = merged_failure(failures_[index].kind, failures_);
-  } else if (!merge_replies(redis::Merge::Minimum, replies_, reply)) {
-    reply = bad_part_line(kept_.options());
-    failure = kBadPart;
+    failure = fanout::merged_failure(failures_[index].kind, failures_);
+  } else if (!fanout::merge_replies(redis::Merge::Minimum, replies_, reply)) {
+    reply = fanout::bad_part_line(kept_.options());
+    failure = fanout::kBadPart;
   }
   if (failure) {
     call::fail(parent, reply, failure);
@@ -142,7 +142,7 @@ void RedisWait::end_one() {
 
 void RedisWait::execute(Call& call, const redis::Block& /*block*/) {
   call::fail(call, "-ERR kvferry: no transaction runs here\r\n",
-             call::not_sent(FailureKind::Rejected));
+             call::not_sent(call::FailureKind::Rejected));
 }
 
 void RedisWait::unblock(Call& asker, call::Unblocking /*how*/) {

@@ -6,15 +6,12 @@
 
 #include "ring/membership/node_config.h"
 
-namespace kvferry::discovery {
-
-using cluster::Seed;
-using cluster::Token;
+namespace kvferry::ring {
 
 namespace {
 
 std::string address_of(const Seed& node) {
-  return cluster::NodeAddress{.host = node.host, .port = node.port}.to_string();
+  return NodeAddress{.host = node.host, .port = node.port}.to_string();
 }
 
 std::string compose_claim(const Seed& node, Token token) {
@@ -24,7 +21,7 @@ std::string compose_claim(const Seed& node, Token token) {
 }  // namespace
 
 bool Claims::can_name(const Seed& node) {
-  const auto read = cluster::parse_seed(compose_claim(node, Token()));
+  const auto read = parse_seed(compose_claim(node, Token()));
   return read && read->host == node.host && read->rack == node.rack &&
          read->datacenter == node.datacenter;
 }
@@ -126,7 +123,7 @@ std::string Claims::alive_key(const Seed& node) const {
 }
 
 std::optional<Seed> Claims::parse_claim(const etcd::Entry& entry) const {
-  auto seed = cluster::parse_seed(entry.value);
+  auto seed = parse_seed(entry.value);
   if (!seed || seed->tokens.size() != 1 || token_key(*seed, seed->tokens.front()) != entry.key) {
     return std::nullopt;
   }
@@ -191,4 +188,4 @@ std::optional<etcd::Transaction> Claims::release() const {
   return std::nullopt;
 }
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

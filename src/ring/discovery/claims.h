@@ -25,7 +25,7 @@
 #include "ring/discovery/etcd_messages.h"
 #include "ring/membership/seeds.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 
 /// Keys below the prefix of a ring.
 inline constexpr std::size_t kClaimKeysMax = 50'000;
@@ -33,10 +33,10 @@ inline constexpr std::size_t kClaimKeysMax = 50'000;
 class Claims {
  public:
   /// Whether others would understand the claims of `node`.
-  static bool can_name(const cluster::Seed& node);
+  static bool can_name(const Seed& node);
 
   /// `prefix` ends with "/".
-  Claims(std::string prefix, cluster::Seed self, base::Millis grace);
+  Claims(std::string prefix, Seed self, base::Millis grace);
 
   /// `entries` are all keys that there are. Errors: more than kClaimKeysMax.
   base::Result<void> replace(std::span<const etcd::Entry> entries, base::SteadyTime now);
@@ -53,32 +53,32 @@ class Claims {
   /// Whether all tokens of this node are its own in etcd.
   bool is_granted() const;
   /// One for each claim, those of this node too.
-  std::vector<cluster::Seed> seeds() const;
+  std::vector<Seed> seeds() const;
   /// Keys among the tokens whose values are not the seeds that they stand for; they are ignored.
   std::size_t bad_count() const;
 
  private:
   struct Key {
-    std::int64_t revision = 0;             // 0: it has vanished.
-    std::optional<cluster::Seed> owner{};  // Of a good claim.
-    base::SteadyTime counts_until{};       // When it has vanished.
+    std::int64_t revision = 0;        // 0: it has vanished.
+    std::optional<Seed> owner{};      // Of a good claim.
+    base::SteadyTime counts_until{};  // When it has vanished.
   };
 
-  std::string token_key(const cluster::Seed& node, cluster::Token token) const;
-  std::string alive_key(const cluster::Seed& node) const;
-  std::optional<cluster::Seed> parse_claim(const etcd::Entry& entry) const;
+  std::string token_key(const Seed& node, Token token) const;
+  std::string alive_key(const Seed& node) const;
+  std::optional<Seed> parse_claim(const etcd::Entry& entry) const;
   std::int64_t revision_of(const std::string& name) const;
   /// Who has `token` of this node's rack in etcd; null: nobody.
-  const cluster::Seed* owner_of(cluster::Token token) const;
-  bool is_self(const cluster::Seed& node) const;
+  const Seed* owner_of(Token token) const;
+  bool is_self(const Seed& node) const;
   bool awaits_owner() const;
   etcd::Transaction claim(std::int64_t lease) const;
   std::optional<etcd::Transaction> release() const;
 
   std::string prefix_;
-  cluster::Seed self_;
+  Seed self_;
   base::Millis grace_;
   std::map<std::string, Key> keys_;
 };
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

@@ -9,7 +9,7 @@
 #include "base/json_text.h"
 #include "protocol/memcache/base64.h"
 
-namespace kvferry::discovery::etcd {
+namespace kvferry::ring::etcd {
 namespace {
 
 using Json = nlohmann::json;
@@ -157,4 +157,4 @@ base::Result<Reply> parse_reply(std::string_view text) {
   return reply;
 }
 
-}  // namespace kvferry::discovery::etcd
+}  // namespace kvferry::ring::etcd

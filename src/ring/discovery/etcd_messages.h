@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 
-namespace kvferry::discovery::etcd {
+namespace kvferry::ring::etcd {
 
 /// A key as it is, has become, or is to become.
 struct Entry {
@@ -57,4 +57,4 @@ Request compose_transaction(const Transaction& transaction);
 /// are errors here.
 base::Result<Reply> parse_reply(std::string_view text);
 
-}  // namespace kvferry::discovery::etcd
+}  // namespace kvferry::ring::etcd

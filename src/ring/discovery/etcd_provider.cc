@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <utility>
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 namespace {
 
 /// Room for kClaimKeysMax keys.
@@ -13,13 +13,13 @@ constexpr std::size_t kPasswordBytesMax = 512;
 constexpr base::Millis kGatherTime{50};
 
 /// Two renewals of a lease may fail.
-base::Millis renewal_interval(const cluster::SeedOptions& options) {
+base::Millis renewal_interval(const SeedOptions& options) {
   return base::Millis(options.lease_ttl) / 3;
 }
 
 }  // namespace
 
-EtcdProvider::EtcdProvider(const ProviderContext& context, const cluster::NodeConfig& config,
+EtcdProvider::EtcdProvider(const ProviderContext& context, const NodeConfig& config,
                            Transport transport)
     // All endpoints are tried within one renewal interval.
     : Provider(context, config, std::move(transport),
@@ -179,4 +179,4 @@ void EtcdProvider::on_committed(const etcd::Reply& reply) {
   }
 }
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

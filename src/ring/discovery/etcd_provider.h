@@ -19,12 +19,11 @@
 #include "ring/discovery/etcd_messages.h"
 #include "ring/discovery/provider.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 
 class EtcdProvider final : public Provider {
  public:
-  EtcdProvider(const ProviderContext& context, const cluster::NodeConfig& config,
-               Transport transport);
+  EtcdProvider(const ProviderContext& context, const NodeConfig& config, Transport transport);
 
   void start() override { log_in(); }
 
@@ -60,4 +59,4 @@ class EtcdProvider final : public Provider {
   net::Timer reconcile_timer_;
 };
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

@@ -5,18 +5,18 @@
 
 #include "ring/membership/node_config.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 namespace {
 
 constexpr int kStatusOk = 200;
 
-std::string authority_of(const cluster::SeedEndpoint& endpoint) {
-  return cluster::NodeAddress{.host = endpoint.host, .port = endpoint.port}.to_string();
+std::string authority_of(const SeedEndpoint& endpoint) {
+  return NodeAddress{.host = endpoint.host, .port = endpoint.port}.to_string();
 }
 
 }  // namespace
 
-std::string compose_request(const cluster::SeedEndpoint& endpoint, std::string_view path,
+std::string compose_request(const SeedEndpoint& endpoint, std::string_view path,
                             std::string_view fields, std::string_view body) {
   return fmt::format(
       "{} {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nContent-Length: {}\r\n{}\r\n{}",
@@ -29,11 +29,11 @@ HttpClient::HttpClient(const Transport& transport, std::size_t bytes_max)
       begin_(net::Task::Callback::to<&HttpClient::look_up>(this)),
       deadline_(net::Timer::Callback::to<&HttpClient::on_timeout>(this)) {}
 
-void HttpClient::send(const cluster::SeedEndpoint& endpoint, std::string request, Done done) {
+void HttpClient::send(const SeedEndpoint& endpoint, std::string request, Done done) {
   subscribe(endpoint, std::move(request), nullptr, std::move(done));
 }
 
-void HttpClient::subscribe(const cluster::SeedEndpoint& endpoint, std::string request, Line line,
+void HttpClient::subscribe(const SeedEndpoint& endpoint, std::string request, Line line,
                            Done done) {
   cancel();
   exchange_ = std::make_shared<Exchange>(Exchange{.endpoint = endpoint,
@@ -51,7 +51,7 @@ void HttpClient::cancel() {
 
 void HttpClient::look_up() {
   transport_.loop.timers().arm(deadline_, transport_.loop.now() + transport_.timeout);
-  const cluster::SeedEndpoint endpoint = exchange_->endpoint;  // The exchange may end in resolve().
+  const SeedEndpoint endpoint = exchange_->endpoint;  // The exchange may end in resolve().
   transport_.resolver->resolve(endpoint.host, endpoint.port,
                                [this, asker = std::weak_ptr<Exchange>(exchange_)](
                                    const base::Result<net::Resolution>& found) {
@@ -148,4 +148,4 @@ void HttpClient::finish(base::Result<std::string> outcome) {
   done(std::move(outcome));
 }
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

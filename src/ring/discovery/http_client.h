@@ -19,7 +19,7 @@
 #include "protocol/http/response_parser.h"
 #include "ring/membership/seed_options.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 
 /// What clients share; it outlives them.
 struct Transport {
@@ -32,7 +32,7 @@ struct Transport {
 
 /// The bytes of a request. `fields` are header lines, each with its line end. With a `body` it is a
 /// POST, else a GET.
-std::string compose_request(const cluster::SeedEndpoint& endpoint, std::string_view path,
+std::string compose_request(const SeedEndpoint& endpoint, std::string_view path,
                             std::string_view fields = {}, std::string_view body = {});
 
 class HttpClient final : private net::StreamHandler {
@@ -47,16 +47,16 @@ class HttpClient final : private net::StreamHandler {
   ~HttpClient() = default;
 
   /// Takes the place of a request that is on its way.
-  void send(const cluster::SeedEndpoint& endpoint, std::string request, Done done);
+  void send(const SeedEndpoint& endpoint, std::string request, Done done);
   /// The same for a body without end, which is handed over by lines. Only the first one has a time
   /// limit. An error of `line` ends the request.
-  void subscribe(const cluster::SeedEndpoint& endpoint, std::string request, Line line, Done done);
+  void subscribe(const SeedEndpoint& endpoint, std::string request, Line line, Done done);
   void cancel();
   bool is_busy() const noexcept { return exchange_ != nullptr; }
 
  private:
   struct Exchange {
-    cluster::SeedEndpoint endpoint{};
+    SeedEndpoint endpoint{};
     std::string request{};
     Line line{};
     Done done{};
@@ -82,4 +82,4 @@ class HttpClient final : private net::StreamHandler {
   net::Timer deadline_;
 };
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

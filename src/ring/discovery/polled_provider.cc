@@ -5,19 +5,19 @@
 
 #include "ring/discovery/seed_overlay.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 
-PolledProvider::PolledProvider(const ProviderContext& context, const cluster::NodeConfig& config,
+PolledProvider::PolledProvider(const ProviderContext& context, const NodeConfig& config,
                                Transport transport)
     : Provider(context, config, std::move(transport), config.seed_options.interval),
       kind_(config.seed_provider),
-      client_(this->transport(), cluster::kSeedTextBytesMax),
+      client_(this->transport(), kSeedTextBytesMax),
       timer_(net::Timer::Callback::to<&PolledProvider::poll>(this)) {}
 
 void PolledProvider::poll() {
-  if (kind_ == cluster::SeedProvider::File) {
+  if (kind_ == SeedProvider::File) {
     on_polled(read_file());
-  } else if (kind_ == cluster::SeedProvider::Dns) {
+  } else if (kind_ == SeedProvider::Dns) {
     ask_dns();
   } else {
     ask_florida();
@@ -25,11 +25,11 @@ void PolledProvider::poll() {
 }
 
 PolledProvider::Listing PolledProvider::read_file() const {
-  const auto text = read_regular_file(options().file, cluster::kSeedTextBytesMax + 1);
+  const auto text = read_regular_file(options().file, kSeedTextBytesMax + 1);
   if (!text) {
     return text.error();
   }
-  Listing seeds = cluster::parse_seed_file(*text);
+  Listing seeds = parse_seed_file(*text);
   // A file is empty for a moment when it is written in place.
   if (!seeds || seeds->empty()) {
     return base::Error(
@@ -44,7 +44,7 @@ void PolledProvider::ask_dns() {
   // The resolver is this provider's own, and ends without calling back.
   transport().resolver->resolve_txt(
       options().dns_name, [this](const base::Result<net::TxtRecords>& records) {
-        on_polled(records ? add_to_known(cluster::join_txt_records(*records)) : records.error());
+        on_polled(records ? add_to_known(join_txt_records(*records)) : records.error());
       });
 }
 
@@ -57,16 +57,16 @@ void PolledProvider::ask_florida() {
 }
 
 PolledProvider::Listing PolledProvider::add_to_known(std::string_view text) const {
-  Listing seeds = cluster::parse_seed_list(text);
+  Listing seeds = parse_seed_list(text);
   const Peers& known = peers();
   if (!seeds || !known) {
     return seeds;
   }
-  std::vector<cluster::Seed> all = overlay(*seeds, *known);
-  if (all.size() > cluster::kSeedsMax) {
+  std::vector<Seed> all = overlay(*seeds, *known);
+  if (all.size() > kSeedsMax) {
     return base::Error(
         base::ErrorCode::Exhausted,
-        fmt::format("with those named before there are more than {} seeds", cluster::kSeedsMax));
+        fmt::format("with those named before there are more than {} seeds", kSeedsMax));
   }
   return all;
 }
@@ -81,4 +81,4 @@ void PolledProvider::on_polled(const Listing& listing) {
   arm(timer_, options().interval);
 }
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

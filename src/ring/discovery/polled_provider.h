@@ -12,17 +12,16 @@
 
 #include "ring/discovery/provider.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 
 class PolledProvider final : public Provider {
  public:
-  PolledProvider(const ProviderContext& context, const cluster::NodeConfig& config,
-                 Transport transport);
+  PolledProvider(const ProviderContext& context, const NodeConfig& config, Transport transport);
 
   void start() override { poll(); }
 
  private:
-  using Listing = base::Result<std::vector<cluster::Seed>>;
+  using Listing = base::Result<std::vector<Seed>>;
 
   void poll();
   Listing read_file() const;
@@ -32,9 +31,9 @@ class PolledProvider final : public Provider {
   Listing add_to_known(std::string_view text) const;
   void on_polled(const Listing& listing);
 
-  cluster::SeedProvider kind_;
+  SeedProvider kind_;
   HttpClient client_;
   net::Timer timer_;
 };
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

@@ -11,13 +11,13 @@
 #include "ring/discovery/polled_provider.h"
 #include "ring/discovery/seed_overlay.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 namespace {
 
 constexpr base::Millis kRetryMin{100};
 constexpr int kLookupTries = 2;
 
-cluster::Seed own_seed(const cluster::NodeConfig& config) {
+Seed own_seed(const NodeConfig& config) {
   return {.host = config.peer_address().host,
           .port = config.peer_address().port,
           .rack = config.rack,
@@ -26,8 +26,7 @@ cluster::Seed own_seed(const cluster::NodeConfig& config) {
           .name = {}};
 }
 
-base::Result<Transport> open_transport(const ProviderContext& context,
-                                       const cluster::SeedOptions& options) {
+base::Result<Transport> open_transport(const ProviderContext& context, const SeedOptions& options) {
   auto resolver = net::Resolver::open(context.loop, {.timeout = options.timeout / kLookupTries,
                                                      .tries = kLookupTries,
                                                      .servers = options.name_servers});
@@ -38,7 +37,7 @@ base::Result<Transport> open_transport(const ProviderContext& context,
                       .resolver = std::move(resolver).value(),
                       .tls = nullptr,
                       .timeout = options.timeout};
-  if (std::ranges::any_of(options.endpoints, &cluster::SeedEndpoint::has_tls)) {
+  if (std::ranges::any_of(options.endpoints, &SeedEndpoint::has_tls)) {
     const net::TlsOptions tls{.role = net::TlsRole::Client,
                               .cert = options.tls_cert,
                               .key = options.tls_key,
@@ -56,12 +55,12 @@ base::Result<Transport> open_transport(const ProviderContext& context,
 }  // namespace
 
 base::Result<std::unique_ptr<Provider>> Provider::open(const ProviderContext& context,
-                                                       const cluster::NodeConfig& config) {
+                                                       const NodeConfig& config) {
   auto transport = open_transport(context, config.seed_options);
   if (!transport) {
     return base::Error(transport.error().code(), "dyn_seed_options: " + transport.error().text());
   }
-  if (config.seed_provider != cluster::SeedProvider::Etcd) {
+  if (config.seed_provider != SeedProvider::Etcd) {
     return {std::make_unique<PolledProvider>(context, config, std::move(transport).value())};
   }
   if (!Claims::can_name(own_seed(config))) {
@@ -72,7 +71,7 @@ base::Result<std::unique_ptr<Provider>> Provider::open(const ProviderContext& co
   return {std::make_unique<EtcdProvider>(context, config, std::move(transport).value())};
 }
 
-Provider::Provider(ProviderContext context, const cluster::NodeConfig& config, Transport transport,
+Provider::Provider(ProviderContext context, const NodeConfig& config, Transport transport,
                    base::Millis retry_max)
     : context_(std::move(context)),
       options_(config.seed_options),
@@ -83,7 +82,7 @@ Provider::Provider(ProviderContext context, const cluster::NodeConfig& config, T
       backoff_(std::min(kRetryMin, retry_max), retry_max),
       random_(static_cast<std::uint64_t>(context_.loop.now().time_since_epoch().count()) | 1U) {}
 
-void Provider::publish(std::span<const cluster::Seed> listed) {
+void Provider::publish(std::span<const Seed> listed) {
   set_peers(subtract(overlay(listed, configured_), {&self_, 1}));
 }
 
@@ -106,8 +105,8 @@ void Provider::note_success() {
 base::Millis Provider::note_failure(const base::Error& error) {
   ++figures_.failures;
   figures_.is_up = false;
-  transport_.address_choice = pool::next_random(random_);
-  const base::Millis delay = backoff_.on_failure(pool::next_random(random_));
+  transport_.address_choice = backend::next_random(random_);
+  const base::Millis delay = backoff_.on_failure(backend::next_random(random_));
   if (throttle_.allows(context_.loop.now())) {
     log().write(base::LogLevel::Warning, "seeds",
                 "the seed provider failed; the ring stays as it is",
@@ -120,7 +119,7 @@ void Provider::arm(net::Timer& timer, base::Millis delay) const {
   context_.loop.timers().arm(timer, context_.loop.now() + delay);
 }
 
-const cluster::SeedEndpoint& Provider::endpoint() const {
+const SeedEndpoint& Provider::endpoint() const {
   return options_.endpoints[figures_.failures % options_.endpoints.size()];
 }
 
@@ -132,4 +131,4 @@ base::Result<std::string> read_regular_file(const std::string& path, std::size_t
   return config::read_text_file(path, bytes_max);
 }
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

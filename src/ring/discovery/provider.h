@@ -21,10 +21,10 @@
 #include "ring/discovery/http_client.h"
 #include "ring/membership/node_config.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 
 /// The other nodes of the ring. Nothing: this node has no place in it, and must not serve.
-using Peers = std::optional<std::vector<cluster::Seed>>;
+using Peers = std::optional<std::vector<Seed>>;
 
 /// What docs/seeds.md lists as metrics.
 struct ProviderFigures {
@@ -50,7 +50,7 @@ class Provider {
   /// The one that `config` names, which is not simple_provider. Errors: certificates, name servers
   /// or names that cannot be used.
   static base::Result<std::unique_ptr<Provider>> open(const ProviderContext& context,
-                                                      const cluster::NodeConfig& config);
+                                                      const NodeConfig& config);
   Provider(const Provider&) = delete;
   Provider& operator=(const Provider&) = delete;
   virtual ~Provider() = default;
@@ -64,11 +64,11 @@ class Provider {
 
  protected:
   /// `retry_max` is the longest wait after a failure.
-  Provider(ProviderContext context, const cluster::NodeConfig& config, Transport transport,
+  Provider(ProviderContext context, const NodeConfig& config, Transport transport,
            base::Millis retry_max);
 
   /// `listed` is what the provider knows; this node may be among them.
-  void publish(std::span<const cluster::Seed> listed);
+  void publish(std::span<const Seed> listed);
   /// This node has no place in the ring.
   void withdraw() { set_peers(std::nullopt); }
   void note_success();
@@ -76,9 +76,9 @@ class Provider {
   base::Millis note_failure(const base::Error& error);
   void arm(net::Timer& timer, base::Millis delay) const;
 
-  const cluster::Seed& self() const noexcept { return self_; }
-  const cluster::SeedOptions& options() const noexcept { return options_; }
-  const cluster::SeedEndpoint& endpoint() const;
+  const Seed& self() const noexcept { return self_; }
+  const SeedOptions& options() const noexcept { return options_; }
+  const SeedEndpoint& endpoint() const;
   const Transport& transport() const noexcept { return transport_; }
   base::Log& log() const noexcept { return context_.log; }
   ProviderFigures& counted() noexcept { return figures_; }
@@ -87,13 +87,13 @@ class Provider {
   void set_peers(Peers peers);
 
   ProviderContext context_;
-  cluster::SeedOptions options_;
-  cluster::Seed self_;
-  std::vector<cluster::Seed> configured_;
+  SeedOptions options_;
+  Seed self_;
+  std::vector<Seed> configured_;
   Transport transport_;
   Peers peers_;
   ProviderFigures figures_;
-  pool::Backoff backoff_;
+  backend::Backoff backoff_;
   std::uint64_t random_;
   base::LogThrottle throttle_;
 };
@@ -102,4 +102,4 @@ class Provider {
 /// loop, are refused.
 base::Result<std::string> read_regular_file(const std::string& path, std::size_t bytes_max);
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

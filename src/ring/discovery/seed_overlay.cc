@@ -6,10 +6,7 @@
 #include <tuple>
 #include <utility>
 
-namespace kvferry::discovery {
-
-using cluster::Seed;
-using cluster::Token;
+namespace kvferry::ring {
 
 std::vector<Seed> subtract(std::span<const Seed> seeds, std::span<const Seed> others) {
   std::set<std::pair<std::string_view, std::uint16_t>> addresses;
@@ -54,4 +51,4 @@ std::vector<Seed> overlay(std::span<const Seed> upper, std::span<const Seed> low
   return nodes;
 }
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

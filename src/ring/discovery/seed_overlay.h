@@ -8,15 +8,13 @@
 
 #include "ring/membership/seeds.h"
 
-namespace kvferry::discovery {
+namespace kvferry::ring {
 
 /// `seeds` without the addresses and the tokens that `others` have. A seed with no token left goes.
-std::vector<cluster::Seed> subtract(std::span<const cluster::Seed> seeds,
-                                    std::span<const cluster::Seed> others);
+std::vector<Seed> subtract(std::span<const Seed> seeds, std::span<const Seed> others);
 
 /// `upper`, and what it leaves of `lower`. Seeds of one node are joined, and all is sorted, so that
 /// the order of an answer means nothing.
-std::vector<cluster::Seed> overlay(std::span<const cluster::Seed> upper,
-                                   std::span<const cluster::Seed> lower);
+std::vector<Seed> overlay(std::span<const Seed> upper, std::span<const Seed> lower);
 
-}  // namespace kvferry::discovery
+}  // namespace kvferry::ring

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <utility>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 /// So many hear the last words of a node.
@@ -146,4 +146,4 @@ void Gossip::add_contacts(GossipRound& round) const {
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

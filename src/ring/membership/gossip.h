@@ -23,7 +23,7 @@
 
 #include "ring/membership/membership.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 struct GossipAddress {
   std::string host;
@@ -74,4 +74,4 @@ class Gossip {
   std::vector<GossipAddress> newcomers_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 Token token_of(std::uint32_t magnitude) noexcept {
@@ -258,4 +258,4 @@ std::vector<dnode::GossipRecord> Membership::all_records(const Moment& now) cons
   return records;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -38,7 +38,7 @@
 #include "ring/membership/seeds.h"
 #include "ring/topology/token.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// So many intervals without news of a node, and it is said to be down; so many, and a token that
 /// its node has left behind is out of the ring. The number is that of the C implementation.
@@ -177,4 +177,4 @@ class Membership {
   std::shared_ptr<const MembershipSnapshot> snapshot_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

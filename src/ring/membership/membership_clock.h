@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// The same instant on both clocks.
 struct Moment {
@@ -49,4 +49,4 @@ class StampClock {
   bool follows_calendar_ = true;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "ring/membership/membership.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 /// First guess of how many intervals lie between two heartbeats: they come through others.
@@ -214,4 +214,4 @@ void Membership::revive(Seat& seat, const Moment& now) {
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

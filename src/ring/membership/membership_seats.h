@@ -16,7 +16,7 @@
 #include "protocol/dnode/gossip.h"
 #include "ring/membership/phi.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 struct SeatView {
   std::string_view datacenter;
@@ -76,4 +76,4 @@ inline auto rank_of(const dnode::GossipRecord& record) noexcept {
   return rank_of(record.as_of, record.state, record.host);
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -13,7 +13,7 @@
 #include "ring/membership/membership_states.h"
 #include "ring/topology/token.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 struct Member {
   std::string datacenter;
@@ -47,4 +47,4 @@ struct MembershipSnapshot {
   }
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

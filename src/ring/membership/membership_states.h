@@ -16,7 +16,7 @@
 
 #include "protocol/dnode/gossip.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 using dnode::NodeState;
 
@@ -54,4 +54,4 @@ constexpr std::optional<NodeState> parse_admin_state(std::string_view word) noex
   return word == "normal" ? std::optional(NodeState::Normal) : std::nullopt;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

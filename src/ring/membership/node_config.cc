@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 std::string address_text(std::string_view host, std::uint16_t port) {
@@ -62,4 +62,4 @@ std::vector<RingNode> nodes_of(const NodeConfig& node) {
   return nodes;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

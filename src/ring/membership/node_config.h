@@ -21,7 +21,7 @@
 #include "ring/topology/ring.h"
 #include "ring/topology/token.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Where to listen, or where the store is: host and port, or the path of a Unix socket.
 struct NodeAddress {
@@ -146,4 +146,4 @@ RingNode node_of(const Seed& seed);
 /// that is the node itself is left out.
 std::vector<RingNode> nodes_of(const NodeConfig& node);
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -15,7 +15,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// From here on a node counts as down.
 inline constexpr double kPhiDown = 8.0;
@@ -58,4 +58,4 @@ class PhiDetector {
   std::uint32_t seen_ = 1;  // The guess counts as one distance.
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <fmt/format.h>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 /// A node with more than so many times its even part is told of.
@@ -105,4 +105,4 @@ std::vector<std::string> find_weak_points(const Ring& ring) {
   return points;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

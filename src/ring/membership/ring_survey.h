@@ -12,7 +12,7 @@
 #include "ring/membership/node_config.h"
 #include "ring/topology/ring.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 struct NamedNode {
   std::string file{};
@@ -31,4 +31,4 @@ RingSurvey survey_ring(std::span<const NamedNode> files);
 /// What operators should know of `ring`: parts that are far from even, keys with few copies.
 std::vector<std::string> find_weak_points(const Ring& ring);
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Tokens of a node that uses etcd. They are claimed in one transaction, with up to two comparisons
 /// each, and etcd takes 128.
@@ -53,4 +53,4 @@ struct SeedOptions {
   friend bool operator==(const SeedOptions&, const SeedOptions&) = default;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

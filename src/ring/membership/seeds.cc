@@ -11,7 +11,7 @@
 
 #include "protocol/dnode/gossip.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 using base::Error;
@@ -213,4 +213,4 @@ std::string join_txt_records(std::span<const std::vector<std::string>> records) 
   return list;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

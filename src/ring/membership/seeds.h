@@ -24,7 +24,7 @@
 #include "base/result.h"
 #include "ring/topology/token.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Seeds of one text.
 inline constexpr std::size_t kSeedsMax = 10'000;
@@ -57,4 +57,4 @@ enum class SeedProvider : std::uint8_t { Simple, Florida, Dns, File, Etcd };
 /// The seed list that TXT records make: the strings of a record are one text, records are items.
 std::string join_txt_records(std::span<const std::vector<std::string>> records);
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -9,7 +9,7 @@
 #include "protocol/redis_commands/request.h"
 #include "ring/replication/c_compat.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 namespace {
 
@@ -359,4 +359,4 @@ void LocalNode::on_peer_left(const net::Address& peer, std::string_view reason) 
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -30,7 +30,7 @@
 #include "ring/replication/request_plan.h"
 #include "ring/replication/ring_nodes.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class LocalNodeHost {
  public:
@@ -184,4 +184,4 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   bool is_shut_ = false;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -11,13 +11,7 @@
 #include "ring/node/peer_tls.h"
 #include "ring/peer/throttle.h"
 
-namespace kvferry::app {
-
-using cluster::NodeConfig;
-using cluster::NodePlan;
-using cluster::PeerPlace;
-using cluster::RingNode;
-using cluster::RingPart;
+namespace kvferry::ring {
 
 namespace {
 
@@ -25,15 +19,14 @@ namespace {
 constexpr std::size_t kGossipMargin = 64;
 
 /// The ring of those of `nodes` that are in `members`; `self` is among them.
-base::Result<RingPart> make_part(const cluster::RingOptions& options,
-                                 const std::vector<RingNode>& nodes,
+base::Result<RingPart> make_part(const RingOptions& options, const std::vector<RingNode>& nodes,
                                  std::vector<std::uint32_t> members, std::uint32_t self) {
   std::vector<RingNode> chosen;
   chosen.reserve(members.size());
   for (const std::uint32_t member : members) {
     chosen.push_back(nodes[member]);
   }
-  auto ring = cluster::Ring::make(options, std::move(chosen));
+  auto ring = Ring::make(options, std::move(chosen));
   if (!ring) {
     return std::move(ring).error();
   }
@@ -43,12 +36,12 @@ base::Result<RingPart> make_part(const cluster::RingOptions& options,
                   .members = std::move(members)};
 }
 
-cluster::Moment now_of(const net::Loop& loop) {
+Moment now_of(const net::Loop& loop) {
   return {.steady = loop.now(),
           .wall = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now())};
 }
 
-base::Result<net::Address> address_of(const cluster::NodeAddress& address) {
+base::Result<net::Address> address_of(const NodeAddress& address) {
   return address.path.empty() ? net::Address::from_ip(address.host, address.port)
                               : net::Address::from_path(address.path);
 }
@@ -62,7 +55,7 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
   auto plan = std::make_shared<NodePlan>();
   plan->config = config;
   if (config.remote_messages_per_second != 0) {
-    plan->remote_rate = std::make_shared<cluster::MessageRate>(config.remote_messages_per_second);
+    plan->remote_rate = std::make_shared<MessageRate>(config.remote_messages_per_second);
   }
   plan->levels = {.read = config.read_consistency,
                   .write = config.write_consistency,
@@ -81,7 +74,7 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
     return std::move(opened).error();
   }
   for (std::size_t index = 0; index < workers; ++index) {
-    keeper->figures_.push_back(std::make_shared<cluster::RingFigures>());
+    keeper->figures_.push_back(std::make_shared<RingFigures>());
   }
   if (config.has_gossip) {
     keeper->talk_ = std::make_unique<Talk>(*keeper, config);
@@ -89,9 +82,9 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
   return keeper;
 }
 
-std::uint64_t NodeKeeper::sum(cluster::RingFigure figure) const {
+std::uint64_t NodeKeeper::sum(RingFigure figure) const {
   std::uint64_t sum = 0;
-  for (const std::shared_ptr<cluster::RingFigures>& figures : figures_) {
+  for (const std::shared_ptr<RingFigures>& figures : figures_) {
     sum += figures->get(figure);
   }
   return sum;
@@ -107,7 +100,7 @@ NodeKeeper::~NodeKeeper() {
 
 base::Result<void> NodeKeeper::open_secrets(NodePlan& plan) const {
   const NodeConfig& config = plan.config;
-  if (config.secure != cluster::SecureOption::None) {
+  if (config.secure != SecureOption::None) {
     auto key = dnode::RingKey::open(config.pem_key_file);
     if (!key) {
       return base::Error(key.error().code(), "pem_key_file: " + key.error().text());
@@ -151,7 +144,7 @@ base::Result<void> NodeKeeper::open_port(std::size_t workers) {
   return {};
 }
 
-void NodeKeeper::set_state(cluster::NodeState state) {
+void NodeKeeper::set_state(NodeState state) {
   if (talk_ != nullptr) {
     talk_->members.set_state(state, now_of(context_.loop));
   }
@@ -177,14 +170,14 @@ void NodeKeeper::reconfigure(const NodeConfig& wanted) {
   context_.publish();
 }
 
-void NodeKeeper::set_levels(const cluster::Levels& levels) {
+void NodeKeeper::set_levels(const Levels& levels) {
   auto plan = std::make_shared<NodePlan>(*plan_);
   plan->levels = levels;
   plan_ = std::move(plan);
   context_.publish();
 }
 
-void NodeKeeper::set_tuning(cluster::PeerTuning tuning) {
+void NodeKeeper::set_tuning(PeerTuning tuning) {
   auto plan = std::make_shared<NodePlan>(*plan_);
   plan->tuning = std::move(tuning);
   plan_ = std::move(plan);
@@ -239,14 +232,14 @@ NodeKeeper::Talk::Talk(NodeKeeper& keeper, const NodeConfig& config)
 
 /// Those of nodes_of(): this node, then its seeds.
 std::vector<NodeKeeper::Place> NodeKeeper::places_of(const NodeConfig& config) {
-  const cluster::NodeAddress& own = config.peer_address();
+  const NodeAddress& own = config.peer_address();
   std::vector<Place> places;
-  places.push_back({.node = cluster::nodes_of(config).front(),
+  places.push_back({.node = nodes_of(config).front(),
                     .host = own.path.empty() ? own.host : own.path,
                     .port = own.port,
                     .is_self = true});
-  for (const cluster::Seed& seed : config.seeds) {
-    RingNode node = cluster::node_of(seed);
+  for (const Seed& seed : config.seeds) {
+    RingNode node = node_of(seed);
     if (node != places.front().node) {
       places.push_back({.node = std::move(node), .host = seed.host, .port = seed.port});
     }
@@ -254,10 +247,10 @@ std::vector<NodeKeeper::Place> NodeKeeper::places_of(const NodeConfig& config) {
   return places;
 }
 
-std::vector<NodeKeeper::Place> NodeKeeper::places_of(const cluster::MembershipSnapshot& known) {
+std::vector<NodeKeeper::Place> NodeKeeper::places_of(const MembershipSnapshot& known) {
   std::vector<Place> places;
   places.reserve(known.members.size());
-  for (const cluster::Member& member : known.members) {
+  for (const Member& member : known.members) {
     places.push_back({.node = {.datacenter = member.datacenter,
                                .rack = member.rack,
                                .tokens = member.tokens,
@@ -296,9 +289,9 @@ base::Result<void> NodeKeeper::set_places(const std::vector<Place>& places, Node
     return whole ? std::move(datacenter).error() : std::move(whole).error();
   }
   if (plan.config.shadow_distribution) {
-    cluster::RingOptions options = plan.config.ring;
+    RingOptions options = plan.config.ring;
     options.distribution = *plan.config.shadow_distribution;
-    auto shadow = cluster::Ring::make(std::move(options), nodes);
+    auto shadow = Ring::make(std::move(options), nodes);
     if (!shadow) {
       return std::move(shadow).error();
     }
@@ -366,7 +359,7 @@ void NodeKeeper::renew_address(const Name& name) {
 }
 
 void NodeKeeper::on_round() {
-  const cluster::Moment now = now_of(context_.loop);
+  const Moment now = now_of(context_.loop);
   std::random_device device;
   const std::uint64_t random = (std::uint64_t{device()} << 32U) | device();
   send_round(talk_->gossip.on_round(now, random), random);
@@ -391,7 +384,7 @@ void NodeKeeper::on_contacts(const std::vector<std::string>& hosts) {
 
 /// Makes the rings anew when others are in them than before.
 void NodeKeeper::follow_members() {
-  const std::shared_ptr<const cluster::MembershipSnapshot> known = talk_->members.snapshot();
+  const std::shared_ptr<const MembershipSnapshot> known = talk_->members.snapshot();
   if (known->version == talk_->version) {
     return;
   }
@@ -406,7 +399,7 @@ void NodeKeeper::follow_members() {
   change_places(places_of(*known));
 }
 
-void NodeKeeper::merge_seeds(const std::vector<cluster::Seed>& seeds) {
+void NodeKeeper::merge_seeds(const std::vector<Seed>& seeds) {
   talk_->members.merge_seeds(seeds, now_of(context_.loop));
   follow_members();
 }
@@ -430,4 +423,4 @@ void NodeKeeper::change_places(const std::vector<Place>& places) {
   context_.publish();
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

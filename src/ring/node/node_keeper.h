@@ -32,7 +32,7 @@
 #include "ring/node/ring_figures.h"
 #include "ring/peer/peer_gossip_link.h"
 
-namespace kvferry::app {
+namespace kvferry::ring {
 
 class NodeKeeper {
  public:
@@ -49,7 +49,7 @@ class NodeKeeper {
 
   /// Reads keys and certificates, and opens the peer port for `workers`.
   static base::Result<std::unique_ptr<NodeKeeper>> make(const Context& context,
-                                                        const cluster::NodeConfig& config,
+                                                        const NodeConfig& config,
                                                         std::size_t workers);
   ~NodeKeeper();
   NodeKeeper(const NodeKeeper&) = delete;
@@ -57,8 +57,8 @@ class NodeKeeper {
 
   /// Starts looking up names, and telling others of this node where the file wants that.
   void start();
-  const std::shared_ptr<const cluster::NodePlan>& plan() const { return plan_; }
-  const cluster::NodeConfig& config() const { return plan_->config; }
+  const std::shared_ptr<const NodePlan>& plan() const { return plan_; }
+  const NodeConfig& config() const { return plan_->config; }
 
   // What workers hear of other nodes.
 
@@ -68,14 +68,14 @@ class NodeKeeper {
 
   // What operators change while the server runs.
 
-  /// Takes over a file that was read again (cluster::is_reloadable). A level that an operator has
+  /// Takes over a file that was read again (ring::is_reloadable). A level that an operator has
   /// set stays, unless the file has changed that one.
-  void reconfigure(const cluster::NodeConfig& wanted);
+  void reconfigure(const NodeConfig& wanted);
   /// Decides what this node does with requests.
-  void set_state(cluster::NodeState state);
+  void set_state(NodeState state);
   /// For the requests that follow.
-  void set_levels(const cluster::Levels& levels);
-  void set_tuning(cluster::PeerTuning tuning);
+  void set_levels(const Levels& levels);
+  void set_tuning(PeerTuning tuning);
   /// Reads them again, for the connections that follow. After an error the old ones stay.
   base::Result<void> reload_certificates();
   /// Nodes at `host`, or `all`, are asked nothing from now on, or may be asked again. False: there
@@ -83,11 +83,9 @@ class NodeKeeper {
   bool hold_down(std::string_view host, bool is_down);
 
   /// What worker `index` counts.
-  const std::shared_ptr<cluster::RingFigures>& figures(std::size_t index) const {
-    return figures_[index];
-  }
+  const std::shared_ptr<RingFigures>& figures(std::size_t index) const { return figures_[index]; }
   /// The sum over all workers.
-  std::uint64_t sum(cluster::RingFigure figure) const;
+  std::uint64_t sum(RingFigure figure) const;
   /// Adds the figures of the seed provider, where there is one.
   void collect_seeds(admin::MetricsModel& model) const;
   /// The listening socket of worker `index`, once; -1 when there is no peer port.
@@ -96,7 +94,7 @@ class NodeKeeper {
  private:
   /// A node of the ring, and where it is said to be.
   struct Place {
-    cluster::RingNode node;
+    RingNode node;
     std::string host;
     std::uint16_t port = 0;
     bool is_self = false;
@@ -112,17 +110,17 @@ class NodeKeeper {
 
   /// A node whose token another one has. Workers are not connected to it, yet it has to be told.
   struct Outsider {
-    std::unique_ptr<cluster::PeerGossipLink> link;
+    std::unique_ptr<PeerGossipLink> link;
     std::uint64_t payloads = 0;
     int idle_rounds = 0;
   };
 
   /// What nodes tell each other; there where the file wants gossip.
   struct Talk {
-    Talk(NodeKeeper& keeper, const cluster::NodeConfig& config);
+    Talk(NodeKeeper& keeper, const NodeConfig& config);
 
-    cluster::Membership members;
-    cluster::Gossip gossip;
+    Membership members;
+    Gossip gossip;
     std::map<std::string, Outsider> outsiders;  // By host.
     std::uint64_t version = 0;                  // Of the members that the plan has.
     net::Timer timer;
@@ -130,39 +128,38 @@ class NodeKeeper {
 
   explicit NodeKeeper(Context context) : context_(std::move(context)) {}
 
-  base::Result<void> open_secrets(cluster::NodePlan& plan) const;
+  base::Result<void> open_secrets(NodePlan& plan) const;
   base::Result<void> open_port(std::size_t workers);
-  static std::vector<Place> places_of(const cluster::NodeConfig& config);
-  static std::vector<Place> places_of(const cluster::MembershipSnapshot& known);
+  static std::vector<Place> places_of(const NodeConfig& config);
+  static std::vector<Place> places_of(const MembershipSnapshot& known);
   /// Makes the rings of `plan`.
-  base::Result<void> set_places(const std::vector<Place>& places, cluster::NodePlan& plan);
+  base::Result<void> set_places(const std::vector<Place>& places, NodePlan& plan);
   net::Address find_address(const std::string& host, std::uint16_t port);
   void on_resolved(Name& name, const base::Result<net::Resolution>& answer);
   void renew_address(const Name& name);
   void on_round();
   void follow_members();
-  void merge_seeds(const std::vector<cluster::Seed>& seeds);
+  void merge_seeds(const std::vector<Seed>& seeds);
   /// Publishes the rings of `places`, unless they are those of the plan.
   void change_places(const std::vector<Place>& places);
 
   // In node_keeper_gossip.cc.
-  void send_round(const cluster::GossipRound& round, std::uint64_t random);
-  void tell_outsider(const cluster::GossipAddress& target, std::string_view payload,
-                     std::uint64_t random);
+  void send_round(const GossipRound& round, std::uint64_t random);
+  void tell_outsider(const GossipAddress& target, std::string_view payload, std::uint64_t random);
 
   // In node_keeper_seeds.cc.
-  base::Result<void> open_provider(cluster::NodePlan& plan);
-  void follow_provider(const discovery::Peers& peers);
+  base::Result<void> open_provider(NodePlan& plan);
+  void follow_provider(const Peers& peers);
   void forget_unused_names();
 
   Context context_;
-  std::shared_ptr<const cluster::NodePlan> plan_;
+  std::shared_ptr<const NodePlan> plan_;
   std::vector<std::unique_ptr<Name>> names_;
-  std::unique_ptr<Talk> talk_;                     // Null: members are those of the file.
-  std::unique_ptr<discovery::Provider> provider_;  // Null: simple_provider.
+  std::unique_ptr<Talk> talk_;          // Null: members are those of the file.
+  std::unique_ptr<Provider> provider_;  // Null: simple_provider.
   std::vector<int> sockets_;
-  std::vector<std::shared_ptr<cluster::RingFigures>> figures_;  // By worker.
+  std::vector<std::shared_ptr<RingFigures>> figures_;  // By worker.
   bool is_started_ = false;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

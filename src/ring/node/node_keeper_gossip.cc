@@ -5,7 +5,7 @@
 
 #include "ring/node/node_keeper.h"
 
-namespace kvferry::app {
+namespace kvferry::ring {
 namespace {
 
 /// A connection to a node outside of the ring is closed when it was not used for so many rounds.
@@ -14,13 +14,12 @@ constexpr int kOutsiderIdleRoundsMax = 10;
 
 }  // namespace
 
-void NodeKeeper::send_round(const cluster::GossipRound& round, std::uint64_t random) {
+void NodeKeeper::send_round(const GossipRound& round, std::uint64_t random) {
   for (auto& [host, outsider] : talk_->outsiders) {
     ++outsider.idle_rounds;
   }
-  for (const cluster::GossipAddress& target : round.targets) {
-    const bool is_member =
-        std::ranges::count(plan_->places, target.host, &cluster::PeerPlace::host) != 0;
+  for (const GossipAddress& target : round.targets) {
+    const bool is_member = std::ranges::count(plan_->places, target.host, &PeerPlace::host) != 0;
     for (const std::string& payload : round.payloads) {
       if (is_member) {
         context_.gossip(target.host, payload);
@@ -34,7 +33,7 @@ void NodeKeeper::send_round(const cluster::GossipRound& round, std::uint64_t ran
   });
 }
 
-void NodeKeeper::tell_outsider(const cluster::GossipAddress& target, std::string_view payload,
+void NodeKeeper::tell_outsider(const GossipAddress& target, std::string_view payload,
                                std::uint64_t random) {
   const net::Address address = find_address(target.host, target.port);
   if (!address.is_set()) {
@@ -42,17 +41,17 @@ void NodeKeeper::tell_outsider(const cluster::GossipAddress& target, std::string
   }
   Outsider& outsider = talk_->outsiders[target.host];
   if (outsider.link == nullptr) {
-    const cluster::PeerLinkOptions options{.address = address,
-                                           .host = target.host,
-                                           .is_same_dc = target.is_same_datacenter,
-                                           .tls = target.is_same_datacenter
-                                                      ? plan_->tls.towards(config().datacenter)
-                                                      : plan_->tls.others,
-                                           .buffer_bytes = config().buffer_bytes};
-    outsider.link = std::make_unique<cluster::PeerGossipLink>(context_.loop, options, random);
+    const PeerLinkOptions options{.address = address,
+                                  .host = target.host,
+                                  .is_same_dc = target.is_same_datacenter,
+                                  .tls = target.is_same_datacenter
+                                             ? plan_->tls.towards(config().datacenter)
+                                             : plan_->tls.others,
+                                  .buffer_bytes = config().buffer_bytes};
+    outsider.link = std::make_unique<PeerGossipLink>(context_.loop, options, random);
   }
   outsider.idle_rounds = 0;
   outsider.link->send(outsider.payloads++, payload);
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

@@ -21,7 +21,7 @@ namespace kvferry::dnode {
 class RingKey;
 }
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class MessageRate;
 
@@ -74,4 +74,4 @@ struct NodePlan {
   PeerTuning tuning{};
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

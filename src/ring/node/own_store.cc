@@ -7,14 +7,14 @@
 #include "protocol/redis_commands/request.h"
 #include "request/redis_ask.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
-void borrow(route::RouteRequest& kept, const redis::Request& request) {
-  kept.borrow(route::RedisAsk(request));
+void borrow(request::RouteRequest& kept, const redis::Request& request) {
+  kept.borrow(request::RedisAsk(request));
 }
 
-void borrow(route::RouteRequest& kept, const memcache::Request& request) {
+void borrow(request::RouteRequest& kept, const memcache::Request& request) {
   kept.borrow(request);
 }
 
@@ -52,7 +52,7 @@ bool OwnStoreTarget::hold(call::Call& call, const Request& request, std::size_t 
     fail_call(call, Failure::Refused, is_redis_);
     return true;
   }
-  auto kept = std::make_unique<route::RouteRequest>();
+  auto kept = std::make_unique<request::RouteRequest>();
   borrow(*kept, request);
   kept->keep();
   backlog_bytes_ += bytes;
@@ -92,7 +92,7 @@ void OwnStoreTarget::set_state(NodeState state) {
     const Waiting& next = waiting.front();
     if (!is_served) {
       fail_call(*next.call, Failure::Refused, is_redis_);
-    } else if (const route::RouteCommand* const command = next.request->redis()) {
+    } else if (const request::RouteCommand* const command = next.request->redis()) {
       forward(*next.call, *command->ask().request);
     } else {
       forward(*next.call, next.request->wire());
@@ -105,4 +105,4 @@ void OwnStoreTarget::shut() {
   set_state(NodeState::Standby);
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -22,7 +22,7 @@
 #include "ring/membership/node_config.h"
 #include "ring/replication/failure.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Bytes of writes that wait; further ones are refused.
 inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
@@ -56,7 +56,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
  private:
   struct Waiting {
     call::Call* call;
-    std::unique_ptr<route::RouteRequest> request;
+    std::unique_ptr<request::RouteRequest> request;
     std::size_t bytes;
   };
 
@@ -73,4 +73,4 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
   std::size_t backlog_bytes_ = 0;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -5,14 +5,13 @@
 #include <utility>
 #include <variant>
 
-namespace kvferry::app {
+namespace kvferry::ring {
 namespace {
 
 /// Opens contexts, and keeps the first thing that is wrong.
 struct PeerTlsOpener {
   /// `datacenter` is that of the profile; empty: none. Null without a certificate.
-  net::TlsContextPtr open(const cluster::PeerTls& files, net::TlsRole role,
-                          const std::string& datacenter) {
+  net::TlsContextPtr open(const PeerTls& files, net::TlsRole role, const std::string& datacenter) {
     if (files.cert.empty() || error) {
       return nullptr;
     }
@@ -42,10 +41,9 @@ struct PeerTlsOpener {
 
 }  // namespace
 
-base::Result<cluster::PeerTlsContexts> open_peer_tls(const cluster::NodeConfig& config,
-                                                     net::TlsMonitor* monitor) {
+base::Result<PeerTlsContexts> open_peer_tls(const NodeConfig& config, net::TlsMonitor* monitor) {
   PeerTlsOpener opener{.monitor = monitor};
-  cluster::PeerTlsContexts made;
+  PeerTlsContexts made;
   made.others = opener.open(config.peer_tls, net::TlsRole::Client, {});
   made.listener = opener.open(config.peer_tls, net::TlsRole::Server, {});
   for (const auto& [datacenter, files] : config.peer_tls_profiles) {
@@ -63,4 +61,4 @@ base::Result<cluster::PeerTlsContexts> open_peer_tls(const cluster::NodeConfig& 
   return made;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

@@ -9,10 +9,9 @@
 #include "base/result.h"
 #include "ring/node/node_plan.h"
 
-namespace kvferry::app {
+namespace kvferry::ring {
 
 /// Reads all files that `config` names. `monitor` may be null, else outlives what is made.
-base::Result<cluster::PeerTlsContexts> open_peer_tls(const cluster::NodeConfig& config,
-                                                     net::TlsMonitor* monitor);
+base::Result<PeerTlsContexts> open_peer_tls(const NodeConfig& config, net::TlsMonitor* monitor);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

@@ -10,10 +10,9 @@
 #include "ring/node/ring_info.h"
 #include "ring/topology/consistency.h"
 
-namespace kvferry::app {
+namespace kvferry::ring {
 namespace {
 
-using cluster::Consistency;
 using http::Request;
 using http::Response;
 
@@ -54,15 +53,15 @@ Response refuse(std::string text) {
   return {.status = 400, .body = std::move(text) + "\n"};
 }
 
-std::string levels_text(const cluster::Levels& levels) {
-  return fmt::format("Read Consistency: {}\r\nWrite Consistency: {}\r\n",
-                     cluster::name_of(levels.read), cluster::name_of(levels.write));
+std::string levels_text(const Levels& levels) {
+  return fmt::format("Read Consistency: {}\r\nWrite Consistency: {}\r\n", name_of(levels.read),
+                     name_of(levels.write));
 }
 
 Response set_consistency(NodeKeeper& node, const Request& request) {
   const auto [kind, rest] = words_behind(request.path, "/set_consistency/");
   const auto [word, force] = words_behind(rest, "");
-  const std::optional<Consistency> level = cluster::find_consistency(word);
+  const std::optional<Consistency> level = find_consistency(word);
   if (!level || (kind != "read" && kind != "write")) {
     return refuse(
         "write /set_consistency/read/LEVEL or /set_consistency/write/LEVEL; levels are "
@@ -73,7 +72,7 @@ Response set_consistency(NodeKeeper& node, const Request& request) {
     return refuse(
         "with this level each request waits for all datacenters; append /force to have it");
   }
-  cluster::Levels levels = node.plan()->levels;
+  Levels levels = node.plan()->levels;
   (kind == "read" ? levels.read : levels.write) = *level;
   node.set_levels(levels);
   return done();
@@ -85,7 +84,7 @@ Response change_state(NodeKeeper& node, const Request& request) {
   if (word == "get_state") {
     return {.body = fmt::format("State: {}\n", dnode::name_of(node.plan()->state))};
   }
-  const std::optional<cluster::NodeState> state = cluster::parse_admin_state(word);
+  const std::optional<NodeState> state = parse_admin_state(word);
   if (!state) {
     return refuse(
         "write /state/get_state, or /state/ and one of standby, writes_only, resuming, normal");
@@ -96,8 +95,8 @@ Response change_state(NodeKeeper& node, const Request& request) {
 
 /// Has the connections to `host`, or to `all`, made anew.
 void reset_peers(NodeKeeper& node, std::string_view host) {
-  cluster::PeerTuning tuning = node.plan()->tuning;
-  for (const cluster::PeerPlace& place : node.plan()->places) {
+  PeerTuning tuning = node.plan()->tuning;
+  for (const PeerPlace& place : node.plan()->places) {
     if (host == "all" || place.host == host) {
       ++tuning.resets[place.host];
     }
@@ -121,7 +120,7 @@ Response hold_peer(NodeKeeper& node, const Request& request) {
 }
 
 Response set_timeout_factor(NodeKeeper& node, const Request& request) {
-  cluster::PeerTuning tuning = node.plan()->tuning;
+  PeerTuning tuning = node.plan()->tuning;
   tuning.timeout_factor = last_number(request.path, 1, kTimeoutFactorMax);
   node.set_tuning(std::move(tuning));
   return done();
@@ -221,7 +220,7 @@ void add_command_routes(admin::AdminServer& server, NodeKeeper& node) {
 base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
     net::Loop& loop, base::Log& log, NodeKeeper& node,
     const std::function<admin::MetricsModel()>& collect) {
-  const cluster::NodeAddress& place = node.config().admin_listen;
+  const NodeAddress& place = node.config().admin_listen;
   auto address = place.path.empty() ? net::Address::from_ip(place.host, place.port)
                                     : net::Address::from_path(place.path);
   if (!address) {
@@ -239,4 +238,4 @@ base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
   return opened;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

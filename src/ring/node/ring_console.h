@@ -16,11 +16,11 @@
 #include "net/loop.h"
 #include "ring/node/node_keeper.h"
 
-namespace kvferry::app {
+namespace kvferry::ring {
 
 /// Listens where the file of `node` says, on `loop`. All outlive it.
 base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
     net::Loop& loop, base::Log& log, NodeKeeper& node,
     const std::function<admin::MetricsModel()>& collect);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

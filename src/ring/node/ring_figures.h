@@ -15,7 +15,7 @@
 #include "base/histogram.h"
 #include "ring/replication/decision.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 enum class RingFigure : std::uint8_t {
   Reads,
@@ -103,4 +103,4 @@ class RingFigures {
   std::array<base::Counter, kRingFigureNames.size()> values_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -12,7 +12,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::app {
+namespace kvferry::ring {
 namespace {
 
 constexpr std::array<std::string_view, 45> kPoolFields = {"client_eof",
@@ -152,12 +152,12 @@ std::string host_name() {
 }
 
 /// The nodes of the rack `number`, as /cluster_describe has them.
-std::string servers_of(const cluster::NodePlan& plan, std::uint32_t number) {
-  const cluster::Ring& ring = *plan.whole.ring;
+std::string servers_of(const NodePlan& plan, std::uint32_t number) {
+  const Ring& ring = *plan.whole.ring;
   std::vector<std::string> servers;
   for (std::uint32_t node = 0; node < ring.nodes().size(); ++node) {
     if (ring.rack_of(node) == number) {
-      const cluster::PeerPlace& place = plan.places[node];
+      const PeerPlace& place = plan.places[node];
       const std::string host = in_quotes(place.host);
       servers.push_back(fmt::format("{{\"name\":{},\"host\":{},\"port\":{},\n\"token\":{}\n}}",
                                     host, host, place.port,
@@ -287,7 +287,7 @@ RingLatencies ring_latencies(const admin::MetricsModel& model) {
   return sums;
 }
 
-void add_ring_details(const cluster::RingDetails& details, admin::MetricsModel& model) {
+void add_ring_details(const RingDetails& details, admin::MetricsModel& model) {
   model.ring_local_latency = details.local_latency;
   model.ring_remote_latency = details.remote_latency;
   for (const auto& [node, missed] : details.missed.nodes()) {
@@ -304,7 +304,7 @@ void add_ring_details(const cluster::RingDetails& details, admin::MetricsModel& 
   }
 }
 
-std::string compose_ring_info(const cluster::NodeConfig& config, const admin::MetricsModel& model,
+std::string compose_ring_info(const NodeConfig& config, const admin::MetricsModel& model,
                               const RingLatencies& cleared) {
   const RingLatencies latencies = ring_latencies(model);
   const base::HistogramSum latency = counted_since(latencies.clients, cleared.clients);
@@ -330,10 +330,10 @@ std::string compose_ring_info(const cluster::NodeConfig& config, const admin::Me
   return text + "}}}\n";
 }
 
-std::string describe_ring(const cluster::NodePlan& plan) {
-  const cluster::Ring& ring = *plan.whole.ring;
+std::string describe_ring(const NodePlan& plan) {
+  const Ring& ring = *plan.whole.ring;
   std::vector<std::string> datacenters;
-  for (const cluster::Ring::Datacenter& datacenter : ring.datacenters()) {
+  for (const Ring::Datacenter& datacenter : ring.datacenters()) {
     std::vector<std::string> racks;
     for (std::uint32_t rack = 0; rack < datacenter.rack_count; ++rack) {
       const std::uint32_t number = datacenter.first_rack + rack;
@@ -346,4 +346,4 @@ std::string describe_ring(const cluster::NodePlan& plan) {
   return fmt::format("{{\"dcs\": [{}]}}\n", fmt::join(datacenters, ","));
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

@@ -11,7 +11,7 @@
 #include "ring/node/node_plan.h"
 #include "ring/node/ring_figures.h"
 
-namespace kvferry::app {
+namespace kvferry::ring {
 
 /// The histograms behind /info.
 struct RingLatencies {
@@ -23,12 +23,12 @@ struct RingLatencies {
 RingLatencies ring_latencies(const admin::MetricsModel& model);
 
 /// Puts missed writes and the latencies of other nodes into `model`.
-void add_ring_details(const cluster::RingDetails& details, admin::MetricsModel& model);
+void add_ring_details(const RingDetails& details, admin::MetricsModel& model);
 
 /// The body of /info. Latencies leave out what `cleared` had counted.
-std::string compose_ring_info(const cluster::NodeConfig& config, const admin::MetricsModel& model,
+std::string compose_ring_info(const NodeConfig& config, const admin::MetricsModel& model,
                               const RingLatencies& cleared = {});
 /// The body of /cluster_describe.
-std::string describe_ring(const cluster::NodePlan& plan);
+std::string describe_ring(const NodePlan& plan);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::ring

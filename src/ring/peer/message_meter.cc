@@ -4,7 +4,7 @@
 
 #include "protocol/resp/short_reply.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 namespace {
 
@@ -95,4 +95,4 @@ Measure MemcacheRequestMeter::measure(std::string_view bytes) {
   return {.state = State::Complete, .size_bytes = request_.size_bytes};
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -15,7 +15,7 @@
 #include "protocol/resp/reply_scanner.h"
 #include "protocol/resp/request_parser.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class MessageMeter {
  public:
@@ -93,4 +93,4 @@ class MemcacheRequestMeter final : public MessageMeter {
   memcache::Request request_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -1,6 +1,6 @@
 #include "ring/peer/peer_gossip_link.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 PeerLinkOptions without_ring_key(PeerLinkOptions options) {
@@ -32,4 +32,4 @@ void PeerGossipLink::on_peer_up(PeerLink& link) {
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -16,7 +16,7 @@
 
 #include "ring/peer/peer_link.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Payloads that wait for the connection. More are dropped: the next round says the same.
 inline constexpr std::size_t kPendingGossipMax = 64;
@@ -38,4 +38,4 @@ class PeerGossipLink final : private PeerLinkHost {
   std::vector<std::pair<std::uint64_t, std::string>> pending_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

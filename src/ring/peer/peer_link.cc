@@ -9,7 +9,7 @@
 #include "base/result.h"
 #include "call/target.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 namespace {
 
@@ -116,7 +116,7 @@ void PeerLink::lose(std::string_view reason) {
     backoff_.on_success();
     wake_at(loop_.now());
   } else {
-    wake_at(loop_.now() + backoff_.on_failure(pool::next_random(random_state_)));
+    wake_at(loop_.now() + backoff_.on_failure(backend::next_random(random_state_)));
   }
   host_.on_peer_lost(*this, reason);
   fail_waiting();
@@ -330,4 +330,4 @@ void PeerLink::check_deadlines() {
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

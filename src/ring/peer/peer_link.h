@@ -44,7 +44,7 @@
 #include "ring/peer/slot_queue.h"
 #include "ring/replication/failure.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 struct PeerLinkOptions {
   net::Address address{};
@@ -163,7 +163,7 @@ class PeerLink final : public net::StreamHandler {
   base::SteadyTime connected_at_{};
   /// Since when nothing has come, though a reply is late.
   std::optional<base::SteadyTime> silent_since_;
-  pool::Backoff backoff_;
+  backend::Backoff backoff_;
   std::uint64_t random_state_;
   std::uint64_t resyncs_ = 0;  // Of the connection, as far as counted.
   std::uint32_t timeouts_in_row_ = 0;
@@ -172,4 +172,4 @@ class PeerLink final : public net::StreamHandler {
   bool is_cut_ = false;  // The connection was closed while it was delivering.
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

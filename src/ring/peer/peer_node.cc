@@ -9,7 +9,7 @@
 #include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/request.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 namespace {
 
@@ -117,8 +117,8 @@ void PeerNode::FrameTarget::send(call::Call& call, const memcache::Request& requ
   KVF_DCHECK(request.has_complete_value);
   // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
   std::string_view bytes(request.line.data(), request.size_bytes);
-  if (pool::must_unmute(request)) {
-    bytes = pool::unmute(request, node_.scratch_);
+  if (backend::must_unmute(request)) {
+    bytes = backend::unmute(request, node_.scratch_);
   }
   const bool is_write = memcache::effect_of(request) != base::Effect::Read;
   node_.send(call, bytes, is_write, type_);
@@ -172,4 +172,4 @@ void PeerNode::on_peer_ejection(PeerLink& link) {
   host_.on_peer_changed(*this, link.is_ejected() ? "it does not answer; reads go elsewhere" : "");
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

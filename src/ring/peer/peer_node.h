@@ -26,7 +26,7 @@
 #include "ring/peer/throttle.h"
 #include "ring/replication/failure.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class PeerNode;
 
@@ -118,4 +118,4 @@ class PeerNode final : public PeerLinkHost {
   bool is_down_ = false;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

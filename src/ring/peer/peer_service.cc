@@ -10,7 +10,7 @@
 #include "protocol/resp/request_writer.h"
 #include "ring/replication/failure.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 namespace {
 
@@ -134,4 +134,4 @@ void PeerService::on_peer_session_over(PeerSession& session, std::string_view re
   seats_.erase(seat);
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -24,7 +24,7 @@
 #include "net/loop.h"
 #include "ring/peer/peer_session.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Connections of other nodes to one worker; more are closed at once.
 inline constexpr std::size_t kPeerSessionsMax = 4096;
@@ -92,4 +92,4 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   std::uint64_t next_lane_ = 1;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -8,7 +8,7 @@
 #include "protocol/resp/request_writer.h"
 #include "ring/replication/failure.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 namespace {
 
@@ -308,4 +308,4 @@ void PeerSession::tell_over() {
   host_.on_peer_session_over(*this, reason_);
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -36,7 +36,7 @@
 #include "ring/peer/peer_wire.h"
 #include "ring/peer/slot_queue.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Requests of one peer that are not answered; then it is not read from until some are.
 inline constexpr std::size_t kPeerInflightMax = 20'000;
@@ -154,4 +154,4 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   bool is_consuming_ = false;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -6,7 +6,7 @@
 #include "base/counter.h"
 #include "base/histogram.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 struct PeerStats {
   base::Counter links_up;    // Now.
@@ -27,4 +27,4 @@ struct PeerStats {
   base::Histogram remote_latency;  // The same to other datacenters.
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

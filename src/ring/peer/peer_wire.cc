@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "protocol/dnode/gossip.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 namespace {
 
@@ -226,4 +226,4 @@ void PeerWire::write(const FrameHeader& header, base::ByteChain& message, base::
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

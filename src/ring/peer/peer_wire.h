@@ -18,7 +18,7 @@
 #include "protocol/dnode/payload_cipher.h"
 #include "ring/peer/message_meter.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Of one message. Clients may send no more in one argument.
 inline constexpr std::uint64_t kPeerMessageBytesMax = std::uint64_t{512} << 20;
@@ -102,4 +102,4 @@ class PeerWire {
   bool is_bad_message_ = false;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

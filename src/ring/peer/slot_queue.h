@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 template <typename T>
 class SlotQueue {
@@ -68,4 +68,4 @@ class SlotQueue {
   std::vector<T> slots_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 MessageRate::MessageRate(std::uint32_t per_second) noexcept
     : interval_(base::SteadyTime::duration(base::Seconds(1)) / per_second) {}
@@ -78,4 +78,4 @@ void Throttle::on_timer() {
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

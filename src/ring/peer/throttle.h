@@ -22,7 +22,7 @@
 #include "net/timer.h"
 #include "protocol/dnode/frame.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// After a pause, the messages of this much time may go at once.
 inline constexpr base::Millis kRateBurst{100};
@@ -79,4 +79,4 @@ class Throttle {
   net::Timer timer_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -9,7 +9,7 @@
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/resp/words.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 struct CCommand {
@@ -170,4 +170,4 @@ std::string_view c_node_refusal(const memcache::Request& request) {
   return {};
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

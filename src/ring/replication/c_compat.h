@@ -11,7 +11,7 @@
 #include "protocol/memcache/request.h"
 #include "protocol/redis_commands/request.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// The text of the error for a complete `request` that must not go to a C node whose mbuf_size is
 /// `buffer_bytes`; empty when it may.
@@ -19,4 +19,4 @@ std::string_view c_node_refusal(const redis::Request& request, std::size_t buffe
 /// The same for a request of memcached that has a key; the error is a whole line.
 std::string_view c_node_refusal(const memcache::Request& request);
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -7,7 +7,7 @@
 #include "protocol/memcache/token_walker.h"
 #include "request/route_request.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// The requests for one key, in their order. It removes itself when none is left.
 class CasQueue::Line final : public call::ReplySink {
@@ -43,7 +43,7 @@ class CasQueue::Line final : public call::ReplySink {
  private:
   struct Entry {
     call::Call* parent = nullptr;
-    route::RouteRequest request;
+    request::RouteRequest request;
     Quorum::Terms terms;
     std::vector<Replica> replicas;
   };
@@ -84,7 +84,7 @@ class CasQueue::Line final : public call::ReplySink {
     for (int word = 0; word < kSetWords; ++word) {
       line.append(" ").append(words.next());
     }
-    route::RouteRequest set;
+    request::RouteRequest set;
     if (!set.assign(line + "\r\n", entry.request.value_with_end())) {
       call::fail(*entry.parent, memcache_error(kNoQuorumText),
                  call::outcome_unknown(call::FailureKind::Rejected));
@@ -119,4 +119,4 @@ void CasQueue::send(call::Call& call, const memcache::Request& request, const Qu
   line->push(call, request, terms, replicas);
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

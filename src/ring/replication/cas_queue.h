@@ -20,7 +20,7 @@
 #include "ring/replication/quorum.h"
 #include "ring/replication/ring_call.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class CasQueue {
  public:
@@ -44,4 +44,4 @@ class CasQueue {
   std::map<std::string, std::unique_ptr<Line>, std::less<>> lines_;  // By key.
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

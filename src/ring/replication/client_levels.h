@@ -10,7 +10,7 @@
 
 #include "ring/replication/request_plan.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class ClientLevels {
  public:
@@ -39,4 +39,4 @@ class ClientLevels {
   std::unordered_map<std::uint64_t, Consistency> levels_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

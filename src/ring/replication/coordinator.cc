@@ -15,7 +15,7 @@
 #include "ring/replication/memcache_plan.h"
 #include "ring/replication/nondeterministic.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 using call::Call;
 using redis::Request;
@@ -179,7 +179,7 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const LevelOv
   } else if (request.command.key_rule == redis::KeyRule::Script) {
     call::fail(call, redis_error(kApartScriptText), call::not_sent(call::FailureKind::Rejected));
   } else {
-    route::answer_redis_error(call, route::kApartError);
+    request::answer_redis_error(call, request::kApartError);
   }
 }
 
@@ -195,7 +195,7 @@ void Coordinator::send_together(Call& call, const Request& request, const LevelO
 /// Sends one part for each of the different sites in sites_.
 void Coordinator::send_apart(Call& call, const Request& request, const LevelOverride& wanted) {
   std::vector<RedisPart> parts;
-  std::vector<route::RedisParts::Way> ways;  // Beside parts.
+  std::vector<fanout::RedisParts::Way> ways;  // Beside parts.
   for (std::uint32_t at = 0; at < sites_.size(); ++at) {
     const auto index = static_cast<std::size_t>(
         std::ranges::find(parts, sites_[at], &RedisPart::site) - parts.begin());
@@ -208,7 +208,7 @@ void Coordinator::send_apart(Call& call, const Request& request, const LevelOver
   for (std::size_t index = 0; index < parts.size(); ++index) {
     ways[index].target = &parts[index];
   }
-  route::RedisParts::start(calls_, call, request, std::move(ways), true);
+  fanout::RedisParts::start(calls_, call, request, std::move(ways), true);
 }
 
 void Coordinator::send_to_site(Site site, Call& call, const Request& request,
@@ -240,7 +240,7 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
   }
   if (request.key_count > 1) {
     MemcachePart part(*this, wanted);
-    route::SplitGet::start(calls_, call, request, part);
+    fanout::SplitGet::start(calls_, call, request, part);
     return;
   }
   if (request.command != memcache::Command::Cas && counts_on_cas(request)) {
@@ -303,4 +303,4 @@ void Coordinator::on_over(RingCall& call, const Quorum* quorum) {
   --live_;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -34,7 +34,7 @@
 #include "ring/replication/ring_view.h"
 #include "ring/topology/bucket_types.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// What a coordinator has counted.
 struct RingCounts {
@@ -138,4 +138,4 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   std::vector<Replica> replicas_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

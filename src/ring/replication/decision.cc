@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 std::string_view name_of(Quorum::Rule rule) noexcept {
   constexpr std::array<std::string_view, 6> kRules = {"one_copy",    "agreed",      "reconciled",
@@ -56,4 +56,4 @@ MissedWrites::OfNode& MissedWrites::widen(std::string_view node, base::SteadyTim
   return entry;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -19,7 +19,7 @@
 #include "ring/replication/quorum.h"
 #include "ring/topology/ring.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Which request it is, from when it was parsed.
 struct RequestSpan {
@@ -75,4 +75,4 @@ class MissedWrites {
   Nodes nodes_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 std::string_view text_of(Failure failure) noexcept {
   switch (failure) {
@@ -104,4 +104,4 @@ bool is_error_of_node(std::string_view reply) noexcept {
                              [&](std::string_view source) { return reply.starts_with(source); });
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

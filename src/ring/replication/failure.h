@@ -11,7 +11,7 @@
 
 #include "call/call.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 enum class Failure : std::uint8_t {
   None,
@@ -68,4 +68,4 @@ void reject_redis(call::Call& call, std::string_view text);
 /// protocol has only the text to say so. PeerLink reads it once and sets the typed failure.
 bool is_error_of_node(std::string_view reply) noexcept;
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

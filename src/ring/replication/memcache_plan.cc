@@ -5,7 +5,7 @@
 #include "protocol/memcache/effect.h"
 #include "protocol/memcache/token_walker.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 /// Whether a meta request has the flag `letter`. The key is word 1, and of ms the
@@ -39,4 +39,4 @@ Quorum::Terms memcache_terms(const memcache::Request& request, const Levels& lev
                               request.command == memcache::Command::Gats};
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

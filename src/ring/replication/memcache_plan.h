@@ -11,7 +11,7 @@
 #include "protocol/memcache/request.h"
 #include "ring/replication/request_plan.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Whether `request`, which has one key, depends on the unique number of an item.
 bool counts_on_cas(const memcache::Request& request) noexcept;
@@ -19,4 +19,4 @@ bool counts_on_cas(const memcache::Request& request) noexcept;
 /// `request` has one key.
 Quorum::Terms memcache_terms(const memcache::Request& request, const Levels& levels) noexcept;
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -5,7 +5,7 @@
 
 #include "protocol/resp/words.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 /// Of the count of SPOP: its SREM must not have more words than a node takes in one request.
@@ -52,4 +52,4 @@ std::string_view divergence_refusal(const redis::Request& request) {
   return {};
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

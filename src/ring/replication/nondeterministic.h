@@ -11,10 +11,10 @@
 
 #include "protocol/redis_commands/request.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// The text of the error, with a remedy, for a complete `request` that would make several copies
 /// differ; empty for any other.
 std::string_view divergence_refusal(const redis::Request& request);
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -6,7 +6,7 @@
 
 #include "protocol/resp/reply_cursor.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// One SPOP. It removes itself when it has answered.
 class PopQueue::Pop final : public call::ReplySink {
@@ -67,7 +67,7 @@ class PopQueue::Pop final : public call::ReplySink {
       return;
     }
     picked_ = part.bytes;
-    route::RouteCommand removal;
+    request::RouteCommand removal;
     removal.assign(words, {});
     // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is no transaction
     ask(*removal.ask().request, terms_, replicas_);
@@ -94,7 +94,7 @@ PopQueue::~PopQueue() = default;
 void PopQueue::hold(call::Call& call, const redis::Request& request, const LevelOverride& wanted) {
   Held& held = lanes_[call.origin.lane].held.emplace_back();
   held.call = &call;
-  held.command.borrow(route::RedisAsk(request));
+  held.command.borrow(request::RedisAsk(request));
   held.command.keep();
   held.wanted = wanted;
 }
@@ -124,4 +124,4 @@ void PopQueue::on_picked(std::uint64_t lane_number) {
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

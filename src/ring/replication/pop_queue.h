@@ -20,7 +20,7 @@
 #include "ring/replication/request_plan.h"
 #include "ring/replication/ring_call.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Whoever sends what a PopQueue lets go.
 class PopQueueHome {
@@ -53,7 +53,7 @@ class PopQueue {
   class Pop;
   struct Held {
     call::Call* call = nullptr;
-    route::RouteCommand command;
+    request::RouteCommand command;
     LevelOverride wanted;
   };
   struct Lane {
@@ -70,4 +70,4 @@ class PopQueue {
   std::list<Pop> pops_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 void Quorum::begin(const Terms& terms, std::span<const Replica> replicas) {
   KVF_DCHECK(!replicas.empty());
@@ -373,4 +373,4 @@ std::string_view Quorum::outcome_of(std::uint32_t replica) const {
   return are_alike(terms_.match, vote.bytes, answer_->reply) ? "agrees" : "divergent";
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

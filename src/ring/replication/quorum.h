@@ -39,7 +39,7 @@
 #include "ring/replication/reply_match.h"
 #include "ring/topology/consistency.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// A copy of the key.
 struct Replica {
@@ -192,4 +192,4 @@ class Quorum {
   bool has_errors_ = false;  // Some store has answered with one.
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -7,7 +7,7 @@
 #include "protocol/memcache/token_walker.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 using Elements = std::vector<std::string_view>;
@@ -15,7 +15,7 @@ using Elements = std::vector<std::string_view>;
 bool have_the_same_elements(std::string_view left, std::string_view right) {
   Elements first;
   Elements second;
-  if (!pool::read_elements(left, first) || !pool::read_elements(right, second)) {
+  if (!fanout::read_elements(left, first) || !fanout::read_elements(right, second)) {
     return false;
   }
   std::ranges::sort(first);
@@ -70,7 +70,7 @@ bool reconcile_elements(std::span<const std::string_view> replies, std::size_t v
                         std::string& out) {
   std::vector<Elements> arrays(replies.size());
   for (std::size_t i = 0; i < replies.size(); ++i) {
-    if (!pool::read_elements(replies[i], arrays[i]) || arrays[i].size() != arrays[0].size()) {
+    if (!fanout::read_elements(replies[i], arrays[i]) || arrays[i].size() != arrays[0].size()) {
       return false;
     }
   }
@@ -90,4 +90,4 @@ bool reconcile_elements(std::span<const std::string_view> replies, std::size_t v
   return !arrays.empty();
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

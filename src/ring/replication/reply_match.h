@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 enum class ReplyMatch : std::uint8_t {
   Exact,
@@ -29,4 +29,4 @@ bool are_alike(ReplyMatch match, std::string_view left, std::string_view right);
 bool reconcile_elements(std::span<const std::string_view> replies, std::size_t votes,
                         std::string& out);
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

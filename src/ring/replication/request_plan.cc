@@ -7,7 +7,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/effect.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 using redis::Command;
@@ -89,4 +89,4 @@ RequestPlan RequestPlanner::plan(const redis::Request& request, const Levels& le
   return plan;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -22,7 +22,7 @@
 #include "protocol/redis_commands/request.h"
 #include "ring/replication/quorum.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// What the pool is set to, or a client for its connection.
 struct Levels {
@@ -68,4 +68,4 @@ class RequestPlanner {
   std::vector<Trait> traits_;  // By CommandId.
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -9,7 +9,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "request/redis_ask.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 using call::Call;
 using call::Flow;
@@ -45,21 +45,21 @@ void RingCall::start(Call& parent, const redis::Request& request, const Quorum::
   span_.command = request.command.id < redis::command_count()
                       ? redis::command(request.command.id).name
                       : "other";
-  begin(parent, route::RedisAsk(request), terms, replicas);
+  begin(parent, request::RedisAsk(request), terms, replicas);
 }
 
 void RingCall::start(Call& parent, const memcache::Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
   span_.command = memcache::command_name(request.command);
   is_redis_ = false;
-  if (!pool::must_unmute(request)) [[likely]] {
+  if (!backend::must_unmute(request)) [[likely]] {
     begin(parent, request, terms, replicas);
     return;
   }
   // A route's way to make servers answer is not for nodes of the C implementation: they want to
   // know each word.
   std::string scratch;
-  const std::string_view bytes = pool::unmute(request, scratch);
+  const std::string_view bytes = backend::unmute(request, scratch);
   const std::size_t line_bytes = bytes.find('\n') + 1;
   if (!held_request().assign(bytes.substr(0, line_bytes), bytes.substr(line_bytes))) {
     request_->borrow(request);  // Whatever a client has written must not end the node.
@@ -67,9 +67,9 @@ void RingCall::start(Call& parent, const memcache::Request& request, const Quoru
   begin(parent, request_->wire(), terms, replicas);
 }
 
-route::RouteRequest& RingCall::held_request() {
+request::RouteRequest& RingCall::held_request() {
   if (request_ == nullptr) {
-    request_ = std::make_unique<route::RouteRequest>();
+    request_ = std::make_unique<request::RouteRequest>();
   }
   holds_request_ = true;
   return *request_;
@@ -195,7 +195,7 @@ Call& RingCall::make_call(std::uint32_t replica) {
 }
 
 void RingCall::send(const Quorum::Ask& ask, const Replica& replica,
-                    const route::RedisAsk& request) {
+                    const request::RedisAsk& request) {
   Call& call = make_call(ask.replica);
   call.redis_command = request.command().id;
   request.send(call, home_.nodes().target(replica.node, ask.is_forward));
@@ -316,4 +316,4 @@ void RingCall::prefetch(const Call& /*call*/) const {
   base::prefetch(parent_, offsetof(Call, brief));
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -27,7 +27,7 @@
 #include "ring/replication/ring_nodes.h"
 #include "ring/replication/unanimity.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class RingCall;
 
@@ -85,9 +85,9 @@ class RingCall final : public call::Relay {
   void finish(const Quorum* quorum);
   void tell(std::string_view reply);
   call::Call& make_call(std::uint32_t replica);
-  void send(const Quorum::Ask& ask, const Replica& replica, const route::RedisAsk& request);
+  void send(const Quorum::Ask& ask, const Replica& replica, const request::RedisAsk& request);
   void send(const Quorum::Ask& ask, const Replica& replica, const memcache::Request& request);
-  route::RouteRequest& held_request();
+  request::RouteRequest& held_request();
   void ask_stand_ins();
   bool may_pass(const call::ReplyPart& part) const;
   call::Flow pass(call::Call& call, const call::ReplyPart& part);
@@ -100,7 +100,7 @@ class RingCall final : public call::Relay {
   RequestSpan span_;
   // Both lie apart, and are made at their first use: most requests need neither.
   std::unique_ptr<Ballot> ballot_;
-  std::unique_ptr<route::RouteRequest> request_;  // For those who are asked later.
+  std::unique_ptr<request::RouteRequest> request_;  // For those who are asked later.
   /// Calls to replicas, except those that are known not to have been sent.
   std::uint32_t calls_that_may_run_ = 0;
   bool holds_request_ = false;
@@ -111,4 +111,4 @@ class RingCall final : public call::Relay {
   Unanimity unanimity_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

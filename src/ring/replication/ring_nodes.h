@@ -14,7 +14,7 @@
 #include "ring/replication/decision.h"
 #include "ring/replication/failure.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class RingNodes {
  public:
@@ -36,4 +36,4 @@ class RingNodes {
   ~RingNodes() = default;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

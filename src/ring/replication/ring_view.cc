@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 RingView::RingView(std::shared_ptr<const Ring> ring, std::uint32_t self)
     : ring_(std::move(ring)), racks_(ring_->racks_from(ring_->rack_of(self))), self_(self) {}
@@ -36,4 +36,4 @@ void RingView::list_nodes(std::span<const Failure> failures, std::vector<Replica
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

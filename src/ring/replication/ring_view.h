@@ -13,7 +13,7 @@
 #include "ring/replication/quorum.h"
 #include "ring/topology/ring.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class RingView {
  public:
@@ -38,4 +38,4 @@ class RingView {
   std::uint32_t self_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

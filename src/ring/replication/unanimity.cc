@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 bool Unanimity::begin(const Quorum::Terms& terms, std::span<const Replica> replicas) {
   const auto racks = static_cast<std::size_t>(
@@ -56,4 +56,4 @@ void Unanimity::hand_over(Quorum& quorum) const {
   }
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -20,7 +20,7 @@
 
 #include "ring/replication/quorum.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Keys with more copies, and longer replies, are left to a Quorum.
 inline constexpr std::size_t kUnanimousCopiesMax = 9;
@@ -68,4 +68,4 @@ class Unanimity {
   std::array<Replica, kUnanimousCopiesMax> replicas_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

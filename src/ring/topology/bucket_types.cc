@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 BucketTypes::BucketTypes(std::vector<BucketType> types, std::string_view default_name)
     : types_(std::move(types)) {
@@ -29,4 +29,4 @@ std::optional<std::size_t> BucketTypes::index_of(std::string_view name) const no
   return static_cast<std::size_t>(found - types_.begin());
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

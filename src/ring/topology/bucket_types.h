@@ -16,7 +16,7 @@
 
 #include "ring/topology/consistency.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// What holds for keys that begin with "name/".
 struct BucketType {
@@ -46,4 +46,4 @@ class BucketTypes {
   std::optional<std::size_t> default_;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

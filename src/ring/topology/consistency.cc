@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 std::optional<Consistency> find_consistency(std::string_view word) noexcept {
   const auto upper = [](char byte) {
@@ -19,4 +19,4 @@ std::optional<Consistency> find_consistency(std::string_view word) noexcept {
   return static_cast<Consistency>(found - kConsistencyWords.begin());
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -11,7 +11,7 @@
 #include <optional>
 #include <string_view>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 enum class Consistency : std::uint8_t {
   DcOne,             // The copy in the own rack.
@@ -39,4 +39,4 @@ constexpr std::string_view name_of(Consistency level) noexcept {
 /// The level called `word`, in any letter case.
 std::optional<Consistency> find_consistency(std::string_view word) noexcept;
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -9,7 +9,7 @@
 #include "placement/hash_md5.h"
 #include "placement/little_endian.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 constexpr std::size_t kBlockBytes = 16;
@@ -45,8 +45,8 @@ std::uint64_t finish_word(std::uint64_t word) noexcept {
 
 /// The low 64 bits of MurmurHash3 x64_128.
 std::uint64_t hash_murmur3_x64(std::string_view key) noexcept {
-  std::uint64_t first = pool::kMurmur3Seed;
-  std::uint64_t second = pool::kMurmur3Seed;
+  std::uint64_t first = placement::kMurmur3Seed;
+  std::uint64_t second = placement::kMurmur3Seed;
   const char* bytes = key.data();
   std::size_t left = key.size();
   for (; left >= kBlockBytes; left -= kBlockBytes, bytes += kBlockBytes) {
@@ -68,34 +68,34 @@ std::uint64_t hash_murmur3_x64(std::string_view key) noexcept {
 }  // namespace
 
 std::uint32_t hash_for_tokens(KeyHash hash, std::string_view key) noexcept {
-  constexpr auto kUnsigned = pool::ByteSign::Unsigned;
+  constexpr auto kUnsigned = placement::ByteSign::Unsigned;
   switch (hash) {
     case KeyHash::OneAtATime:
-      return pool::hash_one_at_a_time(key);
+      return placement::hash_one_at_a_time(key);
     case KeyHash::Md5:
-      return pool::hash_md5(key);
+      return placement::hash_md5(key);
     case KeyHash::Crc16:
-      return pool::hash_crc16(key);
+      return placement::hash_crc16(key);
     case KeyHash::Crc32:
-      return (pool::hash_crc32a(key) >> 16) & largest_place(hash);
+      return (placement::hash_crc32a(key) >> 16) & largest_place(hash);
     case KeyHash::Crc32a:
-      return pool::hash_crc32a(key);
+      return placement::hash_crc32a(key);
     case KeyHash::Fnv1_64:
-      return pool::hash_fnv1_64<kUnsigned>(key);
+      return placement::hash_fnv1_64<kUnsigned>(key);
     case KeyHash::Fnv1a_64:
-      return pool::hash_fnv1a_64<kUnsigned>(key);
+      return placement::hash_fnv1a_64<kUnsigned>(key);
     case KeyHash::Fnv1_32:
-      return pool::hash_fnv1_32<kUnsigned>(key);
+      return placement::hash_fnv1_32<kUnsigned>(key);
     case KeyHash::Fnv1a_32:
-      return pool::hash_fnv1a_32<kUnsigned>(key);
+      return placement::hash_fnv1a_32<kUnsigned>(key);
     case KeyHash::Hsieh:
-      return pool::hash_hsieh(key, kUnsigned);
+      return placement::hash_hsieh(key, kUnsigned);
     case KeyHash::Murmur:
-      return pool::hash_murmur(key);
+      return placement::hash_murmur(key);
     case KeyHash::Jenkins:
-      return pool::hash_jenkins(key);
+      return placement::hash_jenkins(key);
     case KeyHash::Murmur3:
-      return pool::hash_murmur3(key);
+      return placement::hash_murmur3(key);
     case KeyHash::Murmur3X64:
       return static_cast<std::uint32_t>(hash_murmur3_x64(key));
   }
@@ -103,7 +103,7 @@ std::uint32_t hash_for_tokens(KeyHash hash, std::string_view key) noexcept {
 }
 
 std::uint64_t hash_for_slices(KeyHash hash, std::string_view key) noexcept {
-  return hash == KeyHash::Murmur3 ? pool::hash_murmur3_pair(key) : hash_murmur3_x64(key);
+  return hash == KeyHash::Murmur3 ? placement::hash_murmur3_pair(key) : hash_murmur3_x64(key);
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

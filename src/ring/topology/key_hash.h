@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 enum class KeyHash : std::uint8_t {
   OneAtATime,
@@ -46,4 +46,4 @@ constexpr std::uint32_t largest_place(KeyHash hash) noexcept {
   return hash == KeyHash::Crc32 ? 0x7fffU : 0xffffffffU;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -10,7 +10,7 @@
 
 #include "placement/key_hash.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 constexpr std::uint64_t kLastToken = std::numeric_limits<std::uint32_t>::max();
@@ -172,18 +172,18 @@ bool Ring::lay_racks() {
     arcs_.push_back({.last = last, .group = group->second});
   }
   if (options_.distribution == Distribution::Vnode) {
-    std::vector<pool::HashRing::Point> points;
+    std::vector<placement::HashRing::Point> points;
     points.reserve(arcs_.size() + 1);
     for (const Arc& arc : arcs_) {
       points.push_back({.value = static_cast<std::uint32_t>(arc.last), .owner = arc.group});
     }
-    tokens_ = pool::HashRing(std::move(points));
+    tokens_ = placement::HashRing(std::move(points));
   }
   return true;
 }
 
 std::string_view Ring::hashed_part(std::string_view key) const noexcept {
-  return pool::hashed_part(key, options_.hash_tag);
+  return placement::hashed_part(key, options_.hash_tag);
 }
 
 std::uint64_t Ring::place_of(std::string_view key) const noexcept {
@@ -236,4 +236,4 @@ std::vector<double> Ring::shares() const {
   return parts;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

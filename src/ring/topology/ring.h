@@ -34,7 +34,7 @@
 #include "ring/topology/key_hash.h"
 #include "ring/topology/token.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// Tokens of all nodes together.
 inline constexpr std::size_t kRingTokensMax = std::size_t{1} << 20;
@@ -133,7 +133,7 @@ class Ring {
   std::vector<Arc> arcs_;
   std::vector<std::uint32_t> owners_;  // A row of racks_.size() nodes for each group.
   std::uint32_t group_count_ = 0;
-  pool::HashRing tokens_;  // The arcs again, for fast look-ups; empty for slices.
+  placement::HashRing tokens_;  // The arcs again, for fast look-ups; empty for slices.
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

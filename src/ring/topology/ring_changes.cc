@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 constexpr std::uint32_t kNoRack = ~std::uint32_t{0};
@@ -83,4 +83,4 @@ std::vector<RingMove> find_moves(const Ring& before, const Ring& after) {
   return moves;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -9,7 +9,7 @@
 
 #include "ring/topology/ring.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// A part of the keys of one rack that gets another owner.
 struct RingMove {
@@ -26,4 +26,4 @@ struct RingMove {
 /// datacenter, rack, from and to.
 std::vector<RingMove> find_moves(const Ring& before, const Ring& after);
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <system_error>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 namespace {
 
 /// Digits are taken in groups of this many, counted from the right.
@@ -62,4 +62,4 @@ Token read_token_as_dynomite(std::string_view text) noexcept {
   return token;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -17,7 +17,7 @@
 #include <optional>
 #include <string_view>
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 struct Token {
   /// In the order in which tokens are sorted.
@@ -36,4 +36,4 @@ std::optional<Token> parse_token(std::string_view text) noexcept;
 /// What a node of Netflix Dynomite makes of `text`, whatever that is.
 Token read_token_as_dynomite(std::string_view text) noexcept;
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

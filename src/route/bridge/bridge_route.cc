@@ -22,9 +22,9 @@ constexpr std::size_t kAnswerBytesKept = std::size_t{4} * 1024;
 }  // namespace
 
 /// Commands of several keys are one for each of them: memcached has no others.
-void BridgeRoute::serve(call::Call& call, const RedisAsk& ask) {
+void BridgeRoute::serve(call::Call& call, const request::RedisAsk& ask) {
   const bool is_translated = !children().front().serves_redis() && !ask.is_block();
-  if (!is_translated || !RedisParts::start_each_key(calls(), call, *ask.request, *this)) {
+  if (!is_translated || !fanout::RedisParts::start_each_key(calls(), call, *ask.request, *this)) {
     WaitingRoute::serve(call, ask);
   }
 }
@@ -66,12 +66,13 @@ BridgeRoute::Translation& BridgeRoute::take_translation() {
 
 /// False: the answer says why there is nothing to send.
 bool BridgeRoute::translate(RouteRun& run, Translation& translation) {
-  const RouteCommand* const command = run.request().redis();
+  const request::RouteCommand* const command = run.request().redis();
   return command != nullptr ? translate_to_cache(*command, translation)
                             : translate_to_redis(run.request(), translation);
 }
 
-bool BridgeRoute::translate_to_redis(const RouteRequest& request, Translation& translation) {
+bool BridgeRoute::translate_to_redis(const request::RouteRequest& request,
+                                     Translation& translation) {
   CacheWish wish;
   const std::string_view refusal = read_cache_wish(request, options_.keeps_flags, wish);
   if (!refusal.empty()) {
@@ -84,7 +85,8 @@ bool BridgeRoute::translate_to_redis(const RouteRequest& request, Translation& t
   return true;
 }
 
-bool BridgeRoute::translate_to_cache(const RouteCommand& command, Translation& translation) {
+bool BridgeRoute::translate_to_cache(const request::RouteCommand& command,
+                                     Translation& translation) {
   const CommandRefusal refusal = write_cache_request(command, options_.now(), line_, value_);
   const bool is_written = refusal.error.empty() && translation.asked.assign(line_, value_);
   if (value_.capacity() > kAnswerBytesKept) {
@@ -111,8 +113,8 @@ void BridgeRoute::on_wait_over(RouteRun& run) {
     return;
   }
   auto& translation = static_cast<Translation&>(*run.note);
-  const RouteReply& reply = run.context().reply(0);
-  if (const RouteCommand* const command = run.request().redis()) {
+  const request::RouteReply& reply = run.context().reply(0);
+  if (const request::RouteCommand* const command = run.request().redis()) {
     translation.failure = append_redis_answer(*command, reply, translation.answer);
     answer(run, translation);
     return;

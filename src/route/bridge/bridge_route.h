@@ -36,21 +36,21 @@ class BridgeRoute final : public WaitingRoute {
  private:
   /// A request in the words of the other protocol, and the answer to the one that it was.
   struct Translation final : RunNote {
-    RouteRequest asked;
+    request::RouteRequest asked;
     std::string answer;
     call::Failure failure;  // What `answer` reports, if it is an error of kvferry.
     bool has_whole_script = false;
   };
 
-  void serve(call::Call& call, const RedisAsk& ask) override;
+  void serve(call::Call& call, const request::RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
 
   Translation& take_translation();
   bool translate(RouteRun& run, Translation& translation);
-  bool translate_to_redis(const RouteRequest& request, Translation& translation);
-  bool translate_to_cache(const RouteCommand& command, Translation& translation);
+  bool translate_to_redis(const request::RouteRequest& request, Translation& translation);
+  bool translate_to_cache(const request::RouteCommand& command, Translation& translation);
   void ask(RouteRun& run, Translation& translation);
   void answer(RouteRun& run, Translation& translation);
 

@@ -216,7 +216,7 @@ void CacheCommand::compose(const CacheWish& wish, bool keeps_flags, bool is_whol
   }
 }
 
-bool lacks_script(const RouteReply& reply) {
+bool lacks_script(const request::RouteReply& reply) {
   return reply.bytes().starts_with("-NOSCRIPT ");
 }
 
@@ -252,7 +252,8 @@ void append_number(std::uint64_t number, std::string& out) {
 }
 
 /// The flags that a meta request wants back, in its order, and the end of the line.
-void append_flags(const RouteRequest& request, const StoredValue& found, std::string& out) {
+void append_flags(const request::RouteRequest& request, const StoredValue& found,
+                  std::string& out) {
   for_each_flag(request, [&](char letter, std::string_view text) {
     if (letter == 'k') {
       out.append(" k").append(request.key());
@@ -270,8 +271,8 @@ void append_flags(const RouteRequest& request, const StoredValue& found, std::st
   out.append("\r\n");
 }
 
-void append_item(const RouteRequest& request, const CacheWish& wish, const StoredValue& found,
-                 std::string& out) {
+void append_item(const request::RouteRequest& request, const CacheWish& wish,
+                 const StoredValue& found, std::string& out) {
   if (!wish.is_meta) {
     out.append("VALUE ").append(wish.key).append(" ");
     append_number(found.client_flags, out);
@@ -296,8 +297,8 @@ void append_item(const RouteRequest& request, const CacheWish& wish, const Store
 }
 
 /// A word of the classic protocol, or the one that means the same in the meta protocol.
-void append_outcome(const RouteRequest& request, const CacheWish& wish, std::string_view classic,
-                    std::string_view meta, std::string& out) {
+void append_outcome(const request::RouteRequest& request, const CacheWish& wish,
+                    std::string_view classic, std::string_view meta, std::string& out) {
   if (wish.is_meta) {
     out.append(meta);
     append_flags(request, {}, out);
@@ -306,9 +307,9 @@ void append_outcome(const RouteRequest& request, const CacheWish& wish, std::str
   }
 }
 
-void append_count(const RouteRequest& request, const CacheWish& wish, const RouteReply& reply,
-                  std::string& out) {
-  if (type_of(reply.bytes()) == RedisType::Integer) {
+void append_count(const request::RouteRequest& request, const CacheWish& wish,
+                  const request::RouteReply& reply, std::string& out) {
+  if (request::type_of(reply.bytes()) == request::RedisType::Integer) {
     out.append(kNoNumber);
   } else if (wish.is_meta) {
     append_item(request, wish, {.value = reply.value()}, out);
@@ -318,21 +319,22 @@ void append_count(const RouteRequest& request, const CacheWish& wish, const Rout
 }
 
 /// What a write says: 1 or OK when it was done, else 0 or a null.
-bool is_done(const RouteReply& reply) {
-  const RedisType type = type_of(reply.bytes());
-  return type == RedisType::Simple || (type == RedisType::Integer && reply.bytes()[1] != '0');
+bool is_done(const request::RouteReply& reply) {
+  const request::RedisType type = request::type_of(reply.bytes());
+  return type == request::RedisType::Simple ||
+         (type == request::RedisType::Integer && reply.bytes()[1] != '0');
 }
 
 }  // namespace
 
-void append_cache_answer(const RouteRequest& request, const CacheWish& wish, bool keeps_flags,
-                         const RouteReply& reply, std::string& out) {
-  const RedisType type = type_of(reply.bytes());
-  if (type == RedisType::Error || type == RedisType::None) {
-    out.append("SERVER_ERROR ").append(text_of_reply(reply.bytes())).append("\r\n");
+void append_cache_answer(const request::RouteRequest& request, const CacheWish& wish,
+                         bool keeps_flags, const request::RouteReply& reply, std::string& out) {
+  const request::RedisType type = request::type_of(reply.bytes());
+  if (type == request::RedisType::Error || type == request::RedisType::None) {
+    out.append("SERVER_ERROR ").append(request::text_of_reply(reply.bytes())).append("\r\n");
     return;
   }
-  const bool is_missing = type == RedisType::Null;
+  const bool is_missing = type == request::RedisType::Null;
   const bool is_gone = is_expired(wish);
   switch (wish.verb) {
     case Verb::Read:

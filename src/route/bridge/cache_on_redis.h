@@ -46,11 +46,11 @@ class CacheCommand {
 };
 
 /// The server has not got the script.
-bool lacks_script(const RouteReply& reply);
+bool lacks_script(const request::RouteReply& reply);
 
 /// Appends what a client of memcached is told when `reply` has come to the command of `wish`, which
 /// `request` asked for.
-void append_cache_answer(const RouteRequest& request, const CacheWish& wish, bool keeps_flags,
-                         const RouteReply& reply, std::string& out);
+void append_cache_answer(const request::RouteRequest& request, const CacheWish& wish,
+                         bool keeps_flags, const request::RouteReply& reply, std::string& out);
 
 }  // namespace kvferry::route

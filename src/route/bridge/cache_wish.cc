@@ -72,7 +72,7 @@ bool is_delta(std::string_view text) {
 }
 
 /// Tokens of a classic line, as protocol.txt has them.
-std::string_view read_classic(const RouteRequest& request, CacheWish& wish) {
+std::string_view read_classic(const request::RouteRequest& request, CacheWish& wish) {
   switch (request.command()) {
     case Command::Get:
     case Command::Delete:
@@ -175,7 +175,7 @@ std::string_view read_flag(Command command, char letter, std::string_view text, 
   }
 }
 
-std::string_view read_meta(const RouteRequest& request, CacheWish& wish) {
+std::string_view read_meta(const request::RouteRequest& request, CacheWish& wish) {
   const Command command = request.command();
   if (command == Command::Me || command == Command::Mn) {
     return kNoCommand;
@@ -196,7 +196,8 @@ std::string_view read_meta(const RouteRequest& request, CacheWish& wish) {
 
 }  // namespace
 
-std::string_view read_cache_wish(const RouteRequest& request, bool keeps_flags, CacheWish& wish) {
+std::string_view read_cache_wish(const request::RouteRequest& request, bool keeps_flags,
+                                 CacheWish& wish) {
   wish = {.verb = verb_of(request.command()),
           .is_meta = request.is_meta(),
           .key = request.key(),

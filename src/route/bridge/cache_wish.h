@@ -44,12 +44,13 @@ struct CacheWish {
 };
 
 /// Reads `request` into `wish`; what is returned is empty, or the line that refuses it.
-std::string_view read_cache_wish(const RouteRequest& request, bool keeps_flags, CacheWish& wish);
+std::string_view read_cache_wish(const request::RouteRequest& request, bool keeps_flags,
+                                 CacheWish& wish);
 
 /// `visit(letter, text)` for each flag of a meta request. What it returns ends this, unless it is
 /// empty.
 template <typename Visit>
-std::string_view for_each_flag(const RouteRequest& request, const Visit& visit) {
+std::string_view for_each_flag(const request::RouteRequest& request, const Visit& visit) {
   std::string_view rest = request.flags_text();
   while (!rest.empty()) {
     const std::string_view token = rest.substr(0, rest.find(' '));

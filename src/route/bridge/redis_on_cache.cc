@@ -16,7 +16,7 @@
 namespace kvferry::route {
 
 using memcache::ReplyCode;
-using Words = RouteCommand::Words;
+using Words = request::RouteCommand::Words;
 
 namespace {
 
@@ -47,7 +47,7 @@ constexpr std::array<Row, 15> kVerbRows = {{{"get", CacheVerb::Get},
                                             {"expire", CacheVerb::Expire},
                                             {"mset", CacheVerb::Set}}};
 
-CacheVerb kind_of(const RouteCommand& command) {
+CacheVerb kind_of(const request::RouteCommand& command) {
   const auto* const row = std::ranges::find(kVerbRows, command.command().name, &Row::name);
   return row == kVerbRows.end() ? CacheVerb::None : row->kind;
 }
@@ -88,7 +88,7 @@ bool read_exptime(std::string_view text, bool is_millis, bool is_instant, base::
   return true;
 }
 
-CommandRefusal expire_error(const RouteCommand& command) {
+CommandRefusal expire_error(const request::RouteCommand& command) {
   return {std::string("ERR invalid expire time in '").append(command.name()).append("' command")};
 }
 
@@ -97,7 +97,7 @@ CommandRefusal untranslatable(std::string error) {
 }
 
 /// The options of SET, from word 3 on.
-CommandRefusal read_set_options(const RouteCommand& command, base::WallTime now,
+CommandRefusal read_set_options(const request::RouteCommand& command, base::WallTime now,
                                 StoreOptions& options) {
   const Words words = command.words();
   for (std::size_t i = 3; i < words.size(); ++i) {
@@ -127,8 +127,8 @@ CommandRefusal read_set_options(const RouteCommand& command, base::WallTime now,
   return {};
 }
 
-CommandRefusal write_store(const RouteCommand& command, base::WallTime now, std::string& line,
-                           std::string& value) {
+CommandRefusal write_store(const request::RouteCommand& command, base::WallTime now,
+                           std::string& line, std::string& value) {
   const Words words = command.words();
   const std::string_view name = command.command().name;
   StoreOptions options;
@@ -153,7 +153,7 @@ CommandRefusal write_store(const RouteCommand& command, base::WallTime now, std:
 }
 
 /// Memcached counts from 0 on: numbers below it become 0.
-CommandRefusal write_count(const RouteCommand& command, std::string& line) {
+CommandRefusal write_count(const request::RouteCommand& command, std::string& line) {
   const Words words = command.words();
   std::int64_t change = 1;
   if (words.size() > 2 && (!resp::read_integer(words[2], change) ||
@@ -167,7 +167,8 @@ CommandRefusal write_count(const RouteCommand& command, std::string& line) {
   return {};
 }
 
-CommandRefusal write_expire(const RouteCommand& command, base::WallTime now, std::string& line) {
+CommandRefusal write_expire(const request::RouteCommand& command, base::WallTime now,
+                            std::string& line) {
   const Words words = command.words();
   std::int64_t seconds = 0;
   if (words.size() > 3) {
@@ -191,7 +192,7 @@ CommandRefusal write_expire(const RouteCommand& command, base::WallTime now, std
 
 }  // namespace
 
-CommandRefusal write_cache_request(const RouteCommand& command, base::WallTime now,
+CommandRefusal write_cache_request(const request::RouteCommand& command, base::WallTime now,
                                    std::string& line, std::string& value) {
   value.clear();
   const CacheVerb kind = command.is_block() ? CacheVerb::None : kind_of(command);
@@ -226,7 +227,7 @@ CommandRefusal write_cache_request(const RouteCommand& command, base::WallTime n
 
 namespace {
 
-call::Failure append_failure(const RouteReply& reply, resp::ReplyWriter& writer) {
+call::Failure append_failure(const request::RouteReply& reply, resp::ReplyWriter& writer) {
   std::string_view line = reply.bytes();
   line = line.substr(0, line.find('\r'));
   if (line.empty()) {
@@ -241,7 +242,7 @@ call::Failure append_failure(const RouteReply& reply, resp::ReplyWriter& writer)
   return reply.failure() ? reply.failure() : call::outcome_unknown(call::FailureKind::Rejected);
 }
 
-void append_success(const RouteCommand& command, const RouteReply& reply,
+void append_success(const request::RouteCommand& command, const request::RouteReply& reply,
                     resp::ReplyWriter& writer) {
   const ReplyCode code = reply.wire_code();
   std::int64_t number = 0;
@@ -284,8 +285,8 @@ void append_success(const RouteCommand& command, const RouteReply& reply,
 
 }  // namespace
 
-call::Failure append_redis_answer(const RouteCommand& command, const RouteReply& reply,
-                                  std::string& out) {
+call::Failure append_redis_answer(const request::RouteCommand& command,
+                                  const request::RouteReply& reply, std::string& out) {
   resp::ReplyWriter writer(command.ask().version(), out);
   if (!reply.is_ok()) {
     return append_failure(reply, writer);

@@ -26,12 +26,12 @@ struct CommandRefusal {
 
 /// Translates `command` into a memcached request line and, if it stores, a value. Both get their
 /// line ends. `now` is needed for expiry times that memcached takes as Unix time.
-CommandRefusal write_cache_request(const RouteCommand& command, base::WallTime now,
+CommandRefusal write_cache_request(const request::RouteCommand& command, base::WallTime now,
                                    std::string& line, std::string& value);
 
 /// Appends the Redis reply for memcached's `reply` to that request. Returns the failure that the
 /// appended reply reports, if any.
-call::Failure append_redis_answer(const RouteCommand& command, const RouteReply& reply,
-                                  std::string& out);
+call::Failure append_redis_answer(const request::RouteCommand& command,
+                                  const request::RouteReply& reply, std::string& out);
 
 }  // namespace kvferry::route

@@ -2,7 +2,7 @@
 
 #include "config/secret.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 base::Result<void> AdminEndpoint::configure(const std::optional<config::AdminOptions>& options) {
   if (!options) {
@@ -69,4 +69,4 @@ void AdminEndpoint::retire() {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -16,7 +16,7 @@
 #include "config/model.h"
 #include "runtime/control_context.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class AdminEndpoint {
  public:
@@ -49,4 +49,4 @@ class AdminEndpoint {
   std::vector<std::unique_ptr<admin::AdminServer>> retired_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

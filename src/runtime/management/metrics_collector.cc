@@ -7,10 +7,10 @@
 #include "stats/metrics.h"
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 admin::MetricsModel MetricsCollector::collect() const {
-  admin::MetricsModel model = collect_metrics(sources_.registry, sources_.store.items());
+  admin::MetricsModel model = stats::collect_metrics(sources_.registry, sources_.store.items());
   add_process(model);
   for (const auto& [name, count] : sources_.registry.route_counts()) {
     model.routes.push_back({name, count});
@@ -25,7 +25,7 @@ admin::MetricsModel MetricsCollector::collect() const {
 void MetricsCollector::add_process(admin::MetricsModel& model) const {
   const ControlContext& control = sources_.control;
   auto& process = model.process;
-  process.version = kVersion;
+  process.version = stats::kVersion;
   process.io_engine = sources_.workers.engine_name();
   process.uptime = std::chrono::duration_cast<base::Seconds>(control.loop->now() - started_);
   process.workers = static_cast<std::uint32_t>(sources_.workers.count());
@@ -95,4 +95,4 @@ void MetricsCollector::add_pools(admin::MetricsModel& model) const {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

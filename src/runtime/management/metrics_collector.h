@@ -18,7 +18,7 @@
 #include "runtime/worker_set.h"
 #include "stats/stats_registry.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// The state of a server's life cycle.
 struct ServerStatus {
@@ -34,7 +34,7 @@ class MetricsCollector {
   struct Sources {
     const ControlContext& control;
     const ServerStatus& status;
-    StatsRegistry& registry;
+    stats::StatsRegistry& registry;
     SharedStore& store;
     const WorkerSet& workers;
     const PoolSet& pools;
@@ -59,4 +59,4 @@ class MetricsCollector {
   base::SteadyTime started_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

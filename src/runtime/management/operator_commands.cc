@@ -5,7 +5,7 @@
 
 #include "net/tls_context.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 std::optional<net::TlsOptions> memcached_tls_of(const config::ProcessOptions& process) {
@@ -77,4 +77,4 @@ std::string OperatorCommands::refresh_certificates() const {
   return {};
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -21,7 +21,7 @@
 #include "stats/administration.h"
 #include "stats/stats_registry.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class OperatorCommands {
  public:
@@ -29,7 +29,7 @@ class OperatorCommands {
   struct Setup {
     const ControlContext& control;
     const config::Model& model;  // The running configuration, which a reload replaces in place.
-    StatsRegistry& registry;
+    stats::StatsRegistry& registry;
     SharedStore& store;
     front::ClientLimit& clients;
     const WorkerSet& workers;
@@ -48,7 +48,7 @@ class OperatorCommands {
   /// Applies the options of the slow log and of MONITOR.
   void configure(const config::ProcessOptions& process);
 
-  Administration& memcache() { return memcache_; }
+  stats::Administration& memcache() { return memcache_; }
   RedisManagement& redis() { return redis_; }
 
  private:
@@ -57,9 +57,9 @@ class OperatorCommands {
   net::Loop& loop_;
   const std::optional<net::TlsOptions> tls_;  // Set by memcached's -Z.
   const std::function<void()> reload_certificates_;
-  Administration memcache_;
+  stats::Administration memcache_;
   RedisOperations operations_;
   RedisManagement redis_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -5,29 +5,29 @@
 #include "protocol/redis_commands/command_table.h"
 #include "stats/redis_info.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 RedisManagement::RedisManagement(Setup setup)
     : setup_(std::move(setup)), clients_max_(setup_.clients.max()), figures_(setup_.registry) {}
 
 void RedisManagement::info(const front::RespOptions& asker,
-                           const std::vector<pool::LatencyMonitor>& monitors,
+                           const std::vector<backend::LatencyMonitor>& monitors,
                            std::span<const std::string_view> names, std::string& out) {
-  compose_redis_info({.registry = setup_.registry,
-                      .figures = figures_,
-                      .store = setup_.store,
-                      .budget = setup_.budget,
-                      .clients = setup_.clients,
-                      .console = console_,
-                      .rates = rates_,
-                      .workers = setup_.workers,
-                      .io_engine = setup_.io_engine(),
-                      .asker = asker,
-                      .monitors = monitors},
-                     names, out);
+  stats::compose_redis_info({.registry = setup_.registry,
+                             .figures = figures_,
+                             .store = setup_.store,
+                             .budget = setup_.budget,
+                             .clients = setup_.clients,
+                             .console = console_,
+                             .rates = rates_,
+                             .workers = setup_.workers,
+                             .io_engine = setup_.io_engine(),
+                             .asker = asker,
+                             .monitors = monitors},
+                            names, out);
 }
 
-SettingsPlace RedisManagement::place_of(const front::RespOptions& asker) {
+stats::SettingsPlace RedisManagement::place_of(const front::RespOptions& asker) {
   return {.console = console_,
           .clients = setup_.clients,
           .clients_max = clients_max_,
@@ -36,13 +36,13 @@ SettingsPlace RedisManagement::place_of(const front::RespOptions& asker) {
           .asker = asker};
 }
 
-RedisSettings RedisManagement::settings(const front::RespOptions& asker) {
-  return redis_settings(place_of(asker));
+stats::RedisSettings RedisManagement::settings(const front::RespOptions& asker) {
+  return stats::redis_settings(place_of(asker));
 }
 
 std::string RedisManagement::change_settings(const front::RespOptions& asker,
-                                             const RedisSettings& changes) {
-  return change_redis_settings(place_of(asker), changes);
+                                             const stats::RedisSettings& changes) {
+  return stats::change_redis_settings(place_of(asker), changes);
 }
 
 std::vector<front::RedisHost::CommandLatency> RedisManagement::latencies() const {
@@ -55,4 +55,4 @@ std::vector<front::RedisHost::CommandLatency> RedisManagement::latencies() const
   return all;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

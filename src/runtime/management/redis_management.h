@@ -25,7 +25,7 @@
 #include "stats/stats_registry.h"
 #include "store/store.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// What an operator has asked for, for the control thread.
 struct RedisOperation {
@@ -38,7 +38,7 @@ class RedisManagement {
  public:
   /// All of it outlives this.
   struct Setup {
-    StatsRegistry& registry;
+    stats::StatsRegistry& registry;
     store::Store& store;
     const base::MemoryBudget& budget;
     front::ClientLimit& clients;
@@ -53,10 +53,10 @@ class RedisManagement {
   front::Console& console() noexcept { return console_; }
 
   /// `asker` are the options of the listener whose client asks, `monitors` those of its pool.
-  void info(const front::RespOptions& asker, const std::vector<pool::LatencyMonitor>& monitors,
+  void info(const front::RespOptions& asker, const std::vector<backend::LatencyMonitor>& monitors,
             std::span<const std::string_view> names, std::string& out);
-  RedisSettings settings(const front::RespOptions& asker);
-  std::string change_settings(const front::RespOptions& asker, const RedisSettings& changes);
+  stats::RedisSettings settings(const front::RespOptions& asker);
+  std::string change_settings(const front::RespOptions& asker, const stats::RedisSettings& changes);
   void reset_statistics() { figures_.reset(); }
   std::vector<front::RedisHost::CommandLatency> latencies() const;
   void operate(std::span<const std::string_view> args, resp::Version version,
@@ -67,13 +67,13 @@ class RedisManagement {
   }
 
  private:
-  SettingsPlace place_of(const front::RespOptions& asker);
+  stats::SettingsPlace place_of(const front::RespOptions& asker);
 
   Setup setup_;
   std::size_t clients_max_;  // What the system has descriptors for.
   front::Console console_;
-  RedisFigures figures_;
-  RateMeter<3> rates_;
+  stats::RedisFigures figures_;
+  stats::RateMeter<3> rates_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -14,7 +14,7 @@
 #include "runtime/worker/worker_pools.h"
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 using resp::ReplyWriter;
@@ -41,7 +41,7 @@ struct LaneRow {
   std::string backend;
   int version;
   std::uint32_t database;
-  pool::Backend::Load load;
+  backend::Backend::Load load;
 };
 
 /// What the workers tell, in the order of the workers.
@@ -57,7 +57,7 @@ class LaneList {
       }
       for (const auto& backend : pool.backends()) {
         backend->for_each_lane(
-            [&](resp::Version version, std::uint32_t database, const pool::Backend& lane) {
+            [&](resp::Version version, std::uint32_t database, const backend::Backend& lane) {
               rows.push_back({.worker = worker,
                               .pool = name,
                               .backend = backend->server().label,
@@ -131,10 +131,10 @@ void RedisOperations::pools(const Words& /*words*/, ReplyWriter& reply) const {
   const auto backends = setup_.registry.backends();
   reply.map(setup_.model.pools.size());
   for (const config::PoolConfig& pool : setup_.model.pools) {
-    const pool::PoolOptions& options = pool.options;
+    const backend::PoolOptions& options = pool.options;
     // Each worker has an entry for each of its backends; the state is that of all.
-    const auto is_up = [&](const pool::ServerOptions& server) {
-      return std::ranges::none_of(backends, [&](const StatsRegistry::BackendEntry& entry) {
+    const auto is_up = [&](const placement::ServerOptions& server) {
+      return std::ranges::none_of(backends, [&](const stats::StatsRegistry::BackendEntry& entry) {
         return entry.pool == pool.name && entry.label == server.label && entry.health->is_down();
       });
     };
@@ -173,13 +173,13 @@ void RedisOperations::backends(const Words& words, ReplyWriter& reply) const {
     return;
   }
   std::map<std::string, Sum> sums;
-  for (const StatsRegistry::BackendEntry& entry : setup_.registry.backends()) {
+  for (const stats::StatsRegistry::BackendEntry& entry : setup_.registry.backends()) {
     if (!pool.empty() && entry.pool != pool) {
       continue;
     }
     Sum& sum = sums[entry.pool + "/" + entry.label];
     sum.address = entry.address;
-    sum.state = StatsRegistry::state_of(entry, sum.state);
+    sum.state = stats::StatsRegistry::state_of(entry, sum.state);
     sum.connections += entry.stats->links_up.get();
     sum.inflight += entry.stats->inflight.get();
     sum.requests += entry.stats->requests.get();
@@ -207,10 +207,10 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
     return;
   }
   const pool::PoolSnapshot& snapshot = *found->second->snapshot();
-  const std::vector<pool::Placement::Share> shares = snapshot.placement->shares();
+  const std::vector<placement::Placement::Share> shares = snapshot.placement->shares();
   reply.array(shares.size());
   for (std::size_t i = 0; i < shares.size(); ++i) {
-    const pool::ServerOptions& server = snapshot.options.servers[i];
+    const placement::ServerOptions& server = snapshot.options.servers[i];
     const net::Address& address = snapshot.addresses[i];
     write_fields({{"server", server.label},
                   {"address", address.is_set() ? address.to_string() : std::string("unresolved")},
@@ -227,7 +227,7 @@ template <typename Act>
 void RedisOperations::act_on_server(const std::string& name, ReplyWriter& reply, Act act) const {
   std::vector<std::pair<PoolKeeper*, std::string>> found;
   for (const auto& [pool, keeper] : setup_.keepers) {
-    for (const pool::ServerOptions& server : keeper->options().servers) {
+    for (const placement::ServerOptions& server : keeper->options().servers) {
       if (server.label == name || pool + "/" + server.label == name) {
         found.emplace_back(keeper.get(), server.label);
       }
@@ -275,7 +275,7 @@ void RedisOperations::show_config(const Words& /*words*/, ReplyWriter& reply) co
 }
 
 void RedisOperations::version(const Words& /*words*/, ReplyWriter& reply) const {
-  reply.bulk(kVersion);
+  reply.bulk(stats::kVersion);
 }
 
 void RedisOperations::reload(const Words& /*words*/, ReplyWriter& reply) const {
@@ -302,4 +302,4 @@ void RedisOperations::list_lanes(const RedisOperation& operation) const {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -16,7 +16,7 @@
 #include "runtime/worker/worker.h"
 #include "stats/stats_registry.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class RedisOperations {
  public:
@@ -26,7 +26,7 @@ class RedisOperations {
   struct Setup {
     const config::Model& model;
     const Keepers& keepers;
-    StatsRegistry& registry;
+    stats::StatsRegistry& registry;
     const std::vector<std::unique_ptr<Worker>>& workers;
     /// Reads the configuration again; gives what is wrong with it.
     std::function<std::string()> reload;
@@ -55,4 +55,4 @@ class RedisOperations {
   Setup setup_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -3,7 +3,7 @@
 #include <array>
 #include <map>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 using memcache::Command;
 
@@ -115,4 +115,4 @@ std::string compose_script_rows(const ScriptControl& scripts, std::uint64_t fron
   return out;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

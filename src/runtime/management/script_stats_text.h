@@ -10,11 +10,11 @@
 
 #include "runtime/script_control.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 /// Appends STAT lines and END; false when `words` is none of the three.
 bool compose_script_stats(const ScriptControl& scripts, std::string_view words, std::string& out);
 /// STAT lines for plain `stats`, without END. `front_errors` are the lines that sessions refused.
 std::string compose_script_rows(const ScriptControl& scripts, std::uint64_t front_errors);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

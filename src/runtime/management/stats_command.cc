@@ -7,7 +7,7 @@
 #include "stats/stat_line.h"
 #include "stats/stats_text.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 constexpr std::string_view kStatsEnd = "END\r\n";
@@ -28,16 +28,17 @@ bool StatsCommand::run(std::string_view words, std::string& out) const {
     return true;
   }
   const std::size_t begin = out.size();
-  const bool is_known = compose_stats(StatsSources{.registry = setup_.registry,
-                                                   .store = setup_.store.items(),
-                                                   .budget = *setup_.control.budget,
-                                                   .threads = setup_.workers,
-                                                   .clients = setup_.clients,
-                                                   .settings = setup_.settings,
-                                                   .prefixes = setup_.store.prefixes(),
-                                                   .watch = setup_.watch,
-                                                   .now = setup_.store.clock().now()},
-                                      words, out);
+  const bool is_known =
+      stats::compose_stats(stats::StatsSources{.registry = setup_.registry,
+                                               .store = setup_.store.items(),
+                                               .budget = *setup_.control.budget,
+                                               .threads = setup_.workers,
+                                               .clients = setup_.clients,
+                                               .settings = setup_.settings,
+                                               .prefixes = setup_.store.prefixes(),
+                                               .watch = setup_.watch,
+                                               .now = setup_.store.clock().now()},
+                           words, out);
   if (words.empty() && std::string_view(out).substr(begin).ends_with(kStatsEnd)) {
     out.insert(out.size() - kStatsEnd.size(), script_rows() + tls_rows());
   }
@@ -50,10 +51,10 @@ void StatsCommand::on_certificates_loaded() {
 
 void StatsCommand::append_routes(std::string& out) const {
   for (const auto& [name, count] : setup_.registry.route_counts()) {
-    stat_line(out, name, count);
+    stats::stat_line(out, name, count);
   }
   for (const admin::NamedCount& count : setup_.store.near_cache_counts()) {
-    stat_line(out, "nearcache_" + count.name, count.value);
+    stats::stat_line(out, "nearcache_" + count.name, count.value);
   }
   out += kStatsEnd;
 }
@@ -63,7 +64,7 @@ std::string StatsCommand::script_rows() const {
     return {};
   }
   std::uint64_t errors = 0;
-  for (const StatsRegistry::ServiceEntry& service : setup_.registry.services()) {
+  for (const stats::StatsRegistry::ServiceEntry& service : setup_.registry.services()) {
     errors += service.stats->parse_errors.get();
   }
   return compose_script_rows(*setup_.scripts, errors);
@@ -81,10 +82,10 @@ std::string StatsCommand::tls_rows() const {
   const std::int64_t age =
       unix_time_now() - certificates_loaded_at_.load(std::memory_order_relaxed);
   std::string rows;
-  stat_line(rows, "ssl_handshake_errors", failures);
-  stat_line(rows, "time_since_server_cert_refresh",
-            static_cast<std::uint64_t>(std::max<std::int64_t>(age, 0)));
+  stats::stat_line(rows, "ssl_handshake_errors", failures);
+  stats::stat_line(rows, "time_since_server_cert_refresh",
+                   static_cast<std::uint64_t>(std::max<std::int64_t>(age, 0)));
   return rows;
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -19,7 +19,7 @@
 #include "stats/stats_registry.h"
 #include "watch/hub.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class StatsCommand {
  public:
@@ -28,7 +28,7 @@ class StatsCommand {
     const ControlContext& control;
     config::Model settings;  // The configuration at the start.
     std::size_t workers = 0;
-    StatsRegistry& registry;
+    stats::StatsRegistry& registry;
     SharedStore& store;
     const front::ClientLimit& clients;
     watch::Hub& watch;
@@ -51,4 +51,4 @@ class StatsCommand {
   std::atomic<std::int64_t> certificates_loaded_at_{0};  // Unix time in seconds.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -5,7 +5,7 @@
 #include "request/redis_answers.h"
 #include "route/routing_target.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 namespace {
 
@@ -29,11 +29,11 @@ class PoolHandles::Handle final : public route::RoutingTarget {
       call::fail(call, kGoneLine, call::not_sent(call::FailureKind::Draining));
     }
   }
-  void serve(call::Call& call, const route::RedisAsk& ask) override {
+  void serve(call::Call& call, const request::RedisAsk& ask) override {
     if (redis_pool_ != nullptr) [[likely]] {
       ask.send(call, *redis_pool_);
     } else {
-      route::refuse_redis(call, kGoneError, call::FailureKind::Draining);
+      request::refuse_redis(call, kGoneError, call::FailureKind::Draining);
     }
   }
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
@@ -71,4 +71,4 @@ void PoolHandles::rebind() {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -16,7 +16,7 @@
 #include "pool/redis/redis_pool.h"
 #include "runtime/worker/worker_pools.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class PoolHandles {
  public:
@@ -37,4 +37,4 @@ class PoolHandles {
   std::map<std::string, std::unique_ptr<Handle>> handles_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -5,7 +5,7 @@
 #include "pool/mcp/mcp_pool.h"
 #include "runtime/worker/worker_node.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 using watch::Stream;
 
@@ -74,7 +74,7 @@ std::unique_ptr<call::Target> ScriptWorker::make_pool(const lua::ConfigValue::Po
   return std::make_unique<pool::McpPool>(pool, *backends_);
 }
 
-call::Target* ScriptWorker::find_ring(const cluster::LevelOverride& levels) {
+call::Target* ScriptWorker::find_ring(const ring::LevelOverride& levels) {
   return &setup_.node.target(levels);
 }
 
@@ -199,4 +199,4 @@ void ScriptShared::report_profile(const std::string& line) const {
   }
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -31,7 +31,7 @@
 #include "runtime/worker/worker_redis.h"
 #include "watch/hub.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class WorkerNode;
 
@@ -80,13 +80,13 @@ class ScriptWorker final : private lua::PoolMaker,
     std::size_t index;
     net::Loop& loop;
     call::CallPool& calls;
-    route::EmbeddedStore& local;
+    local::EmbeddedStore& local;
     PoolHandles& pools;
     WorkerNode& node;
     const front::ClientRegistry& clients;
     const WorkerRedis& redis_host;
     route::WriteGenerations& writes;
-    route::NearStores& near_stores;
+    local::NearStores& near_stores;
     ScriptShared& shared;
     watch::Hub& watch;
     base::Log& log;
@@ -114,7 +114,7 @@ class ScriptWorker final : private lua::PoolMaker,
   // lua::PoolMaker
   std::unique_ptr<call::Target> make_pool(const lua::ConfigValue::Pool& pool) override;
   call::Target& find_pool(const std::string& name) override { return setup_.pools.find(name); }
-  call::Target* find_ring(const cluster::LevelOverride& levels) override;
+  call::Target* find_ring(const ring::LevelOverride& levels) override;
 
   // lua::RedisClients
   bool find_text(std::uint64_t id, Text which, std::string& text) const override;
@@ -151,4 +151,4 @@ class ScriptWorker final : private lua::PoolMaker,
 /// Bytes as log streams show them: everything but letters, digits and -._~ as %XX.
 std::string uri_encode(std::string_view bytes);
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -19,7 +19,7 @@
 #include "runtime/worker/worker_routes.h"
 #include "stats/version.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 namespace {
 
 /// How often a worker trims its pools and looks for clients that were idle too long.
@@ -90,8 +90,8 @@ struct Worker::Room {
   std::unique_ptr<net::Loop> loop;
   call::CallPool calls;
   base::SlabPool sessions;
-  std::unique_ptr<route::StoreHub> store_hub;
-  std::unique_ptr<route::EmbeddedStore> store;
+  std::unique_ptr<local::StoreHub> store_hub;
+  std::unique_ptr<local::EmbeddedStore> store;
   WorkerPools<pool::Pool> pools;
   WorkerPools<pool::RedisPool> redis_pools;
   WorkerRoutes routes;
@@ -151,14 +151,15 @@ void Worker::run(const std::function<void(base::Result<void>)>& on_started) {
   engine_name_ = loop_->engine_name();
   fallback_reason_ = loop_->fallback_reason();
   if (setup_.store != nullptr) {
-    room_->store_hub = std::make_unique<route::StoreHub>(
+    room_->store_hub = std::make_unique<local::StoreHub>(
         *setup_.exchange, setup_.index,
         [mailbox = mailbox_](std::function<void()> work) { mailbox->post(std::move(work)); });
-    room_->store = std::make_unique<route::EmbeddedStore>(
+    room_->store = std::make_unique<local::EmbeddedStore>(
         *setup_.store, *setup_.budget, setup_.store_options, room_->store_hub.get());
-    setup_.registry->add(StatsRegistry::PubsubEntry{.pool = {},
-                                                    .stats = room_->store_hub->shared_stats(),
-                                                    .counts = setup_.exchange->shared_counts()});
+    setup_.registry->add(
+        stats::StatsRegistry::PubsubEntry{.pool = {},
+                                          .stats = room_->store_hub->shared_stats(),
+                                          .counts = setup_.exchange->shared_counts()});
     setup_.registry->add(room_->store->memcache_server().stats());
     tick_clock();
   }
@@ -205,8 +206,8 @@ void Worker::apply(std::shared_ptr<const Plan> plan, std::vector<int> sockets,
   });
 }
 
-void Worker::join_ring(std::shared_ptr<const cluster::NodePlan> plan, int socket,
-                       std::shared_ptr<cluster::RingFigures> figures) {
+void Worker::join_ring(std::shared_ptr<const ring::NodePlan> plan, int socket,
+                       std::shared_ptr<ring::RingFigures> figures) {
   mailbox_->post([this, plan = std::move(plan), socket, figures = std::move(figures)] {
     room_->node.join(plan, socket, figures);
   });
@@ -258,19 +259,19 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
 void Worker::take_over_pools(const Plan& plan) {
   const pool::PoolContext context{
       .loop = *loop_, .calls = room_->calls, .budget = *setup_.budget, .events = *this};
-  room_->pools.apply(context, plan.pools, pool::Protocol::Memcached);
-  room_->redis_pools.apply(context, plan.pools, pool::Protocol::Redis);
+  room_->pools.apply(context, plan.pools, backend::Protocol::Memcached);
+  room_->redis_pools.apply(context, plan.pools, backend::Protocol::Redis);
   room_->pool_handles.rebind();
   room_->pools.for_each(
       [this](const pool::Pool& pool) { announce_backends(pool.options(), pool.backends()); });
   room_->redis_pools.for_each([this](pool::RedisPool& pool) {
     announce_backends(pool.options(), pool.backends());
-    setup_.registry->add(StatsRegistry::PubsubEntry{.pool = pool.options().name,
-                                                    .stats = pool.hub()->shared_stats(),
-                                                    .counts = pool.hub()->shared_counts()});
+    setup_.registry->add(stats::StatsRegistry::PubsubEntry{.pool = pool.options().name,
+                                                           .stats = pool.hub()->shared_stats(),
+                                                           .counts = pool.hub()->shared_counts()});
   });
   join_pools();
-  if (const cluster::NodeConfig* const node = room_->node.config()) {
+  if (const ring::NodeConfig* const node = room_->node.config()) {
     room_->node.apply(
         context, {.target = room_->pool_or_store(node->store_name()), .protocol = node->protocol});
   }
@@ -325,13 +326,13 @@ void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
 void Worker::introduce(ServiceSlot& slot) {
   using Forget = base::Delegate<void(std::string_view)>;
   const bool is_store = slot.pool.empty() && slot.routes.empty();
-  slot.service->set_forget(is_store ? Forget::to<&route::StoreTarget::on_value_too_large>(
+  slot.service->set_forget(is_store ? Forget::to<&local::StoreTarget::on_value_too_large>(
                                           &room_->store->memcache_server())
                                     : Forget());
   setup_.registry->add(
-      StatsRegistry::ServiceEntry{.pool = slot.pool.empty() ? slot.routes : slot.pool,
-                                  .address = slot.address.to_string(),
-                                  .stats = slot.service->shared_stats()});
+      stats::StatsRegistry::ServiceEntry{.pool = slot.pool.empty() ? slot.routes : slot.pool,
+                                         .address = slot.address.to_string(),
+                                         .stats = slot.service->shared_stats()});
 }
 
 call::Target& Worker::target_of(const ServiceSlot& slot) {
@@ -372,14 +373,15 @@ void Worker::run_with_scripts(std::function<void(ScriptWorker&)> work) {
 }
 
 template <typename Backends>
-void Worker::announce_backends(const pool::PoolOptions& options, const Backends& backends) const {
+void Worker::announce_backends(const backend::PoolOptions& options,
+                               const Backends& backends) const {
   for (const auto& backend : backends) {
-    setup_.registry->add(StatsRegistry::BackendEntry{
+    setup_.registry->add(stats::StatsRegistry::BackendEntry{
         .pool = options.name,
         .label = backend->server().label,
         .address = backend->address().is_set() ? backend->address().to_string()
                                                : std::string("unresolved"),
-        .is_ejecting = options.on_down != pool::OnDown::Keep,
+        .is_ejecting = options.on_down != backend::OnDown::Keep,
         .health = backend->shared_health(),
         .stats = backend->shared_stats()});
   }
@@ -536,7 +538,7 @@ void Worker::check_drained() {
 }
 
 std::string_view Worker::version() const {
-  return kProtocolVersion;
+  return stats::kProtocolVersion;
 }
 
 bool Worker::stats(std::string_view words, std::string& out) {
@@ -552,8 +554,8 @@ void Worker::look_at_redis_pools(std::function<void(const WorkerPools<pool::Redi
 }
 
 call::Target* Worker::redis_pool(const std::string& name) {
-  const cluster::NodeConfig* const node = room_->node.config();
-  const bool has_redis_ring = node != nullptr && node->protocol == cluster::StoreProtocol::Redis;
+  const ring::NodeConfig* const node = room_->node.config();
+  const bool has_redis_ring = node != nullptr && node->protocol == ring::StoreProtocol::Redis;
   call::Target* const ring = has_redis_ring ? room_->node.find(name) : nullptr;
   return ring != nullptr ? ring : room_->redis_pools.find(name);
 }
@@ -604,31 +606,33 @@ void Worker::set_verbosity(unsigned level) {
                                      : base::LogLevel::Debug);
 }
 
-const call::Answerer* Worker::answerer_of(const pool::ServerOptions& server) {
+const call::Answerer* Worker::answerer_of(const placement::ServerOptions& server) {
   return &answerers_.keep(
       {.place = server.host + ":" + std::to_string(server.port), .label = server.label});
 }
 
-void Worker::on_backend_down(const pool::PoolOptions& pool, const pool::ServerOptions& server) {
+void Worker::on_backend_down(const backend::PoolOptions& pool,
+                             const placement::ServerOptions& server) {
   setup_.host->on_backend_down(pool.name, server.label);
 }
 
-void Worker::on_backend_failure(const pool::PoolOptions& pool, const pool::ServerOptions& server,
-                                const pool::Failure& failure) {
+void Worker::on_backend_failure(const backend::PoolOptions& pool,
+                                const placement::ServerOptions& server,
+                                const backend::Failure& failure) {
   setup_.host->on_backend_failed(pool.name, server.label);
   base::LogThrottle& throttle = room_->throttles[pool.name + "/" + server.label];
   if (!throttle.allows(loop_->now())) {
     return;
   }
-  std::string line = pool::failure_line(pool, server.label, failure);
+  std::string line = backend::failure_line(pool, server.label, failure);
   line.resize(line.size() - 2);  // Without its line end.
   setup_.log->write(base::LogLevel::Warning, "pool", "backend failed",
                     {{"pool", pool.name},
                      {"backend", server.label},
-                     {"kind", pool::failure_name(failure.kind)},
+                     {"kind", backend::failure_name(failure.kind)},
                      {"error", line},
                      {"evidence", failure.evidence.substr(0, kEvidenceBytesMax)},
                      {"suppressed", std::to_string(throttle.suppressed())}});
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -41,12 +41,12 @@ namespace kvferry::pool {
 class RedisPool;
 }
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 class RingFigures;
 struct NodePlan;
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class RedisManagement;
 template <typename PoolType>
@@ -74,7 +74,7 @@ class WorkerHost {
   ~WorkerHost() = default;
 };
 
-class Worker final : private front::LocalCommands, private pool::PoolEvents {
+class Worker final : private front::LocalCommands, private backend::PoolEvents {
  public:
   /// Shared things; all outlive the worker.
   struct Setup {
@@ -82,20 +82,20 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
     net::LoopOptions loop;
     base::MemoryBudget* budget = nullptr;
     base::Log* log = nullptr;
-    StatsRegistry* registry = nullptr;
+    stats::StatsRegistry* registry = nullptr;
     WorkerHost* host = nullptr;
     store::Store* store = nullptr;
     route::WriteGenerations* writes = nullptr;
-    route::NearStores* near_stores = nullptr;
-    route::StoreExchange* exchange = nullptr;
+    local::NearStores* near_stores = nullptr;
+    local::StoreExchange* exchange = nullptr;
     front::ClientLimit* process_limit = nullptr;
     front::ClientRegistry* clients = nullptr;
     acl::UserRegistry* users = nullptr;
     RedisManagement* redis = nullptr;
     watch::Hub* watch = nullptr;
-    const StoreClock* clock = nullptr;
+    const local::StoreClock* clock = nullptr;
     ScriptShared* scripts = nullptr;  // Null: no scripts decide the routes.
-    route::StoreTargetOptions store_options{};
+    local::StoreTargetOptions store_options{};
   };
 
   explicit Worker(Setup setup);
@@ -112,8 +112,8 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
              std::function<void()> on_applied);
   /// The server is the node of `plan` (WorkerNode::join). Before the first apply(), and when
   /// addresses change.
-  void join_ring(std::shared_ptr<const cluster::NodePlan> plan, int socket,
-                 std::shared_ptr<cluster::RingFigures> figures);
+  void join_ring(std::shared_ptr<const ring::NodePlan> plan, int socket,
+                 std::shared_ptr<ring::RingFigures> figures);
   /// Sends what this node tells of the ring to the node at `host`.
   void gossip(std::string host, std::string payload);
   /// Runs `work` on the worker, which has scripts; hooks may have changed after it.
@@ -152,11 +152,12 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
   void run_user_file_task(front::UserFileTask task,
                           const std::shared_ptr<front::LaterReply>& reply) override;
 
-  // pool::PoolEvents
-  void on_backend_down(const pool::PoolOptions& pool, const pool::ServerOptions& server) override;
-  void on_backend_failure(const pool::PoolOptions& pool, const pool::ServerOptions& server,
-                          const pool::Failure& failure) override;
-  const call::Answerer* answerer_of(const pool::ServerOptions& server) override;
+  // backend::PoolEvents
+  void on_backend_down(const backend::PoolOptions& pool,
+                       const placement::ServerOptions& server) override;
+  void on_backend_failure(const backend::PoolOptions& pool, const placement::ServerOptions& server,
+                          const backend::Failure& failure) override;
+  const call::Answerer* answerer_of(const placement::ServerOptions& server) override;
 
   void run(const std::function<void(base::Result<void>)>& on_started);
   void take_over(const Plan& plan, const std::vector<int>& sockets);
@@ -170,7 +171,7 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
   void set_target(ServiceSlot& slot, const front::ServiceOptions& options);
   front::ServiceOptions service_options(const ListenerPlan& listener);
   template <typename Backends>
-  void announce_backends(const pool::PoolOptions& options, const Backends& backends) const;
+  void announce_backends(const backend::PoolOptions& options, const Backends& backends) const;
   base::Micros pace();
   void keep_house();
   void tick_clock();
@@ -194,4 +195,4 @@ class Worker final : private front::LocalCommands, private pool::PoolEvents {
   std::shared_ptr<net::Mailbox> mailbox_;  // For control; outlives the loop.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -2,10 +2,10 @@
 
 #include <utility>
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
-void WorkerNode::join(std::shared_ptr<const cluster::NodePlan> plan, int socket,
-                      std::shared_ptr<cluster::RingFigures> figures) {
+void WorkerNode::join(std::shared_ptr<const ring::NodePlan> plan, int socket,
+                      std::shared_ptr<ring::RingFigures> figures) {
   plan_ = std::move(plan);
   figures_ = std::move(figures);
   if (socket >= 0) {
@@ -16,17 +16,17 @@ void WorkerNode::join(std::shared_ptr<const cluster::NodePlan> plan, int socket,
   }
 }
 
-void WorkerNode::apply(const pool::PoolContext& context, const cluster::OwnStore& store) {
+void WorkerNode::apply(const pool::PoolContext& context, const ring::OwnStore& store) {
   if (node_ != nullptr) {
     node_->set_store(store);
     return;
   }
-  node_ = std::make_unique<cluster::LocalNode>(static_cast<cluster::LocalNodeHost&>(*this), context,
-                                               plan_, store);
+  node_ = std::make_unique<ring::LocalNode>(static_cast<ring::LocalNodeHost&>(*this), context,
+                                            plan_, store);
   if (socket_ < 0) {
     return;
   }
-  const cluster::NodeAddress& place = plan_->config.peer_listen;
+  const ring::NodeAddress& place = plan_->config.peer_listen;
   auto address = place.path.empty() ? net::Address::from_ip(place.host, place.port)
                                     : net::Address::from_path(place.path);
   auto listening =
@@ -39,7 +39,7 @@ void WorkerNode::apply(const pool::PoolContext& context, const cluster::OwnStore
   listener_ = std::move(listening).value();
 }
 
-call::Target& WorkerNode::target(const cluster::LevelOverride& levels) {
+call::Target& WorkerNode::target(const ring::LevelOverride& levels) {
   return targets_.try_emplace(levels, *this, levels).first->second;
 }
 
@@ -48,7 +48,7 @@ call::Target* WorkerNode::find(const std::string& name) {
 }
 
 void WorkerNode::RingTarget::send(call::Call& call, const memcache::Request& request) {
-  if (owner_.plan_->config.protocol == cluster::StoreProtocol::Memcache) [[likely]] {
+  if (owner_.plan_->config.protocol == ring::StoreProtocol::Memcache) [[likely]] {
     owner_.node_->send(call, request, levels_);
   } else {
     Target::send(call, request);
@@ -56,7 +56,7 @@ void WorkerNode::RingTarget::send(call::Call& call, const memcache::Request& req
 }
 
 void WorkerNode::RingTarget::send(call::Call& call, const redis::Request& request) {
-  if (owner_.plan_->config.protocol == cluster::StoreProtocol::Redis) [[likely]] {
+  if (owner_.plan_->config.protocol == ring::StoreProtocol::Redis) [[likely]] {
     owner_.node_->send(call, request, levels_);
   } else {
     Target::send(call, request);
@@ -92,7 +92,7 @@ void WorkerNode::shut() {
   }
 }
 
-void WorkerNode::on_ring_link(const cluster::PeerPlace& peer, std::string_view reason) {
+void WorkerNode::on_ring_link(const ring::PeerPlace& peer, std::string_view reason) {
   if (!is_speaker_) {
     return;
   }
@@ -119,16 +119,16 @@ void WorkerNode::on_ring_session_lost(const net::Address& peer, std::string_view
               {"suppressed", std::to_string(session_throttle_.suppressed())}});
 }
 
-void WorkerNode::on_ring_decision(const cluster::Decision& decision, const cluster::Ring& ring) {
+void WorkerNode::on_ring_decision(const ring::Decision& decision, const ring::Ring& ring) {
   const auto& answer = decision.quorum.answer();
   log_.write(
       base::LogLevel::Debug, "ring", "decision",
       {{"session", std::to_string(decision.span.session)},
        {"command", decision.span.command},
-       {"consistency", cluster::name_of(decision.quorum.terms().level)},
-       {"rule", answer ? cluster::name_of(answer->rule) : ""},
+       {"consistency", ring::name_of(decision.quorum.terms().level)},
+       {"rule", answer ? ring::name_of(answer->rule) : ""},
        {"elapsed_us", std::to_string((loop_.now() - decision.span.started) / base::Micros(1))},
-       {"copies", cluster::describe_votes(decision, ring)}});
+       {"copies", ring::describe_votes(decision, ring)}});
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

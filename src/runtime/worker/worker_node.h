@@ -19,9 +19,9 @@
 #include "ring/node/local_node.h"
 #include "runtime/worker/worker.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
-class WorkerNode final : private cluster::LocalNodeHost {
+class WorkerNode final : private ring::LocalNodeHost {
  public:
   /// `is_speaker`: of all workers this one tells of connections to other nodes.
   WorkerNode(net::Loop& loop, base::Log& log, WorkerHost& control,
@@ -31,19 +31,19 @@ class WorkerNode final : private cluster::LocalNodeHost {
   /// From now on the server is the node of `plan`; or addresses have changed. `socket` listens for
   /// other nodes; -1: there is none, or it was given before. `figures` are what this worker tells
   /// of it.
-  void join(std::shared_ptr<const cluster::NodePlan> plan, int socket,
-            std::shared_ptr<cluster::RingFigures> figures);
+  void join(std::shared_ptr<const ring::NodePlan> plan, int socket,
+            std::shared_ptr<ring::RingFigures> figures);
   /// Sends gossip to the node at `host`, if a connection leads there.
   void gossip(std::string_view host, std::string_view payload);
   /// What the file says of the node; null: there is no ring.
-  const cluster::NodeConfig* config() const { return plan_ == nullptr ? nullptr : &plan_->config; }
+  const ring::NodeConfig* config() const { return plan_ == nullptr ? nullptr : &plan_->config; }
   /// The store is there, or is another one. It lives until the next call, and while it owes
   /// replies.
-  void apply(const pool::PoolContext& context, const cluster::OwnStore& store);
+  void apply(const pool::PoolContext& context, const ring::OwnStore& store);
 
   /// The ring as a target whose requests have `levels`. It lives as long as this. Scripts ask for
   /// it before apply(); nothing may be sent to it until then.
-  call::Target& target(const cluster::LevelOverride& levels);
+  call::Target& target(const ring::LevelOverride& levels);
   /// Returns the ring if it serves the clients of the pool `name`, and null otherwise.
   call::Target* find(const std::string& name);
 
@@ -60,20 +60,20 @@ class WorkerNode final : private cluster::LocalNodeHost {
   /// ring's stores do not speak.
   class RingTarget final : public call::Target {
    public:
-    RingTarget(WorkerNode& owner, const cluster::LevelOverride& levels)
+    RingTarget(WorkerNode& owner, const ring::LevelOverride& levels)
         : owner_(owner), levels_(levels) {}
     void send(call::Call& call, const memcache::Request& request) override;
     void send(call::Call& call, const redis::Request& request) override;
 
    private:
     WorkerNode& owner_;
-    cluster::LevelOverride levels_;
+    ring::LevelOverride levels_;
   };
 
-  // cluster::LocalNodeHost
-  void on_ring_link(const cluster::PeerPlace& peer, std::string_view reason) override;
+  // ring::LocalNodeHost
+  void on_ring_link(const ring::PeerPlace& peer, std::string_view reason) override;
   bool wants_ring_decisions() const override { return log_.is_on(base::LogLevel::Debug); }
-  void on_ring_decision(const cluster::Decision& decision, const cluster::Ring& ring) override;
+  void on_ring_decision(const ring::Decision& decision, const ring::Ring& ring) override;
   void on_ring_gossip(std::string_view payload) override {
     control_.on_ring_gossip(std::string(payload));
   }
@@ -85,14 +85,14 @@ class WorkerNode final : private cluster::LocalNodeHost {
   WorkerHost& control_;
   const front::ClientRegistry& clients_;
   bool is_speaker_;
-  std::shared_ptr<const cluster::NodePlan> plan_;  // Null: there is no ring.
+  std::shared_ptr<const ring::NodePlan> plan_;  // Null: there is no ring.
   int socket_ = -1;
-  std::shared_ptr<cluster::RingFigures> figures_;
+  std::shared_ptr<ring::RingFigures> figures_;
   base::LogThrottle session_throttle_;
-  std::unique_ptr<cluster::LocalNode> node_;
-  std::map<cluster::LevelOverride, RingTarget> targets_;
+  std::unique_ptr<ring::LocalNode> node_;
+  std::map<ring::LevelOverride, RingTarget> targets_;
   std::unique_ptr<net::Listener> listener_;
   std::unordered_map<std::string, base::LogThrottle> throttles_;  // By node.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -14,7 +14,7 @@
 #include "pool/pool_context.h"
 #include "pool/snapshot.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 template <typename PoolType>
 class WorkerPools {
@@ -23,7 +23,7 @@ class WorkerPools {
 
   /// Takes those of `snapshots` over that speak `protocol`. Pools that are not among them retire.
   void apply(const pool::PoolContext& context, const Snapshots& snapshots,
-             pool::Protocol protocol) {
+             backend::Protocol protocol) {
     auto before = std::exchange(pools_, {});
     for (const auto& snapshot : snapshots) {
       if (snapshot->options.protocol != protocol) {
@@ -76,4 +76,4 @@ class WorkerPools {
   std::vector<std::unique_ptr<PoolType>> retired_;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

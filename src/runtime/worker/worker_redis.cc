@@ -5,10 +5,10 @@
 
 #include "placement/key_hash.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 void WorkerRedis::info(const front::RespOptions& asker, Args names, std::string& out) {
-  static const std::vector<pool::LatencyMonitor> kNoMonitors;
+  static const std::vector<backend::LatencyMonitor> kNoMonitors;
   const pool::RedisPool* const pool = pools_.find(asker.pool);
   management_.info(asker, pool == nullptr ? kNoMonitors : pool->options().redis.latency_monitors,
                    names, out);
@@ -63,7 +63,7 @@ call::RedisLogins* WorkerRedis::logins(const front::RespOptions& asker) {
 
 std::uint16_t WorkerRedis::key_slot(std::string_view key) {
   return static_cast<std::uint16_t>(
-      pool::hash_key(pool::HashKind::Crc16Slot, pool::hashed_part(key, "{}")));
+      placement::hash_key(placement::HashKind::Crc16Slot, placement::hashed_part(key, "{}")));
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

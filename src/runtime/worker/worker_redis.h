@@ -16,7 +16,7 @@
 #include "runtime/management/redis_management.h"
 #include "runtime/worker/worker_pools.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class WorkerRedis final : public front::RedisHost {
  public:
@@ -54,4 +54,4 @@ class WorkerRedis final : public front::RedisHost {
   front::OwnAnswer* own_answer_ = nullptr;
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -6,10 +6,10 @@
 
 #include "base/check.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 void WorkerRoutes::apply(const RoutePlans& plans, const FindPool& find_pool,
-                         const route::StoreTarget& clock) {
+                         const local::StoreTarget& clock) {
   auto before = std::exchange(slots_, {});
   for (const std::shared_ptr<const RoutePlan>& plan : plans) {
     std::vector<const call::Target*> found;
@@ -35,7 +35,7 @@ void WorkerRoutes::apply(const RoutePlans& plans, const FindPool& find_pool,
 WorkerRoutes::Slot WorkerRoutes::make(const std::shared_ptr<const RoutePlan>& plan,
                                       const FindPool& find_pool,
                                       std::vector<const call::Target*> found,
-                                      const route::StoreTarget& clock) {
+                                      const local::StoreTarget& clock) {
   const auto find_counter = [&](std::string_view name) -> base::Counter* {
     const auto counter = plan->counters.find(name);
     return counter == plan->counters.end() ? nullptr : &counter->second->of(setup_.worker);
@@ -75,4 +75,4 @@ bool WorkerRoutes::is_idle() const {
                      [&](const auto& entry) { return is_idle(entry.second); });
 }
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

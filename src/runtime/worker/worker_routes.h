@@ -17,7 +17,7 @@
 #include "net/loop.h"
 #include "runtime/route_plan.h"
 
-namespace kvferry::app {
+namespace kvferry::runtime {
 
 class WorkerRoutes {
  public:
@@ -30,14 +30,14 @@ class WorkerRoutes {
     call::CallPool& calls;
     base::MemoryBudget& budget;
     route::WriteGenerations& writes;
-    route::NearStores& near_stores;
+    local::NearStores& near_stores;
     std::size_t worker = 0;
   };
 
   explicit WorkerRoutes(const Setup& setup) : setup_(setup) {}
 
   /// The pools of before still exist. `clock` outlives this.
-  void apply(const RoutePlans& plans, const FindPool& find_pool, const route::StoreTarget& clock);
+  void apply(const RoutePlans& plans, const FindPool& find_pool, const local::StoreTarget& clock);
   bool contains(const std::string& name) const { return slots_.contains(name); }
   /// What listeners of the entry `name` send to.
   call::Target& target(const std::string& name) const;
@@ -56,11 +56,11 @@ class WorkerRoutes {
   };
 
   Slot make(const std::shared_ptr<const RoutePlan>& plan, const FindPool& find_pool,
-            std::vector<const call::Target*> found, const route::StoreTarget& clock);
+            std::vector<const call::Target*> found, const local::StoreTarget& clock);
 
   Setup setup_;
   std::map<std::string, Slot> slots_;
   std::vector<Slot> retired_;  // Plans too: they have the counters.
 };
 
-}  // namespace kvferry::app
+}  // namespace kvferry::runtime

@@ -2,7 +2,7 @@
 
 #include "tests/unit/backend/pool_rig.h"
 
-namespace kvferry::pool::backend_test {
+namespace kvferry::backend::backend_test {
 namespace {
 
 using test::Outcome;
@@ -19,7 +19,7 @@ class BackendTest : public PoolRig {
   }
 
   Backend::Setup setup() {
-    ServerOptions server;
+    placement::ServerOptions server;
     server.host = "127.0.0.1";
     server.label = "b";
     return {.options = &options_, .server = server, .address = fake_.address(), .health = health_};
@@ -478,4 +478,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, BackendTest, testing::ValuesIn(test::kEngines)
 INSTANTIATE_TEST_SUITE_P(Engines, RestartTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::backend_test
+}  // namespace kvferry::backend::backend_test

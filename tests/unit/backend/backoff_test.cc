@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::backoff_test {
+namespace kvferry::backend::backoff_test {
 namespace {
 
 using base::Millis;
@@ -76,4 +76,4 @@ TEST(NextRandom, NeverBecomesZero) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::backoff_test
+}  // namespace kvferry::backend::backoff_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::breaker_test {
+namespace kvferry::backend::breaker_test {
 namespace {
 
 class BreakerTest : public testing::Test {
@@ -84,4 +84,4 @@ TEST(BreakerBegin, WhatWasCountedBeforeIsNotLookedAt) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::breaker_test
+}  // namespace kvferry::backend::breaker_test

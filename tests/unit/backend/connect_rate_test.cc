@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::connect_rate_test {
+namespace kvferry::backend::connect_rate_test {
 namespace {
 
 using base::Millis;
@@ -48,4 +48,4 @@ TEST(ConnectRate, ThreadsShareIt) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::connect_rate_test
+}  // namespace kvferry::backend::connect_rate_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::failure_text_test {
+namespace kvferry::backend::failure_text_test {
 namespace {
 
 PoolOptions options_of(ErrorStyle style) {
@@ -138,4 +138,4 @@ TEST(FailureLine, NamesTheTimeThatWasExceeded) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::failure_text_test
+}  // namespace kvferry::backend::failure_text_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::greeting_test {
+namespace kvferry::backend::greeting_test {
 namespace {
 
 using resp::Version;
@@ -65,4 +65,4 @@ TEST(Greeting, TellsAMissingPermissionFromWrongCredentials) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::greeting_test
+}  // namespace kvferry::backend::greeting_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::health_test {
+namespace kvferry::backend::health_test {
 namespace {
 
 TEST(BackendHealth, GoesDownAtTheLimitExactlyOnce) {
@@ -67,4 +67,4 @@ TEST(BackendHealth, OneOfManyThreadsReportsTheFall) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::health_test
+}  // namespace kvferry::backend::health_test

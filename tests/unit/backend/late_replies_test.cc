@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::late_replies_test {
+namespace kvferry::backend::late_replies_test {
 namespace {
 
 TEST(LateReplies, AreOwedInOrderAndAsOftenAsTheirCallsSay) {
@@ -20,4 +20,4 @@ TEST(LateReplies, AreOwedInOrderAndAsOftenAsTheirCallsSay) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::late_replies_test
+}  // namespace kvferry::backend::late_replies_test

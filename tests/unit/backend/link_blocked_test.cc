@@ -6,7 +6,7 @@
 
 #include "tests/unit/backend/link_rig.h"
 
-namespace kvferry::pool::link_blocked_test {
+namespace kvferry::backend::link_blocked_test {
 namespace {
 
 using test::Outcome;
@@ -110,4 +110,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, LinkBlockedTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::link_blocked_test
+}  // namespace kvferry::backend::link_blocked_test

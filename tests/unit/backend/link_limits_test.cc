@@ -2,7 +2,7 @@
 #include "backend/link.h"
 #include "tests/unit/backend/link_rig.h"
 
-namespace kvferry::pool::link_limits_test {
+namespace kvferry::backend::link_limits_test {
 namespace {
 
 using test::Outcome;
@@ -236,4 +236,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, LinkLimitsTest, testing::ValuesIn(test::kEngin
 INSTANTIATE_TEST_SUITE_P(Engines, UploadTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::link_limits_test
+}  // namespace kvferry::backend::link_limits_test

@@ -7,7 +7,7 @@
 #include "protocol/resp/request_parser.h"
 #include "tests/unit/backend/link_rig.h"
 
-namespace kvferry::pool::link_loss_test {
+namespace kvferry::backend::link_loss_test {
 namespace {
 
 using memcache::Command;
@@ -375,4 +375,4 @@ TEST_P(LinkLossTest, EachReadGetsItsOwnAnswerHoweverConnectionsEnd) {
 INSTANTIATE_TEST_SUITE_P(Engines, LinkLossTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::link_loss_test
+}  // namespace kvferry::backend::link_loss_test

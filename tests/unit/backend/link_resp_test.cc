@@ -1,7 +1,7 @@
 #include "tests/support/splitter.h"
 #include "tests/unit/backend/link_rig.h"
 
-namespace kvferry::pool::link_resp_test {
+namespace kvferry::backend::link_resp_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -298,4 +298,4 @@ TEST_P(LinkRespTest, AnUploadWaitsForTheGreetingToo) {
 INSTANTIATE_TEST_SUITE_P(Engines, LinkRespTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::link_resp_test
+}  // namespace kvferry::backend::link_resp_test

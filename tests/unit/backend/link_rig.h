@@ -3,7 +3,7 @@
 
 #include "tests/unit/backend/pool_rig.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class LinkRig : public PoolRig {
  protected:
@@ -66,4 +66,4 @@ class LinkRig : public PoolRig {
   std::unique_ptr<Link> link_;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

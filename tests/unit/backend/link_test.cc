@@ -2,7 +2,7 @@
 
 #include "tests/unit/backend/link_rig.h"
 
-namespace kvferry::pool::link_test {
+namespace kvferry::backend::link_test {
 namespace {
 
 using test::Outcome;
@@ -293,4 +293,4 @@ TEST_P(LinkTest, KnowsItsLanes) {
 INSTANTIATE_TEST_SUITE_P(Engines, LinkTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::link_test
+}  // namespace kvferry::backend::link_test

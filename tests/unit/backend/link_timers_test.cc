@@ -2,7 +2,7 @@
 #include "backend/link.h"
 #include "tests/unit/backend/link_rig.h"
 
-namespace kvferry::pool::link_timers_test {
+namespace kvferry::backend::link_timers_test {
 namespace {
 
 using memcache::Command;
@@ -221,4 +221,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, LinkTimersTest, testing::ValuesIn(test::kEngin
 INSTANTIATE_TEST_SUITE_P(Engines, LinkIdleTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::link_timers_test
+}  // namespace kvferry::backend::link_timers_test

@@ -17,14 +17,15 @@
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
 
-namespace kvferry::pool {
+namespace kvferry::backend {
 
 class RecordedEvents final : public PoolEvents {
  public:
-  void on_backend_down(const PoolOptions& /*pool*/, const ServerOptions& server) override {
+  void on_backend_down(const PoolOptions& /*pool*/,
+                       const placement::ServerOptions& server) override {
     downs.push_back(server.label);
   }
-  void on_backend_failure(const PoolOptions& /*pool*/, const ServerOptions& /*server*/,
+  void on_backend_failure(const PoolOptions& /*pool*/, const placement::ServerOptions& /*server*/,
                           const Failure& failure) override {
     failures.push_back(failure.kind);
   }
@@ -47,7 +48,7 @@ class LinkHostRecorder final : public LinkHost {
   const PoolOptions& options() const override { return pool; }
   BackendStats& stats() override { return counters; }
   std::string failure_line(const Failure& failure) const override {
-    return pool::failure_line(pool, "b", failure);
+    return backend::failure_line(pool, "b", failure);
   }
   std::uint64_t random() override { return 1'000'000; }
   bool wants_reconnect() const override { return reconnects; }
@@ -98,4 +99,4 @@ class PoolRig : public testing::TestWithParam<test::Engine> {
   test::RecordingSink sink_;
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::backend

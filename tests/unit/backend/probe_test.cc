@@ -2,7 +2,7 @@
 
 #include "tests/unit/backend/pool_rig.h"
 
-namespace kvferry::pool::probe_test {
+namespace kvferry::backend::probe_test {
 namespace {
 
 class ProbeTest : public PoolRig {
@@ -204,4 +204,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisProbeTest, testing::ValuesIn(test::kEngin
 INSTANTIATE_TEST_SUITE_P(Engines, ProbeTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::probe_test
+}  // namespace kvferry::backend::probe_test

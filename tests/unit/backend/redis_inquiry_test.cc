@@ -4,7 +4,7 @@
 
 #include "tests/unit/backend/pool_rig.h"
 
-namespace kvferry::pool::redis_inquiry_test {
+namespace kvferry::backend::redis_inquiry_test {
 namespace {
 
 using Replies = std::vector<std::string>;
@@ -88,4 +88,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, RedisInquiryTest, testing::ValuesIn(test::kEng
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::redis_inquiry_test
+}  // namespace kvferry::backend::redis_inquiry_test

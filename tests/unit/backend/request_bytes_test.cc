@@ -4,7 +4,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::pool::request_bytes_test {
+namespace kvferry::backend::request_bytes_test {
 namespace {
 
 /// What `unmute` makes of the request that `bytes` hold.
@@ -74,4 +74,4 @@ TEST(RequestBytes, OfAStreamedValueGivesTheLineOnly) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::request_bytes_test
+}  // namespace kvferry::backend::request_bytes_test

@@ -7,7 +7,7 @@
 
 #include "tests/support/splitter.h"
 
-namespace kvferry::pool::resp_reader_test {
+namespace kvferry::backend::resp_reader_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -151,4 +151,4 @@ TEST(RespReader, ABigPushIsAPushInAllItsParts) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::resp_reader_test
+}  // namespace kvferry::backend::resp_reader_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::retry_budget_test {
+namespace kvferry::backend::retry_budget_test {
 namespace {
 
 constexpr std::uint64_t kPlenty = 1'000'000;
@@ -38,4 +38,4 @@ TEST(RetryBudget, OfNothingIsNothing) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::retry_budget_test
+}  // namespace kvferry::backend::retry_budget_test

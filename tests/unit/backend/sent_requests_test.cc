@@ -8,7 +8,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::pool::sent_requests_test {
+namespace kvferry::backend::sent_requests_test {
 namespace {
 
 using base::Effect;
@@ -39,4 +39,4 @@ TEST(SentRequests, ACallWithoutACommandSuchAsATransactionIsAWrite) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::sent_requests_test
+}  // namespace kvferry::backend::sent_requests_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::server_watch_test {
+namespace kvferry::backend::server_watch_test {
 namespace {
 
 using base::Millis;
@@ -102,4 +102,4 @@ TEST_F(ServerWatchTest, WithChecksItIsAskedInEachInterval) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::server_watch_test
+}  // namespace kvferry::backend::server_watch_test

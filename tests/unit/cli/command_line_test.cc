@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app::command_line_test {
+namespace kvferry::cli::command_line_test {
 namespace {
 
 CommandLine parse(std::vector<std::string> words) {
@@ -155,4 +155,4 @@ TEST(CommandLine, TestConfChecksOnly) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::command_line_test
+}  // namespace kvferry::cli::command_line_test

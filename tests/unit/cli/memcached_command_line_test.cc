@@ -8,7 +8,7 @@
 
 #include "cli/memcached_option_table.h"
 
-namespace kvferry::app::memcached_command_line_test {
+namespace kvferry::cli::memcached_command_line_test {
 namespace {
 
 using Action = MemcachedCommandLine::Action;
@@ -230,4 +230,4 @@ TEST(MemcachedCommandLine, HelpNamesEveryOptionThatHasAnEffect) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::memcached_command_line_test
+}  // namespace kvferry::cli::memcached_command_line_test

@@ -8,7 +8,7 @@
 #include "runtime/auth_file.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::memcached_mode_test {
+namespace kvferry::cli::memcached_mode_test {
 namespace {
 
 config::ListenerOptions listener(std::string host, std::uint16_t port) {
@@ -68,14 +68,14 @@ TEST(MemcachedMode, LowersTheOptionsOfTheProxy) {
 TEST(MemcachedMode, ReadsCredentials) {
   const test::TempFolder folder;
   const std::string path = folder.file("users");
-  EXPECT_FALSE(read_credentials(path));
+  EXPECT_FALSE(runtime::read_credentials(path));
   folder.write("users", "alice\n");
-  EXPECT_FALSE(read_credentials(path));
+  EXPECT_FALSE(runtime::read_credentials(path));
   folder.write("users", "alice:secret\n");
-  const auto credentials = read_credentials(path);
+  const auto credentials = runtime::read_credentials(path);
   ASSERT_TRUE(credentials);
   EXPECT_TRUE((*credentials)->allow("alice secret"));
 }
 
 }  // namespace
-}  // namespace kvferry::app::memcached_mode_test
+}  // namespace kvferry::cli::memcached_mode_test

@@ -9,7 +9,7 @@
 #include "cli/memcached_mode.h"
 #include "stats/tls_settings.h"
 
-namespace kvferry::app::memcached_tls_test {
+namespace kvferry::cli::memcached_tls_test {
 namespace {
 
 using net::TlsKeyFormat;
@@ -116,14 +116,14 @@ config::MemcachedCompat lowered(const MemcachedOptions& options) {
 
 TEST(MemcachedTls, SettingsReadAsThoseOfMemcached) {
   std::string out;
-  append_tls_settings(lowered(MemcachedOptions{}), out);
+  stats::append_tls_settings(lowered(MemcachedOptions{}), out);
   EXPECT_EQ(out,
             "STAT ssl_enabled no\r\nSTAT ssl_chain_cert (null)\r\nSTAT ssl_key (null)\r\n"
             "STAT ssl_verify_mode 0\r\nSTAT ssl_keyformat 1\r\nSTAT ssl_ciphers NULL\r\n"
             "STAT ssl_ca_cert NULL\r\nSTAT ssl_wbuf_size 16384\r\nSTAT ssl_session_cache no\r\n"
             "STAT ssl_kernel_tls no\r\nSTAT ssl_min_version tlsv1.2\r\n");
   out.clear();
-  append_tls_settings(
+  stats::append_tls_settings(
       lowered(accepted({"-Z", "-o",
                         "ssl_chain_cert=c,ssl_key=k,ssl_ca_cert=a,ssl_ciphers=X,ssl_verify_mode=3,"
                         "ssl_keyformat=2,ssl_min_version=3,ssl_wbuf_size=1,ssl_session_cache,"
@@ -137,4 +137,4 @@ TEST(MemcachedTls, SettingsReadAsThoseOfMemcached) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::memcached_tls_test
+}  // namespace kvferry::cli::memcached_tls_test

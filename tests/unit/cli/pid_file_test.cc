@@ -8,7 +8,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::pid_file_test {
+namespace kvferry::cli::pid_file_test {
 namespace {
 
 TEST(PidFile, HoldsTheProcessIdWhileItExists) {
@@ -24,4 +24,4 @@ TEST(PidFile, HoldsTheProcessIdWhileItExists) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::pid_file_test
+}  // namespace kvferry::cli::pid_file_test

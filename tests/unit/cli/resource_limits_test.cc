@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app::resource_limits_test {
+namespace kvferry::cli::resource_limits_test {
 namespace {
 
 TEST(ResourceLimits, AQuarterOfTheDescriptorsIsReservedUpTo256) {
@@ -12,4 +12,4 @@ TEST(ResourceLimits, AQuarterOfTheDescriptorsIsReservedUpTo256) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::resource_limits_test
+}  // namespace kvferry::cli::resource_limits_test

@@ -14,7 +14,7 @@
 #include "config/text_file.h"
 #include "tests/support/tests_folder.h"
 
-namespace kvferry::app::ring_command_test {
+namespace kvferry::cli::ring_command_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -106,4 +106,4 @@ TEST_F(RingCommandTest, ExplainStillKnowsPools) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::ring_command_test
+}  // namespace kvferry::cli::ring_command_test

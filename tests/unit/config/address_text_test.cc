@@ -68,7 +68,7 @@ class ReadsServer : public testing::TestWithParam<GoodServer> {};
 
 TEST_P(ReadsServer, InEveryForm) {
   const GoodServer& expected = GetParam();
-  pool::ServerOptions server;
+  placement::ServerOptions server;
   bool has_weight = false;
   const AddressError error = parse_server(expected.text, expected.rules, server, has_weight);
   ASSERT_FALSE(error.is_set()) << expected.text << ": " << error.message;
@@ -103,7 +103,7 @@ struct BadServer {
 class RefusesServer : public testing::TestWithParam<BadServer> {};
 
 TEST_P(RefusesServer, WithTheCodeOfTheWrongPart) {
-  pool::ServerOptions server;
+  placement::ServerOptions server;
   bool has_weight = false;
   EXPECT_EQ(parse_server(GetParam().text, kNutcracker, server, has_weight).code, GetParam().code)
       << GetParam().text;

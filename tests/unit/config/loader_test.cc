@@ -49,21 +49,21 @@ TEST(Loader, GivesANutcrackerPoolTwemproxysDefaults) {
   EXPECT_EQ(pool.listeners[0].max_clients, 0U);
   EXPECT_FALSE(pool.listeners[0].is_admin);
   EXPECT_FALSE(pool.listeners[0].reuse_port);
-  const pool::PoolOptions& options = pool.options;
-  EXPECT_EQ(options.placement.hash, pool::HashKind::Fnv1a_64);
-  EXPECT_EQ(options.placement.distribution, pool::DistributionKind::Ketama);
-  EXPECT_EQ(options.placement.naming, pool::KetamaNaming::Twemproxy);
+  const backend::PoolOptions& options = pool.options;
+  EXPECT_EQ(options.placement.hash, placement::HashKind::Fnv1a_64);
+  EXPECT_EQ(options.placement.distribution, placement::DistributionKind::Ketama);
+  EXPECT_EQ(options.placement.naming, placement::KetamaNaming::Twemproxy);
   EXPECT_EQ(options.placement.hash_tag, "");
   EXPECT_TRUE(options.placement.weights_given);
   EXPECT_EQ(options.timeout, std::nullopt);
   EXPECT_FALSE(options.tcpkeepalive);
   EXPECT_FALSE(options.preconnect);
   EXPECT_EQ(options.server_connections, 1U);
-  EXPECT_EQ(options.on_down, pool::OnDown::Keep);
+  EXPECT_EQ(options.on_down, backend::OnDown::Keep);
   EXPECT_EQ(options.retry_timeout, Millis(30000));
   EXPECT_EQ(options.failure_limit, 2U);
-  EXPECT_EQ(options.on_partial, pool::OnPartial::Error);
-  EXPECT_EQ(options.error_style, pool::ErrorStyle::Twemproxy);
+  EXPECT_EQ(options.on_partial, backend::OnPartial::Error);
+  EXPECT_EQ(options.error_style, backend::ErrorStyle::Twemproxy);
 }
 
 TEST(Loader, ReadsEveryKeyOfTwemproxy) {
@@ -81,15 +81,15 @@ TEST(Loader, ReadsEveryKeyOfTwemproxy) {
   EXPECT_EQ(listener.max_clients, 1000U);
   EXPECT_EQ(listener.backlog, 1024U);
   EXPECT_TRUE(listener.reuse_port);
-  const pool::PoolOptions& options = pool.options;
-  EXPECT_EQ(options.placement.hash, pool::HashKind::Hsieh);
-  EXPECT_EQ(options.placement.distribution, pool::DistributionKind::Modula);
+  const backend::PoolOptions& options = pool.options;
+  EXPECT_EQ(options.placement.hash, placement::HashKind::Hsieh);
+  EXPECT_EQ(options.placement.distribution, placement::DistributionKind::Modula);
   EXPECT_EQ(options.placement.hash_tag, "{}");
   EXPECT_EQ(options.timeout, Millis(400));
   EXPECT_TRUE(options.tcpkeepalive);
   EXPECT_TRUE(options.preconnect);
   EXPECT_EQ(options.server_connections, 3U);
-  EXPECT_EQ(options.on_down, pool::OnDown::Rehash);
+  EXPECT_EQ(options.on_down, backend::OnDown::Rehash);
   EXPECT_EQ(options.retry_timeout, Millis(2000));
   EXPECT_EQ(options.failure_limit, 1U);
   ASSERT_EQ(options.servers.size(), 3U);
@@ -104,7 +104,7 @@ TEST(Loader, GivesOurDialectItsOwnDefaults) {
   for (const char* mark : {"dialect: kvferry", "protocol: memcache"}) {
     const Model model = model_of("a:\n  " + std::string(mark) +
                                  "\n  listen: 127.0.0.1:0\n  servers: [10.0.0.1:11211]\n");
-    pool::PoolOptions expected;
+    backend::PoolOptions expected;
     expected.name = "a";
     expected.timeout = Millis(1000);
     expected.placement.weights_given = false;
@@ -131,7 +131,7 @@ TEST(Loader, ZeroTimeoutWaitsForEver) {
 TEST(Loader, OnDownWinsOverAutoEjectHosts) {
   const Model model =
       model_of(std::string(kMinimal) + "  auto_eject_hosts: true\n  on_down: keep\n");
-  EXPECT_EQ(model.pools[0].options.on_down, pool::OnDown::Keep);
+  EXPECT_EQ(model.pools[0].options.on_down, backend::OnDown::Keep);
 }
 
 TEST(Loader, PoolsThatOnlyRoutesNameDoNotWaitForLostServers) {
@@ -228,7 +228,7 @@ TEST(Loader, ReadsRedisPoolsAsTwemproxyMeansThem) {
   ASSERT_TRUE(loaded.model) << loaded.text();
   EXPECT_TRUE(loaded.model->pools[0].is_redis());
   EXPECT_EQ(loaded.model->pools[0].redis_auth, (Secret{Secret::Kind::Text, "pw"}));
-  EXPECT_EQ(loaded.model->pools[0].options.protocol, pool::Protocol::Redis);
+  EXPECT_EQ(loaded.model->pools[0].options.protocol, backend::Protocol::Redis);
   EXPECT_EQ(loaded.model->pools[0].options.redis.databases, 1U);
   EXPECT_EQ(loaded.model->pools[0].options.redis.db_base, 3U);
 }
@@ -282,12 +282,12 @@ TEST(Loader, ReadsTheExamples) {
   ASSERT_TRUE(nutcracker.model) << nutcracker.text();
   ASSERT_EQ(nutcracker.model->pools.size(), 4U);
   EXPECT_EQ(nutcracker.model->pools[0].options.placement.distribution,
-            pool::DistributionKind::Ketama);
+            placement::DistributionKind::Ketama);
   EXPECT_EQ(nutcracker.model->pools[1].options.placement.distribution,
-            pool::DistributionKind::Modula);
+            placement::DistributionKind::Modula);
   EXPECT_EQ(nutcracker.model->pools[1].options.placement.hash_tag, "{}");
   EXPECT_EQ(nutcracker.model->pools[2].options.placement.distribution,
-            pool::DistributionKind::Random);
+            placement::DistributionKind::Random);
 
   const Loaded ours = load({folder + "memcache.yml"});
   ASSERT_TRUE(ours.model) << ours.text();

@@ -50,7 +50,7 @@ TEST(RedisReader, ReadsLatencyMonitors) {
   const Loaded loaded = load_with(
       "redis", "  latency_monitors: {some: {commands: [all, -KEYS], buckets_us: [10, 200]}}\n");
   ASSERT_TRUE(loaded.model) << loaded.text();
-  const std::vector<pool::LatencyMonitor> expected{
+  const std::vector<backend::LatencyMonitor> expected{
       {.name = "some", .commands = {"all", "-keys"}, .bounds_us = {10, 200}}};
   EXPECT_EQ(loaded.model->pools[0].options.redis.latency_monitors, expected);
 }

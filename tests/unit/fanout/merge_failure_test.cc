@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::merge_failure_test {
+namespace kvferry::fanout::merge_failure_test {
 namespace {
 
 using call::FailureKind;
@@ -25,4 +25,4 @@ TEST(MergedFailure, IsNoneForAnErrorOfABackend) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::merge_failure_test
+}  // namespace kvferry::fanout::merge_failure_test

@@ -7,7 +7,7 @@
 
 #include "tests/unit/pool/memcache/multiget_rig.h"
 
-namespace kvferry::pool::multiget_test {
+namespace kvferry::fanout::multiget_test {
 namespace {
 
 using test::Outcome;
@@ -15,7 +15,7 @@ using test::Outcome;
 constexpr const char* kOom = "SERVER_ERROR out of memory\r\n";
 constexpr const char* kLostLine = "SERVER_ERROR kvferry: connection to backend lost\r\n";
 
-class MultiGetTest : public MultiGetRig {};
+class MultiGetTest : public pool::MultiGetRig {};
 
 std::string repeated(std::string_view text, std::size_t count) {
   std::string all;
@@ -200,7 +200,7 @@ TEST_P(MultiGetTest, ItemsCutAnywhereAreJoined) {
 /// One part fails by an error line of its backend, after a first item; the other is well.
 class PartialTest : public MultiGetTest {
  protected:
-  std::string answer_of(OnPartial on_partial, std::string_view failing, bool cuts) {
+  std::string answer_of(backend::OnPartial on_partial, std::string_view failing, bool cuts) {
     options_.on_partial = on_partial;
     make(2);
     Outcome& outcome = get({key(0), key(1), key(0, 1), key(1, 1)});
@@ -221,18 +221,18 @@ class PartialTest : public MultiGetTest {
 };
 
 TEST_P(PartialTest, ErrorAnswersOneLine) {
-  EXPECT_EQ(answer_of(OnPartial::Error, kOom, false), kOom);
+  EXPECT_EQ(answer_of(backend::OnPartial::Error, kOom, false), kOom);
 }
 TEST_P(PartialTest, NullCountsTheFailedKeysAsMisses) {
-  const std::string got = answer_of(OnPartial::Null, kOom, false);
+  const std::string got = answer_of(backend::OnPartial::Null, kOom, false);
   EXPECT_EQ(got, well_items() + "END\r\n");
 }
 TEST_P(PartialTest, ElementPutsALineInPlaceOfEachFailedKey) {
-  const std::string got = answer_of(OnPartial::Element, kOom, false);
+  const std::string got = answer_of(backend::OnPartial::Element, kOom, false);
   EXPECT_EQ(got, item(key(0), "A") + kOom + item(key(0, 1), "C") + kOom + "END\r\n");
 }
 TEST_P(PartialTest, ErrorOnACutItemIsALine) {
-  EXPECT_EQ(answer_of(OnPartial::Error, "VALUE k 0 100\r\ncut", true).substr(0, 13),
+  EXPECT_EQ(answer_of(backend::OnPartial::Error, "VALUE k 0 100\r\ncut", true).substr(0, 13),
             "SERVER_ERROR ");
 }
 INSTANTIATE_TEST_SUITE_P(Engines, PartialTest, testing::Values(test::kEpoll), test::name_of);
@@ -240,7 +240,7 @@ INSTANTIATE_TEST_SUITE_P(Engines, PartialTest, testing::Values(test::kEpoll), te
 /// The connection of one part ends inside an item of which nothing was passed on.
 class CutTest : public MultiGetTest {
  protected:
-  std::string answer_of(OnPartial on_partial) {
+  std::string answer_of(backend::OnPartial on_partial) {
     options_.on_partial = on_partial;
     make(2);
     Outcome& outcome = get({key(1), key(0), key(1, 1)});  // The cut one is the first of all.
@@ -256,20 +256,20 @@ class CutTest : public MultiGetTest {
   }
 };
 TEST_P(CutTest, Error) {
-  EXPECT_EQ(answer_of(OnPartial::Error), kLostLine);
+  EXPECT_EQ(answer_of(backend::OnPartial::Error), kLostLine);
 }
 TEST_P(CutTest, Null) {
-  const std::string got = answer_of(OnPartial::Null);
+  const std::string got = answer_of(backend::OnPartial::Null);
   EXPECT_EQ(got, item(key(0), "A") + "END\r\n");
 }
 TEST_P(CutTest, Element) {
-  const std::string got = answer_of(OnPartial::Element);
+  const std::string got = answer_of(backend::OnPartial::Element);
   EXPECT_EQ(got, kLostLine + item(key(0), "A") + kLostLine + "END\r\n");
 }
 INSTANTIATE_TEST_SUITE_P(Engines, CutTest, testing::Values(test::kEpoll), test::name_of);
 
 TEST_P(MultiGetTest, APartThatFailsAtOnceIsMergedToo) {
-  options_.on_partial = OnPartial::Null;
+  options_.on_partial = backend::OnPartial::Null;
   options_.max_inflight = 1;
   make(2);
   Outcome& first = sink_.send(*pool_, "get " + key(1) + "\r\n");  // Fills the link of backend 1.
@@ -284,7 +284,7 @@ TEST_P(MultiGetTest, APartThatFailsAtOnceIsMergedToo) {
 TEST_P(MultiGetTest, AllPartsFailingAtOnceAnswerFromWithinSend) {
   make(2);
   snapshot_ = nullptr;
-  auto changed = std::make_shared<PoolSnapshot>(*snapshot());
+  auto changed = std::make_shared<pool::PoolSnapshot>(*snapshot());
   changed->addresses = {net::Address(), net::Address()};
   pool_->apply(changed);
   snapshot_ = changed;
@@ -293,7 +293,7 @@ TEST_P(MultiGetTest, AllPartsFailingAtOnceAnswerFromWithinSend) {
   EXPECT_EQ(
       outcome.bytes,
       "SERVER_ERROR kvferry: the name of the backend has no address (pool p, backend b0)\r\n");
-  EXPECT_EQ(outcome.failure, call::not_sent(FailureKind::Unresolved));
+  EXPECT_EQ(outcome.failure, call::not_sent(call::FailureKind::Unresolved));
 }
 
 TEST_P(MultiGetTest, KeysThatWereNotAskedForFailThePart) {
@@ -305,11 +305,11 @@ TEST_P(MultiGetTest, KeysThatWereNotAskedForFailThePart) {
   reply(1, item("stranger", "secret") + item(key(1), "B") + "END\r\n");
   ASSERT_TRUE(wait_for(outcome));
   EXPECT_EQ(outcome.bytes, "SERVER_ERROR kvferry: backend sent a key that was not asked for\r\n");
-  EXPECT_EQ(outcome.failure, call::outcome_unknown(FailureKind::BadReply));
+  EXPECT_EQ(outcome.failure, call::outcome_unknown(call::FailureKind::BadReply));
 }
 
 TEST_P(MultiGetTest, AKeyThatWasNotAskedForMakesNoMissesOfThoseThatWere) {
-  options_.on_partial = OnPartial::Element;
+  options_.on_partial = backend::OnPartial::Element;
   make(2);
   Outcome& outcome = get({key(0), key(1)});
   expect_received(0, "get " + key(0) + "\r\n");
@@ -323,7 +323,7 @@ TEST_P(MultiGetTest, AKeyThatWasNotAskedForMakesNoMissesOfThoseThatWere) {
 }
 
 TEST_P(MultiGetTest, FailedKeysAreMissesAlsoWhenAllAreOfOneBackend) {
-  options_.on_partial = OnPartial::Null;
+  options_.on_partial = backend::OnPartial::Null;
   make(2);
   for (const std::string& before : {std::string(), item(key(0), "A")}) {
     Outcome& outcome = get({key(0), key(0, 1)});
@@ -335,7 +335,7 @@ TEST_P(MultiGetTest, FailedKeysAreMissesAlsoWhenAllAreOfOneBackend) {
 }
 
 TEST_P(MultiGetTest, ItemsInAnotherOrderFailThePart) {
-  options_.on_partial = OnPartial::Null;
+  options_.on_partial = backend::OnPartial::Null;
   make(2);
   Outcome& outcome = get({key(0), key(0, 1), key(1)});
   expect_received(0, "get " + key(0) + " " + key(0, 1) + "\r\n");
@@ -347,7 +347,7 @@ TEST_P(MultiGetTest, ItemsInAnotherOrderFailThePart) {
 }
 
 TEST_P(MultiGetTest, AnErrorLineBehindAnItemFailsTheKeysAfterIt) {
-  options_.on_partial = OnPartial::Element;
+  options_.on_partial = backend::OnPartial::Element;
   make(2);
   Outcome& outcome = get({key(0), key(1), key(1, 1), key(1, 2)});
   expect_received(0, "get " + key(0) + "\r\n");
@@ -398,22 +398,23 @@ TEST_P(MultiGetTest, HundredsOfKeysInAnyOrder) {
 }
 
 TEST_P(MultiGetTest, TheRoomForThePlacesOfVeryManyKeysIsGivenBack) {
-  Gutter gutter;
-  PoolGets multigets(loop(), calls_, rig_.budget, gutter);
+  pool::Gutter gutter;
+  pool::PoolGets multigets(loop(), calls_, rig_.budget, gutter);
   make(2);
   for (const bool has_one_server : {false, true}) {
-    std::vector<std::unique_ptr<Backend>> backends;
+    std::vector<std::unique_ptr<backend::Backend>> backends;
     for (std::size_t i = 0; i < 2; ++i) {
-      backends.push_back(
-          std::make_unique<Backend>(Backend::Setup{.options = &snapshot_->options,
-                                                   .server = snapshot_->options.servers[i],
-                                                   .address = snapshot_->addresses[i],
-                                                   .health = snapshot_->health[i]},
-                                    loop(), events_, 7));
+      backends.push_back(std::make_unique<backend::Backend>(
+          backend::Backend::Setup{.options = &snapshot_->options,
+                                  .server = snapshot_->options.servers[i],
+                                  .address = snapshot_->addresses[i],
+                                  .health = snapshot_->health[i]},
+          loop(), events_, 7));
     }
-    const auto placement = Placement::make(snapshot_->options.placement, snapshot_->options.servers,
-                                           {true, !has_one_server})
-                               .value();
+    const auto placement =
+        placement::Placement::make(snapshot_->options.placement, snapshot_->options.servers,
+                                   {true, !has_one_server})
+            .value();
     for (const std::size_t count :
          {kPlacesKeptMax - 1, kPlacesKeptMax, kPlacesKeptMax + 1, 40 * kPlacesKeptMax}) {
       std::string line = "get";
@@ -428,7 +429,7 @@ TEST_P(MultiGetTest, TheRoomForThePlacesOfVeryManyKeysIsGivenBack) {
       Outcome& outcome = sink_.make();
       std::uint64_t random = 1;
       ASSERT_TRUE(multigets.start(*outcome.call, parsed.value(), *placement, backends,
-                                  OnPartial::Error, random));
+                                  backend::OnPartial::Error, random));
       EXPECT_LE(multigets.places_kept(), 2 * kPlacesKeptMax) << count;
       for (auto& backend : backends) {
         backend->shut();
@@ -441,4 +442,4 @@ TEST_P(MultiGetTest, TheRoomForThePlacesOfVeryManyKeysIsGivenBack) {
 INSTANTIATE_TEST_SUITE_P(Engines, MultiGetTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::pool::multiget_test
+}  // namespace kvferry::fanout::multiget_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::redis_merge_test {
+namespace kvferry::fanout::redis_merge_test {
 namespace {
 
 using redis::Merge;
@@ -84,4 +84,4 @@ TEST(RedisMerge, RefusesWhatDoesNotFit) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::redis_merge_test
+}  // namespace kvferry::fanout::redis_merge_test

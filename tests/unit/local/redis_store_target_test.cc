@@ -15,7 +15,7 @@
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::route::redis_store_target_test {
+namespace kvferry::local::redis_store_target_test {
 namespace {
 
 using Words = std::vector<std::string>;
@@ -191,4 +191,4 @@ TEST(RedisStoreTarget, ATransactionIsOneMoment) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::redis_store_target_test
+}  // namespace kvferry::local::redis_store_target_test

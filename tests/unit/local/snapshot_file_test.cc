@@ -10,7 +10,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::snapshot_file_test {
+namespace kvferry::local::snapshot_file_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -131,4 +131,4 @@ TEST_F(SnapshotFileTest, PlacesWithoutAFolderAreRefused) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::snapshot_file_test
+}  // namespace kvferry::local::snapshot_file_test

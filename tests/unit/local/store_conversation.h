@@ -11,7 +11,7 @@
 #include "protocol/memcache/reply.h"
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::route {
+namespace kvferry::local {
 
 /// Collects replies, hiding what the client asked not to see.
 class CollectingSink final : public call::ReplySink {
@@ -141,4 +141,4 @@ class StoreConversation {
   std::uint32_t now_ = 0;
 };
 
-}  // namespace kvferry::route
+}  // namespace kvferry::local

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::route::store_hub_test {
+namespace kvferry::local::store_hub_test {
 namespace {
 
 using call::ChannelKind;
@@ -139,4 +139,4 @@ TEST_F(StoreHubTest, AWorkerThatIsFarBehindStopsThosePublishing) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::store_hub_test
+}  // namespace kvferry::local::store_hub_test

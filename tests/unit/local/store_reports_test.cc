@@ -7,7 +7,7 @@
 #include "tests/unit/local/store_conversation.h"
 #include "watch/hub.h"
 
-namespace kvferry::route::store_reports_test {
+namespace kvferry::local::store_reports_test {
 namespace {
 
 base::WallTime clock_at_five() {
@@ -183,4 +183,4 @@ TEST(StoreDumps, CanBeRefused) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::store_reports_test
+}  // namespace kvferry::local::store_reports_test

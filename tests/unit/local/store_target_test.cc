@@ -9,7 +9,7 @@
 
 #include "tests/unit/local/store_conversation.h"
 
-namespace kvferry::route::store_target_test {
+namespace kvferry::local::store_target_test {
 namespace {
 
 using memcache::ReplyCode;
@@ -367,4 +367,4 @@ TEST(StoreTarget, SaysWhatKindOfReplyItIs) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::store_target_test
+}  // namespace kvferry::local::store_target_test

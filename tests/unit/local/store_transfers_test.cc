@@ -9,7 +9,7 @@
 #include "local/store_target.h"
 #include "tests/unit/local/store_conversation.h"
 
-namespace kvferry::route::store_transfers_test {
+namespace kvferry::local::store_transfers_test {
 namespace {
 
 std::string value_of(std::size_t size) {
@@ -209,4 +209,4 @@ TEST(StoreTransfers, AFullStoreThatMayNotEvictSaysSo) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::store_transfers_test
+}  // namespace kvferry::local::store_transfers_test

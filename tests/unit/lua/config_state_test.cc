@@ -115,7 +115,7 @@ TEST_F(ConfigStateTest, BackendsTakeTheTunablesOfTheirTime) {
   EXPECT_TRUE(pool.backends[1]->logging.is_on);
   EXPECT_EQ(pool.backends[1]->logging.tag, "t");
   EXPECT_EQ(pool.placement.hash_seed, 0x9555e8555c62dcfdU);
-  EXPECT_EQ(pool.placement.filter, pool::KeyFilter::MemcachedTags);
+  EXPECT_EQ(pool.placement.filter, placement::KeyFilter::MemcachedTags);
 }
 
 TEST_F(ConfigStateTest, CronRunsWhenItsTimeHasComeAndIsNotMadeUpFor) {

@@ -75,8 +75,8 @@ class PassedGetsTest : public pool::McpRig, private PoolMaker, private ScriptEve
     backend->port = std::to_string(server.address().port());
     auto made = std::make_shared<pool::McpPoolOptions>();
     made->backends.push_back(std::move(backend));
-    made->placement.hash = pool::HashKind::Xxh3;
-    made->placement.distribution = pool::DistributionKind::Jump;
+    made->placement.hash = placement::HashKind::Xxh3;
+    made->placement.distribution = placement::DistributionKind::Jump;
     return made;
   }
 

@@ -22,7 +22,7 @@ class FakeStore final : public route::RoutingTarget {
   void send(call::Call& call, const memcache::Request& request) override {
     memcache_.send(call, request);
   }
-  void serve(call::Call& call, const route::RedisAsk& ask) override { ask.send(call, redis_); }
+  void serve(call::Call& call, const request::RedisAsk& ask) override { ask.send(call, redis_); }
 
  private:
   call::Target* next_target(const redis::Command& /*command*/, std::string_view /*key*/) override {

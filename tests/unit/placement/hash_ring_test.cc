@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::hash_ring_test {
+namespace kvferry::placement::hash_ring_test {
 namespace {
 
 using Point = HashRing::Point;
@@ -87,4 +87,4 @@ TEST(HashRing, GivesArcsThatEndInTheirPoints) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::hash_ring_test
+}  // namespace kvferry::placement::hash_ring_test

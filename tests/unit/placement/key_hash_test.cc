@@ -12,7 +12,7 @@
 #include "placement/hash_crc.h"
 #include "placement/hash_md5.h"
 
-namespace kvferry::pool::key_hash_test {
+namespace kvferry::placement::key_hash_test {
 namespace {
 
 struct Row {
@@ -234,4 +234,4 @@ TEST(KeyHash, NamesEveryKindDifferently) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::key_hash_test
+}  // namespace kvferry::placement::key_hash_test

@@ -4,7 +4,7 @@
 #include "placement/placement.h"
 #include "tests/unit/placement/placement_data.h"
 
-namespace kvferry::pool::libmemcached_test {
+namespace kvferry::placement::libmemcached_test {
 namespace {
 
 constexpr std::string_view kFolder = "/unit/placement/data/";
@@ -43,4 +43,4 @@ TEST(LibmemcachedPlacement, DiffersFromTwemproxysForUnixSockets) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::libmemcached_test
+}  // namespace kvferry::placement::libmemcached_test

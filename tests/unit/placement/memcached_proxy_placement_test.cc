@@ -9,7 +9,7 @@
 #include "placement/placement.h"
 #include "tests/unit/placement/placement_data.h"
 
-namespace kvferry::pool::memcached_proxy_placement_test {
+namespace kvferry::placement::memcached_proxy_placement_test {
 namespace {
 
 constexpr std::array<std::string_view, 8> kKeys = {
@@ -112,4 +112,4 @@ TEST(MemcachedProxyPlacement, AgreesWithTwemproxysKetamaInItsMode) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::memcached_proxy_placement_test
+}  // namespace kvferry::placement::memcached_proxy_placement_test

@@ -17,7 +17,7 @@
 #include "placement/server_label.h"
 #include "tests/support/tests_folder.h"
 
-namespace kvferry::pool {
+namespace kvferry::placement {
 
 inline std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> parts;
@@ -182,4 +182,4 @@ inline std::uint32_t select(const PlacementPointer& placement, std::string_view 
   return placement->select(key, random_state);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::placement

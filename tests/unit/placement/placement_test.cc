@@ -12,7 +12,7 @@
 #include "placement/spread_hash.h"
 #include "tests/unit/placement/placement_data.h"
 
-namespace kvferry::pool::placement_test {
+namespace kvferry::placement::placement_test {
 namespace {
 
 constexpr DistributionKind kDistributions[] = {
@@ -365,4 +365,4 @@ TEST(Placement, RefusesOptionsThatItCannotServe) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::placement_test
+}  // namespace kvferry::placement::placement_test

@@ -8,7 +8,7 @@
 #include "placement/placement.h"
 #include "tests/unit/placement/placement_data.h"
 
-namespace kvferry::pool::placement_vectors_test {
+namespace kvferry::placement::placement_vectors_test {
 namespace {
 
 constexpr std::string_view kTwemproxyHashes[] = {"one_at_a_time", "md5",     "crc16",    "crc32",
@@ -126,4 +126,4 @@ TEST(PlacementVectors, MeetEveryRowOfUnixSockets) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::placement_vectors_test
+}  // namespace kvferry::placement::placement_vectors_test

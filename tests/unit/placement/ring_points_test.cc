@@ -6,7 +6,7 @@
 
 #include "placement/hash_ring.h"
 
-namespace kvferry::pool::ring_points_test {
+namespace kvferry::placement::ring_points_test {
 namespace {
 
 TEST(RingPoints, GiveEqualWeights160PointsButForRounding) {
@@ -50,4 +50,4 @@ TEST(RingPoints, RoundDownToWholeDigestsOnMemcachedsRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::ring_points_test
+}  // namespace kvferry::placement::ring_points_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::server_label_test {
+namespace kvferry::placement::server_label_test {
 namespace {
 
 ServerOptions server_at(std::string host, std::uint16_t port, std::string name = {}) {
@@ -48,4 +48,4 @@ TEST(ServerLabel, TakesHostAndPortForMemcachedsRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::server_label_test
+}  // namespace kvferry::placement::server_label_test

@@ -4,7 +4,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::route::key_effect_test {
+namespace kvferry::request::key_effect_test {
 namespace {
 
 memcache::Request parse(std::string_view bytes) {
@@ -58,4 +58,4 @@ TEST(KeyEffect, KeysInBase64AreDecoded) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::key_effect_test
+}  // namespace kvferry::request::key_effect_test

@@ -2,7 +2,7 @@
 
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::route::redis_answers_test {
+namespace kvferry::request::redis_answers_test {
 namespace {
 
 struct Case {
@@ -34,7 +34,7 @@ TEST(RedisAnswers, AnEmptyServerAnswersInEachVersion) {
   for (const Case& each : kCases) {
     for (const auto& [version, expected] :
          {std::pair(resp::Version::Two, each.two), std::pair(resp::Version::Three, each.three)}) {
-      const Asked asked(each.request, version);
+      const route::Asked asked(each.request, version);
       std::string reply;
       append_empty_answer(RedisAsk(asked.request()), reply);
       EXPECT_EQ(reply, expected) << each.request;
@@ -58,4 +58,4 @@ TEST(RedisAnswers, ErrorsHaveACode) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::redis_answers_test
+}  // namespace kvferry::request::redis_answers_test

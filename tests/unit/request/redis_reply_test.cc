@@ -7,7 +7,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "request/route_reply.h"
 
-namespace kvferry::route::redis_reply_test {
+namespace kvferry::request::redis_reply_test {
 namespace {
 
 call::ReplyPart part_of(std::string_view bytes, bool is_first = true, bool is_last = true) {
@@ -110,4 +110,4 @@ TEST(RedisReply, OneThatIsTooLargeIsAnError) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::redis_reply_test
+}  // namespace kvferry::request::redis_reply_test

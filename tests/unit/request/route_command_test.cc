@@ -2,7 +2,7 @@
 
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::route::route_command_test {
+namespace kvferry::request::route_command_test {
 namespace {
 
 std::string text_of(const RouteCommand& command) {
@@ -13,7 +13,7 @@ std::string text_of(const RouteCommand& command) {
 }
 
 TEST(RouteCommand, OutlivesTheBytesThatItCameIn) {
-  Asked asked("set key value", resp::Version::Three, 5);
+  route::Asked asked("set key value", resp::Version::Three, 5);
   RouteCommand command;
   command.borrow(RedisAsk(asked.request()));
   command.keep();
@@ -39,14 +39,14 @@ TEST(RouteCommand, KeepsAnInlineRequestWhoseWordsLieElsewhere) {
 }
 
 TEST(RouteCommand, FindsKeysWhereverTheyStand) {
-  const Asked asked("eval return 2 a b c");
+  const route::Asked asked("eval return 2 a b c");
   RouteCommand command;
   command.borrow(RedisAsk(asked.request()));
   EXPECT_EQ(command.key_count(), 2U);
   EXPECT_EQ(command.key(1), "b");
   EXPECT_EQ(command.key_word(1), 4U);
   EXPECT_EQ(command.key(2), "");
-  const Asked keyless("ping");
+  const route::Asked keyless("ping");
   command.borrow(RedisAsk(keyless.request()));
   EXPECT_EQ(command.key(), "");
   EXPECT_EQ(command.key_count(), 0U);
@@ -70,7 +70,7 @@ TEST(RouteCommand, EditsComposeItAnew) {
        "set a much longer key than there was, which fits no short text value"},
   };
   for (const Edit& edit : edits) {
-    Asked asked("set key value");
+    route::Asked asked("set key value");
     RouteCommand command;
     command.borrow(RedisAsk(asked.request()));
     EXPECT_TRUE(command.splice(edit.at, edit.removed, edit.words));
@@ -80,7 +80,7 @@ TEST(RouteCommand, EditsComposeItAnew) {
 }
 
 TEST(RouteCommand, AnEditCanUseItsOwnWordsAndChangesTheCommand) {
-  const Asked asked("get key");
+  const route::Asked asked("get key");
   RouteCommand command;
   command.borrow(RedisAsk(asked.request()));
   for (int i = 0; i < 3; ++i) {
@@ -95,21 +95,21 @@ TEST(RouteCommand, AnEditCanUseItsOwnWordsAndChangesTheCommand) {
 }
 
 TEST(RouteCommand, RenamesTheBeginningOfEachKey) {
-  const Asked asked("mget user:1 other user:22 user:");
+  const route::Asked asked("mget user:1 other user:22 user:");
   RouteCommand command;
   command.borrow(RedisAsk(asked.request()));
   ASSERT_TRUE(command.rename_keys("user:", "u:a-new-and-longer-name:"));
   EXPECT_EQ(text_of(command),
             "mget u:a-new-and-longer-name:1 other u:a-new-and-longer-name:22 "
             "u:a-new-and-longer-name:");
-  const Asked value("set user:1 user:2");
+  const route::Asked value("set user:1 user:2");
   command.borrow(RedisAsk(value.request()));
   ASSERT_TRUE(command.rename_keys("user:", ""));
   EXPECT_EQ(text_of(command), "set 1 user:2");
 }
 
 TEST(RouteCommand, HoldsATransaction) {
-  AskedBlock asked({"ping", "set user:1 a", "get user:2"});
+  route::AskedBlock asked({"ping", "set user:1 a", "get user:2"});
   RouteCommand command;
   command.borrow(RedisAsk(asked.block()));
   command.keep();
@@ -133,10 +133,10 @@ TEST(RouteCommand, CanBeUsedAgain) {
   command.assign(first, {});
   command.reset();
   EXPECT_TRUE(command.is_empty());
-  const Asked asked("get other");
+  const route::Asked asked("get other");
   command.borrow(RedisAsk(asked.request()));
   EXPECT_EQ(command.key(), "other");
 }
 
 }  // namespace
-}  // namespace kvferry::route::route_command_test
+}  // namespace kvferry::request::route_command_test

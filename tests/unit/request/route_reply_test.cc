@@ -4,7 +4,7 @@
 
 #include "protocol/memcache/reply_parser.h"
 
-namespace kvferry::route::route_reply_test {
+namespace kvferry::request::route_reply_test {
 namespace {
 
 using call::ReplyOrigin;
@@ -314,4 +314,4 @@ TEST(RouteReply, ForgetsTheLastReplyWhenTheNextBegins) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::route_reply_test
+}  // namespace kvferry::request::route_reply_test

@@ -4,7 +4,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::route::route_request_test {
+namespace kvferry::request::route_request_test {
 namespace {
 
 using call::Quiet;
@@ -381,4 +381,4 @@ TEST(RouteRequest, IsNotConsistentWhileItsValueIsStillComing) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::route_request_test
+}  // namespace kvferry::request::route_request_test

@@ -14,7 +14,7 @@ using base::Micros;
 /// A route whose every step the test makes.
 class ContextTest : public testing::Test, protected ContextHost {
  protected:
-  Verdict on_arrival(std::uint32_t handle, ResultClass natural) override {
+  Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) override {
     arrivals_.push_back(handle);
     return verdict_.value_or(Verdict{.result_class = natural, .resumes = false});
   }
@@ -48,7 +48,7 @@ class ContextTest : public testing::Test, protected ContextHost {
   FakeTarget c_;
   std::array<RouteChild, 3> children_{{{&a_}, {&b_}, {&c_}}};
   Context context_{*rig_.loop, calls_, *this, children_};
-  RouteRequest request_;
+  request::RouteRequest request_;
   call::Call client_;
   std::vector<std::uint32_t> arrivals_;
   std::optional<Verdict> verdict_;
@@ -168,7 +168,7 @@ TEST_F(ContextTest, ATimeoutEndsTheWaitAndNotTheRequest) {
   a_.answer("HD\r\n");
   EXPECT_EQ(resumed_, 2);
   EXPECT_FALSE(has_timed_out_);
-  EXPECT_EQ(context_.class_of(0), ResultClass::Good);
+  EXPECT_EQ(context_.class_of(0), request::ResultClass::Good);
   finish();
 }
 
@@ -181,14 +181,14 @@ TEST_F(ContextTest, SleepsWithoutAnyAnswer) {
 }
 
 TEST_F(ContextTest, TheRouteMayJudgeOtherwiseAndResume) {
-  verdict_ = Verdict{.result_class = ResultClass::Any, .resumes = true};
+  verdict_ = Verdict{.result_class = request::ResultClass::Any, .resumes = true};
   begin();
   enqueue({0, 1});
   ASSERT_FALSE(context_.wait_until(2, WaitMode::Good, std::nullopt));
   a_.answer("HD\r\n");
   EXPECT_EQ(resumed_, 1);
   EXPECT_EQ(context_.done(), 0U);
-  EXPECT_EQ(context_.class_of(0), ResultClass::Any);
+  EXPECT_EQ(context_.class_of(0), request::ResultClass::Any);
   b_.answer("HD\r\n");
   finish();
 }
@@ -209,7 +209,8 @@ TEST_F(ContextTest, SettlesWithTheLastAnswerAfterTheEnd) {
   enqueue({0});
   ASSERT_FALSE(context_.wait_for(0, std::nullopt));
   a_.answer("EN\r\n");
-  EXPECT_EQ(context_.class_of(0), ResultClass::Ok) << "nothing of the request before is left";
+  EXPECT_EQ(context_.class_of(0), request::ResultClass::Ok)
+      << "nothing of the request before is left";
   EXPECT_TRUE(context_.end());
 }
 
@@ -244,7 +245,7 @@ TEST_F(ContextTest, FailuresAreWorseThanMissesAndMissesWorseThanHits) {
   c_.answer("HD\r\n");
   EXPECT_EQ(context_.best_of(all), 2U);
   EXPECT_EQ(context_.worst_of(all), 0U);
-  EXPECT_EQ(context_.class_of(0), ResultClass::Any);
+  EXPECT_EQ(context_.class_of(0), request::ResultClass::Any);
   EXPECT_TRUE(context_.reply(0).bytes().empty());
   finish();
 }
@@ -255,7 +256,7 @@ TEST_F(ContextTest, AValueOfAnotherLengthIsNeverSent) {
   enqueue({0});
   EXPECT_TRUE(context_.wait_for(0, std::nullopt));
   EXPECT_TRUE(a_.received.empty());
-  EXPECT_EQ(context_.class_of(0), ResultClass::Any);
+  EXPECT_EQ(context_.class_of(0), request::ResultClass::Any);
   finish();
 }
 

@@ -70,8 +70,8 @@ class CountingHost final : public RouteHost {
     EXPECT_EQ(kept, 0U);
   }
 
-  void on_logged_reply(const RouteReply& /*reply*/, const RouteRequest& /*request*/,
-                       int /*client_fd*/) override {}
+  void on_logged_reply(const request::RouteReply& /*reply*/,
+                       const request::RouteRequest& /*request*/, int /*client_fd*/) override {}
   void count(RouteEvent event) override {
     ++counted;
     ++events[static_cast<std::size_t>(event)];

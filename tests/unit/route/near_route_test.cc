@@ -14,7 +14,7 @@ constexpr std::string_view kValueReply = "VALUE k 5 1\r\nx\r\nEND\r\n";
 
 class NearCopiesTest : public testing::Test {
  protected:
-  NearCopies make(std::uint32_t space, SpaceOwner owner = SpaceOwner::Yaml) {
+  NearCopies make(std::uint32_t space, local::SpaceOwner owner = local::SpaceOwner::Yaml) {
     return NearCopies(stores_.of({.owner = owner, .number = space}, store::kLimitBytesMin), clock_,
                       NearOptions{.ttl = base::Millis(1500), .value_bytes_max = 1000});
   }
@@ -25,8 +25,8 @@ class NearCopiesTest : public testing::Test {
 
   base::MemoryBudget budget_{0};
   store::Store store_{store::StoreConfig{}};
-  NearStores stores_{store::kItemBytesMaxDefault};
-  StoreTarget clock_{store_, budget_, StoreTargetOptions{.near_stores = &stores_}};
+  local::NearStores stores_{store::kItemBytesMaxDefault};
+  local::StoreTarget clock_{store_, budget_, local::StoreTargetOptions{.near_stores = &stores_}};
 };
 
 TEST_F(NearCopiesTest, AreFreshUntilTheirTimeIsOver) {
@@ -97,7 +97,7 @@ TEST_F(NearCopiesTest, KeepLargeValuesWhole) {
 TEST_F(NearCopiesTest, SpacesAndClientsDoNotMeet) {
   NearCopies one = make(1);
   NearCopies two = make(2);
-  NearCopies script = make(1, SpaceOwner::Lua);
+  NearCopies script = make(1, local::SpaceOwner::Lua);
   one.fill("k", one.look_up("k", kStart).token, item("a"), kStart);
   EXPECT_EQ(value_of(two.look_up("k", kStart)), "none");
   EXPECT_EQ(value_of(script.look_up("k", kStart)), "none");
@@ -126,7 +126,7 @@ TEST_F(NearCopiesTest, HaveALimitOfTheirOwn) {
     copies.fill(key, copies.look_up(key, kStart).token, item(value), kStart);
     ASSERT_LE(stores_.figures().bytes, store::kLimitBytesMin) << i;
   }
-  const NearStores::Figures figures = stores_.figures();
+  const local::NearStores::Figures figures = stores_.figures();
   EXPECT_EQ(figures.stores, 1U);
   EXPECT_EQ(figures.limit_bytes, store::kLimitBytesMin);
   EXPECT_GT(figures.items, 500U);
@@ -137,9 +137,9 @@ TEST_F(NearCopiesTest, HaveALimitOfTheirOwn) {
 
 TEST(NearStores, AreSharedAndGoWithTheirLastUser) {
   constexpr store::Instant kNow{1'000};
-  NearStores stores(store::kItemBytesMaxDefault);
-  NearStore one = stores.of({.number = 1}, store::kLimitBytesMin);
-  NearStore same = stores.of({.number = 1}, store::kLimitBytesMin);
+  local::NearStores stores(store::kItemBytesMaxDefault);
+  local::NearStore one = stores.of({.number = 1}, store::kLimitBytesMin);
+  local::NearStore same = stores.of({.number = 1}, store::kLimitBytesMin);
   EXPECT_EQ(one, same);
   EXPECT_NE(one, stores.of({.number = 2}, store::kLimitBytesMin));
   EXPECT_EQ(stores.figures().stores, 2U);
@@ -154,9 +154,9 @@ TEST(NearStores, AreSharedAndGoWithTheirLastUser) {
 }
 
 TEST(NearStores, AFlushOfTheEmbeddedStoreIsForThemToo) {
-  NearStores stores(store::kItemBytesMaxDefault);
-  StoreConversation client({}, StoreTargetOptions{.near_stores = &stores});
-  const NearStore store = stores.of({.number = 1}, store::kLimitBytesMin);
+  local::NearStores stores(store::kItemBytesMaxDefault);
+  local::StoreConversation client({}, local::StoreTargetOptions{.near_stores = &stores});
+  const local::NearStore store = stores.of({.number = 1}, store::kLimitBytesMin);
   NearCopies copies(store, client.target(), NearOptions{.ttl = base::Millis(60'000)});
   copies.fill("k", copies.look_up("k", kStart).token, {.value = "v"}, kStart);
   EXPECT_TRUE(copies.look_up("k", kStart).item);
@@ -184,8 +184,8 @@ class NearRouteTest : public NativeRouteTest {
   std::size_t seen() { return a_.take().size(); }
 
   store::Store store_{store::StoreConfig{}};
-  NearStores stores_{store::kItemBytesMaxDefault};
-  StoreTarget clock_{store_, rig_.budget, StoreTargetOptions{}};
+  local::NearStores stores_{store::kItemBytesMaxDefault};
+  local::StoreTarget clock_{store_, rig_.budget, local::StoreTargetOptions{}};
 };
 
 TEST_F(NearRouteTest, AnswersTheNextReadsItself) {

@@ -113,9 +113,9 @@ class FakeRedis final : public call::Target {
   }
   void execute(call::Call& call, const redis::Block& block) override {
     std::string text = "multi";
-    RouteCommand view;
-    RouteCommand command;
-    view.borrow(RedisAsk(block));
+    request::RouteCommand view;
+    request::RouteCommand command;
+    view.borrow(request::RedisAsk(block));
     for (std::size_t i = 0; i < block.commands.size(); ++i) {
       view.show_queued(i, command);
       text += "; " + text_of(*command.ask().request);

@@ -19,8 +19,8 @@ using RouteFactory = NativeRouteTest;
 
 TEST_F(RouteFactory, BuildsEveryKindAndKnowsWhichReceiveReplies) {
   store::Store store{store::StoreConfig{}};
-  NearStores near_stores{store::kItemBytesMaxDefault};
-  const StoreTarget clock{store, rig_.budget, StoreTargetOptions{}};
+  local::NearStores near_stores{store::kItemBytesMaxDefault};
+  const local::StoreTarget clock{store, rig_.budget, local::StoreTargetOptions{}};
   WriteGenerations writes;
   const RouteResources resources{.near_stores = &near_stores, .clock = &clock, .writes = &writes};
   for (int i = static_cast<int>(RouteKind::Direct); i <= static_cast<int>(RouteKind::Bridge); ++i) {

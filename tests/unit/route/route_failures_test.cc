@@ -25,14 +25,14 @@ class FailureProbe final : public call::Target, public call::ReplySink {
   void send(call::Call& call, const memcache::Request& request) override {
     client_ = std::exchange(call.sink, this);
     if (request.key_count > 1) {
-      SplitGet::start(calls_, call, request, target_);
+      fanout::SplitGet::start(calls_, call, request, target_);
     } else {
       target_.send(call, request);
     }
   }
   void send(call::Call& call, const redis::Request& request) override {
     client_ = std::exchange(call.sink, this);
-    if (!RedisParts::start_each_key(calls_, call, request, target_)) {
+    if (!fanout::RedisParts::start_each_key(calls_, call, request, target_)) {
       target_.send(call, request);
     }
   }

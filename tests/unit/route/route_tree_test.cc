@@ -50,10 +50,10 @@ class RouteTreeTest : public NativeRouteTest {
 
   base::MemoryBudget budget_{0};
   std::map<std::string, base::Counter> counters_;
-  std::vector<NearSpace> near_spaces_;
+  std::vector<local::NearSpace> near_spaces_;
   store::Store store_{store::StoreConfig{}};
-  NearStores near_stores_{store::kItemBytesMaxDefault};
-  StoreTarget clock_{store_, rig_.budget, StoreTargetOptions{}};
+  local::NearStores near_stores_{store::kItemBytesMaxDefault};
+  local::StoreTarget clock_{store_, rig_.budget, local::StoreTargetOptions{}};
   WriteGenerations writes_;
 };
 

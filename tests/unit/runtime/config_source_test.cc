@@ -4,7 +4,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::config_source_test {
+namespace kvferry::runtime::config_source_test {
 namespace {
 
 TEST(ConfigSource, WithoutPathsLoadsItsModel) {
@@ -52,4 +52,4 @@ TEST(CheckReloadable, RefusesOnlyWhatNeedsARestart) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::config_source_test
+}  // namespace kvferry::runtime::config_source_test

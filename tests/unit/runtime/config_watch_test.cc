@@ -5,7 +5,7 @@
 #include "tests/support/loop_rig.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::config_watch_test {
+namespace kvferry::runtime::config_watch_test {
 namespace {
 
 class ConfigWatchTest : public testing::TestWithParam<test::Engine> {
@@ -153,4 +153,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, ConfigWatchTest, testing::ValuesIn(test::kEngi
                          test::name_of);
 
 }  // namespace
-}  // namespace kvferry::app::config_watch_test
+}  // namespace kvferry::runtime::config_watch_test

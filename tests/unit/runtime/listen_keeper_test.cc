@@ -9,7 +9,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::listen_keeper_test {
+namespace kvferry::runtime::listen_keeper_test {
 namespace {
 
 config::ListenerOptions on_port(std::uint16_t port) {
@@ -189,4 +189,4 @@ TEST(ListenSet, ServiceOptionsFollowThePool) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::listen_keeper_test
+}  // namespace kvferry::runtime::listen_keeper_test

@@ -6,7 +6,7 @@
 #include "tests/support/held_resolver.h"
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::app::pool_keeper_test {
+namespace kvferry::runtime::pool_keeper_test {
 namespace {
 
 class PoolKeeperTest : public testing::Test {
@@ -16,14 +16,14 @@ class PoolKeeperTest : public testing::Test {
         log_(base::Log::open(base::LogOptions{.file = "/dev/null", .level = base::LogLevel::Error})
                  .value()) {
     options_.name = "p";
-    options_.on_down = pool::OnDown::Rehash;
+    options_.on_down = backend::OnDown::Rehash;
     options_.retry_timeout = base::Millis(30);
     add("127.0.0.1", 11211, "a");
     add("127.0.0.1", 11212, "b");
   }
 
   void add(const std::string& host, std::uint16_t port, const std::string& label) {
-    pool::ServerOptions server;
+    placement::ServerOptions server;
     server.host = host;
     server.port = port;
     server.label = server.point_label = label;
@@ -46,7 +46,7 @@ class PoolKeeperTest : public testing::Test {
     for (int i = 0; i < 200; ++i) {
       const std::uint32_t index =
           keeper.snapshot()->placement->select("key" + std::to_string(i), random);
-      if (index != pool::kNoServer) {
+      if (index != placement::kNoServer) {
         seen[index] = true;
       }
     }
@@ -60,7 +60,7 @@ class PoolKeeperTest : public testing::Test {
   test::LoopRig rig_;
   test::HeldResolver resolver_;
   std::unique_ptr<base::Log> log_;
-  pool::PoolOptions options_;
+  backend::PoolOptions options_;
   int published_ = 0;
 };
 
@@ -137,8 +137,8 @@ TEST_F(PoolKeeperTest, ChecksFindABackendThatNobodyUses) {
 TEST_F(PoolKeeperTest, ABackendIsFlushedBeforeItIsUsedAgain) {
   Questioned backend(*rig_.loop);
   options_.servers[1].port = backend.fake.address().port();
-  options_.on_down = pool::OnDown::Keep;
-  options_.on_return = pool::OnReturn::Flush;
+  options_.on_down = backend::OnDown::Keep;
+  options_.on_return = backend::OnReturn::Flush;
   const auto keeper = make();
   keeper->start();
   fail(*keeper, 1);
@@ -149,7 +149,7 @@ TEST_F(PoolKeeperTest, ABackendIsFlushedBeforeItIsUsedAgain) {
 }
 
 TEST_F(PoolKeeperTest, UnderNextOtherKeysStayWhereTheyAre) {
-  options_.on_down = pool::OnDown::Next;
+  options_.on_down = backend::OnDown::Next;
   add("127.0.0.1", 11213, "c");
   const auto keeper = make();
   keeper->start();
@@ -166,7 +166,7 @@ TEST_F(PoolKeeperTest, UnderNextOtherKeysStayWhereTheyAre) {
 }
 
 TEST_F(PoolKeeperTest, UnderKeepNobodyIsEjected) {
-  options_.on_down = pool::OnDown::Keep;
+  options_.on_down = backend::OnDown::Keep;
   const auto keeper = make();
   fail(*keeper, 0);
   keeper->on_down("a");
@@ -265,7 +265,7 @@ TEST_F(PoolKeeperTest, AUnixPathThatDoesNotFitIsRefused) {
 }
 
 TEST_F(PoolKeeperTest, AnOperatorTakesABackendOutAndLetsItBack) {
-  using Order = pool::BackendHealth::Order;
+  using Order = backend::BackendHealth::Order;
   const auto keeper = make();
   keeper->start();
   EXPECT_FALSE(keeper->take_out("none", base::Millis(0)));
@@ -284,7 +284,7 @@ TEST_F(PoolKeeperTest, AnOperatorTakesABackendOutAndLetsItBack) {
 }
 
 TEST_F(PoolKeeperTest, UnderKeepTheKeysOfABackendThatIsTakenOutStayItsOwn) {
-  options_.on_down = pool::OnDown::Keep;
+  options_.on_down = backend::OnDown::Keep;
   const auto keeper = make();
   keeper->start();
   EXPECT_TRUE(keeper->take_out("b", base::Millis(0)));
@@ -293,4 +293,4 @@ TEST_F(PoolKeeperTest, UnderKeepTheKeysOfABackendThatIsTakenOutStayItsOwn) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::pool_keeper_test
+}  // namespace kvferry::runtime::pool_keeper_test

@@ -7,7 +7,7 @@
 #include "tests/support/fake_backend.h"
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::app::redis_census_test {
+namespace kvferry::runtime::redis_census_test {
 namespace {
 
 TEST(ServerVersion, IsReadFromItsNumbers) {
@@ -79,10 +79,10 @@ class RedisCensusTest : public testing::Test {
   void follow(const std::vector<FakeServer*>& servers) {
     auto snapshot = std::make_shared<pool::PoolSnapshot>();
     snapshot->options.name = "p";
-    snapshot->options.protocol = pool::Protocol::Redis;
+    snapshot->options.protocol = backend::Protocol::Redis;
     snapshot->options.redis.syncs_functions = syncs_functions_;
     for (const FakeServer* server : servers) {
-      pool::ServerOptions options;
+      placement::ServerOptions options;
       options.host = "127.0.0.1";
       options.port = server->backend.address().port();
       options.label = std::to_string(options.port);
@@ -220,4 +220,4 @@ TEST_F(RedisCensusTest, AServerThatWasStartedAnewGetsThemToo) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::redis_census_test
+}  // namespace kvferry::runtime::redis_census_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app::route_plan_test {
+namespace kvferry::runtime::route_plan_test {
 namespace {
 
 config::RouteConfig entry(const std::string& name, const std::string& counter) {
@@ -96,4 +96,4 @@ TEST(NearSpaces, BelongToWhatStandsBehindTheNearCache) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::route_plan_test
+}  // namespace kvferry::runtime::route_plan_test

@@ -11,7 +11,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::server_test {
+namespace kvferry::runtime::server_test {
 namespace {
 
 using testing::HasSubstr;
@@ -124,4 +124,4 @@ TEST_F(EmbeddedServer, WritesItsSnapshotAfterDraining) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::server_test
+}  // namespace kvferry::runtime::server_test

@@ -7,7 +7,7 @@
 
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::shared_store_test {
+namespace kvferry::runtime::shared_store_test {
 namespace {
 
 class WarmStart : public testing::Test {
@@ -59,4 +59,4 @@ TEST_F(WarmStart, AReloadMayMoveTheSnapshot) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::shared_store_test
+}  // namespace kvferry::runtime::shared_store_test

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app::tls_watch_test {
+namespace kvferry::runtime::tls_watch_test {
 namespace {
 
 using net::TlsFailure;
@@ -71,4 +71,4 @@ TEST(TlsWatch, LogsOneLineAMinuteForEachKindAndPlace) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::tls_watch_test
+}  // namespace kvferry::runtime::tls_watch_test

@@ -6,7 +6,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::app::administration_test {
+namespace kvferry::stats::administration_test {
 namespace {
 
 class AdministrationTest : public testing::Test {
@@ -22,7 +22,7 @@ class AdministrationTest : public testing::Test {
   }
 
   store::Store store_{store::StoreConfig{}};
-  StoreClock clock_;
+  local::StoreClock clock_;
   int ends_ = 0;
   int clock_moves_ = 0;
   Administration::Setup setup_{.store = &store_,
@@ -117,4 +117,4 @@ TEST_F(AdministrationTest, TheClockMovesForTestsOnly) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::administration_test
+}  // namespace kvferry::stats::administration_test

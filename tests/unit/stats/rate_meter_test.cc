@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app::rate_meter_test {
+namespace kvferry::stats::rate_meter_test {
 namespace {
 
 using Values = RateMeter<2>::Values;
@@ -20,4 +20,4 @@ TEST(RateMeter, GivesTheMeanSinceTheLastQuestion) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::rate_meter_test
+}  // namespace kvferry::stats::rate_meter_test

@@ -4,7 +4,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::app::redis_figures_test {
+namespace kvferry::stats::redis_figures_test {
 namespace {
 
 std::shared_ptr<front::ServiceStats> add_service(StatsRegistry& registry) {
@@ -72,8 +72,8 @@ TEST(RedisFigures, AListenerThatIsGoneTakesItsPastWithIt) {
 TEST(RedisFigures, BackendsBeginAnewToo) {
   StatsRegistry registry;
   RedisFigures figures(registry);
-  const auto health = std::make_shared<pool::BackendHealth>(3);
-  const auto stats = std::make_shared<pool::BackendStats>();
+  const auto health = std::make_shared<backend::BackendHealth>(3);
+  const auto stats = std::make_shared<backend::BackendStats>();
   registry.add(StatsRegistry::BackendEntry{
       .pool = "p", .label = "b", .address = "a", .health = health, .stats = stats});
   stats->requests.add(7);
@@ -85,4 +85,4 @@ TEST(RedisFigures, BackendsBeginAnewToo) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::redis_figures_test
+}  // namespace kvferry::stats::redis_figures_test

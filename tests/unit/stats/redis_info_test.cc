@@ -5,7 +5,7 @@
 #include "front/redis/commands/cluster_face.h"
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::app::redis_info_test {
+namespace kvferry::stats::redis_info_test {
 namespace {
 
 class RedisInfoTest : public testing::Test {
@@ -45,8 +45,8 @@ class RedisInfoTest : public testing::Test {
   }
 
   std::shared_ptr<front::ServiceStats> stats_ = std::make_shared<front::ServiceStats>();
-  std::shared_ptr<pool::BackendHealth> health_ = std::make_shared<pool::BackendHealth>(1);
-  std::shared_ptr<pool::BackendStats> backend_ = std::make_shared<pool::BackendStats>();
+  std::shared_ptr<backend::BackendHealth> health_ = std::make_shared<backend::BackendHealth>(1);
+  std::shared_ptr<backend::BackendStats> backend_ = std::make_shared<backend::BackendStats>();
   StatsRegistry registry_;
   RedisFigures figures_{registry_};
   store::Store store_{store::StoreConfig{}};
@@ -55,7 +55,7 @@ class RedisInfoTest : public testing::Test {
   front::Console console_;
   RateMeter<3> rates_;
   front::RespOptions asker_;
-  std::vector<pool::LatencyMonitor> monitors_;
+  std::vector<backend::LatencyMonitor> monitors_;
 };
 
 TEST_F(RedisInfoTest, HasWhatToolsLookFor) {
@@ -93,7 +93,7 @@ TEST_F(RedisInfoTest, CountsCommandsAndErrors) {
 
 TEST_F(RedisInfoTest, TellsOfPoolsAndTheirServers) {
   backend_->requests.add(3);
-  backend_->failures[static_cast<std::size_t>(pool::FailureKind::Timeout)].add(2);
+  backend_->failures[static_cast<std::size_t>(call::FailureKind::Timeout)].add(2);
   const std::string figures =
       "connections=0,inflight=0,queue_bytes=0,requests=3,bytes_sent=0,bytes_received=0,p50_usec=0,"
       "p99_usec=0,errors=2,errors_timeout=2";
@@ -144,4 +144,4 @@ TEST_F(RedisInfoTest, MonitorsCountInTheirSteps) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::redis_info_test
+}  // namespace kvferry::stats::redis_info_test

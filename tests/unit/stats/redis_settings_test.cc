@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app::redis_settings_test {
+namespace kvferry::stats::redis_settings_test {
 namespace {
 
 class RedisSettingsTest : public testing::Test {
@@ -92,4 +92,4 @@ TEST_F(RedisSettingsTest, APoolHasNoMemoryOfItsOwn) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::redis_settings_test
+}  // namespace kvferry::stats::redis_settings_test

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace kvferry::app::stats_lists_test {
+namespace kvferry::stats::stats_lists_test {
 namespace {
 
 using testing::HasSubstr;
@@ -41,7 +41,7 @@ class StatsLists : public testing::Test {
   base::MemoryBudget budget_{0};
   front::ClientLimit clients_{77};
   config::Model settings_;
-  route::PrefixStats prefixes_{':', false};
+  local::PrefixStats prefixes_{':', false};
   watch::Hub watch_{clock_at_five};
 };
 
@@ -136,4 +136,4 @@ TEST_F(StatsLists, WhatIsUnknownIsSaid) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::stats_lists_test
+}  // namespace kvferry::stats::stats_lists_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::app::stats_registry_test {
+namespace kvferry::stats::stats_registry_test {
 namespace {
 
 StatsRegistry::BackendEntry backend(const std::string& label) {
@@ -10,8 +10,8 @@ StatsRegistry::BackendEntry backend(const std::string& label) {
           .label = label,
           .address = "127.0.0.1:1",
           .is_ejecting = false,
-          .health = std::make_shared<pool::BackendHealth>(3),
-          .stats = std::make_shared<pool::BackendStats>()};
+          .health = std::make_shared<backend::BackendHealth>(3),
+          .stats = std::make_shared<backend::BackendStats>()};
 }
 
 TEST(StatsRegistry, KeepsTheOrderAndForgetsWhatIsGone) {
@@ -64,21 +64,21 @@ TEST(StatsRegistry, ABackendLeavesWithItsCountersOrItsHealth) {
 
 TEST(StatsRegistry, SumsTheStoreCountersOfTheWorkersThatLive) {
   StatsRegistry registry;
-  route::StoreCommandStats one;
-  route::StoreCommandStats two;
+  local::StoreCommandStats one;
+  local::StoreCommandStats two;
   registry.add(one);
   registry.add(two);
-  one.count(route::StoreCount::CmdGet);
-  two.count(route::StoreCount::CmdGet);
-  two.count(route::StoreCount::GetHits);
+  one.count(local::StoreCount::CmdGet);
+  two.count(local::StoreCount::CmdGet);
+  two.count(local::StoreCount::GetHits);
   auto totals = registry.store_totals();
-  EXPECT_EQ(totals[static_cast<std::size_t>(route::StoreCount::CmdGet)], 2U);
-  EXPECT_EQ(totals[static_cast<std::size_t>(route::StoreCount::GetHits)], 1U);
+  EXPECT_EQ(totals[static_cast<std::size_t>(local::StoreCount::CmdGet)], 2U);
+  EXPECT_EQ(totals[static_cast<std::size_t>(local::StoreCount::GetHits)], 1U);
   registry.remove(two);
   totals = registry.store_totals();
-  EXPECT_EQ(totals[static_cast<std::size_t>(route::StoreCount::CmdGet)], 1U);
-  EXPECT_EQ(totals[static_cast<std::size_t>(route::StoreCount::GetHits)], 0U);
+  EXPECT_EQ(totals[static_cast<std::size_t>(local::StoreCount::CmdGet)], 1U);
+  EXPECT_EQ(totals[static_cast<std::size_t>(local::StoreCount::GetHits)], 0U);
 }
 
 }  // namespace
-}  // namespace kvferry::app::stats_registry_test
+}  // namespace kvferry::stats::stats_registry_test

@@ -59,7 +59,7 @@ void write_names(const std::vector<std::string_view>& names, ReplyWriter& reply)
 bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std::string* pattern,
                   const std::vector<std::string>& left, std::string& reply) {
   std::vector<std::string_view> elements;
-  if (!read_elements(reply, elements)) {
+  if (!fanout::read_elements(reply, elements)) {
     return false;
   }
   std::vector<std::string_view> names = names_heard(counts, kind, pattern);
@@ -82,7 +82,7 @@ bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std:
 /// PUBSUB NUMSUB: names, and the number behind each.
 bool revise_counts(const SubscriptionCounts& counts, ChannelKind kind, std::string& reply) {
   std::vector<std::string_view> elements;
-  if (!read_elements(reply, elements) || elements.size() % 2 != 0) {
+  if (!fanout::read_elements(reply, elements) || elements.size() % 2 != 0) {
     return false;
   }
   std::string revised;
@@ -90,7 +90,7 @@ bool revise_counts(const SubscriptionCounts& counts, ChannelKind kind, std::stri
   writer.array(elements.size());
   for (std::size_t i = 0; i < elements.size(); i += 2) {
     std::int64_t number = 0;
-    if (!read_number_reply(elements[i + 1], number)) {
+    if (!fanout::read_number_reply(elements[i + 1], number)) {
       return false;
     }
     const std::string_view name = text_of(elements[i]);
@@ -106,7 +106,7 @@ bool revise_counts(const SubscriptionCounts& counts, ChannelKind kind, std::stri
 /// all of them.
 bool revise_patterns(const SubscriptionCounts& counts, std::size_t backends, std::string& reply) {
   std::int64_t number = 0;
-  if (!read_number_reply(reply, number)) {
+  if (!fanout::read_number_reply(reply, number)) {
     return false;
   }
   std::int64_t ours = 0;

@@ -44,7 +44,8 @@ RedisHub::~RedisHub() {
 void RedisHub::subscribe(Subscriber& subscriber, ChannelKind kind,
                          std::span<const std::string_view> names) {
   if (is_retired_) {
-    subscriber.on_subscribed(failure_line(nullptr, Failure{.kind = FailureKind::Draining}));
+    subscriber.on_subscribed(
+        failure_line(nullptr, backend::Failure{.kind = call::FailureKind::Draining}));
     return;
   }
   requests_.push_back(
@@ -192,7 +193,7 @@ void RedisHub::note_gap(const std::vector<Channel*>& channels) {
     return;
   }
   stats_->gaps.add(1);
-  if (options().redis.on_gap == OnGap::Disconnect) {
+  if (options().redis.on_gap == backend::OnGap::Disconnect) {
     drop_all(channels);
   }
 }
@@ -251,7 +252,7 @@ void RedisHub::on_tap_refused(Tap& tap, std::string_view error) {
   }
 }
 
-void RedisHub::on_feed_lost(SubscriberFeed& feed, const Failure& failure) {
+void RedisHub::on_feed_lost(SubscriberFeed& feed, const backend::Failure& failure) {
   std::vector<Channel*> all;
   std::vector<Channel*> heard;  // By sessions that miss messages from now on.
   std::vector<Request*> requests;
@@ -286,16 +287,18 @@ std::string RedisHub::refusal_of(const Channel& channel) const {
     has_home = has_home || tap->is_wanted;
     const auto refusal = tap->is_wanted && tap->phase != Tap::Phase::Present
                              ? tap->feed.refusal()
-                             : std::optional<Failure>();
+                             : std::optional<backend::Failure>();
     if (refusal) {
       return failure_line(&tap->feed, *refusal);
     }
   }
-  return has_home ? std::string() : failure_line(nullptr, Failure{.kind = FailureKind::Down});
+  return has_home ? std::string()
+                  : failure_line(nullptr, backend::Failure{.kind = call::FailureKind::Down});
 }
 
-std::string RedisHub::failure_line(const SubscriberFeed* feed, const Failure& failure) const {
-  return pool::failure_line(
+std::string RedisHub::failure_line(const SubscriberFeed* feed,
+                                   const backend::Failure& failure) const {
+  return backend::failure_line(
       options(), feed == nullptr ? std::string() : feed->backend().server().label, failure);
 }
 
@@ -308,7 +311,7 @@ void RedisHub::arm_timer() {
 
 void RedisHub::on_timer() {
   const base::SteadyTime now = context_.loop.now();
-  const Failure failure{.kind = FailureKind::Timeout, .may_have_run = true};
+  const backend::Failure failure{.kind = call::FailureKind::Timeout, .may_have_run = true};
   const auto timeout = options().timeout;
   while (!requests_.empty() && timeout && requests_.front().since + *timeout <= now) {
     fail(requests_.front(), failure_line(nullptr, failure));

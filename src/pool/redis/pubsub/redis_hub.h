@@ -88,9 +88,9 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   void on_tap_present(Tap& tap) override;
   void on_tap_absent(Tap& tap) override;
   void on_tap_refused(Tap& tap, std::string_view error) override;
-  void on_feed_lost(SubscriberFeed& feed, const Failure& failure) override;
+  void on_feed_lost(SubscriberFeed& feed, const backend::Failure& failure) override;
 
-  const PoolOptions& options() const { return kept_.options(); }
+  const backend::PoolOptions& options() const { return kept_.options(); }
   static Channel& channel_of(const Tap& tap) { return static_cast<Channel&>(tap.channel); }
 
   // Where channels are heard.
@@ -105,7 +105,7 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
 
   // Requests.
   std::string refusal_of(const Channel& channel) const;
-  std::string failure_line(const SubscriberFeed* feed, const Failure& failure) const;
+  std::string failure_line(const SubscriberFeed* feed, const backend::Failure& failure) const;
   bool await(Request& request, std::string& refusal);
   Request take(Request& request);
   void finish(Request& request);

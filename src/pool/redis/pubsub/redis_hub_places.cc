@@ -20,13 +20,13 @@ bool is_of_keyspace(std::string_view name) {
 
 /// The feeds of all servers that may have messages of `channel`.
 std::vector<SubscriberFeed*> RedisHub::homes_of(const Channel& channel) {
-  const Placement& placement = *kept_.snapshot().placement;
+  const placement::Placement& placement = *kept_.snapshot().placement;
   const bool is_everywhere = channel.kind == ChannelKind::Pattern || !placement.is_stable() ||
                              (channel.kind == ChannelKind::Channel && is_of_keyspace(channel.name));
   std::vector<SubscriberFeed*> homes;
   if (!is_everywhere) {
     const std::uint32_t index = placement.select(channel.name, kept_.random_state());
-    if (index != kNoServer) {
+    if (index != placement::kNoServer) {
       homes.push_back(feeds_[index].get());
     }
     return homes;
@@ -34,7 +34,7 @@ std::vector<SubscriberFeed*> RedisHub::homes_of(const Channel& channel) {
   for (const auto& feed : feeds_) {
     // An ejected server gets no messages of this pool's clients.
     const bool is_ejected =
-        options().on_down != OnDown::Keep && feed->backend().shared_health()->is_down();
+        options().on_down != backend::OnDown::Keep && feed->backend().shared_health()->is_down();
     if (!is_ejected) {
       homes.push_back(feed.get());
     }
@@ -133,10 +133,10 @@ std::vector<std::unique_ptr<SubscriberFeed>> RedisHub::renew_feeds() {
     const auto found = std::ranges::find_if(before, [&](const auto& feed) {
       return feed != nullptr && &feed->backend() == backend.get();
     });
-    feeds_.push_back(found != before.end()
-                         ? std::move(*found)
-                         : std::make_unique<SubscriberFeed>(host, context_.loop, *backend,
-                                                            next_random(kept_.random_state())));
+    feeds_.push_back(found != before.end() ? std::move(*found)
+                                           : std::make_unique<SubscriberFeed>(
+                                                 host, context_.loop, *backend,
+                                                 backend::next_random(kept_.random_state())));
   }
   std::erase(before, nullptr);
   return before;
@@ -172,7 +172,8 @@ void RedisHub::follow() {
       homeless.insert(homeless.end(), channel->waiting.begin(), channel->waiting.end());
     }
   }
-  fail_all(std::move(homeless), failure_line(nullptr, Failure{.kind = FailureKind::Down}));
+  fail_all(std::move(homeless),
+           failure_line(nullptr, backend::Failure{.kind = call::FailureKind::Down}));
   note_gap(moved);
   for (const auto& feed : feeds_) {
     feed->follow_options();
@@ -185,7 +186,8 @@ void RedisHub::retire() {
   }
   timer_.cancel();
   while (!requests_.empty()) {
-    fail(requests_.front(), failure_line(nullptr, Failure{.kind = FailureKind::Draining}));
+    fail(requests_.front(),
+         failure_line(nullptr, backend::Failure{.kind = call::FailureKind::Draining}));
   }
   drop_all(all_channels());
   for (const auto& feed : feeds_) {

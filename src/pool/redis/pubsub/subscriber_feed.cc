@@ -46,8 +46,8 @@ SubscriberFeed::~SubscriberFeed() {
   KVF_CHECK(taps_.empty());
 }
 
-Greeting SubscriberFeed::greeting() const {
-  return redis_greeting(options().redis, resp::Version::Two, 0);
+backend::Greeting SubscriberFeed::greeting() const {
+  return backend::redis_greeting(options().redis, resp::Version::Two, 0);
 }
 
 bool SubscriberFeed::wants_connection() {
@@ -73,12 +73,12 @@ void SubscriberFeed::update(Tap& tap) {
   }
 }
 
-std::optional<Failure> SubscriberFeed::refusal() const {
+std::optional<backend::Failure> SubscriberFeed::refusal() const {
   if (!backend_.address().is_set()) {
-    return Failure{.kind = FailureKind::Unresolved};
+    return backend::Failure{.kind = call::FailureKind::Unresolved};
   }
   if (state_ == State::Down && timer_.is_armed() && backoff_.is_failing() && !awaits_return()) {
-    return Failure{.kind = FailureKind::Down};
+    return backend::Failure{.kind = call::FailureKind::Down};
   }
   return std::nullopt;
 }
@@ -86,11 +86,11 @@ std::optional<Failure> SubscriberFeed::refusal() const {
 void SubscriberFeed::follow_options() {
   backoff_.set_limits(options().backoff_min, options().backoff_max);
   if (state_ != State::Down) {
-    const Backend::Setup& setup = backend_.setup();
+    const backend::Backend::Setup& setup = backend_.setup();
     const bool is_same =
         setup.address == address_ && is_same_tls(tls_, setup.tls) && greeting() == greeting_;
     if (!is_same) {
-      fail(Failure{.kind = FailureKind::Draining});
+      fail(backend::Failure{.kind = call::FailureKind::Draining});
     }
   } else if (timer_.is_armed() && wants_connection() && !backend_.shared_health()->is_down()) {
     connect();  // Something is known anew: an address, a probe.
@@ -109,10 +109,11 @@ void SubscriberFeed::shut() {
 }
 
 void SubscriberFeed::connect() {
-  const Backend::Setup& setup = backend_.setup();
+  const backend::Backend::Setup& setup = backend_.setup();
   timer_.cancel();
   if (!setup.address.is_set()) {
-    loop_.timers().arm(timer_, loop_.now() + backoff_.on_failure(next_random(random_state_)));
+    loop_.timers().arm(timer_,
+                       loop_.now() + backoff_.on_failure(backend::next_random(random_state_)));
     return;
   }
   auto opened = loop_.connect(setup.address, net::ConnectOptions{.keepalive = true}, *this);
@@ -170,7 +171,7 @@ void SubscriberFeed::close_stream() {
 }
 
 /// Gives the connection up, tells, and sees to the next one.
-void SubscriberFeed::fail(const Failure& failure) {
+void SubscriberFeed::fail(const backend::Failure& failure) {
   const bool was_proven = std::exchange(is_proven_, false);
   close_stream();
   sent_.clear();
@@ -185,13 +186,13 @@ void SubscriberFeed::fail(const Failure& failure) {
   }
   // One that worked is replaced at once; one that never did waits longer each time, and new
   // channels are refused meanwhile.
-  const bool is_at_once = was_proven || failure.kind == FailureKind::Draining;
+  const bool is_at_once = was_proven || failure.kind == call::FailureKind::Draining;
   const base::Millis wait =
-      is_at_once ? base::Millis(0) : backoff_.on_failure(next_random(random_state_));
-  const bool is_locked_out = is_lockout(failure.refusal);
-  loop_.timers().arm(timer_,
-                     loop_.now() + (is_locked_out ? std::max(wait, kCredentialsRetryMin) : wait));
-  if (failure.kind != FailureKind::Draining) {
+      is_at_once ? base::Millis(0) : backoff_.on_failure(backend::next_random(random_state_));
+  const bool is_locked_out = backend::is_lockout(failure.refusal);
+  loop_.timers().arm(
+      timer_, loop_.now() + (is_locked_out ? std::max(wait, backend::kCredentialsRetryMin) : wait));
+  if (failure.kind != call::FailureKind::Draining) {
     backend_.note_failure(failure);
   }
   host_.on_feed_lost(*this, failure);
@@ -278,7 +279,8 @@ std::size_t SubscriberFeed::deliver(std::string_view bytes) {
       break;
     }
     if (parsed.is_failed() || !take(parsed.value(), rest)) {
-      fail(Failure{.kind = FailureKind::BadReply, .may_have_run = true, .evidence = rest});
+      fail(backend::Failure{
+          .kind = call::FailureKind::BadReply, .may_have_run = true, .evidence = rest});
       return bytes.size();
     }
     taken += parsed.value().size_bytes;
@@ -292,9 +294,10 @@ std::size_t SubscriberFeed::take_greeting_reply(std::string_view bytes) {
   if (end == std::string_view::npos && bytes.size() < kGreetingLineBytesMax) {
     return 0;
   }
-  const GreetingRefusal refusal = greeting_refusal(greeting_.steps[greeted_], bytes);
-  if (end == std::string_view::npos || refusal != GreetingRefusal::None) {
-    fail(handshake_failure(refusal, bytes));
+  const backend::GreetingRefusal refusal =
+      backend::greeting_refusal(greeting_.steps[greeted_], bytes);
+  if (end == std::string_view::npos || refusal != backend::GreetingRefusal::None) {
+    fail(backend::handshake_failure(refusal, bytes));
     return bytes.size();
   }
   if (++greeted_ == greeting_.step_count) {
@@ -412,11 +415,11 @@ void SubscriberFeed::on_closed(int error) {
   if (state_ == State::Up && taps_.empty()) {
     close_stream();
   } else if (state_ == State::Up) {
-    fail(Failure{.kind = FailureKind::Closed, .error = error, .may_have_run = true});
+    fail(backend::Failure{.kind = call::FailureKind::Closed, .error = error, .may_have_run = true});
   } else if (state_ == State::Connecting) {
-    fail(Failure{
-        .kind = error == ETIMEDOUT ? FailureKind::ConnectTimeout : FailureKind::ConnectRefused,
-        .error = error});
+    fail(backend::Failure{.kind = error == ETIMEDOUT ? call::FailureKind::ConnectTimeout
+                                                     : call::FailureKind::ConnectRefused,
+                          .error = error});
   }
 }
 
@@ -428,8 +431,9 @@ void SubscriberFeed::on_timer() {
       }
       return;
     case State::Connecting:
-      fail(stream_ == nullptr ? Failure{.kind = FailureKind::ConnectRefused, .error = EMFILE}
-                              : Failure{.kind = FailureKind::ConnectTimeout, .error = ETIMEDOUT});
+      fail(stream_ == nullptr
+               ? backend::Failure{.kind = call::FailureKind::ConnectRefused, .error = EMFILE}
+               : backend::Failure{.kind = call::FailureKind::ConnectTimeout, .error = ETIMEDOUT});
       return;
     case State::Up:
       check_silence();
@@ -443,7 +447,8 @@ void SubscriberFeed::check_silence() {
     return;
   }
   if (!is_heard_ && is_asked_) {
-    fail(Failure{.kind = FailureKind::Timeout, .error = ETIMEDOUT, .may_have_run = true});
+    fail(backend::Failure{
+        .kind = call::FailureKind::Timeout, .error = ETIMEDOUT, .may_have_run = true});
     return;
   }
   is_asked_ = !is_heard_;

@@ -86,7 +86,7 @@ class FeedHost {
   virtual void on_tap_refused(Tap& tap, std::string_view error) = 0;
   /// The connection is lost, or was not made; all taps are Absent. The feed tries again by itself
   /// while any is wanted.
-  virtual void on_feed_lost(SubscriberFeed& feed, const Failure& failure) = 0;
+  virtual void on_feed_lost(SubscriberFeed& feed, const backend::Failure& failure) = 0;
 
  protected:
   ~FeedHost() = default;
@@ -106,7 +106,7 @@ class SubscriberFeed final : public net::StreamHandler {
   /// wanted is not told but destroyed.
   void update(Tap& tap);
   /// Why a channel that is not Present could not be had now; none: it can be waited for.
-  std::optional<Failure> refusal() const;
+  std::optional<backend::Failure> refusal() const;
   /// The server was there a moment ago: it may be restarting, and is waited for.
   bool awaits_return() const { return loop_.now() < awaited_until_; }
   /// The backend was configured anew: a connection that would be made otherwise now is replaced.
@@ -132,13 +132,13 @@ class SubscriberFeed final : public net::StreamHandler {
   };
   using Work = base::List<Tap, TapWorkTag>;
 
-  const PoolOptions& options() const { return *backend_.setup().options; }
-  Greeting greeting() const;
+  const backend::PoolOptions& options() const { return *backend_.setup().options; }
+  backend::Greeting greeting() const;
   bool wants_connection();
   void connect();
   void on_up();
   void close_stream();
-  void fail(const Failure& failure);
+  void fail(const backend::Failure& failure);
   void sync();
   void send(std::vector<Tap*>& taps);
   void ping();
@@ -158,7 +158,7 @@ class SubscriberFeed final : public net::StreamHandler {
   base::CarryBuffer carry_;
   PushReader reader_;
   // What the connection was made with.
-  Greeting greeting_;
+  backend::Greeting greeting_;
   net::Address address_;
   net::TlsContextPtr tls_;
   std::uint8_t greeted_ = 0;  // Steps of the greeting that were answered.
@@ -167,7 +167,7 @@ class SubscriberFeed final : public net::StreamHandler {
   net::Task sync_task_;
   net::Task go_on_task_;
   base::SteadyTime awaited_until_{};
-  Backoff backoff_;
+  backend::Backoff backoff_;
   std::uint64_t random_state_;
   Taps taps_;
   Work work_;  // Taps that may have to be asked for, or left.

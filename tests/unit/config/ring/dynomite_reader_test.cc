@@ -8,8 +8,8 @@
 namespace kvferry::config::dynomite_reader_test {
 namespace {
 
-using cluster::Consistency;
-using cluster::NodeConfig;
+using ring::Consistency;
+using ring::NodeConfig;
 
 constexpr std::string_view kSmall = R"(dyn_o_mite:
   listen: 127.0.0.1:8102
@@ -49,8 +49,8 @@ TEST(DynomiteReader, FillsInTheDefaultsOfDynomite) {
   EXPECT_EQ(node.store.to_string(), "127.0.0.1:6379");
   EXPECT_EQ(node.datacenter, "localdc");
   EXPECT_EQ(node.rack, "localrack");
-  EXPECT_EQ(node.tokens, std::vector<cluster::Token>{*cluster::parse_token("7")});
-  EXPECT_EQ(node.ring.hash, cluster::KeyHash::Murmur);
+  EXPECT_EQ(node.tokens, std::vector<ring::Token>{*ring::parse_token("7")});
+  EXPECT_EQ(node.ring.hash, ring::KeyHash::Murmur);
   EXPECT_EQ(node.read_consistency, Consistency::DcOne);
   EXPECT_EQ(node.timeout, base::Millis(5000));
   EXPECT_EQ(node.gossip_interval, base::Millis(30'000));
@@ -127,7 +127,7 @@ TEST(DynomiteReader, ReadsEveryKey) {
   ASSERT_EQ(loaded.nodes.size(), 1U) << loaded.errors_text();
   const NodeConfig& node = loaded.nodes[0].node;
   EXPECT_EQ(node.store.to_string(), "/run/store.sock");
-  EXPECT_EQ(node.protocol, cluster::StoreProtocol::Memcache);
+  EXPECT_EQ(node.protocol, ring::StoreProtocol::Memcache);
   EXPECT_EQ(node.tokens.size(), 2U);
   ASSERT_EQ(node.seeds.size(), 2U);
   EXPECT_EQ(node.seeds[1].host, "fd00::3");

@@ -17,17 +17,17 @@ TEST(SeedReader, ReadsTheOptionsOfEtcd) {
   const LoadedNodes loaded =
       load_with("etcd", "{endpoints: ['a:1', 'https://[::1]:2'], lease_ttl: 2500ms}");
   ASSERT_EQ(loaded.nodes.size(), 1U) << loaded.errors_text();
-  const cluster::SeedOptions wanted{.endpoints = {{"a", 1, false}, {"::1", 2, true}},
-                                    .prefix = "/kvferry/ring/",
-                                    .lease_ttl = base::Seconds(3)};
+  const ring::SeedOptions wanted{.endpoints = {{"a", 1, false}, {"::1", 2, true}},
+                                 .prefix = "/kvferry/ring/",
+                                 .lease_ttl = base::Seconds(3)};
   EXPECT_TRUE(loaded.nodes[0].node.seed_options == wanted);
 }
 
 TEST(SeedReader, HasTheDefaultsOfDynomite) {
   EXPECT_EQ(load_with("dns", "{}").nodes.at(0).node.seed_options.dns_name,
             "_dynomite.ec2-internal");
-  const cluster::SeedOptions wanted{.endpoints = {{"127.0.0.1", 8080, false}},
-                                    .path = "/REST/v1/admin/get_seeds"};
+  const ring::SeedOptions wanted{.endpoints = {{"127.0.0.1", 8080, false}},
+                                 .path = "/REST/v1/admin/get_seeds"};
   EXPECT_TRUE(load_with("florida", "{}").nodes.at(0).node.seed_options == wanted);
 }
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::redis::expiry_test {
+namespace kvferry::local::expiry_test {
 namespace {
 
 constexpr std::int64_t kNow = 1'800'000'000'123;
@@ -43,4 +43,4 @@ TEST(Expiry, IsNeverTooEarlyInTheStore) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis::expiry_test
+}  // namespace kvferry::local::expiry_test

@@ -13,7 +13,7 @@
 #include "protocol/resp/reply_scanner.h"
 #include "tests/support/tests_folder.h"
 
-namespace kvferry::redis::store_commands_test {
+namespace kvferry::local::store_commands_test {
 namespace {
 
 using resp::Version;
@@ -318,4 +318,4 @@ TEST_F(StoreCommandsTest, KnowsWhatTransactionsMayHaveBeside) {
 }
 
 }  // namespace
-}  // namespace kvferry::redis::store_commands_test
+}  // namespace kvferry::local::store_commands_test

@@ -21,7 +21,7 @@ struct Scripted {
     lua_setglobal(state.lua, "res");
   }
 
-  route::RouteReply reply;
+  request::RouteReply reply;
   PlainState state;
 };
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::route::inspector_test {
+namespace kvferry::lua::inspector_test {
 namespace {
 
 /// A result as a test writes it.
@@ -26,13 +26,13 @@ std::string shown(const InspectStep& step, const InspectValues& values) {
 }
 
 std::string of_request(const InspectStep& step, std::string_view line) {
-  RouteRequest request;
+  request::RouteRequest request;
   EXPECT_TRUE(request.assign(std::string(line) + "\r\n", "")) << line;
   return shown(step, inspect(step, request));
 }
 
 std::string of_reply(const InspectStep& step, std::string_view line) {
-  RouteReply reply;
+  request::RouteReply reply;
   EXPECT_TRUE(reply.assign(std::string(line) + "\r\n", "")) << line;
   return shown(step, inspect(step, reply));
 }
@@ -119,4 +119,4 @@ TEST(Inspector, FindsNoFlagsWhereThereAreNone) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::inspector_test
+}  // namespace kvferry::lua::inspector_test

@@ -30,8 +30,8 @@ struct Scripted {
     return std::string(reply.bytes());
   }
 
-  route::RouteRequest request;
-  route::RouteReply reply;
+  request::RouteRequest request;
+  request::RouteReply reply;
   PlainState state;
   RequestBox* request_box = nullptr;
 };

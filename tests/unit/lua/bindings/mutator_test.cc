@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::route::mutator_test {
+namespace kvferry::lua::mutator_test {
 namespace {
 
 using Kind = MutateArgument::Kind;
@@ -46,12 +46,12 @@ struct Parts {
     }
   }
 
-  RouteRequest get;
-  RouteRequest set;
-  RouteReply hit;
-  RouteReply bare;
-  RouteRequest classic;
-  RouteReply stored;
+  request::RouteRequest get;
+  request::RouteRequest set;
+  request::RouteReply hit;
+  request::RouteReply bare;
+  request::RouteRequest classic;
+  request::RouteReply stored;
 };
 constexpr std::uint32_t kPartsMax = 12;
 
@@ -94,7 +94,7 @@ MutateResult run(const std::vector<Step>& steps, const Parts& parts, Target& tar
 
 std::string request_of(const std::vector<Step>& steps) {
   const Parts parts;
-  RouteRequest request;
+  request::RouteRequest request;
   const MutateResult result = run(steps, parts, request);
   if (result != MutateResult::Written) {
     EXPECT_TRUE(request.is_empty());
@@ -106,7 +106,7 @@ std::string request_of(const std::vector<Step>& steps) {
 
 std::string reply_of(const std::vector<Step>& steps) {
   const Parts parts;
-  RouteReply reply;
+  request::RouteReply reply;
   const MutateResult result = run(steps, parts, reply);
   if (result != MutateResult::Written) {
     EXPECT_TRUE(reply.is_empty());
@@ -189,7 +189,7 @@ TEST(Mutator, RefusesLinesThatAreNoRequest) {
   EXPECT_EQ(request_of({{SetCommand, "mg"}, {SetKey, "k\r\nflush_all"}}), "malformed");
   EXPECT_EQ(request_of({{SetCommand, "mg"}, {SetKey, std::string(251, 'k')}}), "malformed");
   EXPECT_EQ(request_of({{SetCommand, "mg"}, {SetKey, std::string(5000, 'k')}}), "too long");
-  const std::size_t room = kEditedLineBytesMax - 8;
+  const std::size_t room = request::kEditedLineBytesMax - 8;
   for (const std::size_t size : {room - 1, room, room + 1}) {
     const std::string flag = "O" + std::string(size - 1, 'o');
     EXPECT_EQ(request_of({{SetCommand, "mg"}, {SetKey, "kk"}, {SetFlag, flag}}),
@@ -242,11 +242,11 @@ TEST(Mutator, KnowsTheAnswerForNothingThereOfEachCommand) {
       {"version", ""},
   };
   for (const auto& row : table) {
-    RouteRequest request;
+    request::RouteRequest request;
     ASSERT_TRUE(request.assign(std::string(row.line) + "\r\n", "")) << row.line;
     Mutator mutator = make({{NothingThere, "", 1}});
     mutator.arguments()[0] = {.kind = Kind::Request, .request = &request};
-    RouteReply reply;
+    request::RouteReply reply;
     const MutateResult result = mutator.write(reply);
     EXPECT_EQ(reply.bytes(), row.answer) << row.line;
     EXPECT_EQ(result == MutateResult::Written, !reply.bytes().empty()) << row.line;
@@ -255,7 +255,7 @@ TEST(Mutator, KnowsTheAnswerForNothingThereOfEachCommand) {
 }
 
 TEST(Mutator, CanWriteARequestFromItself) {
-  RouteRequest request;
+  request::RouteRequest request;
   ASSERT_TRUE(request.assign("mg a-rather-long-key-to-move v Oabc t\r\n", ""));
   Mutator mutator = make({{SetCommand, "md"}, {CopyKey, "", 1}, {CopyFlag, "O", 1}});
   mutator.arguments()[0] = {.kind = Kind::Request, .request = &request};
@@ -264,4 +264,4 @@ TEST(Mutator, CanWriteARequestFromItself) {
 }
 
 }  // namespace
-}  // namespace kvferry::route::mutator_test
+}  // namespace kvferry::lua::mutator_test

@@ -16,7 +16,7 @@ struct Scripted {
   }
   std::string run(std::string_view code) { return state.run(code); }
 
-  route::RouteReply reply;
+  request::RouteReply reply;
   PlainState state;
   ReplyBox* box = nullptr;
 };
@@ -107,7 +107,7 @@ TEST(ReplyBinding, FindsRepliesAmongOtherValues) {
   EXPECT_EQ(reply_at(state.lua, -1), nullptr);
   EXPECT_EQ(reply_at(state.lua, 7), nullptr);
   EXPECT_EQ(request_at(state.lua, -1), nullptr);
-  route::RouteReply& owned = push_owned_reply(state.lua);
+  request::RouteReply& owned = push_owned_reply(state.lua);
   EXPECT_EQ(reply_at(state.lua, -1), &owned);
   EXPECT_EQ(request_at(state.lua, -1), nullptr);
   lua_settop(state.lua, 0);

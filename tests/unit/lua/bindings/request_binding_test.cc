@@ -28,8 +28,8 @@ struct Scripted {
   std::string run(std::string_view code) { return state.run(code); }
 
   std::string bytes;
-  route::RouteRequest request;
-  route::RouteReply reply;
+  request::RouteRequest request;
+  request::RouteReply reply;
   PlainState state;
   RequestBox* box = nullptr;
 };

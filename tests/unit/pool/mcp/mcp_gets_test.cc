@@ -36,8 +36,8 @@ class McpGetsTest : public McpRig, private McpGetEvents {
     for (const McpBackendOptions& backend : backends) {
       options.backends.push_back(std::make_shared<McpBackendOptions>(backend));
     }
-    options.placement.hash = HashKind::Xxh3;
-    options.placement.distribution = DistributionKind::Jump;
+    options.placement.hash = placement::HashKind::Xxh3;
+    options.placement.distribution = placement::DistributionKind::Jump;
     pools_.push_back(
         std::make_unique<McpPool>(std::make_shared<McpPoolOptions>(options), backends_));
     return *pools_.back();
@@ -58,7 +58,8 @@ class McpGetsTest : public McpRig, private McpGetEvents {
     }
   }
   /// Sends a get of `keys`, the n-th of which goes to pool n modulo the number of pools.
-  Outcome& get(GetForm form, const std::vector<std::string>& keys, std::string_view head = "get") {
+  Outcome& get(fanout::GetForm form, const std::vector<std::string>& keys,
+               std::string_view head = "get") {
     std::string line(head);
     for (const std::string& text : keys) {
       line += " " + text;
@@ -120,7 +121,7 @@ TEST_P(McpGetsTest, AWideGetAsksEachBackendOnceAndMergesInTheOrderOfTheRequest) 
   const std::string b = key(1);
   const std::string c = key(0, 1);
   const std::string d = key(1, 1);
-  Outcome& outcome = get(GetForm::Wide, {a, b, c, b, d}, "gets  ");
+  Outcome& outcome = get(fanout::GetForm::Wide, {a, b, c, b, d}, "gets  ");
   expect_received(server_, "gets " + a + " " + c + "\r\n");
   expect_received(second_, "gets " + b + " " + b + " " + d + "\r\n");
   reply(second_, item(b, "B") + item(b, "B2") + "END\r\n");  // d is a miss.
@@ -139,7 +140,7 @@ TEST_P(McpGetsTest, ARowAsksForEachKeyAndTakesRepliesByTheirOrder) {
   const std::string b = key(1);
   const std::string c = key(0, 1);
   const std::string d = key(1, 1);
-  Outcome& outcome = get(GetForm::Row, {a, b, c, b, d}, "gat 30");
+  Outcome& outcome = get(fanout::GetForm::Row, {a, b, c, b, d}, "gat 30");
   expect_received(server_, row({a, c}, "gat 30"));
   expect_received(second_, row({b, b, d}, "gat 30"));
   reply(second_, "END\r\n" + item(b, "B2") + "END\r\n" + "SERVER_ERROR busy\r\n");
@@ -154,9 +155,9 @@ class McpGetFormsTest : public McpGetsTest {};
 
 TEST_P(McpGetFormsTest, AllMissesAreAnEnd) {
   make_both();
-  for (const GetForm form : {GetForm::Wide, GetForm::Row}) {
+  for (const fanout::GetForm form : {fanout::GetForm::Wide, fanout::GetForm::Row}) {
     Outcome& outcome = get(form, {key(0), key(1), key(0, 1)});
-    const bool is_row = form == GetForm::Row;
+    const bool is_row = form == fanout::GetForm::Row;
     expect_received(server_,
                     is_row ? row({key(0), key(0, 1)}) : "get " + key(0) + " " + key(0, 1) + "\r\n");
     expect_received(second_, row({key(1)}));
@@ -174,8 +175,8 @@ TEST_P(McpGetFormsTest, RepliesCutAnywhereAreJoined) {
   const std::string b = key(0, 1);
   const std::string c = key(0, 2);
   for (const bool is_alone : {true, false}) {
-    for (const GetForm form : {GetForm::Wide, GetForm::Row}) {
-      const std::string end = form == GetForm::Row ? "END\r\n" : "";
+    for (const fanout::GetForm form : {fanout::GetForm::Wide, fanout::GetForm::Row}) {
+      const std::string end = form == fanout::GetForm::Row ? "END\r\n" : "";
       const std::string text = item(a, "first") + end + end + item(c, "") + "END\r\n";
       for (std::size_t at = 1; at < text.size(); at += 2) {
         std::vector<std::string> keys{a, b, c};
@@ -183,8 +184,9 @@ TEST_P(McpGetFormsTest, RepliesCutAnywhereAreJoined) {
           keys.push_back(key(1));
         }
         Outcome& outcome = get(form, keys);
-        expect_received(server_, form == GetForm::Row ? row({a, b, c})
-                                                      : "get " + a + " " + b + " " + c + "\r\n");
+        expect_received(server_, form == fanout::GetForm::Row
+                                     ? row({a, b, c})
+                                     : "get " + a + " " + b + " " + c + "\r\n");
         if (!is_alone) {
           expect_received(second_, row({key(1)}));
           reply(second_, item(key(1), "x") + "END\r\n");
@@ -205,7 +207,7 @@ TEST_P(McpGetFormsTest, KeysOfABackendThatFailsHaveItsLineInTheirPlace) {
   second_options_.is_down = true;
   make_pool({options_, second_options_});
   ASSERT_TRUE(run_until([&] { return !server_.peers.empty(); }));
-  for (const GetForm form : {GetForm::Wide, GetForm::Row}) {
+  for (const fanout::GetForm form : {fanout::GetForm::Wide, fanout::GetForm::Row}) {
     Outcome& outcome = get(form, {key(1), key(0), key(1, 1)});
     expect_received(server_, row({key(0)}));
     reply(server_, item(key(0), "A") + "END\r\n");
@@ -220,8 +222,8 @@ TEST_P(McpGetFormsTest, KeysOfABackendThatFailsHaveItsLineInTheirPlace) {
 
 TEST_P(McpGetFormsTest, ABackendThatDiesLeavesWhatItHasSaid) {
   make_both();
-  for (const GetForm form : {GetForm::Wide, GetForm::Row}) {
-    const std::string end = form == GetForm::Row ? "END\r\n" : "";
+  for (const fanout::GetForm form : {fanout::GetForm::Wide, fanout::GetForm::Row}) {
+    const std::string end = form == fanout::GetForm::Row ? "END\r\n" : "";
     for (const std::string& half : {std::string(), std::string("VALUE x 0 10\r\nhalf")}) {
       ASSERT_TRUE(run_until([&] { return server_.peers.back()->stream != nullptr; }));
       rig_.run_turns(10);
@@ -240,7 +242,7 @@ TEST_P(McpGetFormsTest, ABackendThatDiesLeavesWhatItHasSaid) {
                                    std::string(kFailureText) + "END\r\n")
           << half;
       EXPECT_EQ(recorder_.errors.back().failure, McpFailure::Disconnected);
-      EXPECT_EQ(recorder_.errors.back().depth, form == GetForm::Row ? 2U : 1U);
+      EXPECT_EQ(recorder_.errors.back().depth, form == fanout::GetForm::Row ? 2U : 1U);
       ASSERT_TRUE(run_until([&] { return server_.peers.size() > known; }));
     }
   }
@@ -248,7 +250,7 @@ TEST_P(McpGetFormsTest, ABackendThatDiesLeavesWhatItHasSaid) {
 
 TEST_P(McpGetsTest, AnItemOfARowCountsWhenItsReplyHasEnded) {
   make_both();
-  Outcome& outcome = get(GetForm::Row, {key(0), key(0, 1)});
+  Outcome& outcome = get(fanout::GetForm::Row, {key(0), key(0, 1)});
   expect_received(server_, row({key(0), key(0, 1)}));
   reply(server_, item(key(0), "A") + "EN");
   ASSERT_TRUE(run_until([&] { return server_.peers.back()->stream->output_bytes() == 0; }));
@@ -259,7 +261,7 @@ TEST_P(McpGetsTest, AnItemOfARowCountsWhenItsReplyHasEnded) {
 
 TEST_P(McpGetsTest, AnErrorLineOfAWideGetStandsForEachOfItsKeys) {
   make_both();
-  Outcome& outcome = get(GetForm::Wide, {key(0), key(1), key(0, 1)});
+  Outcome& outcome = get(fanout::GetForm::Wide, {key(0), key(1), key(0, 1)});
   expect_received(server_, "get " + key(0) + " " + key(0, 1) + "\r\n");
   expect_received(second_, row({key(1)}));
   reply(server_, "SERVER_ERROR out of memory\r\n");
@@ -271,7 +273,7 @@ TEST_P(McpGetsTest, AnErrorLineOfAWideGetStandsForEachOfItsKeys) {
 
 TEST_P(McpGetsTest, AnAnswerThatDropsTheConnectionIsPassedOnAndTheRestOfItsRowFails) {
   make_both();
-  Outcome& outcome = get(GetForm::Row, {key(0), key(0, 1), key(0, 2)});
+  Outcome& outcome = get(fanout::GetForm::Row, {key(0), key(0, 1), key(0, 2)});
   expect_received(server_, row({key(0), key(0, 1), key(0, 2)}));
   reply(server_,
         item(key(0), "A") + "END\r\nCLIENT_ERROR bad\r\n" + item(key(0, 2), "C") + "END\r\n");
@@ -284,7 +286,7 @@ TEST_P(McpGetsTest, AnAnswerThatDropsTheConnectionIsPassedOnAndTheRestOfItsRowFa
 
 TEST_P(McpGetsTest, OddAnswersOfARowAreThoseOfTheirKeys) {
   make_both();
-  Outcome& outcome = get(GetForm::Row, {key(0), key(0, 1), key(0, 2), key(0, 3)});
+  Outcome& outcome = get(fanout::GetForm::Row, {key(0), key(0, 1), key(0, 2), key(0, 3)});
   expect_received(server_, row({key(0), key(0, 1), key(0, 2), key(0, 3)}));
   reply(server_,
         "XX\r\nHD\r\n" + item("other", "O") + "END\r\n" + item(key(0, 3), "D") + "END\r\n");
@@ -295,14 +297,14 @@ TEST_P(McpGetsTest, OddAnswersOfARowAreThoseOfTheirKeys) {
 
 TEST_P(McpGetFormsTest, AValueOfAnotherKindFailsTheRestOfItsPart) {
   make_both();
-  for (const GetForm form : {GetForm::Wide, GetForm::Row}) {
+  for (const fanout::GetForm form : {fanout::GetForm::Wide, fanout::GetForm::Row}) {
     Outcome& outcome = get(form, {key(0), key(0, 1), key(1)});
     ASSERT_TRUE(run_until([&] { return server_.peers.back()->data.size() > 8; }));
     server_.peers.back()->take();
     expect_received(second_, row({key(1)}));
     // Its bytes look like an item and its end.
     reply(server_, "VA 20\r\nVALUE a 0 1\r\nx\r\nEND\r\n" +
-                       std::string(form == GetForm::Row ? "END\r\n" : ""));
+                       std::string(form == fanout::GetForm::Row ? "END\r\n" : ""));
     reply(second_, item(key(1), "B") + "END\r\n");
     ASSERT_TRUE(wait_for(outcome));
     EXPECT_EQ(outcome.bytes, std::string(kFailureText) + std::string(kFailureText) +
@@ -312,7 +314,7 @@ TEST_P(McpGetFormsTest, AValueOfAnotherKindFailsTheRestOfItsPart) {
 
 TEST_P(McpGetsTest, AKeyThatWasNotAskedForFailsTheRestOfAWidePart) {
   make_both();
-  Outcome& outcome = get(GetForm::Wide, {key(0), key(1), key(0, 1)});
+  Outcome& outcome = get(fanout::GetForm::Wide, {key(0), key(1), key(0, 1)});
   expect_received(server_, "get " + key(0) + " " + key(0, 1) + "\r\n");
   expect_received(second_, row({key(1)}));
   reply(second_, "END\r\n");
@@ -320,7 +322,7 @@ TEST_P(McpGetsTest, AKeyThatWasNotAskedForFailsTheRestOfAWidePart) {
   ASSERT_TRUE(wait_for(outcome));
   // It tells nothing of the keys that were asked for.
   EXPECT_EQ(outcome.bytes, std::string(kFailureText) + std::string(kFailureText) + "END\r\n");
-  Outcome& next = get(GetForm::Wide, {key(0), key(1), key(0, 1)});
+  Outcome& next = get(fanout::GetForm::Wide, {key(0), key(1), key(0, 1)});
   expect_received(server_, "get " + key(0) + " " + key(0, 1) + "\r\n");
   expect_received(second_, row({key(1)}));
   reply(second_, "END\r\n");
@@ -331,7 +333,7 @@ TEST_P(McpGetsTest, AKeyThatWasNotAskedForFailsTheRestOfAWidePart) {
 
 TEST_P(McpGetsTest, TheReplyOfAnOnlyBackendIsPassedOnAsItCame) {
   make_both();
-  Outcome& outcome = get(GetForm::Wide, {key(0), key(0, 1)});
+  Outcome& outcome = get(fanout::GetForm::Wide, {key(0), key(0, 1)});
   expect_received(server_, "get " + key(0) + " " + key(0, 1) + "\r\n");
   const std::string text = item(key(0), "A") + item(key(0, 1), "B") + "END\r\n";
   reply(server_, text);
@@ -345,7 +347,7 @@ TEST_P(McpGetsTest, ABackendOfTwoPoolsIsAskedOnce) {
   make_pool({options_});
   make_pool({options_});
   ASSERT_TRUE(run_until([&] { return !server_.peers.empty(); }));
-  Outcome& outcome = get(GetForm::Wide, {"a", "b", "c"});
+  Outcome& outcome = get(fanout::GetForm::Wide, {"a", "b", "c"});
   expect_received(server_, "get a b c\r\n");
   reply(server_, item("b", "B") + "END\r\n");
   ASSERT_TRUE(wait_for(outcome));
@@ -357,11 +359,11 @@ TEST_P(McpGetsTest, LongLinesOfOtherCommandsAreNotWide) {
   ASSERT_TRUE(run_until([&] { return !server_.peers.empty(); }));
   const std::string long_key(240, 'k');
   const std::vector<std::string> keys(5, long_key);
-  Outcome& gat = get(GetForm::Wide, keys, "gat 5");
+  Outcome& gat = get(fanout::GetForm::Wide, keys, "gat 5");
   expect_received(server_, row({long_key, long_key, long_key, long_key, long_key}, "gat 5"));
   reply(server_, "END\r\nEND\r\nEND\r\nEND\r\nEND\r\n");
   ASSERT_TRUE(wait_for(gat));
-  Outcome& plain = get(GetForm::Wide, keys);
+  Outcome& plain = get(fanout::GetForm::Wide, keys);
   ASSERT_TRUE(run_until([&] { return server_.peers.back()->data.ends_with("\r\n"); }));
   EXPECT_EQ(std::ranges::count(server_.peers.back()->take(), '\n'), 1);
   reply(server_, "END\r\n");
@@ -371,8 +373,8 @@ TEST_P(McpGetsTest, LongLinesOfOtherCommandsAreNotWide) {
 TEST_P(McpGetFormsTest, LargeValuesArePausedWhereTheyAreAhead) {
   make_both();
   const std::string big = test::pattern(2'000'000);
-  for (const GetForm form : {GetForm::Wide, GetForm::Row}) {
-    const std::string end = form == GetForm::Row ? "END\r\n" : "";
+  for (const fanout::GetForm form : {fanout::GetForm::Wide, fanout::GetForm::Row}) {
+    const std::string end = form == fanout::GetForm::Row ? "END\r\n" : "";
     kept_most_ = 0;
     Outcome& outcome = get(form, {key(0), key(1), key(1, 1)});
     outcome.pauses_left = 50;
@@ -382,8 +384,8 @@ TEST_P(McpGetFormsTest, LargeValuesArePausedWhereTheyAreAhead) {
     reply(second_, item(key(1), big) + end + item(key(1, 1), big) + "END\r\n");
     rig_.run_for(base::Millis(50));
     EXPECT_EQ(outcome.parts, 0);
-    EXPECT_LT(kept_most_, 2 * kMergeBufferBytes);
-    EXPECT_GT(kept_, kMergeBufferBytes / 2);
+    EXPECT_LT(kept_most_, 2 * fanout::kMergeBufferBytes);
+    EXPECT_GT(kept_, fanout::kMergeBufferBytes / 2);
     reply(server_, item(key(0), "A") + "END\r\n");
     ASSERT_TRUE(run_until([&] {
       if (outcome.is_paused) {
@@ -400,8 +402,8 @@ TEST_P(McpGetFormsTest, LargeValuesArePausedWhereTheyAreAhead) {
 TEST_P(McpGetFormsTest, AClientThatGoesLeavesTheConnectionInStep) {
   make_both();
   const std::string big = test::pattern(1'000'000);
-  for (const GetForm form : {GetForm::Wide, GetForm::Row}) {
-    const std::string end = form == GetForm::Row ? "END\r\n" : "";
+  for (const fanout::GetForm form : {fanout::GetForm::Wide, fanout::GetForm::Row}) {
+    const std::string end = form == fanout::GetForm::Row ? "END\r\n" : "";
     Outcome& outcome = get(form, {key(0), key(0, 1)});
     outcome.pauses_left = 1;
     ASSERT_TRUE(run_until([&] { return server_.peers.back()->data.size() > 8; }));
@@ -423,9 +425,9 @@ TEST_P(McpGetsTest, DepthLimitsCountEachRequestOfARow) {
   options_.depth_limit = 2;
   make_pool({options_});
   ASSERT_TRUE(run_until([&] { return !server_.peers.empty(); }));
-  Outcome& first = get(GetForm::Row, {"a", "b", "c"});
+  Outcome& first = get(fanout::GetForm::Row, {"a", "b", "c"});
   end_turn();
-  Outcome& refused = get(GetForm::Row, {"d", "e"});
+  Outcome& refused = get(fanout::GetForm::Row, {"d", "e"});
   ASSERT_TRUE(refused.is_done);
   EXPECT_EQ(refused.bytes, std::string(kFailureText) + std::string(kFailureText) + "END\r\n");
   EXPECT_EQ(stats_->failed_depth.get(), 2U);
@@ -446,7 +448,7 @@ TEST_P(McpGetsTest, APoolWithoutBackendsTakesNoKeyAndNothingStays) {
   gets_.abandon();
   pools_.pop_back();
   ASSERT_TRUE(run_until([&] { return !server_.peers.empty() && !second_.peers.empty(); }));
-  Outcome& outcome = get(GetForm::Wide, {key(1), key(1, 1)});
+  Outcome& outcome = get(fanout::GetForm::Wide, {key(1), key(1, 1)});
   expect_received(second_, "get " + key(1) + " " + key(1, 1) + "\r\n");
   reply(second_, "END\r\n");
   ASSERT_TRUE(wait_for(outcome));

@@ -22,8 +22,8 @@ class McpPoolTest : public McpRig {
     for (const McpBackendOptions& backend : backends) {
       options.backends.push_back(std::make_shared<McpBackendOptions>(backend));
     }
-    options.placement.hash = HashKind::Xxh3;
-    options.placement.distribution = DistributionKind::Jump;
+    options.placement.hash = placement::HashKind::Xxh3;
+    options.placement.distribution = placement::DistributionKind::Jump;
     pool_ = std::make_unique<McpPool>(std::make_shared<McpPoolOptions>(options), backends_);
   }
 
@@ -116,7 +116,7 @@ TEST_P(McpPoolTest, APlacementThatCannotBeMadeIsAnErrorAndFailsAllRequests) {
   McpPoolOptions options;
   options.backends.push_back(std::make_shared<McpBackendOptions>(options_));
   options.backends.push_back(std::make_shared<McpBackendOptions>(second_options_));
-  options.placement.distribution = DistributionKind::RingMemcached;
+  options.placement.distribution = placement::DistributionKind::RingMemcached;
   options.placement.ring_points = 4'000'000'000U;
   EXPECT_FALSE(place_mcp_pool(options).has_value());
   pool_ = std::make_unique<McpPool>(std::make_shared<McpPoolOptions>(options), backends_);

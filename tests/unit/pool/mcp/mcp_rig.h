@@ -53,7 +53,7 @@ inline void PrintTo(const McpRecorder::Error& error, std::ostream* out) {
   *out << mcp_failure_word(error.failure) << " depth " << error.depth << " unread " << error.unread;
 }
 
-class McpRig : public PoolRig {
+class McpRig : public backend::PoolRig {
  protected:
   McpRig()
       : server_(loop()),

@@ -10,7 +10,7 @@ using test::Outcome;
 class BigMultiGetTest : public MultiGetRig {
  protected:
   /// Asks for one key of each of two backends, the first of which answers with a big value.
-  Outcome& ask(OnPartial on_partial = OnPartial::Error) {
+  Outcome& ask(backend::OnPartial on_partial = backend::OnPartial::Error) {
     options_.on_partial = on_partial;
     make(2);
     Outcome& outcome = get({key(0), key(1)});
@@ -81,7 +81,7 @@ TEST_P(BigMultiGetTest, TheParentIsDiscardedWhilePartsAreOutstanding) {
 TEST_P(BigMultiGetTest, TheParentIsDiscardedWhenAllPartsAreComplete) {
   Outcome& outcome = ask();
   outcome.pauses_left = 1;
-  reply(0, item(key(0), std::string(kJoinBytesMax, 'a')) + "END\r\n");
+  reply(0, item(key(0), std::string(fanout::kJoinBytesMax, 'a')) + "END\r\n");
   reply(1, item(key(1), "B") + "END\r\n");
   ASSERT_TRUE(run_until([&] { return outcome.is_paused; }));
   sink_.discard(outcome);
@@ -124,7 +124,7 @@ TEST_P(BigMultiGetTest, AndWaitsForThePartsThatAreOutstanding) {
 TEST_P(BigMultiGetTest, AnItemThatWasCutBeforeItsTurnIsAFailedKey) {
   // The second part is ahead and large, so passing on is early; its item is cut with nothing of it
   // passed on.
-  Outcome& outcome = ask(OnPartial::Null);
+  Outcome& outcome = ask(backend::OnPartial::Null);
   reply(1, "VALUE " + key(1) + " 0 2000000\r\n" + big_.substr(0, 200'000));
   rig_.run_for(base::Millis(20));
   cut(1);

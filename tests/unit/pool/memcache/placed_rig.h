@@ -12,30 +12,30 @@
 
 namespace kvferry::pool {
 
-class PlacedRig : public PoolRig {
+class PlacedRig : public backend::PoolRig {
  protected:
   std::shared_ptr<const PoolSnapshot> snapshot() {
     auto made = std::make_shared<PoolSnapshot>();
     made->options = options_;
     made->options.servers.clear();
     for (std::size_t i = 0; i < fakes_.size(); ++i) {
-      ServerOptions server;
+      placement::ServerOptions server;
       server.host = "127.0.0.1";
       server.port = fakes_[i]->address().port();
       server.label = server.point_label = "b" + std::to_string(i);
       made->options.servers.push_back(server);
       made->addresses.push_back(fakes_[i]->address());
-      made->health.push_back(std::make_shared<BackendHealth>(options_.failure_limit));
+      made->health.push_back(std::make_shared<backend::BackendHealth>(options_.failure_limit));
     }
-    made->placement = Placement::make(made->options.placement, made->options.servers,
-                                      std::vector<bool>(fakes_.size(), true))
+    made->placement = placement::Placement::make(made->options.placement, made->options.servers,
+                                                 std::vector<bool>(fakes_.size(), true))
                           .value();
     made->redis = redis_;
     return made;
   }
   /// Starts the backends and makes a first snapshot of them.
   void start(std::size_t backends) {
-    options_.placement.distribution = DistributionKind::Modula;
+    options_.placement.distribution = placement::DistributionKind::Modula;
     for (std::size_t i = 0; i < backends; ++i) {
       fakes_.push_back(std::make_unique<test::FakeBackend>(loop()));
     }
@@ -68,8 +68,8 @@ class PlacedRig : public PoolRig {
     return run_until([&] { return outcome.is_done; });
   }
 
-  PoolOptions options_ = quick_options();
-  RecordedEvents events_;
+  backend::PoolOptions options_ = backend::quick_options();
+  backend::RecordedEvents events_;
   std::vector<std::unique_ptr<test::FakeBackend>> fakes_;
   std::shared_ptr<const PoolSnapshot> snapshot_;
   std::shared_ptr<RedisShared> redis_ = std::make_shared<RedisShared>();  // Over all snapshots.

@@ -204,7 +204,7 @@ TEST_P(RedisBlockTest, KeysOfTwoBackendsDoNotJoin) {
 }
 
 TEST_P(RedisBlockTest, StrictPoolsJoinKeysOfOneTag) {
-  options_.redis.same_slot = SameSlot::Strict;
+  options_.redis.same_slot = backend::SameSlot::Strict;
   options_.placement.hash_tag = "{}";
   make(2);
   call::BlockPlace place;

@@ -62,7 +62,8 @@ TEST_P(RedisBroadcastTest, ABackendThatIsDeadIsAMissingPart) {
   EXPECT_EQ(size.bytes,
             "-PARTIAL kvferry: DBSIZE finished on 1 of 2 shards (2 counted); first failure: "
             "UNAVAIL kvferry: could not connect to backend: Connection refused (pool p)\r\n");
-  EXPECT_EQ(size.failure, call::outcome_unknown(FailureKind::ConnectRefused)) << "one has run it";
+  EXPECT_EQ(size.failure, call::outcome_unknown(call::FailureKind::ConnectRefused))
+      << "one has run it";
 }
 
 TEST_P(RedisBroadcastTest, DoesNotWaitLongerThanItsTimeoutAndDropsLateParts) {
@@ -76,7 +77,7 @@ TEST_P(RedisBroadcastTest, DoesNotWaitLongerThanItsTimeoutAndDropsLateParts) {
   EXPECT_EQ(size.bytes,
             "-PARTIAL kvferry: DBSIZE finished on 1 of 2 shards (2 counted); first failure: "
             "TIMEOUT kvferry: no answer within 50 ms; the command may have run (pool p)\r\n");
-  EXPECT_EQ(size.failure, call::outcome_unknown(FailureKind::Timeout));
+  EXPECT_EQ(size.failure, call::outcome_unknown(call::FailureKind::Timeout));
   EXPECT_EQ(calls_.live(), 1U);
   Outcome& next = send({"GET", key(1)});
   expect_received(1, resp({"GET", key(1)}));

@@ -37,11 +37,12 @@ class RedisGutterTest : public RedisPoolRig {
   void make_half() {
     start(2);
     auto without = std::make_shared<PoolSnapshot>(*snapshot_);
-    without->options.on_down = OnDown::Pool;
+    without->options.on_down = backend::OnDown::Pool;
     without->options.gutter = {.pool = "other", .ttl = base::Millis(9500)};
-    without->placement = Placement::make(without->options.placement, without->options.servers,
-                                         {true, false}, Placement::Absent::Vacant)
-                             .value();
+    without->placement =
+        placement::Placement::make(without->options.placement, without->options.servers,
+                                   {true, false}, placement::Placement::Absent::Vacant)
+            .value();
     pool_ = std::make_unique<RedisPool>(context(), without);
     pool_->set_gutter(&keeper_);
   }

@@ -156,11 +156,11 @@ TEST_P(RedisLiftTest, WhatWaitsForAnExclusiveConnectionIsToldToGoOn) {
   make(1);
   const std::string head = "*3\r\n$3\r\nSET\r\n" + bulk("k") + "$100000\r\n";
   std::vector<Outcome*> ups;
-  for (std::size_t i = 0; i <= kUploadLinksMax; ++i) {
+  for (std::size_t i = 0; i <= backend::kUploadLinksMax; ++i) {
     ups.push_back(&send_as({"SET", "k"}, head, 3));
   }
   ASSERT_TRUE(ups.back()->call->body_waits);
-  ASSERT_TRUE(run_until([&] { return fakes_[0]->peers.size() == kUploadLinksMax; }));
+  ASSERT_TRUE(run_until([&] { return fakes_[0]->peers.size() == backend::kUploadLinksMax; }));
   ups.front()->call->body_sink->on_body(*ups.front()->call, test::pattern(100'000) + "\r\n", true);
   for (auto& peer : fakes_[0]->peers) {
     ASSERT_TRUE(run_until([&] { return !peer->data.empty(); }));

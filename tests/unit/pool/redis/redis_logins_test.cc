@@ -15,7 +15,7 @@ using test::Outcome;
 class RedisLoginsTest : public RedisPoolRig {
  protected:
   RedisLoginsTest() {
-    options_.redis.auth_mode = AuthMode::Passthrough;
+    options_.redis.auth_mode = backend::AuthMode::Passthrough;
     options_.redis.password = "our own";
     options_.redis.max_user_lanes = 2;
   }
@@ -153,7 +153,7 @@ TEST_P(RedisLoginsTest, AReloadMayEndThem) {
   Outcome& get = send_as_user(ann, {"GET", "a"});
   converse(0, resp({"GET", "a"}), "$-1\r\n");  // The same connection.
   ASSERT_TRUE(wait_for(get));
-  options_.redis.auth_mode = AuthMode::Proxy;
+  options_.redis.auth_mode = backend::AuthMode::Proxy;
   pool_->apply(snapshot());
   EXPECT_EQ(pool_->logins(), nullptr);
   EXPECT_TRUE(send_as_user(ann, {"GET", "a"}).is_broken);

@@ -57,7 +57,7 @@ class RedisPinTest : public RedisPoolRig {
   void reply_at(std::size_t backend, std::size_t index, std::string_view bytes) {
     fakes_[backend]->peer(index).send(bytes);
   }
-  const BackendStats& stats(std::size_t backend) const {
+  const backend::BackendStats& stats(std::size_t backend) const {
     return pool_->backends()[backend]->stats();
   }
 };
@@ -282,7 +282,8 @@ TEST_P(RedisPinTest, KeysThatMoveAreLost) {
   Held waiting = wait_for_item({"BLPOP", key(1), "0"});
   auto next = std::make_shared<PoolSnapshot>(*snapshot_);
   next->placement =
-      Placement::make(next->options.placement, next->options.servers, {true, false}).value();
+      placement::Placement::make(next->options.placement, next->options.servers, {true, false})
+          .value();
   pool_->apply(next);
   EXPECT_FALSE(stays.pin->is_lost());
   EXPECT_TRUE(watch.pin->is_lost());

@@ -17,7 +17,7 @@ class RedisPoolRig : public PlacedRig {
  protected:
   using Words = std::vector<std::string>;
 
-  RedisPoolRig() { options_.protocol = Protocol::Redis; }
+  RedisPoolRig() { options_.protocol = backend::Protocol::Redis; }
   ~RedisPoolRig() override {
     if (pool_) {
       pool_->shut();

@@ -160,15 +160,16 @@ TEST_P(RedisPoolTest, AnUploadThatWaitsKeepsItsWholeHead) {
   std::string head = "*5\r\n$5\r\nRPUSH\r\n" + bulk("k") + bulk(test::pattern(60'000)) +
                      bulk(test::pattern(60'000)) + "$100000\r\n";
   std::vector<Outcome*> ups;
-  for (std::size_t i = 0; i <= kUploadLinksMax; ++i) {
+  for (std::size_t i = 0; i <= backend::kUploadLinksMax; ++i) {
     ups.push_back(&send_as({"RPUSH", "k"}, head, 5));
   }
   ASSERT_TRUE(ups.back()->call->body_waits);
   const std::string body = test::pattern(100'000) + "\r\n";
   ups.front()->call->body_sink->on_body(*ups.front()->call, body, true);
-  ASSERT_TRUE(run_until([&] { return fakes_[0]->peers.size() == kUploadLinksMax; }));
-  ASSERT_TRUE(run_until(
-      [&] { return fakes_[0]->received().size() >= kUploadLinksMax * head.size() + body.size(); }));
+  ASSERT_TRUE(run_until([&] { return fakes_[0]->peers.size() == backend::kUploadLinksMax; }));
+  ASSERT_TRUE(run_until([&] {
+    return fakes_[0]->received().size() >= backend::kUploadLinksMax * head.size() + body.size();
+  }));
   for (auto& peer : fakes_[0]->peers) {
     const bool is_whole = peer->data.size() > head.size();
     peer->take();
@@ -253,7 +254,7 @@ TEST_P(RedisPoolTest, RetiredAndShutItAnswersEverything) {
 }
 
 TEST_P(RedisPoolTest, TwemproxyStyleSaysSystemErrors) {
-  options_.error_style = ErrorStyle::Twemproxy;
+  options_.error_style = backend::ErrorStyle::Twemproxy;
   make(1);
   fakes_[0]->stop();
   Outcome& a = send({"GET", "a"});

@@ -315,7 +315,7 @@ TEST_P(RedisScriptsTest, ATransactionGetsTheBodyOnce) {
 
 TEST_P(RedisScriptsTest, WithoutKeysTheyRunWhereTheOptionSays) {
   const Words eval = {"EVAL", kBody, "0"};
-  options_.redis.keyless_scripts = KeylessScripts::Any;
+  options_.redis.keyless_scripts = backend::KeylessScripts::Any;
   make(2);
   send(eval);
   send(eval);
@@ -323,7 +323,7 @@ TEST_P(RedisScriptsTest, WithoutKeysTheyRunWhereTheOptionSays) {
     expect_received(i, resp(eval));
     reply(i, ":1\r\n");
   }
-  options_.redis.keyless_scripts = KeylessScripts::All;
+  options_.redis.keyless_scripts = backend::KeylessScripts::All;
   pool_->apply(snapshot_ = snapshot());
   Outcome& all = send({"EVALSHA", kDigest, "0"});
   for (const std::size_t i : {0U, 1U}) {
@@ -332,7 +332,7 @@ TEST_P(RedisScriptsTest, WithoutKeysTheyRunWhereTheOptionSays) {
   }
   ASSERT_TRUE(wait_for(all));
   EXPECT_EQ(all.bytes, ":5\r\n");
-  options_.redis.keyless_scripts = KeylessScripts::Refuse;
+  options_.redis.keyless_scripts = backend::KeylessScripts::Refuse;
   pool_->apply(snapshot_ = snapshot());
   const std::string refusal =
       "-ERR kvferry: a script without keys is refused by the proxy (pool p)\r\n";

@@ -144,11 +144,11 @@ TEST_P(RedisSplitTest, APartThatFailsFailsTheWhole) {
   ASSERT_TRUE(wait_for(get));
   EXPECT_EQ(get.bytes, failed_line());
   EXPECT_EQ(get.code, ReplyCode::ServerError);
-  EXPECT_EQ(get.failure, call::outcome_unknown(FailureKind::Closed));
+  EXPECT_EQ(get.failure, call::outcome_unknown(call::FailureKind::Closed));
 }
 
 TEST_P(RedisSplitTest, UnderElementFailedKeysAreErrorsInTheArray) {
-  options_.on_partial = OnPartial::Element;
+  options_.on_partial = backend::OnPartial::Element;
   make(2);
   Outcome& get = send({"MGET", key(1), key(0), key(1, 1)});
   expect_received(0, resp({"MGET", key(0)}));
@@ -160,7 +160,7 @@ TEST_P(RedisSplitTest, UnderElementFailedKeysAreErrorsInTheArray) {
 }
 
 TEST_P(RedisSplitTest, UnderNullFailedKeysAreNullInTheVersionOfTheClient) {
-  options_.on_partial = OnPartial::Null;
+  options_.on_partial = backend::OnPartial::Null;
   make(2);
   for (const auto& [version, null] :
        {std::pair(resp::Version::Two, "$-1\r\n"), std::pair(resp::Version::Three, "_\r\n")}) {
@@ -183,7 +183,8 @@ TEST_P(RedisSplitTest, UnderNullFailedKeysAreNullInTheVersionOfTheClient) {
 }
 
 TEST_P(RedisSplitTest, AFailedSumIsPartialAndUnderNullWhatWorked) {
-  for (const OnPartial rule : {OnPartial::Error, OnPartial::Element, OnPartial::Null}) {
+  for (const backend::OnPartial rule :
+       {backend::OnPartial::Error, backend::OnPartial::Element, backend::OnPartial::Null}) {
     options_.on_partial = rule;
     if (pool_ == nullptr) {
       make(3);
@@ -200,7 +201,7 @@ TEST_P(RedisSplitTest, AFailedSumIsPartialAndUnderNullWhatWorked) {
     reply(2, ":1\r\n");
     ASSERT_TRUE(wait_for(sum));
     EXPECT_EQ(sum.bytes,
-              rule == OnPartial::Null
+              rule == backend::OnPartial::Null
                   ? ":3\r\n"
                   : "-PARTIAL kvferry: DEL finished on 2 of 3 shards (3 counted); first failure: "
                     "READONLY You can't write against a read only replica.\r\n");
@@ -208,7 +209,7 @@ TEST_P(RedisSplitTest, AFailedSumIsPartialAndUnderNullWhatWorked) {
 }
 
 TEST_P(RedisSplitTest, AnMsetThatFailedInPartIsNeverOk) {
-  options_.on_partial = OnPartial::Null;
+  options_.on_partial = backend::OnPartial::Null;
   make(2);
   Outcome& set = send({"MSET", key(0), "a", key(1), "b", key(0, 1), "c"});
   expect_received(0, resp({"MSET", key(0), "a", key(0, 1), "c"}));
@@ -219,11 +220,11 @@ TEST_P(RedisSplitTest, AnMsetThatFailedInPartIsNeverOk) {
   EXPECT_EQ(set.bytes,
             "-PARTIAL kvferry: MSET finished on 1 of 2 shards (2 counted); first failure: OOM "
             "command not allowed when used memory > 'maxmemory'.\r\n");
-  EXPECT_EQ(set.failure, call::outcome_unknown(FailureKind::Rejected));
+  EXPECT_EQ(set.failure, call::outcome_unknown(call::FailureKind::Rejected));
 }
 
 TEST_P(RedisSplitTest, TwemproxySaysInvalidArgument) {
-  options_.error_style = ErrorStyle::Twemproxy;
+  options_.error_style = backend::ErrorStyle::Twemproxy;
   make(2);
   for (const char* name : {"MGET", "DEL"}) {
     Outcome& outcome = send({name, key(0), key(1)});
@@ -319,8 +320,8 @@ TEST_P(RedisSplitTest, AllBackendsRefusingAnswersAtOnce) {
             "kvferry: could not connect to backend: Connection refused (pool p)\r\n");
   Outcome& second = send({"DEL", key(0), key(1)});
   EXPECT_TRUE(second.is_done);
-  EXPECT_EQ(first.failure, call::not_sent(FailureKind::ConnectRefused));
-  EXPECT_EQ(second.failure, call::not_sent(FailureKind::Down));
+  EXPECT_EQ(first.failure, call::not_sent(call::FailureKind::ConnectRefused));
+  EXPECT_EQ(second.failure, call::not_sent(call::FailureKind::Down));
 }
 
 TEST_P(RedisSplitTest, VeryManyKeysAreSplitAndTheirMemoryIsGivenBack) {
@@ -360,7 +361,7 @@ TEST_P(RedisSplitTest, SeveralKeysOfOneShardGoThereAndOthersAreACrossSlot) {
 }
 
 TEST_P(RedisSplitTest, StrictWantsEqualHashedParts) {
-  options_.redis.same_slot = SameSlot::Strict;
+  options_.redis.same_slot = backend::SameSlot::Strict;
   options_.placement.hash_tag = "{}";
   make(2);
   EXPECT_EQ(send({"RENAME", key(1), key(1, 1)}).bytes,
@@ -514,7 +515,7 @@ TEST_P(RedisSplitTest, MsetnxIsSplitWhereThatIsAskedFor) {
 }
 
 TEST_P(RedisSplitTest, NullsForWhatFailedAreCounted) {
-  options_.on_partial = OnPartial::Null;
+  options_.on_partial = backend::OnPartial::Null;
   make(2);
   for (const char* name : {"MGET", "DEL"}) {
     Outcome& outcome = send({name, key(0), key(1)});

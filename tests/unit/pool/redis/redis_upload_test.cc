@@ -64,7 +64,7 @@ TEST_P(RedisUploadTest, MoreThanThereAreConnectionsWaitForThem) {
   make(1);
   const std::string large = test::pattern(call::kApartBytesMin);
   std::vector<Outcome*> sets;
-  for (std::size_t i = 0; i < kUploadLinksMax + 2; ++i) {
+  for (std::size_t i = 0; i < backend::kUploadLinksMax + 2; ++i) {
     sets.push_back(&send({"SET", "k", large}));
   }
   const std::string request = resp({"SET", "k", large});
@@ -77,7 +77,7 @@ TEST_P(RedisUploadTest, MoreThanThereAreConnectionsWaitForThem) {
     }
     return sink_.answered() == static_cast<int>(sets.size());
   }));
-  EXPECT_LE(fakes_[0]->peers.size(), kUploadLinksMax);
+  EXPECT_LE(fakes_[0]->peers.size(), backend::kUploadLinksMax);
 }
 
 TEST_P(RedisUploadTest, AServerThatDiesMeanwhileIsAnError) {

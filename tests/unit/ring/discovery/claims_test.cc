@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace kvferry::discovery::claims_test {
+namespace kvferry::ring::claims_test {
 namespace {
 
 constexpr base::Seconds kGrace{30};
@@ -34,7 +34,7 @@ class ClaimsTest : public testing::Test {
     return text;
   }
 
-  Claims claims{"/", cluster::parse_seed("a:1:r:d:1,2").value(), kGrace};
+  Claims claims{"/", parse_seed("a:1:r:d:1,2").value(), kGrace};
   std::int64_t revision = 0;
   base::SteadyTime now{};
 };
@@ -94,11 +94,11 @@ TEST_F(ClaimsTest, KeysAreLimited) {
 }
 
 TEST(Claims, NamesMustBeReadBackAsTheyAre) {
-  cluster::Seed node = cluster::parse_seed("[::1]:1:r:d:1").value();
+  Seed node = parse_seed("[::1]:1:r:d:1").value();
   EXPECT_TRUE(Claims::can_name(node));
   node.rack = "1:r";
   EXPECT_FALSE(Claims::can_name(node));
 }
 
 }  // namespace
-}  // namespace kvferry::discovery::claims_test
+}  // namespace kvferry::ring::claims_test

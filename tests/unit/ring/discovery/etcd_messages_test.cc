@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace kvferry::discovery::etcd_messages_test {
+namespace kvferry::ring::etcd_messages_test {
 namespace {
 
 TEST(EtcdMessages, AWatchCoversThePrefixFromTheNextRevision) {
@@ -45,4 +45,4 @@ TEST(EtcdMessages, AllElseIsAnError) {
 }
 
 }  // namespace
-}  // namespace kvferry::discovery::etcd_messages_test
+}  // namespace kvferry::ring::etcd_messages_test

@@ -6,7 +6,7 @@
 #include "tests/support/fake_backend.h"
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::discovery::etcd_provider_test {
+namespace kvferry::ring::etcd_provider_test {
 namespace {
 
 /// Plays the races that a real etcd cannot be made to show at will. All else is in
@@ -14,10 +14,10 @@ namespace {
 class EtcdProviderTest : public testing::Test {
  protected:
   EtcdProviderTest() {
-    cluster::NodeConfig config;
+    NodeConfig config;
     config.peer_listen = {.host = "a", .port = 1};
-    config.tokens = {cluster::Token{.magnitude = 1}};
-    config.seed_provider = cluster::SeedProvider::Etcd;
+    config.tokens = {Token{.magnitude = 1}};
+    config.seed_provider = SeedProvider::Etcd;
     config.seed_options = {.timeout = test::kStepTimeMax,
                            .endpoints = {{.host = "127.0.0.1", .port = server.address().port()}},
                            .prefix = "/",
@@ -64,4 +64,4 @@ TEST_F(EtcdProviderTest, ALostRaceGivesNoPlaceInTheRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::discovery::etcd_provider_test
+}  // namespace kvferry::ring::etcd_provider_test

@@ -6,7 +6,7 @@
 #include "tests/support/fake_backend.h"
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::discovery::http_client_test {
+namespace kvferry::ring::http_client_test {
 namespace {
 
 using testing::HasSubstr;
@@ -62,4 +62,4 @@ TEST_P(HttpClientTest, HandsOverLinesUntilOneIsRefused) {
 INSTANTIATE_TEST_SUITE_P(Engines, HttpClientTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
-}  // namespace kvferry::discovery::http_client_test
+}  // namespace kvferry::ring::http_client_test

@@ -3,11 +3,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace kvferry::discovery::seed_overlay_test {
+namespace kvferry::ring::seed_overlay_test {
 namespace {
 
-std::vector<cluster::Seed> seeds(std::string_view text) {
-  return cluster::parse_seed_list(text).value();
+std::vector<Seed> seeds(std::string_view text) {
+  return parse_seed_list(text).value();
 }
 
 TEST(Overlay, TheUpperListDecidesAboutItsTokensAndAddresses) {
@@ -24,4 +24,4 @@ TEST(Overlay, TheUpperListDecidesAboutItsTokensAndAddresses) {
 }
 
 }  // namespace
-}  // namespace kvferry::discovery::seed_overlay_test
+}  // namespace kvferry::ring::seed_overlay_test

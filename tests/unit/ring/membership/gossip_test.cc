@@ -9,7 +9,7 @@
 
 #include "tests/unit/ring/membership/membership_rig.h"
 
-namespace kvferry::cluster::gossip_test {
+namespace kvferry::ring::gossip_test {
 namespace {
 
 constexpr std::size_t kPayloadBytesMax = 16'384 - 64;
@@ -174,4 +174,4 @@ TEST(GossipRoundsMax, GrowsWithTheLogarithmOfTheRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::gossip_test
+}  // namespace kvferry::ring::gossip_test

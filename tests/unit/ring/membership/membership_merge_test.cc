@@ -9,7 +9,7 @@
 #include "ring/membership/membership.h"
 #include "tests/unit/ring/membership/membership_rig.h"
 
-namespace kvferry::cluster::membership_merge_test {
+namespace kvferry::ring::membership_merge_test {
 namespace {
 
 using Records = std::vector<dnode::GossipRecord>;
@@ -160,4 +160,4 @@ TEST(MembershipMerge, MakesOfRecordedGossipWhatItsReceiverMadeOfIt) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::membership_merge_test
+}  // namespace kvferry::ring::membership_merge_test

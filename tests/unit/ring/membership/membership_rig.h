@@ -6,7 +6,7 @@
 
 #include "ring/membership/membership.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// So many seconds after some day, on both clocks.
 inline Moment at(std::int64_t seconds) {
@@ -54,4 +54,4 @@ inline const Member& member_at(const MembershipSnapshot& known, std::string_view
   return kNobody;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

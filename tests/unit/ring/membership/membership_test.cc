@@ -8,7 +8,7 @@
 
 #include "tests/unit/ring/membership/membership_rig.h"
 
-namespace kvferry::cluster::membership_test {
+namespace kvferry::ring::membership_test {
 namespace {
 
 /// Rounds of `members` at each second in (from, to].
@@ -300,4 +300,4 @@ TEST(Membership, KeepsItsTokenAgainstRecordsOfNodesThatAreGone) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::membership_test
+}  // namespace kvferry::ring::membership_test

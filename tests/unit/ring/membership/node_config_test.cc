@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::node_config_test {
+namespace kvferry::ring::node_config_test {
 namespace {
 
 TEST(NodeConfig, NamesItselfFirstAndEachNodeOnce) {
@@ -27,4 +27,4 @@ TEST(NodeConfig, IsCalledByItsClientAddressWithoutPeers) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::node_config_test
+}  // namespace kvferry::ring::node_config_test

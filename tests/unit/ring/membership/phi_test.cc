@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::phi_test {
+namespace kvferry::ring::phi_test {
 namespace {
 
 using base::Millis;
@@ -68,4 +68,4 @@ TEST(PhiDetector, BearsTimesThatComeOutOfOrder) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::phi_test
+}  // namespace kvferry::ring::phi_test

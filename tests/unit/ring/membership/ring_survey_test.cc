@@ -5,7 +5,7 @@
 
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::ring_survey_test {
+namespace kvferry::ring::ring_survey_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -65,4 +65,4 @@ TEST(RingSurvey, FindsPartsThatAreFarFromEven) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::ring_survey_test
+}  // namespace kvferry::ring::ring_survey_test

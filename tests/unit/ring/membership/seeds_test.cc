@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::seeds_test {
+namespace kvferry::ring::seeds_test {
 namespace {
 
 Token token(std::uint32_t magnitude) {
@@ -111,4 +111,4 @@ TEST(JoinTxtRecords, MakesOneListOfAllStringsOfAllRecords) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::seeds_test
+}  // namespace kvferry::ring::seeds_test

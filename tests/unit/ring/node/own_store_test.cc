@@ -10,7 +10,7 @@
 #include "tests/unit/ring/replication/fake_replica.h"
 #include "tests/unit/ring/replication/ring_request.h"
 
-namespace kvferry::cluster::own_store_test {
+namespace kvferry::ring::own_store_test {
 namespace {
 
 using call::FailureKind;
@@ -122,4 +122,4 @@ TEST_F(OwnStoreTest, KeepsNoMoreThanItsLimit) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::own_store_test
+}  // namespace kvferry::ring::own_store_test

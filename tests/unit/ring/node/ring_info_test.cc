@@ -5,23 +5,22 @@
 
 #include "ring/topology/ring.h"
 
-namespace kvferry::app::ring_info_test {
+namespace kvferry::ring::ring_info_test {
 namespace {
 
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
-cluster::RingNode node(std::string datacenter, std::string rack, std::uint32_t token) {
+RingNode node(std::string datacenter, std::string rack, std::uint32_t token) {
   return {.datacenter = std::move(datacenter),
           .rack = std::move(rack),
-          .tokens = {*cluster::parse_token(std::to_string(token))},
+          .tokens = {*parse_token(std::to_string(token))},
           .name = std::to_string(token)};
 }
 
 TEST(RingConsole, DescribesTheRingAsDynomiteDoes) {
-  cluster::NodePlan plan;
-  auto ring =
-      cluster::Ring::make({}, {node("dc1", "b", 7), node("dc1", "a", 0), node("dc0", "a", 9)});
+  NodePlan plan;
+  auto ring = Ring::make({}, {node("dc1", "b", 7), node("dc1", "a", 0), node("dc0", "a", 9)});
   ASSERT_TRUE(ring);
   plan.whole.ring = *ring;
   plan.places = {{.host = "10.0.0.1", .port = 8101},
@@ -36,7 +35,7 @@ TEST(RingConsole, DescribesTheRingAsDynomiteDoes) {
 }
 
 TEST(RingConsole, TellsWhatIsCountedAndZeroForTheRest) {
-  cluster::NodeConfig config;
+  NodeConfig config;
   config.name = "dyn_o_mite";
   config.rack = "r\"1";
   config.store = {.host = "127.0.0.1", .port = 6379};
@@ -52,4 +51,4 @@ TEST(RingConsole, TellsWhatIsCountedAndZeroForTheRest) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::ring_info_test
+}  // namespace kvferry::ring::ring_info_test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::message_meter_test {
+namespace kvferry::ring::message_meter_test {
 namespace {
 
 using State = MessageMeter::State;
@@ -84,4 +84,4 @@ TEST(MessageMeter, TellsWhatARequestSays) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::message_meter_test
+}  // namespace kvferry::ring::message_meter_test

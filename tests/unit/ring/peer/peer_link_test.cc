@@ -8,7 +8,7 @@
 #include "tests/support/tests_folder.h"
 #include "tests/unit/ring/peer/peer_rig.h"
 
-namespace kvferry::cluster::peer_link_test {
+namespace kvferry::ring::peer_link_test {
 namespace {
 
 using dnode::FrameType;
@@ -248,4 +248,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, PeerLinkTest, testing::ValuesIn(kvferry::test:
                          kvferry::test::name_of);
 
 }  // namespace
-}  // namespace kvferry::cluster::peer_link_test
+}  // namespace kvferry::ring::peer_link_test

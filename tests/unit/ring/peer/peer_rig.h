@@ -20,7 +20,7 @@
 #include "tests/support/tests_folder.h"
 #include "tests/unit/protocol/dnode/ring_key_file.h"
 
-namespace kvferry::cluster::test {
+namespace kvferry::ring::test {
 
 using kvferry::test::LoopRig;
 
@@ -165,4 +165,4 @@ class RawPeer final : public net::StreamHandler, public net::AcceptHandler {
   net::StreamPtr stream_;
 };
 
-}  // namespace kvferry::cluster::test
+}  // namespace kvferry::ring::test

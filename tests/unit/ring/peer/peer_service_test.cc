@@ -12,7 +12,7 @@
 #include "ring/peer/peer_node.h"
 #include "tests/unit/ring/peer/peer_rig.h"
 
-namespace kvferry::cluster::peer_service_test {
+namespace kvferry::ring::peer_service_test {
 namespace {
 
 using kvferry::test::Engine;
@@ -224,4 +224,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, PeerServiceTest, testing::ValuesIn(kvferry::te
                          kvferry::test::name_of);
 
 }  // namespace
-}  // namespace kvferry::cluster::peer_service_test
+}  // namespace kvferry::ring::peer_service_test

@@ -7,7 +7,7 @@
 
 #include "tests/unit/ring/peer/peer_rig.h"
 
-namespace kvferry::cluster::peer_session_test {
+namespace kvferry::ring::peer_session_test {
 namespace {
 
 using kvferry::test::Engine;
@@ -178,4 +178,4 @@ INSTANTIATE_TEST_SUITE_P(Engines, PeerSessionTest, testing::ValuesIn(kvferry::te
                          kvferry::test::name_of);
 
 }  // namespace
-}  // namespace kvferry::cluster::peer_session_test
+}  // namespace kvferry::ring::peer_session_test

@@ -12,7 +12,7 @@
 #include "tests/support/tests_folder.h"
 #include "tests/unit/ring/peer/peer_rig.h"
 
-namespace kvferry::cluster::peer_wire_test {
+namespace kvferry::ring::peer_wire_test {
 namespace {
 
 using Found = PeerWire::Found;
@@ -183,4 +183,4 @@ TEST_F(PeerWireTest, TakesAnotherKeyButNotForEver) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::peer_wire_test
+}  // namespace kvferry::ring::peer_wire_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::slot_queue_test {
+namespace kvferry::ring::slot_queue_test {
 namespace {
 
 TEST(SlotQueue, FindsMembersByTheirNumbers) {
@@ -42,4 +42,4 @@ TEST(SlotQueue, KeepsNumbersWhileItGrowsAndMoves) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::slot_queue_test
+}  // namespace kvferry::ring::slot_queue_test

@@ -4,7 +4,7 @@
 
 #include "tests/support/loop_rig.h"
 
-namespace kvferry::cluster::throttle_test {
+namespace kvferry::ring::throttle_test {
 namespace {
 
 TEST(MessageRate, AllowsABurstAndThenKeepsThePace) {
@@ -74,4 +74,4 @@ TEST_F(ThrottleTest, RefusesBeyondItsLimitsAndAtTheEnd) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::throttle_test
+}  // namespace kvferry::ring::throttle_test

@@ -13,7 +13,7 @@
 #include "tests/unit/route/native_rig.h"
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::cluster::coordinator_levels_test {
+namespace kvferry::ring::coordinator_levels_test {
 namespace {
 
 constexpr std::string_view kRacks = "abcxy";  // Three in the own datacenter, two in another.
@@ -106,4 +106,4 @@ TEST_F(CoordinatorLevelsTest, CountsKeysThatTheShadowPlacesElsewhere) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::coordinator_levels_test
+}  // namespace kvferry::ring::coordinator_levels_test

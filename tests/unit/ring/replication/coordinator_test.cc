@@ -15,7 +15,7 @@
 #include "tests/unit/ring/topology/ring_data.h"
 #include "tests/unit/route/redis_rig.h"
 
-namespace kvferry::cluster::coordinator_test {
+namespace kvferry::ring::coordinator_test {
 namespace {
 
 using Texts = std::vector<std::string>;
@@ -409,4 +409,4 @@ TEST_F(MemcacheRing, RefusesWhatOnlyOneCopyCouldDo) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::coordinator_test
+}  // namespace kvferry::ring::coordinator_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::decision_test {
+namespace kvferry::ring::decision_test {
 namespace {
 
 std::shared_ptr<const Ring> ring_of(const std::vector<std::string>& names) {
@@ -61,4 +61,4 @@ TEST_F(DecisionTest, NodesBeyondTheLimitAreCountedTogether) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::decision_test
+}  // namespace kvferry::ring::decision_test

@@ -15,7 +15,7 @@
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 class FakeReplica final : public call::Target {
  public:
@@ -78,4 +78,4 @@ class FakeReplica final : public call::Target {
   bool is_redis_ = true;
 };
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -6,7 +6,7 @@
 
 #include "protocol/memcache/request_parser.h"
 
-namespace kvferry::cluster::memcache_plan_test {
+namespace kvferry::ring::memcache_plan_test {
 namespace {
 
 memcache::Request parse(std::string_view bytes) {
@@ -42,4 +42,4 @@ TEST(MemcachePlan, FindsRequestsThatCountOnUniqueNumbers) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::memcache_plan_test
+}  // namespace kvferry::ring::memcache_plan_test

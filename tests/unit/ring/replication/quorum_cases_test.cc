@@ -15,7 +15,7 @@
 #include "tests/unit/ring/replication/ring_request.h"
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::quorum_cases_test {
+namespace kvferry::ring::quorum_cases_test {
 namespace {
 
 /// Of NoCopy: the node was asked, and the key is not its.
@@ -239,4 +239,4 @@ TEST(QuorumCases, AreAnsweredAsRecordedInEveryOrderOfReplies) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::quorum_cases_test
+}  // namespace kvferry::ring::quorum_cases_test

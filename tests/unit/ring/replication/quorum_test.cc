@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::quorum_test {
+namespace kvferry::ring::quorum_test {
 namespace {
 
 using Rule = Quorum::Rule;
@@ -295,4 +295,4 @@ TEST_F(QuorumTest, TimeOutIsToldInTheWordsOfWhoeverIsMissing) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::quorum_test
+}  // namespace kvferry::ring::quorum_test

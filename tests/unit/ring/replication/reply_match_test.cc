@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::reply_match_test {
+namespace kvferry::ring::reply_match_test {
 namespace {
 
 TEST(ReplyMatch, ComparesBytes) {
@@ -44,4 +44,4 @@ TEST(ReplyMatch, DecidesElementByElement) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::reply_match_test
+}  // namespace kvferry::ring::reply_match_test

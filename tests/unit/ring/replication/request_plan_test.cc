@@ -5,7 +5,7 @@
 #include "tests/unit/ring/replication/ring_request.h"
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::request_plan_test {
+namespace kvferry::ring::request_plan_test {
 namespace {
 
 using Reach = RequestPlan::Reach;
@@ -70,4 +70,4 @@ TEST_F(RequestPlanTest, KeepsReadsWithoutAKeyHomeAndTellsAllOfScripts) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::request_plan_test
+}  // namespace kvferry::ring::request_plan_test

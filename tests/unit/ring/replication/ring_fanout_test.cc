@@ -14,7 +14,7 @@
 #include "tests/unit/ring/replication/ring_request.h"
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::ring_fanout_test {
+namespace kvferry::ring::ring_fanout_test {
 namespace {
 
 /// Where the original does otherwise, and why we do not.
@@ -127,4 +127,4 @@ TEST(RingFanout, ReachesWhomDynomiteReaches) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::ring_fanout_test
+}  // namespace kvferry::ring::ring_fanout_test

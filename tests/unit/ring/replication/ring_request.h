@@ -10,7 +10,7 @@
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_writer.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
 /// A request with all that it views.
 class RingRequest {
@@ -51,4 +51,4 @@ inline std::vector<std::string> read_words(std::string_view text) {
   return words;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::unanimity_test {
+namespace kvferry::ring::unanimity_test {
 namespace {
 
 constexpr std::string_view kValue = ":1\r\n";
@@ -106,4 +106,4 @@ TEST(Unanimity, DoesNotCountAnotherValue) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::unanimity_test
+}  // namespace kvferry::ring::unanimity_test

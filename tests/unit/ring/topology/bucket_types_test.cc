@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::bucket_types_test {
+namespace kvferry::ring::bucket_types_test {
 namespace {
 
 std::string type_of(std::string_view key, std::string_view default_name = {}) {
@@ -26,4 +26,4 @@ TEST(BucketTypes, OtherKeysHaveTheDefaultTypeOrNone) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::bucket_types_test
+}  // namespace kvferry::ring::bucket_types_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::cluster::consistency_test {
+namespace kvferry::ring::consistency_test {
 namespace {
 
 TEST(Consistency, IsFoundInAnyLetterCase) {
@@ -16,4 +16,4 @@ TEST(Consistency, IsFoundInAnyLetterCase) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::consistency_test
+}  // namespace kvferry::ring::consistency_test

@@ -5,7 +5,7 @@
 #include "tests/unit/placement/placement_data.h"
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::key_hash_test {
+namespace kvferry::ring::key_hash_test {
 namespace {
 
 TEST(KeyHash, MeetsEveryTokenOfDynomite) {
@@ -24,13 +24,14 @@ TEST(KeyHash, MeetsEveryTokenOfDynomite) {
 
 /// Pools have the same functions under the same names, and read bytes above 0x7f as twemproxy does.
 TEST(KeyHash, LeavesTheHashesOfPoolsAsTheyAre) {
-  const std::vector<std::string> keys = pool::read_keys();
+  const std::vector<std::string> keys = placement::read_keys();
   std::size_t different = 0;
   for (const std::string_view name : {"fnv1_64", "fnv1a_64", "fnv1_32", "fnv1a_32", "hsieh"}) {
-    const Table table = pool::read_table("place-" + std::string(name) + ".csv");
+    const Table table = placement::read_table("place-" + std::string(name) + ".csv");
     for (const auto& row : table.rows) {
       const std::string& key = keys[to_number(row[0])];
-      EXPECT_EQ(pool::hash_key(pool::hash_named(name), key), to_number(row[1])) << name << row[0];
+      EXPECT_EQ(placement::hash_key(placement::hash_named(name), key), to_number(row[1]))
+          << name << row[0];
       different +=
           static_cast<std::size_t>(hash_for_tokens(hash_named(name), key) != to_number(row[1]));
     }
@@ -64,4 +65,4 @@ TEST(KeyHash, MeetsTheWideHashesOfTheRewrite) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::key_hash_test
+}  // namespace kvferry::ring::key_hash_test

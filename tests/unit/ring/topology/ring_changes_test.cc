@@ -4,7 +4,7 @@
 
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::ring_changes_test {
+namespace kvferry::ring::ring_changes_test {
 namespace {
 
 RingNode node(std::string rack, std::string_view token, std::string name) {
@@ -45,4 +45,4 @@ TEST(RingChanges, AreNoneBetweenEqualRings) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::ring_changes_test
+}  // namespace kvferry::ring::ring_changes_test

@@ -13,12 +13,12 @@
 #include "ring/topology/token.h"
 #include "tests/unit/placement/placement_data.h"
 
-namespace kvferry::cluster {
+namespace kvferry::ring {
 
-using pool::from_hex;
-using pool::split;
-using pool::Table;
-using pool::to_number;
+using placement::from_hex;
+using placement::split;
+using placement::Table;
+using placement::to_number;
 
 inline const std::vector<std::pair<std::string_view, KeyHash>>& recorded_hashes() {
   static const std::vector<std::pair<std::string_view, KeyHash>> kHashes = {
@@ -48,7 +48,7 @@ inline KeyHash hash_named(std::string_view name) {
 }
 
 inline Table read_ring_table(const std::string& name) {
-  return pool::read_table(name, "/data/ring/");
+  return placement::read_table(name, "/data/ring/");
 }
 
 /// Keys by key_id.
@@ -94,4 +94,4 @@ inline std::size_t rack_named(const Ring& ring, std::string_view datacenter,
   return 0;
 }
 
-}  // namespace kvferry::cluster
+}  // namespace kvferry::ring

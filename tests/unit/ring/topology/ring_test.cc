@@ -9,7 +9,7 @@
 #include "ring/topology/token.h"
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::ring_test {
+namespace kvferry::ring::ring_test {
 namespace {
 
 RingNode node(std::string datacenter, std::string rack, std::vector<std::uint32_t> tokens,
@@ -143,4 +143,4 @@ TEST(Ring, RefusesWhatIsNoRing) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::ring_test
+}  // namespace kvferry::ring::ring_test

@@ -10,7 +10,7 @@
 #include "tests/unit/placement/placement_data.h"
 #include "tests/unit/ring/topology/ring_data.h"
 
-namespace kvferry::cluster::ring_vectors_test {
+namespace kvferry::ring::ring_vectors_test {
 namespace {
 
 class RingVectors : public ::testing::TestWithParam<std::string_view> {};
@@ -126,4 +126,4 @@ TEST(RingVectors, MeetEveryChoiceOfARemoteRack) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::ring_vectors_test
+}  // namespace kvferry::ring::ring_vectors_test

@@ -4,18 +4,19 @@
 
 #include "tests/unit/placement/placement_data.h"
 
-namespace kvferry::cluster::token_test {
+namespace kvferry::ring::token_test {
 namespace {
 
 TEST(Token, ReadsEveryTextAsDynomiteDoes) {
-  const pool::Table table = pool::read_table("token-text.csv", "/data/ring/");
+  const placement::Table table = placement::read_table("token-text.csv", "/data/ring/");
   ASSERT_GT(table.rows.size(), 30U);
   for (const auto& row : table.rows) {
     const Token token = read_token_as_dynomite(row[0]);
     const Token::Sign sign = row[1] == "0"   ? Token::Sign::Zero
                              : row[1] == "1" ? Token::Sign::Plus
                                              : Token::Sign::Minus;
-    EXPECT_EQ(token, (Token{sign, static_cast<std::uint32_t>(pool::to_number(row[2]))})) << row[0];
+    EXPECT_EQ(token, (Token{sign, static_cast<std::uint32_t>(placement::to_number(row[2]))}))
+        << row[0];
   }
 }
 
@@ -40,4 +41,4 @@ TEST(Token, SortsTheTextZeroFirstAndNegativeOnesLast) {
 }
 
 }  // namespace
-}  // namespace kvferry::cluster::token_test
+}  // namespace kvferry::ring::token_test

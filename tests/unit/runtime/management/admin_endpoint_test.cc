@@ -8,7 +8,7 @@
 #include "net/socket.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::app::admin_endpoint_test {
+namespace kvferry::runtime::admin_endpoint_test {
 namespace {
 
 class AdminPort : public testing::Test {
@@ -49,4 +49,4 @@ TEST_F(AdminPort, StaysWhereItIsIfTheNewAddressCannotBeBound) {
 }
 
 }  // namespace
-}  // namespace kvferry::app::admin_endpoint_test
+}  // namespace kvferry::runtime::admin_endpoint_test

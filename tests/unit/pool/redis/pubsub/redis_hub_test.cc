@@ -206,7 +206,7 @@ TEST_P(RedisHubTest, MessagesAreHeardAgainAfterALoss) {
 }
 
 TEST_P(RedisHubTest, ClientsAreClosedAfterALossWhereThePoolSaysSo) {
-  options_.redis.on_gap = OnGap::Disconnect;
+  options_.redis.on_gap = backend::OnGap::Disconnect;
   make(2);
   Listener hit;
   Listener other;
@@ -288,7 +288,7 @@ TEST_P(RedisHubTest, BytesThatFitNothingCloseTheConnection) {
   subscribe_well(one, 0, {"a"});
   reply(0, joined("unsubscribe", {"a"}));
   ASSERT_TRUE(run_until([&] { return fakes_[0]->peers.size() == 2; }));
-  EXPECT_EQ(events_.failures, std::vector<FailureKind>{FailureKind::BadReply});
+  EXPECT_EQ(events_.failures, std::vector<call::FailureKind>{call::FailureKind::BadReply});
   EXPECT_EQ(stats().gaps.get(), 1U);
 }
 
