@@ -1,4 +1,4 @@
-// Instants and durations. Only net and app read clocks; everyone else is handed `now`.
+// Instants and durations. Pure logic takes `now` as an argument, so tests need no clock.
 #pragma once
 
 #include <chrono>

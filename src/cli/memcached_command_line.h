@@ -3,7 +3,8 @@
 // Options that mean something here are taken over; those that only tune memcached's own machinery
 // are accepted and named in MemcachedOptions::ignored; those whose loss a user would notice (TLS,
 // SASL, UDP) are refused, as are unknown ones.
-// Source:  memcached(1), lua-api.md section 2. Errors: a text, ready to be printed.
+// Source:  The options follow memcached(1); docs/lua.md, "Starting", lists those for scripts.
+// Errors:  An error is a message that is ready to print.
 // Threads: pure.
 #pragma once
 

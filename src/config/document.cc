@@ -70,7 +70,7 @@ boolean and `1e3` no number. A key given twice, a key without a value and an unk
 | address | `host:port`, `[v6]:port`, `/path`, `/path 0660` |
 | route | the name of a pool, or a mapping with one key: `{failover: {children: [a, b]}}` |
 | server | `host:port:weight`, `/path:weight`, either with a blank and a name behind it |
-| secret | the text, or `file:/path`, or `env:NAME`; never printed |
+| secret | the text, or `file:/path`, or `env:NAME`; hidden everywhere except in the output of `config convert` |
 )";
 
 constexpr std::string_view kErrors = R"(

@@ -1,7 +1,8 @@
 // PeerAddress: whom a session talks to, as small as it can be kept, and the lines about
 // connections.
 //
-// Source: memcache-protocol.md section 12.2, connevents. Threads: pure values.
+// Source:  The lines follow memcached's `watch connevents`.
+// Threads: These are plain values.
 #pragma once
 
 #include <array>

@@ -1,7 +1,7 @@
 // RedisStoreTarget: makes the embedded store a target for clients of Redis: requests in, replies
 // out, before send() returns.
 //
-// The items are those of memcached's clients (redis/README.md). A transaction happens at one moment
+// The items are those of memcached's clients (local/redis/README.md). A transaction is atomic
 // to all other clients, those of memcached included, and does not when a key that its client
 // watches was changed by anybody.
 // Source:    redis.io, commands; texts as redis-server 7.0 has them.

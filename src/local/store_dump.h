@@ -1,7 +1,8 @@
 // StoreDump: the reply to `lru_crawler metadump` and `mgdump`: a line for each item.
 //
 // It goes on as fast as its client reads. Items that are stored meanwhile may be missing.
-// Source:  memcache-protocol.md section 10. Threads: one worker.
+// Source:  The format follows the lru_crawler commands in memcached's protocol.txt.
+// Threads: One worker uses it.
 #pragma once
 
 #include <string>

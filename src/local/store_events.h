@@ -1,6 +1,7 @@
 // StoreEvents: what happens to items, as lines for clients that watch.
 //
-// Source:  memcache-protocol.md section 12.2. Threads: as watch::Hub.
+// Source:  The lines follow memcached's `watch` streams.
+// Threads: Any thread may report events, as with watch::Hub.
 #pragma once
 
 #include <cstdint>

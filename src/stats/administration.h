@@ -2,7 +2,8 @@
 //
 // What only tunes memcached's slabs and its crawler is accepted and does nothing: our memory needs
 // no such care.
-// Source:  memcache-protocol.md section 10. Threads: any, at the same time.
+// Source:  The administration commands follow memcached's protocol.txt.
+// Threads: Any thread may call it, concurrently.
 #pragma once
 
 #include <functional>

@@ -1,7 +1,8 @@
 // The lists of `stats` that are not counters of requests: settings, items, slabs, connections.
 //
 // Tools read them by name. Our memory has no size classes, so everything is in class 1.
-// Source:  memcache-protocol.md section 11.5. Threads: workers call it.
+// Source:  The names follow the statistics in memcached's protocol.txt.
+// Threads: Workers call these functions.
 #pragma once
 
 #include <string>

@@ -4,7 +4,7 @@
 // Keys are spread over shards by hash; each operation takes one short lock. Values up to
 // kInlineBytesMax are copied under it, larger ones are pinned (ItemRef) or filled in beforehand
 // (PendingValue). `now` comes from the caller and should never go back.
-// Source:    memcached's rules, docs/store.md; no wire formats here.
+// Source:    Operations follow memcached; docs/protocols.md lists the differences.
 // Threads:   any. maintain() from one thread, about every 100 ms.
 #pragma once
 

@@ -3,7 +3,7 @@
 //   producer --write()--> Feed of each watcher of the stream --take()--> its session
 //                            \--was empty: wake()--> the loop of that session
 //
-// Source:  memcache-protocol.md section 12. A line is "ts=S.U gid=N <fields>\n"; microseconds are
+// Source:  memcached's `watch` command. A line is "ts=S.U gid=N <fields>\n"; microseconds are
 //          not padded, gid counts all lines of the process, and the order of lines is that of gid.
 // Threads: any. A lock is taken only when somebody watches the stream.
 #pragma once

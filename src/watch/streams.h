@@ -1,6 +1,7 @@
 // The log streams of memcached and how clients name them.
 //
-// Source: memcache-protocol.md section 12.1. Threads: pure.
+// Source:  The names follow the arguments of memcached's `watch` command.
+// Threads: These are pure functions.
 #pragma once
 
 #include <cstdint>

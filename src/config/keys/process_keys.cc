@@ -220,7 +220,7 @@ constexpr Key<AdminOptions> kAdminKeys[] = {
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Secret that requests which change something must carry."},
+      .doc = "Bearer token that every path except `/healthz` requires."},
      kField<AdminOptions, &AdminOptions::token>},
 };
 

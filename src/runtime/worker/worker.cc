@@ -32,8 +32,8 @@ constexpr base::Millis kLastTurns{1000};
 
 /// With this many requests in flight or more, events that come one by one are taken together: the
 /// time between the beginnings of two turns grows with what is in flight, so that the delay stays
-/// small beside the time that so many requests take anyhow. A client with one request at a time
-/// never sees it. Measured: 0.4 times the CPU of a turn for each event with pipelined gets.
+/// small beside the time that so many requests take anyhow. Every client of the worker waits,
+/// even one with a single request. docs/benchmarks.md, "Batching", has the gain and the cost.
 constexpr std::size_t kPaceInflightMin = 8;
 constexpr std::int64_t kPaceMicrosPerCall = 2;
 constexpr std::int64_t kPaceKneeCalls = 100;    // From here on ...
