@@ -8,11 +8,6 @@
 
 namespace kvferry::route {
 
-const redis::Command& exec_command() noexcept {
-  static const redis::Command* const kExec = redis::find_command("exec");
-  return *kExec;
-}
-
 CommandWord read_command_word(std::string_view word) noexcept {
   if (word.starts_with('@')) {
     return {.categories = redis::category_bit(word.substr(1))};
@@ -22,7 +17,7 @@ CommandWord read_command_word(std::string_view word) noexcept {
 
 std::uint32_t categories_of(const redis::Command& command) noexcept {
   constexpr std::uint32_t kWriting = redis::category_bit("write");
-  return command.categories | (&command == &exec_command() ? kWriting : 0);
+  return command.categories | (&command == &request::exec_command() ? kWriting : 0);
 }
 
 std::optional<std::size_t> CommandChoice::find(const redis::Command& command) const noexcept {

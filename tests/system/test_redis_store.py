@@ -25,7 +25,7 @@ def start_only(kvferry):
 
 
 def is_as_recorded(line: str, got: bytes, wanted: bytes) -> bool:
-    """The store ends items at whole seconds, rounded up (src/redis/README.md): a TTL may be one more."""
+    """The store ends items at whole seconds, rounded up (src/local/redis/README.md): a TTL may be one more."""
     if got == wanted:
         return True
     ours, theirs = TTL_REPLY.fullmatch(got), TTL_REPLY.fullmatch(wanted)
