@@ -16,6 +16,7 @@ inline void prefetch(const void* at, std::size_t bytes = kCacheLineBytes) noexce
     return;
   }
   const char* const first = static_cast<const char*>(at);
+#pragma GCC unroll 8  // Sizes are constants, and a loop takes four instructions per line.
   for (std::size_t offset = 0; offset < bytes; offset += kCacheLineBytes) {
     __builtin_prefetch(first + offset);
     // To g++ a loop of nothing but hints has no effect, and it drops all of it.

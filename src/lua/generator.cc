@@ -329,7 +329,8 @@ void Generator::start(Call& call, const request::RedisAsk& ask, bool is_counted)
   }
 }
 
-bool Generator::run_plain(Call& call, const memcache::Request& request) {
+[[gnu::always_inline]] inline bool Generator::run_plain(Call& call,
+                                                        const memcache::Request& request) {
   if (free_.empty()) {
     return false;
   }
