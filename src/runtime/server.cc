@@ -110,6 +110,8 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
 
 Server::~Server() {
   workers_.stop();
+  // Closing the Lua state runs finalizers, which may call mcp.server_stats() and so need stats_.
+  scripts_.reset();
 }
 
 base::Result<void> Server::start() {
