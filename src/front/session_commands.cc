@@ -3,6 +3,7 @@
 #include <string>
 
 #include "front/session.h"
+#include "protocol/memcache/reply_lines.h"
 #include "protocol/memcache/token_walker.h"
 
 namespace kvferry::front {
@@ -116,7 +117,7 @@ void Session::authenticate(const memcache::Request& request) {
     service_.stats_->authentications_failed.add(1);
     answer_with("CLIENT_ERROR authentication failure\r\n", ReplyCode::ClientError);
   } else {
-    answer_with("STORED\r\n", ReplyCode::Stored);
+    answer_with(memcache::kStored.text, memcache::kStored.code);
   }
 }
 

@@ -121,7 +121,7 @@ struct StoreTarget::MetaGetVisit {
       text.add("VA ");
       text.add_number(item.value_bytes);
     } else {
-      text.add("HD");
+      text.add(memcache::kMetaDone.word());
     }
     target.add_item_flags(item, flags);
     text.add("\r\n");
@@ -255,22 +255,22 @@ ReplyCode StoreTarget::compose_meta_stored(const StorageOrder& order,
   ReplyCode code = ReplyCode::MetaHd;
   switch (result.status) {
     case store::StoreStatus::Stored:
-      text_.add("HD");
+      text_.add(memcache::kMetaDone.word());
       break;
     case store::StoreStatus::NotStored:
-      text_.add("NS");
+      text_.add(memcache::kMetaNotStored.word());
       code = ReplyCode::MetaNs;
       break;
     case store::StoreStatus::Exists:
-      text_.add("EX");
+      text_.add(memcache::kMetaCasMismatch.word());
       code = ReplyCode::MetaEx;
       break;
     case store::StoreStatus::NotFound:
-      text_.add("NF");
+      text_.add(memcache::kMetaNotFound.word());
       code = ReplyCode::MetaNf;
       break;
     default: {
-      const Line line = line_of(result.status);
+      const memcache::ReplyLine line = line_of(result.status);
       text_.add(line.text);
       return line.code;
     }
@@ -315,15 +315,15 @@ void StoreTarget::on_meta_delete(call::Call& call, const memcache::Request& requ
           events_.wants(watch::Stream::Deletions)) [[unlikely]] {
         report_deleted(key, "md", result);
       }
-      text_.add("HD");
+      text_.add(memcache::kMetaDone.word());
       break;
     case store::DeleteStatus::NotFound:
       stats_.count(StoreCount::DeleteMisses);
-      text_.add("NF");
+      text_.add(memcache::kMetaNotFound.word());
       code = ReplyCode::MetaNf;
       break;
     case store::DeleteStatus::Exists:
-      text_.add("EX");
+      text_.add(memcache::kMetaCasMismatch.word());
       code = ReplyCode::MetaEx;
       break;
     case store::DeleteStatus::NoMemory:
@@ -366,19 +366,19 @@ void StoreTarget::on_meta_arith(call::Call& call, const memcache::Request& reque
     case store::ArithStatus::Created:
       return answer_number(call, key, flags, result);
     case store::ArithStatus::NotFound:
-      text_.add("NF");
+      text_.add(memcache::kMetaNotFound.word());
       add_request_echoes(request, flags);
       text_.add("\r\n");
       return answer_text(call, ReplyCode::MetaNf);
     case store::ArithStatus::Exists:
-      text_.add("EX");
+      text_.add(memcache::kMetaCasMismatch.word());
       for (const char letter : flags.letters()) {
         add_echoes(flags, letter, key, result.is_base64_key);
       }
       text_.add("\r\n");
       return answer_text(call, ReplyCode::MetaEx);
     default: {
-      const Line line = line_of(result.status);
+      const memcache::ReplyLine line = line_of(result.status);
       call::answer(call, line.text, line.code);
       return;
     }
@@ -394,7 +394,7 @@ void StoreTarget::answer_number(call::Call& call, std::string_view key, const Me
     text_.add("VA ");
     text_.add_number(number.size());
   } else {
-    text_.add("HD");
+    text_.add(memcache::kMetaDone.word());
   }
   request::ShownExptime exptime(flags, now_, result.exptime_before,
                                 result.status == store::ArithStatus::Created);

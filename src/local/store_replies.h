@@ -1,39 +1,34 @@
-// The reply lines of the store that have nothing variable in them.
+// Maps the outcome of a store operation to its reply line in memcached's text protocol.
 #pragma once
 
 #include <string_view>
 
-#include "protocol/memcache/reply.h"
+#include "protocol/memcache/reply_lines.h"
 #include "store/operations.h"
 
 namespace kvferry::local {
 
-struct Line {
-  std::string_view text;
-  memcache::ReplyCode code;
-};
-
-inline constexpr Line kNoMemoryStoring{"SERVER_ERROR out of memory storing object\r\n",
-                                       memcache::ReplyCode::ServerError};
-inline constexpr Line kNoMemory{"SERVER_ERROR out of memory\r\n", memcache::ReplyCode::ServerError};
-inline constexpr Line kTooLarge{"SERVER_ERROR object too large for cache\r\n",
-                                memcache::ReplyCode::ServerError};
-inline constexpr Line kNonNumeric{
+inline constexpr memcache::ReplyLine kNoMemoryStoring{
+    "SERVER_ERROR out of memory storing object\r\n", memcache::ReplyCode::ServerError};
+inline constexpr memcache::ReplyLine kNoMemory{"SERVER_ERROR out of memory\r\n",
+                                               memcache::ReplyCode::ServerError};
+inline constexpr memcache::ReplyLine kTooLarge{"SERVER_ERROR object too large for cache\r\n",
+                                               memcache::ReplyCode::ServerError};
+inline constexpr memcache::ReplyLine kNonNumeric{
     "CLIENT_ERROR cannot increment or decrement non-numeric value\r\n",
     memcache::ReplyCode::ClientError};
-inline constexpr Line kNotFound{"NOT_FOUND\r\n", memcache::ReplyCode::NotFound};
 
 /// Of the classic storage commands.
-inline Line line_of(store::StoreStatus status) noexcept {
+inline memcache::ReplyLine line_of(store::StoreStatus status) noexcept {
   switch (status) {
     case store::StoreStatus::Stored:
-      return {"STORED\r\n", memcache::ReplyCode::Stored};
+      return memcache::kStored;
     case store::StoreStatus::NotStored:
-      return {"NOT_STORED\r\n", memcache::ReplyCode::NotStored};
+      return memcache::kNotStored;
     case store::StoreStatus::Exists:
-      return {"EXISTS\r\n", memcache::ReplyCode::Exists};
+      return memcache::kCasMismatch;
     case store::StoreStatus::NotFound:
-      return kNotFound;
+      return memcache::kNotFound;
     case store::StoreStatus::TooLarge:
       return kTooLarge;
     case store::StoreStatus::NoMemory:
@@ -43,10 +38,10 @@ inline Line line_of(store::StoreStatus status) noexcept {
 }
 
 /// Of incr and decr, where there is no number to answer.
-inline Line line_of(store::ArithStatus status) noexcept {
+inline memcache::ReplyLine line_of(store::ArithStatus status) noexcept {
   switch (status) {
     case store::ArithStatus::NotFound:
-      return kNotFound;
+      return memcache::kNotFound;
     case store::ArithStatus::NonNumeric:
       return kNonNumeric;
     default:
@@ -55,12 +50,12 @@ inline Line line_of(store::ArithStatus status) noexcept {
 }
 
 /// Of touch.
-inline Line line_of(store::TouchStatus status) noexcept {
+inline memcache::ReplyLine line_of(store::TouchStatus status) noexcept {
   switch (status) {
     case store::TouchStatus::Done:
-      return {"TOUCHED\r\n", memcache::ReplyCode::Touched};
+      return memcache::kTouched;
     case store::TouchStatus::NotFound:
-      return kNotFound;
+      return memcache::kNotFound;
     case store::TouchStatus::NoMemory:
       break;
   }

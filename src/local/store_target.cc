@@ -361,7 +361,7 @@ ReplyCode StoreTarget::compose_stored(const call::Call& call, const StorageOrder
   if (order.is_meta) {
     return compose_meta_stored(order, result);
   }
-  const Line line = line_of(result.status);
+  const memcache::ReplyLine line = line_of(result.status);
   text_.add(line.text);
   return line.code;
 }
@@ -403,7 +403,7 @@ void StoreTarget::on_arith(call::Call& call, const memcache::Request& request) {
     answer_text(call, ReplyCode::Number);
     return;
   }
-  const Line line = line_of(result.status);
+  const memcache::ReplyLine line = line_of(result.status);
   call::answer(call, line.text, line.code);
 }
 
@@ -426,7 +426,7 @@ void StoreTarget::on_touch(call::Call& call, const memcache::Request& request) {
   stats_.count(StoreCount::CmdTouch);
   stats_.count(status == store::TouchStatus::NotFound ? StoreCount::TouchMisses
                                                       : StoreCount::TouchHits);
-  const Line line = line_of(status);
+  const memcache::ReplyLine line = line_of(status);
   call::answer(call, line.text, line.code);
 }
 
@@ -443,7 +443,7 @@ void StoreTarget::on_delete(call::Call& call, const memcache::Request& request) 
     report_deleted(request.key, "delete", result);
   }
   stats_.count(is_done ? StoreCount::DeleteHits : StoreCount::DeleteMisses);
-  call::answer(call, is_done ? "DELETED\r\n" : "NOT_FOUND\r\n",
+  call::answer(call, is_done ? memcache::kDeleted.text : memcache::kNotFound.text,
                is_done ? ReplyCode::Deleted : ReplyCode::NotFound);
 }
 

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "protocol/memcache/command.h"
-#include "protocol/memcache/reply.h"
+#include "protocol/memcache/reply_lines.h"
 
 namespace kvferry::request {
 
@@ -30,19 +30,19 @@ constexpr NullAnswer null_answer(memcache::Command command) {
     case Command::Append:
     case Command::Prepend:
     case Command::Cas:
-      return {.line = "NOT_STORED\r\n", .code = ReplyCode::NotStored};
+      return {.line = memcache::kNotStored.text, .code = ReplyCode::NotStored};
     case Command::Mg:
       return {.line = "EN\r\n", .code = ReplyCode::MetaEn};
     case Command::Ms:
-      return {.line = "NS\r\n", .code = ReplyCode::MetaNs};
+      return {.line = memcache::kMetaNotStored.text, .code = ReplyCode::MetaNs};
     case Command::Md:
     case Command::Ma:
-      return {.line = "NF\r\n", .code = ReplyCode::MetaNf};
+      return {.line = memcache::kMetaNotFound.text, .code = ReplyCode::MetaNf};
     case Command::Incr:
     case Command::Decr:
     case Command::Touch:
     case Command::Delete:
-      return {.line = "NOT_FOUND\r\n", .code = ReplyCode::NotFound};
+      return {.line = memcache::kNotFound.text, .code = ReplyCode::NotFound};
     default:
       return {};
   }

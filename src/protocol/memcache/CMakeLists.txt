@@ -21,6 +21,7 @@ kvferry_library(memcache
     meta_flags.h
     number.h
     reply.h
+    reply_lines.h
     reply_parser.h
     request.h
     request_parser.h

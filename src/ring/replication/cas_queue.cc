@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/memcache/reply_lines.h"
 #include "protocol/memcache/token_walker.h"
 #include "request/route_request.h"
 
@@ -29,7 +30,7 @@ class CasQueue::Line final : public call::ReplySink {
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
     home_.calls_.release(call);
     Entry& entry = entries_.front();
-    if (part.bytes == kStoredLine) {
+    if (part.bytes == memcache::kStored.text) {
       copy(entry);
     } else {
       entry.parent->sink->on_reply(*entry.parent, part);

@@ -6,6 +6,7 @@
 #include "backend/request_bytes.h"
 #include "base/check.h"
 #include "base/prefetch.h"
+#include "protocol/memcache/reply_lines.h"
 #include "protocol/redis_commands/command_table.h"
 #include "request/redis_ask.h"
 
@@ -205,7 +206,7 @@ void RingCall::send(const Quorum::Ask& ask, const Replica& replica,
                     const memcache::Request& request) {
   Call& call = make_call(ask.replica);
   if (replica.has_stored) {
-    call::answer(call, kStoredLine, memcache::find_reply_code(kStoredLine));
+    call::answer(call, memcache::kStored.text, memcache::kStored.code);
     return;
   }
   call.command = request.command;

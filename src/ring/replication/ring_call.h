@@ -34,9 +34,6 @@ class RingCall;
 /// Most bytes of a reply that is compared with others; beyond, it counts as an error.
 inline constexpr std::size_t kRingReplyBytesMax = std::size_t{64} << 20;
 
-/// What a copy is taken to say when Replica::has_stored.
-inline constexpr std::string_view kStoredLine = "STORED\r\n";
-
 /// Whoever lends what ring calls need, and takes them back.
 class RingCallHome {
  public:

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "pool/redis/script_cache.h"
+#include "protocol/memcache/reply_lines.h"
 #include "request/redis_type.h"
 
 namespace kvferry::route {
@@ -298,12 +299,13 @@ void append_item(const request::RouteRequest& request, const CacheWish& wish,
 
 /// A word of the classic protocol, or the one that means the same in the meta protocol.
 void append_outcome(const request::RouteRequest& request, const CacheWish& wish,
-                    std::string_view classic, std::string_view meta, std::string& out) {
+                    const memcache::ReplyLine& classic, const memcache::ReplyLine& meta,
+                    std::string& out) {
   if (wish.is_meta) {
-    out.append(meta);
+    out.append(meta.word());
     append_flags(request, {}, out);
   } else {
-    out.append(classic).append("\r\n");
+    out.append(classic.text);
   }
 }
 
@@ -347,13 +349,13 @@ void append_cache_answer(const request::RouteRequest& request, const CacheWish& 
     case Verb::Increase:
     case Verb::Decrease:
       if (is_missing) {
-        append_outcome(request, wish, "NOT_FOUND", "NF", out);
+        append_outcome(request, wish, memcache::kNotFound, memcache::kMetaNotFound, out);
       } else {
         append_count(request, wish, reply, out);
       }
       return;
     case Verb::Set:
-      append_outcome(request, wish, "STORED", "HD", out);
+      append_outcome(request, wish, memcache::kStored, memcache::kMetaDone, out);
       return;
     case Verb::Add:
     case Verb::Replace:
@@ -361,25 +363,25 @@ void append_cache_answer(const request::RouteRequest& request, const CacheWish& 
     case Verb::Prepend: {
       // Of an item that would be gone at once it was asked whether there is another.
       const bool is_stored = is_done(reply) != (is_gone && wish.verb == Verb::Add);
-      append_outcome(request, wish, is_stored ? "STORED" : "NOT_STORED", is_stored ? "HD" : "NS",
-                     out);
+      append_outcome(request, wish, is_stored ? memcache::kStored : memcache::kNotStored,
+                     is_stored ? memcache::kMetaDone : memcache::kMetaNotStored, out);
       return;
     }
     case Verb::Swap:
       if (is_missing) {
-        append_outcome(request, wish, "NOT_FOUND", "NF", out);
+        append_outcome(request, wish, memcache::kNotFound, memcache::kMetaNotFound, out);
       } else {
-        append_outcome(request, wish, is_done(reply) ? "STORED" : "EXISTS",
-                       is_done(reply) ? "HD" : "EX", out);
+        append_outcome(request, wish, is_done(reply) ? memcache::kStored : memcache::kCasMismatch,
+                       is_done(reply) ? memcache::kMetaDone : memcache::kMetaCasMismatch, out);
       }
       return;
     case Verb::Delete:
-      append_outcome(request, wish, is_done(reply) ? "DELETED" : "NOT_FOUND",
-                     is_done(reply) ? "HD" : "NF", out);
+      append_outcome(request, wish, is_done(reply) ? memcache::kDeleted : memcache::kNotFound,
+                     is_done(reply) ? memcache::kMetaDone : memcache::kMetaNotFound, out);
       return;
     case Verb::Touch:
-      append_outcome(request, wish, is_done(reply) ? "TOUCHED" : "NOT_FOUND",
-                     is_done(reply) ? "HD" : "NF", out);
+      append_outcome(request, wish, is_done(reply) ? memcache::kTouched : memcache::kNotFound,
+                     is_done(reply) ? memcache::kMetaDone : memcache::kMetaNotFound, out);
       return;
   }
 }
