@@ -68,7 +68,11 @@ call::Failure RedisStoreTarget::run(const redis::Command& command,
   if (hub_ != nullptr && (command.flags & redis::kPubSub) != 0) [[unlikely]] {
     return hub_->run(command, args, reply);
   }
-  if (!commands_.run(args, now_ms, reply)) {
+  const StoreCommands::Outcome outcome = commands_.run(args, now_ms, reply);
+  if (outcome == StoreCommands::Outcome::Refused) {
+    return call::not_sent(call::FailureKind::Rejected);
+  }
+  if (outcome == StoreCommands::Outcome::Unknown) {
     // It is in the table, and the store does not have it: for its clients the same as not being
     // there.
     std::string error;

@@ -5,6 +5,7 @@ kvferry_library(request
     redis_ask.cc
     redis_reply.cc
     redis_type.cc
+    remote_failure.cc
     route_command.cc
     route_reply.cc
     route_request.cc
@@ -15,6 +16,7 @@ kvferry_library(request
     redis_answers.h
     redis_ask.h
     redis_type.h
+    remote_failure.h
     route_command.h
     route_reply.h
     route_request.h
@@ -23,6 +25,7 @@ kvferry_library(request
     key_effect_test.cc
     redis_answers_test.cc
     redis_reply_test.cc
+    remote_failure_test.cc
     route_command_test.cc
     route_reply_test.cc
     route_request_test.cc

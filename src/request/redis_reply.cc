@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "protocol/resp/integer.h"
+#include "request/remote_failure.h"
 #include "request/route_reply.h"
 
 namespace kvferry::request {
@@ -122,7 +123,7 @@ void RouteReply::classify_redis(const redis::Command& command) {
   is_ok_ = type != '-' && type != '!';
   if (!is_ok_) {
     type_ = AnswerType::Error;
-    code_ = failure_ ? AnswerCode::ServerError : AnswerCode::Error;
+    code_ = failure_ || remote_failure_of(bytes_) ? AnswerCode::ServerError : AnswerCode::Error;
     return;
   }
   if (is_miss(bytes_, command)) {

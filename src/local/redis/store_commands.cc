@@ -129,19 +129,19 @@ void StoreCommands::add_shards(std::span<const std::string_view> args, store::Sh
   });
 }
 
-bool StoreCommands::run(std::span<const std::string_view> args, std::int64_t now_ms,
-                        resp::ReplyWriter& reply) {
+StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args,
+                                          std::int64_t now_ms, resp::ReplyWriter& reply) {
   const Command* const command = args.empty() ? nullptr : find(args.front());
   if (command == nullptr) {
-    return false;
+    return Outcome::Unknown;
   }
   if (!has_good_count(*command, args.size())) {
     reply.error(fmt::format("ERR wrong number of arguments for '{}' command", command->name));
-    return true;
+    return Outcome::Answered;
   }
   if (!has_good_keys(*command, args)) {
     reply.error(fmt::format("ERR kvferry: a key has 1 to {} bytes", store::kKeyBytesMax));
-    return true;
+    return Outcome::Refused;
   }
   Request request{.command = command->name,
                   .args = args,
@@ -155,7 +155,7 @@ bool StoreCommands::run(std::span<const std::string_view> args, std::int64_t now
     }
   }
   copy_.pieces.release();
-  return true;
+  return request.outcome;
 }
 
 store::EditStatus StoreCommands::carry_out(Request& request, const store::Key& key, Edit edit,
@@ -199,9 +199,11 @@ void StoreCommands::write_error(Request& request, store::EditStatus status) {
       break;
     case store::EditStatus::Changed:
       request.reply.error("ERR kvferry: the key is being changed by too many others");
+      request.outcome = Outcome::Refused;
       break;
     case store::EditStatus::TooLarge:
       request.reply.error("ERR kvferry: the value is larger than the store takes");
+      request.outcome = Outcome::Refused;
       break;
     case store::EditStatus::NoMemory:
       request.reply.error("OOM command not allowed when used memory > 'maxmemory'.");

@@ -32,9 +32,16 @@ class StoreCommands {
   /// `store` outlives it.
   explicit StoreCommands(store::Store& store) : store_(store) {}
 
-  /// Runs the command that args[0] names, in any case, and writes its one reply. False, with
-  /// nothing written: it is none of these commands. `now_ms`: milliseconds of the UNIX calendar.
-  bool run(std::span<const std::string_view> args, std::int64_t now_ms, resp::ReplyWriter& reply);
+  enum class Outcome : std::uint8_t {
+    Unknown,   // The store has no such command, and nothing was written.
+    Answered,  // The reply is the one that Redis would give.
+    Refused,   // The reply is an error about a limit of the store that Redis does not have.
+  };
+
+  /// Runs the command that args[0] names, in any letter case, and writes its one reply. `now_ms` is
+  /// the UNIX time in milliseconds.
+  Outcome run(std::span<const std::string_view> args, std::int64_t now_ms,
+              resp::ReplyWriter& reply);
   /// Adds where the items are that run() would touch.
   static void add_shards(std::span<const std::string_view> args, store::ShardSet& shards);
 
@@ -46,6 +53,7 @@ class StoreCommands {
     std::int64_t now_ms;
     store::Instant now;
     resp::ReplyWriter& reply;
+    Outcome outcome = Outcome::Answered;
   };
   using Handler = void (StoreCommands::*)(Request&);
   struct Command {

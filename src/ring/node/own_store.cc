@@ -6,6 +6,7 @@
 #include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/request.h"
 #include "request/redis_ask.h"
+#include "request/remote_failure.h"
 
 namespace kvferry::ring {
 namespace {
@@ -75,8 +76,13 @@ void OwnStoreTarget::send(call::Call& call, const memcache::Request& request) {
 /// Receives only the first part; later parts go straight to the call's own sink.
 call::Flow OwnStoreTarget::on_reply(call::Call& call, const call::ReplyPart& part) {
   call.sink = std::exchange(call.outer_sink, nullptr);
-  if (is_store_outage(part.failure, is_redis_) && part.is_last) [[unlikely]] {
-    return fail_call(call, text_of(Failure::NoStore), part.failure, is_redis_);
+  if (part.is_last && (part.failure || memcache::is_error(part.code))) [[unlikely]] {
+    // The store may itself be a kvferry proxy that has lost its backend.
+    const call::Failure failure =
+        part.failure ? part.failure : request::remote_failure_of(part.bytes);
+    if (is_store_outage(failure, is_redis_)) {
+      return fail_call(call, text_of(Failure::NoStore), failure, is_redis_);
+    }
   }
   return call.sink->on_reply(call, part);
 }

@@ -38,7 +38,8 @@ class StoreCommandsTest : public testing::Test {
     const std::vector<std::string_view> args(words.begin(), words.end());
     std::string text;
     resp::ReplyWriter reply(version_, text);
-    EXPECT_TRUE(commands_.run(args, now_ms_, reply)) << words.front();
+    EXPECT_NE(commands_.run(args, now_ms_, reply), StoreCommands::Outcome::Unknown)
+        << words.front();
     // One reply, and nothing else.
     resp::ReplyScanner scanner;
     const resp::ReplyScanner::Scan found = scanner.scan(text);
@@ -90,14 +91,26 @@ TEST_F(StoreCommandsTest, AnswersAsRedisServerDoes) {
   }
 }
 
+TEST_F(StoreCommandsTest, ReportsItsOwnLimitsApartFromTheErrorsOfRedis) {
+  const auto run = [this](const std::vector<std::string_view>& args) {
+    std::string text;
+    resp::ReplyWriter reply(Version::Two, text);
+    return commands_.run(args, kNow, reply);
+  };
+  EXPECT_EQ(run({"get", "k"}), StoreCommands::Outcome::Answered);
+  EXPECT_EQ(run({"get"}), StoreCommands::Outcome::Answered);
+  EXPECT_EQ(run({"get", ""}), StoreCommands::Outcome::Refused);
+  EXPECT_EQ(run({"setrange", "k", "400000000", "x"}), StoreCommands::Outcome::Refused);
+}
+
 TEST_F(StoreCommandsTest, KnowsItsCommandsOnly) {
   std::string text;
   resp::ReplyWriter reply(Version::Two, text);
   for (const std::string_view name : {"hset", "ge", "getx", "", "a-name-that-is-longer-than-any"}) {
     const std::vector<std::string_view> args = {name, "k"};
-    EXPECT_FALSE(commands_.run(args, kNow, reply)) << name;
+    EXPECT_EQ(commands_.run(args, kNow, reply), StoreCommands::Outcome::Unknown) << name;
   }
-  EXPECT_FALSE(commands_.run({}, kNow, reply));
+  EXPECT_EQ(commands_.run({}, kNow, reply), StoreCommands::Outcome::Unknown);
   EXPECT_EQ(text, "");
 }
 

@@ -74,6 +74,16 @@ TEST_F(OwnStoreTest, OverloadKeepsItsTextInRedisAndIsAnOutageInMemcached) {
   EXPECT_EQ(memcache.bytes, "SERVER_ERROR Storage: Datastore refused connection\r\n");
 }
 
+TEST_F(OwnStoreTest, AnOutageBehindAnotherKvferryIsAFailureOfTheStore) {
+  test::Outcome& lost = send({"GET", "a"});
+  store_.answer("-UNAVAIL kvferry: any words\r\n");
+  EXPECT_EQ(lost.bytes, "-ERR Storage: Datastore refused connection\r\n");
+  EXPECT_EQ(lost.failure, call::outcome_unknown(FailureKind::Down));
+  test::Outcome& full = send({"GET", "a"});
+  store_.answer("-OVERLOAD kvferry: any words\r\n");
+  EXPECT_EQ(full.bytes, "-OVERLOAD kvferry: any words\r\n");
+}
+
 TEST_F(OwnStoreTest, LeavesARouteItsPlaceInTheCall) {
   const RingRequest asked({"SET", "a", "1"});
   test::Outcome& outcome = client_.make();
