@@ -58,6 +58,7 @@ def configure_without_cmake(root):
 @pytest.fixture
 def repository(tmp_path, monkeypatch):
     monkeypatch.delenv("KVFERRY_TIDY_BASE", raising=False)
+    monkeypatch.delenv("CI", raising=False)
     monkeypatch.setenv("KVFERRY_TIDY_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(tidy, "configure", configure_without_cmake)
     made = Repository(tmp_path / "clone")
@@ -132,6 +133,15 @@ def test_a_marker_outside_the_history_falls_back_to_its_previous_value(repositor
     repository.write(changes.MARKER, "1" * 40 + "\n")
     repository.commit()
     assert changes.find_base(repository.root) == repository.first
+
+
+def test_ci_lints_a_submission_that_moved_the_marker(repository, monkeypatch):
+    repository.write("src/a.cc", "int a;\n")
+    repository.write(changes.MARKER, repository.commit() + "\n")
+    repository.commit()
+    assert repository.changed() == []
+    monkeypatch.setenv("CI", "1")
+    assert repository.changed() == ["src/a.cc"]
 
 
 def test_a_moved_file_is_unchanged_until_its_code_changes(repository):

@@ -25,14 +25,16 @@ def resolve(root: Path, revision: str) -> str | None:
     return commit.strip() if commit else None
 
 
-def marked_commit(root: Path) -> str | None:
-    """Returns the commit in the marker file, or an earlier value of the marker if a rebase has replaced that commit."""
+def marked_commits(root: Path) -> list[str]:
+    """Returns the values that the marker has had, newest first, without commits that a rebase has replaced."""
     current = (root / MARKER).read_text().split() if (root / MARKER).is_file() else []
     history = git(root, "log", "--patch", "--format=", "--no-color", "--", MARKER) or ""
-    for commit in current + re.findall(r"^\+([0-9a-f]{40})$", history, re.MULTILINE):
-        if git(root, "merge-base", "--is-ancestor", commit, "HEAD") is not None:
-            return resolve(root, commit)
-    return None
+    values = dict.fromkeys(current + re.findall(r"^\+([0-9a-f]{40})$", history, re.MULTILINE))
+    return [commit for commit in values if git(root, "merge-base", "--is-ancestor", commit, "HEAD") is not None]
+
+
+def marked_commit(root: Path) -> str | None:
+    return next(iter(marked_commits(root)), None)
 
 
 def find_base(root: Path) -> str | None:
@@ -47,6 +49,9 @@ def find_base(root: Path) -> str | None:
     if merge_base and merge_base != resolve(root, "HEAD"):
         return merge_base
     # In a fresh clone origin/main is HEAD, so git cannot say where the submission began.
+    marked = marked_commits(root)
+    if os.environ.get("CI") and len(marked) > 1:
+        return marked[1]  # The submission may have moved the marker itself, and CI does not take its word.
     return marked_commit(root)
 
 
