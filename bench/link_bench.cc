@@ -80,7 +80,7 @@ class Sink final : public call::ReplySink {
 void run(benchmark::State& state, const Wire& wire) {
   base::MemoryBudget budget(0);
   const auto loop = net::Loop::open(net::LoopOptions{.io = net::Io::Epoll}, budget).value();
-  Server server(*loop, wire);
+  Server server(*loop, wire);  // NOLINT(misc-const-correctness): the loop changes it
   call::CallPool calls(budget);
   Sink sink(calls);
   Nobody events;
@@ -108,7 +108,7 @@ void run(benchmark::State& state, const Wire& wire) {
       loop->run_turn(true);
     }
   }
-  state.SetItemsProcessed(static_cast<std::int64_t>(state.iterations() * batch));
+  state.SetItemsProcessed(state.iterations() * state.range(0));
   backend.retire();
 }
 

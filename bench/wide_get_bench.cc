@@ -84,7 +84,7 @@ class Backend final : public net::AcceptHandler {
       }
       input.erase(0, begin);
     }
-    void answer(std::string_view line) {
+    void answer(std::string_view line) const {
       memcache::TokenWalker words(line);
       if (words.next() == "version") {
         stream->write("VERSION 1.6.45\r\n");

@@ -102,7 +102,7 @@ bool check_command(const Node& node, bool is_redis, Reader& reader) {
   reader.fail(node, "E-enum", "commands",
               fmt::format("'{}' is no command{}", printable(word, 80),
                           is_redis ? " or category of Redis" : " with a key"),
-              is_redis ? "such as get, object, \"@read\", \"@hash\"; 'all' is for the others"
+              is_redis ? R"(such as get, object, "@read", "@hash"; 'all' is for the others)"
                        : "such as get, gets, set, add, delete, mg, ms, md, ma; 'all' is for the "
                          "others");
   return false;

@@ -316,11 +316,11 @@ const MultiGet::Part* MultiGet::first_failed() const {
 
 bool MultiGet::pass_on() {
   if (is_discarding_) {
-    if (parts_left_ == 0) {
-      finish({}, ReplyCode::ServerError, is_broken_ ? kLostPart : call::Failure{});
-      return true;
+    if (parts_left_ != 0) {
+      return false;
     }
-    return false;
+    finish({}, ReplyCode::ServerError, is_broken_ ? kLostPart : call::Failure{});
+    return true;
   }
   if (whole_parts_ == part_count_ && whole_bytes_ + memcache::kEndLine.size() <= kJoinBytesMax)
       [[likely]] {

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "fanout/redis_parts.h"
 #include "request/redis_answers.h"
 #include "request/route_command.h"
@@ -149,7 +150,9 @@ void RedisDivider::send_block(Call& call, const request::RedisAsk& ask) {
   // Each command was let in when it was queued, but routes may have changed since.
   for (std::size_t i = 0; i < block.queued().size(); ++i) {
     block.show_queued(i, command);
-    const std::string_view error = find_one_way(*command.ask().request, way);
+    const redis::Request* const queued = command.ask().request;
+    KVF_CHECK(queued != nullptr);
+    const std::string_view error = find_one_way(*queued, way);
     if (!error.empty()) {
       request::answer_redis_error(
           call, std::string("EXECABORT Transaction discarded because of: ").append(error));

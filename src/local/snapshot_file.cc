@@ -249,7 +249,7 @@ base::Result<void> check_snapshot_place(const std::string& path) {
     return base::Error(base::ErrorCode::InvalidInput, "snapshot " + path + ": is a folder");
   }
   const std::string fresh = path + ".new";
-  File file(open_new(fresh));
+  const File file(open_new(fresh));
   if (!file.is_open()) {
     return error_of(fresh, "cannot be made", errno);
   }

@@ -362,7 +362,7 @@ bool read_flag_policy(lua_State* lua, int index) {
   if (lua_getfield(lua, index, "flags") != LUA_TNIL) {
     const std::string_view word = check_text(lua, -1);
     if (word != "drop" && word != "prefix") {
-      raise(lua, "mcp.bridge: flags must be \"drop\" or \"prefix\"");
+      raise(lua, R"(mcp.bridge: flags must be "drop" or "prefix")");
     }
     keeps_flags = word == "prefix";
   }

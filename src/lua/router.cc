@@ -56,7 +56,9 @@ std::string_view RedisStripper::join(const redis::Request& request, call::BlockP
   if (hook.target == nullptr || !stripped.rename_keys(prefix_, {})) {
     return request::kNoRedisRouteError;
   }
-  return hook.target->join(*stripped.ask().request, place);
+  const redis::Request* const renamed = stripped.ask().request;
+  KVF_CHECK(renamed != nullptr);
+  return hook.target->join(*renamed, place);
 }
 
 Router::Router(WorkerState& state) : state_(state), divider_(state.calls(), *this) {}
@@ -246,7 +248,8 @@ void read_commands(lua_State* lua, Router::CommandMap& map, Hookable** for_all) 
   lua_pushnil(lua);
   while (lua_next(lua, -2) != 0) {
     if (redis_cover_at(lua, -2)) {
-      Hookable* const hook = take_hook(lua);
+      Hookable* const hook = take_hook(lua);  // May raise, so the cover is not kept across it.
+      // NOLINTNEXTLINE(bugprone-unchecked-optional-access): checked above
       map.redis.put(*redis_cover_at(lua, -2), {.target = hook});
       lua_pop(lua, 1);
       continue;

@@ -34,6 +34,7 @@ std::vector<route::RouteChild> targets_of(const Generator& generator,
                                           const std::vector<std::unique_ptr<ScriptSlot>>& children,
                                           WorkerState& state) {
   std::vector<route::RouteChild> targets;
+  targets.reserve(generator.handles().size());
   for (std::size_t i = 0; i < generator.handles().size(); ++i) {
     targets.push_back(
         children[i] == nullptr

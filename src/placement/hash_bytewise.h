@@ -28,10 +28,10 @@ inline std::uint32_t signed_byte32(char byte) noexcept {
   return static_cast<std::uint32_t>(static_cast<std::int32_t>(static_cast<signed char>(byte)));
 }
 
-template <ByteSign kSign>
+template <ByteSign Sign>
 constexpr std::uint64_t widened_byte(char byte) noexcept {
-  return kSign == ByteSign::Signed ? signed_byte64(byte)
-                                   : std::uint64_t{static_cast<unsigned char>(byte)};
+  return Sign == ByteSign::Signed ? signed_byte64(byte)
+                                  : std::uint64_t{static_cast<unsigned char>(byte)};
 }
 
 inline std::uint32_t hash_one_at_a_time(std::string_view key) noexcept {
@@ -47,44 +47,44 @@ inline std::uint32_t hash_one_at_a_time(std::string_view key) noexcept {
   return hash;
 }
 
-template <ByteSign kSign = ByteSign::Signed>
+template <ByteSign Sign = ByteSign::Signed>
 std::uint32_t hash_fnv1_64(std::string_view key) noexcept {
   std::uint64_t hash = kFnv64Offset;
   for (const char byte : key) {
     hash *= kFnv64Prime;
-    hash ^= widened_byte<kSign>(byte);
+    hash ^= widened_byte<Sign>(byte);
   }
   return static_cast<std::uint32_t>(hash);
 }
 
 /// Despite its name a 32-bit hash: twemproxy and libmemcached keep only the low halves of the
 /// 64-bit constants.
-template <ByteSign kSign = ByteSign::Signed>
+template <ByteSign Sign = ByteSign::Signed>
 std::uint32_t hash_fnv1a_64(std::string_view key) noexcept {
   constexpr auto kPrime = static_cast<std::uint32_t>(kFnv64Prime);
   auto hash = static_cast<std::uint32_t>(kFnv64Offset);
   for (const char byte : key) {
-    hash ^= static_cast<std::uint32_t>(widened_byte<kSign>(byte));
+    hash ^= static_cast<std::uint32_t>(widened_byte<Sign>(byte));
     hash *= kPrime;
   }
   return hash;
 }
 
-template <ByteSign kSign = ByteSign::Signed>
+template <ByteSign Sign = ByteSign::Signed>
 std::uint32_t hash_fnv1_32(std::string_view key) noexcept {
   std::uint32_t hash = kFnv32Offset;
   for (const char byte : key) {
     hash *= kFnv32Prime;
-    hash ^= static_cast<std::uint32_t>(widened_byte<kSign>(byte));
+    hash ^= static_cast<std::uint32_t>(widened_byte<Sign>(byte));
   }
   return hash;
 }
 
-template <ByteSign kSign = ByteSign::Signed>
+template <ByteSign Sign = ByteSign::Signed>
 std::uint32_t hash_fnv1a_32(std::string_view key) noexcept {
   std::uint32_t hash = kFnv32Offset;
   for (const char byte : key) {
-    hash ^= static_cast<std::uint32_t>(widened_byte<kSign>(byte));
+    hash ^= static_cast<std::uint32_t>(widened_byte<Sign>(byte));
     hash *= kFnv32Prime;
   }
   return hash;

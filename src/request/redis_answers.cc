@@ -70,14 +70,18 @@ constexpr ShapeRow kRows[] = {
     {Shape::NullOrNullArray, "lpop rpop"},
 };
 
+redis::CommandId id_of_known(std::string_view name) {
+  const redis::Command* const command = redis::find_full_name(name);
+  KVF_CHECK(command != nullptr);
+  return command->id;
+}
+
 std::vector<Shape> make_shapes() {
   std::vector<Shape> shapes(redis::command_count() + 1, Shape::Null);
   for (const ShapeRow& row : kRows) {
     for (std::string_view rest = row.names; !rest.empty();) {
       const std::string_view name = rest.substr(0, rest.find(' '));
-      const redis::Command* const command = redis::find_full_name(name);
-      KVF_CHECK(command != nullptr);
-      shapes[command->id] = row.shape;
+      shapes[id_of_known(name)] = row.shape;
       rest.remove_prefix(std::min(name.size() + 1, rest.size()));
     }
   }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "request/redis_answers.h"
 #include "request/route_command.h"
 
@@ -12,6 +13,13 @@ namespace {
 constexpr std::string_view kNoRenameLine =
     "SERVER_ERROR keys of memcached cannot be renamed on their way\r\n";
 constexpr std::string_view kTooLargeError = "ERR kvferry: the request is too large to be renamed";
+
+/// Returns the request of `command`, which must not be a transaction.
+const redis::Request& request_of(const request::RouteCommand& command) {
+  const redis::Request* const request = command.ask().request;
+  KVF_CHECK(request != nullptr);
+  return *request;
+}
 
 /// A pin of the child, for a client that knows the keys by their old names.
 class RenamedPin final : public call::RedisPin {
@@ -42,10 +50,10 @@ class RenamedPin final : public call::RedisPin {
     renamed.borrow(ask);
     if (!renamed.rename_keys(renaming_.from, renaming_.to)) {
       request::refuse_redis(call, kTooLargeError);
-    } else if (ask.is_block()) {
-      pin_->execute(call, *renamed.ask().block);
+    } else if (const redis::Block* const block = renamed.ask().block) {
+      pin_->execute(call, *block);
     } else {
-      pin_->send(call, *renamed.ask().request);
+      pin_->send(call, request_of(renamed));
     }
   }
 
@@ -64,7 +72,7 @@ class RenameRoute::Child final : public call::Target {
     request::RouteCommand renamed;
     renamed.borrow(request::RedisAsk(request));
     renamed.rename_keys(renaming_.from, renaming_.to);
-    return target_.explain(*renamed.ask().request);
+    return target_.explain(request_of(renamed));
   }
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request,
                         call::PinUse use) override {
@@ -74,7 +82,7 @@ class RenameRoute::Child final : public call::Target {
       request::refuse_redis(call, kTooLargeError);
       return nullptr;
     }
-    call::RedisPinPtr pin = target_.pin(call, *renamed.ask().request, use);
+    call::RedisPinPtr pin = target_.pin(call, request_of(renamed), use);
     // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): the pointer owns it.
     return pin == nullptr ? nullptr : call::RedisPinPtr(new RenamedPin(renaming_, std::move(pin)));
   }
@@ -124,7 +132,7 @@ std::string_view RenameRoute::join(const redis::Request& request, call::BlockPla
   request::RouteCommand renamed;
   renamed.borrow(request::RedisAsk(request));
   return renamed.rename_keys(renaming_.from, renaming_.to)
-             ? NativeRoute::join(*renamed.ask().request, place)
+             ? NativeRoute::join(request_of(renamed), place)
              : kTooLargeError;
 }
 

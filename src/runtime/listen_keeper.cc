@@ -257,6 +257,55 @@ base::Result<void> secure(const config::ListenerOptions& listener, const Listene
   return {};
 }
 
+/// A listener of the configuration, and where its requests go.
+struct WantedListener {
+  const config::ListenerOptions* options = nullptr;
+  std::string pool{};
+  std::string routes{};
+  bool has_scripts = false;
+  front::ServiceOptions service{};
+  config::Secret password{};
+  std::string owner{};  // Names the pool or the routes in an error about the password.
+};
+
+std::vector<WantedListener> wanted_listeners(const config::Model& model,
+                                             const ListenerSources& sources) {
+  std::vector<WantedListener> wanted;
+  for (const config::PoolConfig& pool : model.pools) {
+    for (const config::ListenerOptions& listener : pool.listeners) {
+      front::ServiceOptions service = service_options(model, pool, listener);
+      service.credentials = sources.credentials;
+      const config::Secret password =
+          service.resp.passes_logins ? config::Secret() : pool.redis_auth;
+      wanted.push_back(
+          {.options = &listener,
+           .pool = pool.protocol == config::PoolProtocol::Store ? std::string{} : pool.name,
+           .has_scripts = model.process.memcached && model.process.lua,
+           .service = std::move(service),
+           .password = password,
+           .owner = "pool '" + pool.name + "'"});
+    }
+  }
+  for (const config::RouteConfig& routes : model.process.routes) {
+    for (const config::ListenerOptions& listener : routes.listeners) {
+      wanted.push_back({.options = &listener,
+                        .routes = routes.name,
+                        .service = service_options(model, routes),
+                        .password = routes.redis_auth,
+                        .owner = "routes '" + routes.name + "'"});
+    }
+  }
+  if (model.process.lua) {
+    for (const config::ListenerOptions& listener : model.process.lua->listeners) {
+      wanted.push_back({.options = &listener,
+                        .routes = std::string(kScriptsName),
+                        .has_scripts = true,
+                        .service = service_options(model, listener)});
+    }
+  }
+  return wanted;
+}
+
 }  // namespace
 
 ListenSet::~ListenSet() {
@@ -272,67 +321,23 @@ ListenSet::~ListenSet() {
 base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t workers,
                                         const ListenSet& before, const ListenerSources& sources) {
   ListenSet made;
-  for (const config::PoolConfig& pool : model.pools) {
-    for (const config::ListenerOptions& listener : pool.listeners) {
-      ListenerPlan plan;
-      if (auto opened = made.take_or_open(listener, plan, workers, before); !opened) {
-        return std::move(opened).error();
-      }
-      plan.pool = pool.protocol == config::PoolProtocol::Store ? std::string{} : pool.name;
-      plan.routes.clear();
-      plan.has_scripts = model.process.memcached && model.process.lua;
-      plan.tag = listener.tag;
-      plan.service = service_options(model, pool, listener);
-      plan.service.credentials = sources.credentials;
-      const config::Secret password =
-          plan.service.resp.passes_logins ? config::Secret() : pool.redis_auth;
-      if (auto known = ask_for_password(password, "pool '" + pool.name + "'", plan.service);
-          !known) {
-        return std::move(known).error();
-      }
-      if (auto secured = secure(listener, sources, plan.service); !secured) {
-        return std::move(secured).error();
-      }
-      made.plans_.push_back(std::move(plan));
+  for (WantedListener& wanted : wanted_listeners(model, sources)) {
+    ListenerPlan plan;
+    if (auto opened = made.take_or_open(*wanted.options, plan, workers, before); !opened) {
+      return std::move(opened).error();
     }
-  }
-  for (const config::RouteConfig& routes : model.process.routes) {
-    for (const config::ListenerOptions& listener : routes.listeners) {
-      ListenerPlan plan;
-      if (auto opened = made.take_or_open(listener, plan, workers, before); !opened) {
-        return std::move(opened).error();
-      }
-      plan.pool.clear();
-      plan.routes = routes.name;
-      plan.has_scripts = false;
-      plan.service = service_options(model, routes);
-      if (auto known =
-              ask_for_password(routes.redis_auth, "routes '" + routes.name + "'", plan.service);
-          !known) {
-        return std::move(known).error();
-      }
-      if (auto secured = secure(listener, sources, plan.service); !secured) {
-        return std::move(secured).error();
-      }
-      made.plans_.push_back(std::move(plan));
+    plan.pool = std::move(wanted.pool);
+    plan.routes = std::move(wanted.routes);
+    plan.has_scripts = wanted.has_scripts;
+    plan.tag = wanted.options->tag;
+    plan.service = std::move(wanted.service);
+    if (auto known = ask_for_password(wanted.password, wanted.owner, plan.service); !known) {
+      return std::move(known).error();
     }
-  }
-  if (model.process.lua) {
-    for (const config::ListenerOptions& listener : model.process.lua->listeners) {
-      ListenerPlan plan;
-      if (auto opened = made.take_or_open(listener, plan, workers, before); !opened) {
-        return std::move(opened).error();
-      }
-      plan.pool.clear();
-      plan.routes = kScriptsName;
-      plan.has_scripts = true;
-      plan.tag = listener.tag;
-      plan.service = service_options(model, listener);
-      if (auto secured = secure(listener, sources, plan.service); !secured) {
-        return std::move(secured).error();
-      }
-      made.plans_.push_back(std::move(plan));
+    if (auto secured = secure(*wanted.options, sources, plan.service); !secured) {
+      return std::move(secured).error();
     }
+    made.plans_.push_back(std::move(plan));
   }
   return made;
 }

@@ -52,7 +52,7 @@ base::Result<void> SharedStore::load_snapshot() {
   const base::SteadyTime begin = std::chrono::steady_clock::now();
   auto read = local::read_snapshot(options_.snapshot, items_, clock_.now(),
                                    stop_after(options_.snapshot_timeout, is_interrupted_));
-  base::Result<void> place = local::check_snapshot_place(options_.snapshot);
+  const base::Result<void> place = local::check_snapshot_place(options_.snapshot);
   const bool is_bad = !read || !place;
   if (is_bad) {
     const base::Error& error = read ? place.error() : read.error();
@@ -64,12 +64,13 @@ base::Result<void> SharedStore::load_snapshot() {
                {{"error", error.text()}});
     return {};
   }
-  if (!*read) {
+  const std::optional<local::SnapshotRead>& found = *read;
+  if (!found) {
     log_.write(base::LogLevel::Notice, "store", "there is no snapshot to read",
                {{"file", options_.snapshot}});
     return {};
   }
-  const local::SnapshotRead& done = **read;
+  const local::SnapshotRead& done = *found;
   log_.write(done.is_whole ? base::LogLevel::Notice : base::LogLevel::Warning, "store",
              done.is_whole ? "snapshot read" : "snapshot read in part: snapshot_timeout was over",
              {{"file", options_.snapshot},

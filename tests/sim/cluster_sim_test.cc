@@ -17,8 +17,7 @@
 #include "tests/sim/seed_runs.h"
 #include "tests/support/temp_folder.h"
 
-namespace kvferry::sim {
-namespace cluster_sim_test {
+namespace kvferry::sim::cluster_sim_test {
 
 using ring::Consistency;
 
@@ -306,5 +305,4 @@ TEST(SimulationDeathTest, TellsAndKeepsTheSeedOfARunThatAborts) {
   EXPECT_EQ(kept, std::set<std::uint64_t>{12345});
 }
 
-}  // namespace cluster_sim_test
-}  // namespace kvferry::sim
+}  // namespace kvferry::sim::cluster_sim_test

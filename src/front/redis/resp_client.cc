@@ -121,7 +121,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
       parser_.rewind();
       parser_.skip();
       refusal_ = is_too_large ? kTooLargeError : kMemoryError;
-      session_.service_.stats_->memory_refusals.add(is_too_large ? 0 : 1);
+      session_.service_.stats_->memory_refusals.add(static_cast<std::uint64_t>(!is_too_large));
       intake_ = Intake::Discard;
       return consume(bytes);
     }

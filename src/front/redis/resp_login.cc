@@ -76,13 +76,13 @@ void RespClient::authenticate(Args args, ReplyWriter& reply) {
 /// Null when there is no such user, or the password is wrong: the time says nothing about which.
 acl::UserPtr RespClient::find_user(std::string_view name, std::string_view password) const {
   const acl::PasswordHash hash = acl::PasswordHash::of(password);
-  acl::UserPtr user = session_.service_.context_.users->users()->find(name);
+  const acl::UserPtr user = session_.service_.context_.users->users()->find(name);
   if (user == nullptr) {
     return nullptr;
   }
   const bool has_own_password = options().password && name == acl::kDefaultName;
   const bool is_good =
-      has_own_password ? user->is_on() && hash == *options().password : user->accepts(hash);
+      has_own_password ? user->is_on() && hash == options().password : user->accepts(hash);
   return is_good ? user : nullptr;
 }
 

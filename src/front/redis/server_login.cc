@@ -102,11 +102,11 @@ Flow ServerLogin::on_reply(Call& call, const ReplyPart& part) {
     return Flow::Continue;
   }
   std::string text = std::exchange(reply_, {});
-  return is_about_nobody_ ? settle_nobody(call, std::move(text), part.failure)
+  return is_about_nobody_ ? settle_nobody(call, text, part.failure)
                           : settle_login(call, std::move(text), part.failure);
 }
 
-Flow ServerLogin::settle_nobody(Call& call, std::string text, call::Failure failure) {
+Flow ServerLogin::settle_nobody(Call& call, std::string_view text, call::Failure failure) {
   Session& session = client_.session_;
   const bool is_stranger = text.starts_with("-NOAUTH");
   client_.is_known_ = begins_with_one_of(text, kLetIn);
@@ -127,7 +127,7 @@ Flow ServerLogin::settle_nobody(Call& call, std::string text, call::Failure fail
 }
 
 Flow ServerLogin::settle_login(Call& call, std::string text, call::Failure failure) {
-  Session& session = client_.session_;
+  const Session& session = client_.session_;
   ServiceStats& stats = *session.service_.stats_;
   const std::string password = std::exchange(password_, {});
   call.sink = &client_;

@@ -44,7 +44,7 @@ class ServerLogin final : public call::ReplySink {
  private:
   call::RedisLogins* logins() const;
   void take(call::RedisLoginPtr login);
-  call::Flow settle_nobody(call::Call& call, std::string text, call::Failure failure);
+  call::Flow settle_nobody(call::Call& call, std::string_view text, call::Failure failure);
   call::Flow settle_login(call::Call& call, std::string text, call::Failure failure);
 
   RespClient& client_;

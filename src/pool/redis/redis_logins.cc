@@ -86,7 +86,7 @@ void RedisLogins::judge_nobody(Call& call) {
 /// strangers at some of them.
 void RedisLogins::ask(const std::shared_ptr<RedisLogin>& login, Call& call,
                       std::string_view bytes) {
-  RedisPool& pool = login->pool();
+  const RedisPool& pool = login->pool();
   const std::uint32_t index = pool.first_up();
   if (index == placement::kNoServer) {
     backend::answer_no_backend(call, base_->options);

@@ -123,6 +123,7 @@ bool RedisPool::is_idle() const {
   return is_drained() && hub_.is_idle();
 }
 
+// NOLINTNEXTLINE(readability-make-member-function-const): it changes the pool's backends
 void RedisPool::rest() {
   for (const auto& backend : backends()) {
     backend->rest();
@@ -138,6 +139,7 @@ void RedisPool::keep_house() {
   }
 }
 
+// NOLINTNEXTLINE(readability-make-member-function-const): it changes the pool's backends
 void RedisPool::add_house() {
   for (const auto& backend : backends()) {
     backend->keep_house(RedisBackend::Counting::BesideOthers);

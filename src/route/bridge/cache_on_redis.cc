@@ -132,8 +132,50 @@ void CacheCommand::add_expiry(const CacheWish& wish) {
     return;
   }
   number_ = std::to_string(wish.exptime);
-  words_.push_back(wish.exptime > kRelativeTimeMax ? "EXAT" : "EX");
+  words_.emplace_back(wish.exptime > kRelativeTimeMax ? "EXAT" : "EX");
   words_.push_back(number_);
+}
+
+void CacheCommand::compose_read(const CacheWish& wish) {
+  words_ = {wish.has_exptime ? "GETEX" : "GET", wish.key};
+  if (is_expired(wish)) {
+    words_.insert(words_.end(), {"EXAT", "1"});  // Long ago.
+  } else if (wish.has_exptime && wish.exptime == 0) {
+    words_.emplace_back("PERSIST");
+  }
+  if (!is_expired(wish)) {
+    add_expiry(wish);
+  }
+}
+
+void CacheCommand::compose_set(const CacheWish& wish, bool keeps_flags) {
+  if (is_expired(wish)) {
+    // It would be gone at once. What is there goes, where it would be replaced.
+    words_ = {wish.verb == Verb::Add ? "EXISTS" : "DEL", wish.key};
+    return;
+  }
+  words_ = {"SET", wish.key};
+  add_value(wish, keeps_flags);
+  add_expiry(wish);
+  if (wish.verb != Verb::Set) {
+    words_.emplace_back(wish.verb == Verb::Add ? "NX" : "XX");
+  }
+}
+
+void CacheCommand::add_swap_arguments(const CacheWish& wish, bool keeps_flags) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::array<char, kUniqueDigits> digits{};
+  for (std::size_t i = 0; i < digits.size(); ++i) {
+    digits[digits.size() - 1 - i] = kDigits[(wish.unique >> (4 * i)) & 15U];
+  }
+  unique_.assign(digits.data(), digits.size());
+  words_.push_back(unique_);
+  add_value(wish, keeps_flags);
+  if (is_expired(wish)) {
+    words_.emplace_back("DEL");
+  } else {
+    add_expiry(wish);
+  }
 }
 
 void CacheCommand::compose(const CacheWish& wish, bool keeps_flags, bool is_whole) {
@@ -145,30 +187,12 @@ void CacheCommand::compose(const CacheWish& wish, bool keeps_flags, bool is_whol
   const std::string_view keeps = keeps_flags ? "1" : "0";
   switch (wish.verb) {
     case Verb::Read:
-      words_ = {wish.has_exptime ? "GETEX" : "GET", wish.key};
-      if (is_expired(wish)) {
-        words_.insert(words_.end(), {"EXAT", "1"});  // Long ago.
-      } else if (wish.has_exptime && wish.exptime == 0) {
-        words_.emplace_back("PERSIST");
-      }
-      if (!is_expired(wish)) {
-        add_expiry(wish);
-      }
+      compose_read(wish);
       return;
     case Verb::Set:
     case Verb::Add:
     case Verb::Replace:
-      if (is_expired(wish)) {
-        // It would be gone at once. What is there goes, where it would be replaced.
-        words_ = {wish.verb == Verb::Add ? "EXISTS" : "DEL", wish.key};
-        return;
-      }
-      words_ = {"SET", wish.key};
-      add_value(wish, keeps_flags);
-      add_expiry(wish);
-      if (wish.verb != Verb::Set) {
-        words_.emplace_back(wish.verb == Verb::Add ? "NX" : "XX");
-      }
+      compose_set(wish, keeps_flags);
       return;
     case Verb::Append:
       begin_script(kAppendScript, wish.key, is_whole);
@@ -178,23 +202,10 @@ void CacheCommand::compose(const CacheWish& wish, bool keeps_flags, bool is_whol
       begin_script(kPrependScript, wish.key, is_whole);
       words_.insert(words_.end(), {keeps, wish.value});
       return;
-    case Verb::Swap: {
+    case Verb::Swap:
       begin_script(kSwapScript, wish.key, is_whole);
-      constexpr std::string_view kDigits = "0123456789abcdef";
-      std::array<char, kUniqueDigits> digits{};
-      for (std::size_t i = 0; i < digits.size(); ++i) {
-        digits[digits.size() - 1 - i] = kDigits[(wish.unique >> (4 * i)) & 15U];
-      }
-      unique_.assign(digits.data(), digits.size());
-      words_.push_back(unique_);
-      add_value(wish, keeps_flags);
-      if (is_expired(wish)) {
-        words_.emplace_back("DEL");
-      } else {
-        add_expiry(wish);
-      }
+      add_swap_arguments(wish, keeps_flags);
       return;
-    }
     case Verb::Delete:
       words_ = {"DEL", wish.key};
       return;
@@ -297,15 +308,25 @@ void append_item(const request::RouteRequest& request, const CacheWish& wish,
   }
 }
 
-/// A word of the classic protocol, or the one that means the same in the meta protocol.
+/// The outcome of a write, as a classic line and as the meta line that means the same.
+struct WriteOutcome {
+  memcache::ReplyLine classic;
+  memcache::ReplyLine meta;
+};
+constexpr WriteOutcome kItemStored{memcache::kStored, memcache::kMetaDone};
+constexpr WriteOutcome kItemNotStored{memcache::kNotStored, memcache::kMetaNotStored};
+constexpr WriteOutcome kItemChanged{memcache::kCasMismatch, memcache::kMetaCasMismatch};
+constexpr WriteOutcome kItemMissing{memcache::kNotFound, memcache::kMetaNotFound};
+constexpr WriteOutcome kItemDeleted{memcache::kDeleted, memcache::kMetaDone};
+constexpr WriteOutcome kItemTouched{memcache::kTouched, memcache::kMetaDone};
+
 void append_outcome(const request::RouteRequest& request, const CacheWish& wish,
-                    const memcache::ReplyLine& classic, const memcache::ReplyLine& meta,
-                    std::string& out) {
+                    const WriteOutcome& outcome, std::string& out) {
   if (wish.is_meta) {
-    out.append(meta.word());
+    out.append(outcome.meta.word());
     append_flags(request, {}, out);
   } else {
-    out.append(classic.text);
+    out.append(outcome.classic.text);
   }
 }
 
@@ -349,13 +370,13 @@ void append_cache_answer(const request::RouteRequest& request, const CacheWish& 
     case Verb::Increase:
     case Verb::Decrease:
       if (is_missing) {
-        append_outcome(request, wish, memcache::kNotFound, memcache::kMetaNotFound, out);
+        append_outcome(request, wish, kItemMissing, out);
       } else {
         append_count(request, wish, reply, out);
       }
       return;
     case Verb::Set:
-      append_outcome(request, wish, memcache::kStored, memcache::kMetaDone, out);
+      append_outcome(request, wish, kItemStored, out);
       return;
     case Verb::Add:
     case Verb::Replace:
@@ -363,25 +384,21 @@ void append_cache_answer(const request::RouteRequest& request, const CacheWish& 
     case Verb::Prepend: {
       // Of an item that would be gone at once it was asked whether there is another.
       const bool is_stored = is_done(reply) != (is_gone && wish.verb == Verb::Add);
-      append_outcome(request, wish, is_stored ? memcache::kStored : memcache::kNotStored,
-                     is_stored ? memcache::kMetaDone : memcache::kMetaNotStored, out);
+      append_outcome(request, wish, is_stored ? kItemStored : kItemNotStored, out);
       return;
     }
     case Verb::Swap:
       if (is_missing) {
-        append_outcome(request, wish, memcache::kNotFound, memcache::kMetaNotFound, out);
+        append_outcome(request, wish, kItemMissing, out);
       } else {
-        append_outcome(request, wish, is_done(reply) ? memcache::kStored : memcache::kCasMismatch,
-                       is_done(reply) ? memcache::kMetaDone : memcache::kMetaCasMismatch, out);
+        append_outcome(request, wish, is_done(reply) ? kItemStored : kItemChanged, out);
       }
       return;
     case Verb::Delete:
-      append_outcome(request, wish, is_done(reply) ? memcache::kDeleted : memcache::kNotFound,
-                     is_done(reply) ? memcache::kMetaDone : memcache::kMetaNotFound, out);
+      append_outcome(request, wish, is_done(reply) ? kItemDeleted : kItemMissing, out);
       return;
     case Verb::Touch:
-      append_outcome(request, wish, is_done(reply) ? memcache::kTouched : memcache::kNotFound,
-                     is_done(reply) ? memcache::kMetaDone : memcache::kMetaNotFound, out);
+      append_outcome(request, wish, is_done(reply) ? kItemTouched : kItemMissing, out);
       return;
   }
 }

@@ -34,6 +34,9 @@ class CacheCommand {
  private:
   struct Script;
 
+  void compose_read(const CacheWish& wish);
+  void compose_set(const CacheWish& wish, bool keeps_flags);
+  void add_swap_arguments(const CacheWish& wish, bool keeps_flags);
   void begin_script(const Script& script, std::string_view key, bool is_whole);
   void add_value(const CacheWish& wish, bool keeps_flags);
   void add_expiry(const CacheWish& wish);

@@ -15,7 +15,7 @@
 namespace kvferry::route {
 
 /// Longer times are seconds since 1970 for memcached.
-inline constexpr std::int64_t kRelativeTimeMax = 30 * 86400;
+inline constexpr std::int64_t kRelativeTimeMax = std::int64_t{30} * 86400;
 
 struct CacheWish {
   enum class Verb : std::uint8_t {

@@ -139,7 +139,7 @@ TEST(RouteReader, ReadsAnEntryForClientsOfRedis) {
 }
 
 TEST(RouteReader, TellsWhatDoesNotFitTheProtocol) {
-  const std::pair<const char*, const char*> kCases[] = {
+  const std::pair<const char*, const char*> cases[] = {
       {"default: m", "pool 'm' speaks memcache, and this entry of routes is for clients of redis"},
       {"default: {ttl: {child: a, ttl: 5}}", "route 'ttl' is for entries with protocol: memcache"},
       {"default: {commands: {nothing: a}}", "'nothing' is no command or category of Redis"},
@@ -147,7 +147,7 @@ TEST(RouteReader, TellsWhatDoesNotFitTheProtocol) {
       {"default: {rename: {child: a, to: x}}", "'from' is missing in 'rename'"},
       {"default: {split: {child_a: a, child_b: c, percent: 0}}", "percent"},
   };
-  for (const auto& [text, problem] : kCases) {
+  for (const auto& [text, problem] : cases) {
     const Loaded loaded = load_redis(text);
     EXPECT_FALSE(loaded.model) << text;
     EXPECT_NE(loaded.text().find(problem), std::string::npos) << text << "\n" << loaded.text();

@@ -33,6 +33,7 @@ class HeldTarget final : public call::Target, public call::ReplySource, public c
   void send(call::Call& call, const memcache::Request& request) override {
     held.emplace_back();
     held.back().call = &call;
+    // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value follows the line
     held.back().text = std::string(request.line.data(), request.size_bytes);
     call.source = this;
     if (!instant_reply.empty()) {

@@ -103,11 +103,11 @@ TEST_F(RedisScriptsTest, TheClosestAttachmentWins) {
       mcp.attach(mcp.RESP_PING, say("ping"))
       mcp.attach("redis:object", say("object"))
     end)");
-  const std::pair<const char*, const char*> kCases[] = {
+  const std::pair<const char*, const char*> cases[] = {
       {"get k", "get"},        {"strlen k", "read"},   {"hget k f", "hash"},
       {"hset k f v", "write"}, {"publish c m", "any"}, {"JSON.SET k $ 1", "json"},
       {"json.get k", "write"}, {"ping", "ping"},       {"object freq k", "object"}};
-  for (const auto& [request, who] : kCases) {
+  for (const auto& [request, who] : cases) {
     EXPECT_EQ(rig_.ask(request).bytes, "+" + std::string(who) + "\r\n") << request;
   }
   EXPECT_TRUE(
@@ -214,7 +214,7 @@ TEST_F(RedisScriptsTest, RepliesHaveTypesAndValues) {
 }
 
 TEST_F(RedisScriptsTest, AnswersAreInTheVersionOfTheClient) {
-  const std::vector<std::array<const char*, 3>> kCases = {
+  const std::vector<std::array<const char*, 3>> cases = {
       {"mcp.resp_ok()", "+OK\r\n", "+OK\r\n"},
       {"mcp.resp_error('no way')", "-ERR no way\r\n", "-ERR no way\r\n"},
       {"mcp.resp_error('OVERLOAD later')", "-OVERLOAD later\r\n", "-OVERLOAD later\r\n"},
@@ -228,7 +228,7 @@ TEST_F(RedisScriptsTest, AnswersAreInTheVersionOfTheClient) {
       {"mcp.resp_set{ 'k' }", "*1\r\n$1\r\nk\r\n", "~1\r\n$1\r\nk\r\n"},
       {"'+raw\\r\\n'", "+raw\r\n", "+raw\r\n"},
   };
-  for (const auto& [expression, two, three] : kCases) {
+  for (const auto& [expression, two, three] : cases) {
     load(route(std::string("return ") + expression));
     EXPECT_EQ(rig_.ask("get k").bytes, two) << expression;
     EXPECT_EQ(rig_.ask("get k", resp::Version::Three).bytes, three) << expression;
@@ -236,7 +236,7 @@ TEST_F(RedisScriptsTest, AnswersAreInTheVersionOfTheClient) {
 }
 
 TEST_F(RedisScriptsTest, WhatIsNoReplyIsAnErrorOfTheRoute) {
-  for (const char* result : {"nil", "'half'", "'+OK\\r\\n+OK\\r\\n'", "7", "{}", "error('oh')",
+  for (const char* result : {"nil", "'half'", R"('+OK\r\n+OK\r\n')", "7", "{}", "error('oh')",
                              "rctx:enqueue_and_wait(mcp.request('mg k v\\r\\n'), a)"}) {
     rig_.pools["a"].answer_at_once = "EN\r\n";
     load(route(std::string("return ") + result));
@@ -364,7 +364,7 @@ TEST_F(RedisScriptsTest, InspectorsLookAtCommandsAndReplies) {
 }
 
 TEST_F(RedisScriptsTest, MutatorsWriteCommands) {
-  const std::pair<const char*, const char*> kCases[] = {
+  const std::pair<const char*, const char*> cases[] = {
       {"{ t = 'cmdset', cmd = 'SET' }, { t = 'keycopy', idx = 1 }, { t = 'valcopy', idx = 1 }, "
        "{ t = 'argset', val = 'EX' }, { t = 'argcopy', idx = 2 }",
        "SET user:1 v EX 7"},
@@ -373,7 +373,7 @@ TEST_F(RedisScriptsTest, MutatorsWriteCommands) {
        "set u/1 x"},
       {"{ t = 'cmdset', cmd = 'redis:DEL' }, { t = 'keyset', val = 'k' }", "DEL k"},
   };
-  for (const auto& [steps, sent] : kCases) {
+  for (const auto& [steps, sent] : cases) {
     load(route(std::string("mcp.req_mutator_new(") + steps +
                ")(q, req, 7) return rctx:enqueue_and_wait(q, r)"));
     rig_.redis_pools["r"].answer_at_once = "+OK\r\n";
@@ -383,7 +383,7 @@ TEST_F(RedisScriptsTest, MutatorsWriteCommands) {
 }
 
 TEST_F(RedisScriptsTest, MutatorsWriteReplies) {
-  const std::pair<const char*, const char*> kCases[] = {
+  const std::pair<const char*, const char*> cases[] = {
       {"{ t = 'resok' }", "+OK\r\n"},
       {"{ t = 'resbulk', idx = 1 }", "$1\r\nv\r\n"},
       {"{ t = 'resbulk', val = 'text' }", "$4\r\ntext\r\n"},
@@ -392,7 +392,7 @@ TEST_F(RedisScriptsTest, MutatorsWriteReplies) {
       {"{ t = 'resnull', idx = 1 }", "$-1\r\n"},
       {"{ t = 'reserr', code = 'READONLY', msg = 'not here' }", "-READONLY not here\r\n"},
   };
-  for (const auto& [step, reply] : kCases) {
+  for (const auto& [step, reply] : cases) {
     load(route(std::string("local res = rctx:response_new() mcp.res_mutator_new(") + step +
                ")(res, req) return res"));
     EXPECT_EQ(rig_.ask("set user:1 v").bytes, reply) << step;

@@ -54,8 +54,9 @@ constexpr Case kCases[] = {
      AnswerCode::ServerError,
      {},
      call::not_sent(call::FailureKind::Down)},
-    // The text alone does not make an error one of kvferry.
-    {"get", "-ERR kvferry: said a script on the server\r\n", ResultClass::Any, AnswerCode::Error},
+    // A backend that is itself kvferry reports its failures on the wire.
+    {"get", "-UNAVAIL kvferry: any words\r\n", ResultClass::Any, AnswerCode::ServerError},
+    {"get", "-UNAVAIL any words\r\n", ResultClass::Any, AnswerCode::Error},
 };
 
 TEST(RedisReply, IsClassifiedByWhatTheCommandMeans) {

@@ -31,9 +31,10 @@ void acl_in_passthrough(const CommandContext& context, CommandArgs args, ReplyWr
 /// Makes every connection of `user` check its rules again, and close if it has lost its access.
 void revalidate_connections(const CommandContext& context, std::string_view user) {
   if (context.worker.clients != nullptr) {
+    const auto follow_rules = [](RespClient& client) { client.follow_rules(); };
     for (const auto& card : context.worker.clients->list()) {
       if (card.get() != context.card && card->texts().user == user) {
-        ClientCard::post(card, [](RespClient& client) { client.follow_rules(); });
+        ClientCard::post(card, follow_rules);
       }
     }
   }

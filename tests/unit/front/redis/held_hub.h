@@ -50,7 +50,7 @@ class HeldHub final : public call::SubscriptionHub {
     one.subscriber->on_subscribed(error);
   }
   /// To those who hear `channel`; returns how many they are.
-  std::size_t publish(std::string_view channel, std::string_view payload) {
+  std::size_t publish(std::string_view channel, std::string_view payload) const {
     const call::Channel* const heard = table.find(call::ChannelKind::Channel, channel);
     if (heard == nullptr) {
       return 0;

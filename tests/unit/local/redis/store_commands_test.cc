@@ -100,7 +100,8 @@ TEST_F(StoreCommandsTest, ReportsItsOwnLimitsApartFromTheErrorsOfRedis) {
   EXPECT_EQ(run({"get", "k"}), StoreCommands::Outcome::Answered);
   EXPECT_EQ(run({"get"}), StoreCommands::Outcome::Answered);
   EXPECT_EQ(run({"get", ""}), StoreCommands::Outcome::Refused);
-  EXPECT_EQ(run({"setrange", "k", "400000000", "x"}), StoreCommands::Outcome::Refused);
+  const std::string huge(std::size_t{64} << 20, 'x');
+  EXPECT_EQ(run({"setnx", "k", huge}), StoreCommands::Outcome::Refused);
 }
 
 TEST_F(StoreCommandsTest, KnowsItsCommandsOnly) {

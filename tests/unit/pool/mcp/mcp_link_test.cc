@@ -51,7 +51,7 @@ TEST_P(McpLinkTest, AsksForTheVersionBeforeAnythingElse) {
 
 TEST_P(McpLinkTest, TakesOnlyAVersionForValid) {
   options_.failure_limit = 0;
-  const std::pair<std::string_view, McpFailure> kCases[] = {
+  const std::pair<std::string_view, McpFailure> cases[] = {
       {"HELLO\r\n", McpFailure::ReadValidate},
       {"ERROR\r\n", McpFailure::ReadValidate},
       {"SERVER_ERROR busy\r\n", McpFailure::ReadValidate},
@@ -62,7 +62,7 @@ TEST_P(McpLinkTest, TakesOnlyAVersionForValid) {
   };
   no_version();
   std::size_t count = 0;
-  for (const auto& [answer, failure] : kCases) {
+  for (const auto& [answer, failure] : cases) {
     make();
     Outcome& a = ask("a");
     ASSERT_TRUE(wait_received("version\r\n", count++));
@@ -219,7 +219,7 @@ struct BadReply {
 };
 
 TEST_P(McpLinkTest, AReplyThatIsNoneFailsEveryCall) {
-  const BadReply kCases[] = {
+  const BadReply cases[] = {
       {"this is none\r\n", McpFailure::Parsing, "this is none\r\n"},
       {"VA x\r\nabc\r\n", McpFailure::Parsing, "VA x\r\nabc\r\n"},
       {"VERSION 1.2.3\r\n", McpFailure::UnhandledReply, "VERSION 1.2.3\r\n"},
@@ -230,7 +230,7 @@ TEST_P(McpLinkTest, AReplyThatIsNoneFailsEveryCall) {
   options_.failure_limit = 100;
   make();
   std::size_t connection = 0;
-  for (const BadReply& bad : kCases) {
+  for (const BadReply& bad : cases) {
     ASSERT_TRUE(wait_ready());
     Outcome& a = ask("a");
     Outcome& b = ask("b");

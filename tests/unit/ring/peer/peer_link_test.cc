@@ -24,7 +24,7 @@ constexpr base::Millis kLong{60'000};
 constexpr std::string_view kLostLine = "-ERR Peer: Peer Node refused connection\r\n";
 
 class PeerLinkTest : public testing::TestWithParam<Engine>, public PeerLinkHost {
- protected:
+ public:
   ~PeerLinkTest() override {
     if (link != nullptr) {
       link->stop();

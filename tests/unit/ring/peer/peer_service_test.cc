@@ -47,7 +47,7 @@ class FakeStore final : public call::Target {
 class PeerServiceTest : public testing::TestWithParam<Engine>,
                         public PeerServiceHost,
                         public PeerNodeHost {
- protected:
+ public:
   PeerServiceTest() {
     auto listening = rig.loop->listen(LoopRig::loopback(), {}, service);
     KVF_CHECK(listening.has_value());
@@ -183,7 +183,7 @@ TEST_P(PeerServiceTest, GivesAPlainMetaGetTheReadTimeout) {
 TEST_P(PeerServiceTest, KeepsAClientToOneConnection) {
   connect(3);
   store.holds = true;
-  for (const std::uint64_t lane : {4, 5, 6, 4, 4}) {
+  for (const std::uint64_t lane : {4U, 5U, 6U, 4U, 4U}) {
     send({"GET", "a"}, false, lane);
   }
   rig.run_until([&] { return store.held.size() == 5; });

@@ -83,8 +83,8 @@ TEST_P(RespHandlersTest, ForwardedAndStateCommandsHaveNoHandler) {
 
 TEST_P(RespHandlersTest, HandlersThatHooksMayCallReplyAtOnceAndLeaveTheConnectionAlone) {
   std::size_t checked = 0;
-  for (redis::CommandId id = 0; id < redis::command_count(); ++id) {
-    const redis::Command& command = redis::command(id);
+  for (std::size_t id = 0; id < redis::command_count(); ++id) {
+    const redis::Command& command = redis::command(static_cast<redis::CommandId>(id));
     const CommandHandler* const handler = find_handler(command);
     if (handler == nullptr || handler->hook_access == HookAccess::Denied) {
       continue;
