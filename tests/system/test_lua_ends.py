@@ -54,3 +54,20 @@ def test_ends_with_requests_under_way(scripted, memcached, redis_server, wire, r
         assert "drain deadline reached" not in server.log()
     finally:
         frozen.thaw()
+
+
+def test_a_finalizer_can_read_statistics_at_the_end(scripted, tmp_path):
+    report = tmp_path / "report"
+    server = scripted("""
+function mcp_config_pools()
+    last = setmetatable({}, { __gc = function()
+        local file = assert(io.open("%s", "w"))
+        file:write(mcp.server_stats("settings").num_threads)
+        file:close()
+    end })
+    return {}
+end
+function mcp_config_routes() end
+""" % report, workers=2)
+    server.stop()
+    assert report.read_text() == "2"
