@@ -254,13 +254,18 @@ def test_a_read_gets_past_many_clients_that_do_not(redis_server, kvferry):
     with contextlib.ExitStack() as ends:
         reader, *crowd = [ends.enter_context(RedisWire(proxy.port(), seconds=60, receive_buffer=4096)) for _ in range(4)]
         assert reader.value("MSET", "large", b"v" * 100_000, "small", "1") == b"OK"
+        # The read must be on the first connection, behind the crowd, before a reply blocks it.
+        server.freeze()
         for client in crowd:
             client.send(request("GET", "large") * 200)
-        wait_idle(proxy, server)
-        before = proxy.process.rss_kb()
-        assert reader.value("GET", "small") == b"1"
-        # To reach it on their connection, 20 MB of each would have to be taken off that.
-        assert IS_SANITIZED or proxy.process.rss_kb() - before < 12 * 1024
+        wait_idle(proxy)
+        reader.send(request("STRLEN", "small"))
+        wait_idle(proxy)
+        server.thaw()
+        reader.expect(b":1\r\n")
+        # It ran on three connections. Had it stayed on one of the first two, 20 MB per client would have had to be read to reach it.
+        with server.client() as direct:
+            assert b"cmdstat_strlen:calls=3," in direct.value("INFO", "commandstats")
 
 
 STORE_OF_REDIS = store().replace("127.0.0.1:0", "{address: 127.0.0.1:0, protocol: redis}")

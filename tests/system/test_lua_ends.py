@@ -58,6 +58,8 @@ def test_ends_with_requests_under_way(scripted, memcached, redis_server, wire, r
 
 def test_a_finalizer_can_read_statistics_at_the_end(scripted, tmp_path):
     report = tmp_path / "report"
+    # Lua does not finalize objects that are created while it closes, so the buffer of this last call leaks.
+    without_leak_check = {"LSAN_OPTIONS": "detect_leaks=0"}
     server = scripted("""
 function mcp_config_pools()
     last = setmetatable({}, { __gc = function()
@@ -68,6 +70,6 @@ function mcp_config_pools()
     return {}
 end
 function mcp_config_routes() end
-""" % report, workers=2)
+""" % report, workers=2, env=without_leak_check)
     server.stop()
     assert report.read_text() == "2"
