@@ -180,8 +180,8 @@ struct Origin {
 struct Call {
   // Set by the owner before send().
   ReplySink* sink = nullptr;
-  BodySource* body_source = nullptr;  // Of a streamed request only.
-  Origin origin;
+  BodySource* body_source = nullptr;    // Of a streamed request only.
+  [[no_unique_address]] Origin origin;  // The next fields fill its padding.
   memcache::Command command{};
   memcache::ReplyKind reply_kind{};
   Quiet quiet = Quiet::No;
