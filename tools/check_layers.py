@@ -19,7 +19,7 @@ FOLDER_FILES_MAX = 60
 SOURCE_SUFFIXES = {".h", ".cc"}
 # Folders whose C++ files get the checks that do not depend on modules.
 CODE_FOLDERS = ["src", "tests", "fuzz", "bench"]
-GROUPS = ["protocol", "ring"]  # Folders of src/ that hold modules and are none themselves.
+GROUPS = ["protocol", "ring", "convergence"]  # Folders of src/ that hold modules and are none themselves.
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
 USING_NAMESPACE = re.compile(r"^\s*using\s+namespace\b")

@@ -10,6 +10,7 @@ kvferry_library(base
     slab_pool.cc
   HEADERS
     byte_chain.h
+    callback.h
     carry_buffer.h
     check.h
     clock.h

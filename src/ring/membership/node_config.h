@@ -18,6 +18,7 @@
 #include "ring/membership/seeds.h"
 #include "ring/topology/bucket_types.h"
 #include "ring/topology/consistency.h"
+#include "ring/topology/convergence_options.h"
 #include "ring/topology/ring.h"
 #include "ring/topology/token.h"
 
@@ -117,6 +118,7 @@ struct NodeConfig {
   // What a copy has missed.
   bool repairs_reads = false;
   bool has_hints = false;
+  ConvergenceOptions convergence{};
 
   /// Where other nodes reach this one.
   const NodeAddress& peer_address() const noexcept {

@@ -9,6 +9,7 @@ kvferry_library(ring_topology
   HEADERS
     bucket_types.h
     consistency.h
+    convergence_options.h
     key_hash.h
     ring.h
     ring_changes.h

@@ -22,7 +22,8 @@ namespace kvferry::ring {
 struct BucketType {
   std::string name{};
   LevelOverride levels{};
-  std::uint32_t copies_max = 0;  // 0: all.
+  std::uint32_t copies_max = 0;       // 0: all.
+  std::string ordering_datacenter{};  // If empty, that of ConvergenceOptions holds.
 
   friend bool operator==(const BucketType&, const BucketType&) = default;
 };

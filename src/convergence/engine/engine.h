@@ -1,0 +1,105 @@
+// Engine: all convergence state machines of one node, behind one interface.
+//
+// Lifetime: everything in Surroundings outlives the engine, and calls none of the engine's
+//           callbacks after its destruction. Destroying the engine drops outstanding handlers.
+// Threads:  one.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/callback.h"
+#include "base/result.h"
+#include "convergence/engine/operation.h"
+#include "convergence/hints/hint_queues.h"
+#include "convergence/model/environment.h"
+#include "convergence/model/node_state.h"
+#include "convergence/model/report.h"
+#include "convergence/model/settings.h"
+#include "convergence/model/store.h"
+#include "ring/topology/bucket_types.h"
+#include "ring/topology/ring.h"
+
+namespace kvferry::convergence {
+
+NodeId id_of(const ring::RingNode& node);
+
+/// What the workers need to know to route requests.
+struct Routing {
+  Phase phase = Phase::Starting;
+  /// Members whose stores must not answer unversioned reads, because they lack or no longer own
+  /// some of their keys.
+  std::vector<NodeId> incomplete{};
+  std::vector<NodeId> departed{};  // Nodes that have left or were removed.
+  /// Whether the engine has members that the configured ring lacks.
+  bool has_unlisted_members = false;
+  std::int64_t clock_correction_ms = 0;  // To add to the wall clock for expiry times.
+
+  friend bool operator==(const Routing&, const Routing&) = default;
+};
+
+class EngineHost {
+ public:
+  virtual void on_routing(const Routing& routing) = 0;
+
+ protected:
+  ~EngineHost() = default;
+};
+
+struct Surroundings {
+  EngineHost& host;
+  Environment& environment;
+  Network& network;
+  Store& store;
+  HintQueues& hints;
+};
+
+/// The ring as the configuration, gossip or a seed provider describes it.
+struct RingDescription {
+  std::shared_ptr<const ring::Ring> ring{};  // The names of its nodes are their peer addresses.
+  std::uint32_t self = 0;
+  ring::BucketTypes buckets{};
+  /// Covers the ordering settings of the bucket types, which must be equal on all nodes.
+  std::uint64_t buckets_hash = 0;
+  bool is_known = true;  // False until a seed provider has answered.
+};
+
+struct Node;
+
+class Engine {
+ public:
+  /// Receives the payload of a reply, which is valid during the call.
+  using Responder = base::Callback<void(std::string_view)>;
+
+  /// Opens the store. All links are Untried until on_link() says otherwise.
+  Engine(const Surroundings& surroundings, const Settings& settings, const RingDescription& ring);
+  ~Engine();
+  Engine(const Engine&) = delete;
+  Engine& operator=(const Engine&) = delete;
+
+  /// The own node and the ring's options never change.
+  void set_ring(const RingDescription& ring);
+  void on_link(NodeId peer, LinkState state);
+  /// Handles a request of a peer. `respond` runs exactly once, possibly before this returns.
+  void on_request(MessageType type, std::string_view payload, Responder respond);
+
+  /// `done` runs exactly once, possibly before this returns. The phase must be Switched or later.
+  void execute(Operation operation, OperationHandler done);
+
+  /// The error explains to the operator why the command was refused.
+  base::Result<void> command(const OperatorCommand& command);
+  Report report() const;
+
+  /// Asks the peers to send no more updates here, because the process is about to stop.
+  void drain();
+  /// Whether the peers know of drain(), and no request is in progress.
+  bool is_drained() const;
+
+ private:
+  std::unique_ptr<Node> node_;
+};
+
+}  // namespace kvferry::convergence

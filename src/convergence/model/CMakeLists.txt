@@ -1,0 +1,18 @@
+kvferry_library(convergence_model
+  SOURCES
+    node_state.cc
+    place_set.cc
+    version.cc
+  HEADERS
+    codec.h
+    environment.h
+    hybrid_clock.h
+    messages.h
+    node_state.h
+    place_set.h
+    report.h
+    settings.h
+    store.h
+    version.h
+  DEPS base ring_topology
+  LIBS PkgConfig::xxhash)

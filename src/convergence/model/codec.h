@@ -1,0 +1,145 @@
+// The binary encoding of peer messages and of the stored node state.
+//
+// A struct lists its members in a static function fields(), and is encoded as those members in
+// order. Integers and enumerations are little-endian with their own width, and a bool is one byte.
+// A string or vector begins with its length as a base-128 varint.
+//
+// Errors:  decode() rejects input that is truncated or has bytes left over. It does not check the
+//          range of enumerations.
+// Threads: pure functions.
+#pragma once
+
+#include <bit>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <vector>
+
+namespace kvferry::convergence {
+
+static_assert(std::endian::native == std::endian::little);
+
+template <typename T>
+concept Scalar = std::is_integral_v<T> || std::is_enum_v<T>;
+
+template <typename T>
+concept Composite = requires(T& value) { T::fields(value); };
+
+inline constexpr unsigned kVarintBits = 7;
+inline constexpr unsigned kVarintMore = 1U << kVarintBits;
+
+class Encoder {
+ public:
+  explicit Encoder(std::string& out) noexcept : out_(out) {}
+
+  template <Scalar T>
+  void put(T value) {
+    out_.append(reinterpret_cast<const char*>(&value), sizeof(value));
+  }
+  void put(const std::string& text) {
+    put_length(text.size());
+    out_ += text;
+  }
+  template <typename T>
+  void put(const std::vector<T>& elements) {
+    put_length(elements.size());
+    for (const T& element : elements) {
+      put(element);
+    }
+  }
+  template <Composite T>
+  void put(const T& value) {
+    std::apply([this](const auto&... field) { (this->put(field), ...); }, T::fields(value));
+  }
+
+ private:
+  void put_length(std::size_t length) {
+    for (; length >= kVarintMore; length >>= kVarintBits) {
+      out_ += static_cast<char>(length | kVarintMore);
+    }
+    out_ += static_cast<char>(length);
+  }
+
+  std::string& out_;
+};
+
+class Decoder {
+ public:
+  explicit Decoder(std::string_view bytes) noexcept : rest_(bytes) {}
+
+  template <Scalar T>
+  bool get(T& value) noexcept {
+    if (rest_.size() < sizeof(value)) {
+      return false;
+    }
+    if constexpr (std::is_same_v<T, bool>) {
+      value = rest_.front() != 0;
+    } else {
+      std::memcpy(&value, rest_.data(), sizeof(value));
+    }
+    rest_.remove_prefix(sizeof(value));
+    return true;
+  }
+  bool get(std::string& text) {
+    std::size_t length = 0;
+    if (!get_length(length)) {
+      return false;
+    }
+    text.assign(rest_.substr(0, length));
+    rest_.remove_prefix(length);
+    return true;
+  }
+  /// The vector grows as elements are read, so a false length cannot reserve memory.
+  template <typename T>
+  bool get(std::vector<T>& elements) {
+    std::size_t length = 0;
+    bool is_sound = get_length(length);
+    elements.clear();
+    while (is_sound && elements.size() < length) {
+      is_sound = get(elements.emplace_back());
+    }
+    return is_sound;
+  }
+  template <Composite T>
+  bool get(T& value) {
+    return std::apply([this](auto&... field) { return (this->get(field) && ...); },
+                      T::fields(value));
+  }
+
+  std::string_view rest() const noexcept { return rest_; }
+
+ private:
+  /// Every element takes at least one byte, so no length exceeds the remaining input.
+  bool get_length(std::size_t& length) noexcept {
+    constexpr unsigned kShiftMax = 4 * kVarintBits;
+    std::uint8_t byte = kVarintMore;
+    for (unsigned shift = 0; byte >= kVarintMore; shift += kVarintBits) {
+      if (shift > kShiftMax || !get(byte)) {
+        return false;
+      }
+      length |= std::size_t{byte % kVarintMore} << shift;
+    }
+    return length <= rest_.size();
+  }
+
+  std::string_view rest_;
+};
+
+template <typename T>
+std::string encode(const T& value) {
+  std::string bytes;
+  Encoder(bytes).put(value);
+  return bytes;
+}
+
+template <typename T>
+bool decode(std::string_view bytes, T& value) {
+  Decoder decoder(bytes);
+  return decoder.get(value) && decoder.rest().empty();
+}
+
+}  // namespace kvferry::convergence

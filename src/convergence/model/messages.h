@@ -1,0 +1,329 @@
+// The messages of convergence protocol version 1. A payload is an Envelope followed by one message
+// (codec.h). A reply that has only an envelope is a refusal: the peer has not executed the request.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "convergence/model/environment.h"
+#include "convergence/model/node_state.h"
+#include "convergence/model/report.h"
+#include "convergence/model/store.h"
+#include "convergence/model/version.h"
+#include "ring/topology/consistency.h"
+
+namespace kvferry::convergence {
+
+inline constexpr std::uint32_t kProtocolVersion = 1;
+
+/// The children of one node of the digest tree.
+inline constexpr unsigned kFanOutBits = 4;
+inline constexpr std::size_t kFanOut = std::size_t{1} << kFanOutBits;
+/// Keys, segments or tree nodes in one repair message.
+inline constexpr std::size_t kRepairBatchMax = 4096;
+
+struct Envelope {
+  NodeId sender = 0;
+  Stamp epoch{};  // Only STATUS is accepted from a node of another epoch.
+
+  static auto fields(auto& self) { return std::tie(self.sender, self.epoch); }
+};
+
+struct Incarnation {
+  NodeId node = 0;
+  Stamp stamp{};
+
+  static auto fields(auto& self) { return std::tie(self.node, self.stamp); }
+};
+
+/// Request and reply alike. Nodes exchange it once a second and whenever something changes.
+struct Status {
+  using Reply = Status;
+  static constexpr MessageType kType = MessageType::Status;
+
+  Stamp clock{};                 // Also orders the statuses of one process.
+  std::int64_t unix_ms = 0;      // The sender's wall clock, uncorrected.
+  std::uint64_t rules_hash = 0;  // Of the settings that must be equal on all nodes.
+  std::uint64_t roster_hash = 0;
+  std::uint64_t ring_hash = 0;
+  Condition condition = Condition::Starting;
+  bool is_store_ready = false;
+  bool is_stopping = false;
+  std::uint64_t records = 0;
+  /// The roster is left out if the receiver's last status had the same roster_hash. The ceiling is
+  /// the highest ballot that the sender may have promised.
+  NodeState state{};
+  std::vector<Incarnation> incarnations{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
+                    self.condition, self.is_store_ready, self.is_stopping, self.records, self.state,
+                    self.incarnations);
+  }
+};
+
+/// Identifies the owners of a key in one datacenter together with their incarnations. The lowest
+/// byte is their number. Only replies with equal views form a quorum.
+using View = std::uint64_t;
+
+struct Vote {
+  enum class Kind : std::uint8_t {
+    Abstains,  // The replica is recovering, does not own the key, or its store failed.
+    Refuses,   // It has seen `bound`, which is too high.
+    Grants,
+  };
+
+  Kind kind = Kind::Abstains;
+  View view = 0;
+  Stamp bound{};
+
+  bool is_granted() const noexcept { return kind == Kind::Grants; }
+  static auto fields(auto& self) { return std::tie(self.kind, self.view, self.bound); }
+};
+
+struct PutReply {
+  Vote vote{};
+  bool is_stored = false;  // The replica now has this version or a higher one.
+  Version previous{};
+  std::string reply{};  // Empty unless the store ran the command or rejected it.
+
+  static auto fields(auto& self) {
+    return std::tie(self.vote, self.is_stored, self.previous, self.reply);
+  }
+};
+
+struct Put {
+  using Reply = PutReply;
+  static constexpr MessageType kType = MessageType::Put;
+
+  Stamp stamp{};
+  std::string key{};
+  std::string command{};
+
+  static auto fields(auto& self) { return std::tie(self.stamp, self.key, self.command); }
+};
+
+struct ReadReply {
+  Vote vote{};
+  std::vector<KeyState> keys{};  // Empty if the store did not run the command.
+  std::string reply{};
+
+  static auto fields(auto& self) { return std::tie(self.vote, self.keys, self.reply); }
+};
+
+struct Read {
+  using Reply = ReadReply;
+  static constexpr MessageType kType = MessageType::Read;
+
+  std::vector<std::string> keys{};
+  std::string command{};
+  std::vector<Version> at_least{};  // If not empty, the replica first pulls these versions.
+
+  static auto fields(auto& self) { return std::tie(self.keys, self.command, self.at_least); }
+};
+
+struct SubmitReply {
+  enum class Outcome : std::uint8_t { NotExecuted, Unknown, Done };
+
+  Outcome outcome = Outcome::NotExecuted;
+  std::vector<std::string> replies{};
+
+  static auto fields(auto& self) { return std::tie(self.outcome, self.replies); }
+};
+
+struct Submit {
+  using Reply = SubmitReply;
+  static constexpr MessageType kType = MessageType::Submit;
+
+  std::vector<std::string> keys{};
+  /// Without commands, the leader makes the replicas' content equal under a new version.
+  std::vector<std::string> commands{};
+  bool is_overwrite = false;  // All commands are overwrites.
+  bool runs_alone = false;    // The command must not share a batch.
+  ring::Consistency level = ring::Consistency::DcOne;
+  NodeId home = 0;    // The key's owner nearest to the client.
+  Stamp abandoned{};  // The highest stamp of a failed Put of these commands.
+
+  static auto fields(auto& self) {
+    return std::tie(self.keys, self.commands, self.is_overwrite, self.runs_alone, self.level,
+                    self.home, self.abandoned);
+  }
+};
+
+struct PrepareReply {
+  Vote vote{};
+  std::vector<KeyState> keys{};  // With digests for keys without a version, or if requested.
+
+  static auto fields(auto& self) { return std::tie(self.vote, self.keys); }
+};
+
+struct Prepare {
+  using Reply = PrepareReply;
+  static constexpr MessageType kType = MessageType::Prepare;
+
+  Stamp ballot{};
+  std::vector<std::string> keys{};
+  bool wants_digests = false;
+
+  static auto fields(auto& self) { return std::tie(self.ballot, self.keys, self.wants_digests); }
+};
+
+struct AcceptReply {
+  Vote vote{};
+  bool is_stored = false;
+
+  static auto fields(auto& self) { return std::tie(self.vote, self.is_stored); }
+};
+
+struct Accept {
+  using Reply = AcceptReply;
+  static constexpr MessageType kType = MessageType::Accept;
+
+  Version version{};
+  std::vector<std::string> keys{};
+  /// The leader's state of each key before the commands. A digest other than 0 must match too.
+  std::vector<KeyState> before{};
+  std::vector<Expiry> expiry{};  // Of each key afterwards.
+  std::vector<std::string> commands{};
+  std::vector<std::uint64_t> reply_hashes{};  // For each command; 0 is not compared.
+  bool is_overwrite = false;                  // There is one command, and `before` is irrelevant.
+
+  static auto fields(auto& self) {
+    return std::tie(self.version, self.keys, self.before, self.expiry, self.commands,
+                    self.reply_hashes, self.is_overwrite);
+  }
+};
+
+struct Fetched {
+  enum class Outcome : std::uint8_t {
+    Unavailable,
+    Deferred,  // The reply was full, so the puller should ask again.
+    TooLarge,  // Only the item's version is set.
+    Older,     // The source has less than Fetch::wanted. Only the version and expiry are set.
+    Found,
+  };
+
+  Outcome outcome = Outcome::Unavailable;
+  bool is_complete = false;  // The source votes for this key.
+  Item item{};
+
+  static auto fields(auto& self) { return std::tie(self.outcome, self.is_complete, self.item); }
+};
+
+struct FetchReply {
+  Stamp horizon{};
+  Stamp synced{};
+  std::vector<Fetched> items{};
+
+  static auto fields(auto& self) { return std::tie(self.horizon, self.synced, self.items); }
+};
+
+struct Fetch {
+  using Reply = FetchReply;
+  static constexpr MessageType kType = MessageType::Fetch;
+
+  std::string format{};          // The puller's StoreOpening::format.
+  std::vector<Record> wanted{};  // Each key with the lowest version that is of use.
+
+  static auto fields(auto& self) { return std::tie(self.format, self.wanted); }
+};
+
+struct HintReply {
+  bool has_all = false;  // The receiver now has each version, or a higher one.
+
+  static auto fields(auto& self) { return std::tie(self.has_all); }
+};
+
+struct Hint {
+  using Reply = HintReply;
+  static constexpr MessageType kType = MessageType::Hint;
+
+  RepairCause cause = RepairCause::Hint;
+  std::vector<Record> records{};
+
+  static auto fields(auto& self) { return std::tie(self.cause, self.records); }
+};
+
+struct PurgeReply {
+  enum class Answer : std::uint8_t { Declines, HasData, Confirms };
+
+  std::vector<Answer> answers{};
+
+  static auto fields(auto& self) { return std::tie(self.answers); }
+};
+
+struct Purge {
+  using Reply = PurgeReply;
+  static constexpr MessageType kType = MessageType::Purge;
+
+  bool is_commit = false;  // All replicas have confirmed, and the purge delay has passed.
+  std::vector<Record> tombstones{};
+
+  static auto fields(auto& self) { return std::tie(self.is_commit, self.tombstones); }
+};
+
+/// What a round must find unchanged in every reply of its source.
+struct SourceIdentity {
+  std::uint64_t ring_hash = 0;
+  Stamp incarnation{};
+
+  static auto fields(auto& self) { return std::tie(self.ring_hash, self.incarnation); }
+  friend bool operator==(const SourceIdentity&, const SourceIdentity&) = default;
+};
+
+struct DigestsReply {
+  SourceIdentity source{};
+  std::vector<std::uint64_t> children{};  // kFanOut for each requested node.
+
+  static auto fields(auto& self) { return std::tie(self.source, self.children); }
+};
+
+struct Digests {
+  using Reply = DigestsReply;
+  static constexpr MessageType kType = MessageType::Digests;
+
+  std::uint8_t depth = 0;  // The root has depth 0.
+  std::vector<std::uint16_t> nodes{};
+
+  static auto fields(auto& self) { return std::tie(self.depth, self.nodes); }
+};
+
+struct ListReply {
+  SourceIdentity source{};
+  Stamp horizon{};
+  std::vector<Record> records{};  // Those that the requester owns.
+
+  static auto fields(auto& self) { return std::tie(self.source, self.horizon, self.records); }
+};
+
+struct List {
+  using Reply = ListReply;
+  static constexpr MessageType kType = MessageType::List;
+
+  std::vector<std::uint16_t> segments{};
+
+  static auto fields(auto& self) { return std::tie(self.segments); }
+};
+
+struct InspectReply {
+  std::vector<KeyState> keys{};
+
+  static auto fields(auto& self) { return std::tie(self.keys); }
+};
+
+/// Asks for the content digests of keys, for a scrub.
+struct Inspect {
+  using Reply = InspectReply;
+  static constexpr MessageType kType = MessageType::Inspect;
+
+  std::vector<std::string> keys{};
+
+  static auto fields(auto& self) { return std::tie(self.keys); }
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,77 @@
+// NodeState: what a node keeps in its store about itself, so that it shares the fate of the data.
+//
+// Threads: plain values.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "base/result.h"
+#include "convergence/model/place_set.h"
+#include "convergence/model/version.h"
+
+namespace kvferry::convergence {
+
+/// How far the ring has come in switching convergence on. A node's phase never decreases.
+enum class Phase : std::uint8_t {
+  Starting,  // The node holds requests until it knows.
+  Waiting,   // Requests take the unversioned path.
+  Switched,  // This node versions its writes, and still applies plain writes from peers.
+  Enforced,  // All members have switched, so plain writes are refused.
+};
+
+enum class Standing : std::uint8_t { Member, Leaving, Left };
+
+/// One node that is or was in the ring. Of two entries for a node, the later `changed` wins.
+struct RosterEntry {
+  std::string datacenter{};
+  std::string rack{};
+  std::vector<std::uint64_t> tokens{};  // Sorted; the sign is above the 32 bits of the magnitude.
+  Standing standing = Standing::Member;
+  Stamp changed{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.datacenter, self.rack, self.tokens, self.standing, self.changed);
+  }
+  friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
+};
+
+struct NodeState {
+  /// A hash of the node's id and of how keys are placed. A node ignores the state of another owner.
+  std::uint64_t owner = 0;
+  Phase phase = Phase::Starting;
+  Stamp incarnation{};  // Renewed whenever the store may have lost data.
+  Stamp epoch{};        // The stamp of the last flush.
+  Stamp synced{};       // The start of the last complete round with all peers.
+  Stamp horizon{};      // Tombstones up to here may have been purged.
+  Stamp ceiling{};      // No promised ballot is higher.
+  PlaceSet owned{};     // By the last known ring.
+  PlaceSet complete{};  // The part of `owned` for which this replica votes.
+  PlaceSet outgoing{};  // No longer owned, and not yet handed over.
+  bool has_adopted = false;
+  /// The node became complete as the only member, and has not met another one since.
+  bool is_solo = false;
+  std::vector<RosterEntry> roster{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.owner, self.phase, self.incarnation, self.epoch, self.synced, self.horizon,
+                    self.ceiling, self.owned, self.complete, self.outgoing, self.has_adopted,
+                    self.is_solo, self.roster);
+  }
+  friend bool operator==(const NodeState&, const NodeState&) = default;
+};
+
+/// The first byte of a stored state. It is also the version of the records beside the state.
+inline constexpr std::uint8_t kNodeStateFormat = 1;
+
+bool is_well_formed(const std::vector<RosterEntry>& roster) noexcept;
+
+/// The format byte, the fields (codec.h), and hash_bytes() of both.
+std::string serialize(const NodeState& state);
+/// Errors: Unsupported for a later format, and InvalidInput for damage.
+base::Result<NodeState> parse_node_state(std::string_view bytes);
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,135 @@
+// Report: what one node's engine shows to operators, and the commands that they can give it.
+//
+// Threads: plain values.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace kvferry::convergence {
+
+enum class Condition : std::uint8_t {
+  Starting,    // The node has not yet learned whether the ring uses versions.
+  Waiting,     // Some member has not reported `convergence: on`, so writes are not versioned yet.
+  StoreDown,   // The node cannot reach its own store.
+  Recovering,  // It copies ranges that it owns and does not have completely.
+  Adopting,    // It gives versions to keys that were written without them.
+  Serving,
+  Leaving,  // It hands its ranges over.
+  Left,     // It owns nothing, and can be stopped.
+  Down,     // Only of peers: this node cannot reach it.
+  Off,      // Only of peers: it runs without `convergence: on`.
+};
+inline constexpr std::array<std::string_view, 10> kConditionNames = {
+    "starting", "waiting", "store_down", "recovering", "adopting",
+    "serving",  "leaving", "left",       "down",       "off"};
+
+constexpr std::string_view name_of(Condition condition) noexcept {
+  return kConditionNames.at(static_cast<std::size_t>(condition));
+}
+
+/// Why a key was copied.
+enum class RepairCause : std::uint8_t { Write, Read, Hint, AntiEntropy, Recovery, Scrub, Handover };
+inline constexpr std::array<std::string_view, 7> kRepairCauseNames = {
+    "write", "read", "hint", "anti_entropy", "recovery", "scrub", "handover"};
+
+struct Counters {
+  // Writes that this node coordinated, by path.
+  std::uint64_t direct_overwrites = 0;
+  std::uint64_t leader_overwrites = 0;
+  std::uint64_t updates = 0;
+
+  std::uint64_t reads = 0;
+  std::uint64_t reads_without_quorum = 0;
+  std::uint64_t writes_without_quorum = 0;
+  std::uint64_t prepares = 0;
+  std::uint64_t unknown_outcomes = 0;
+  std::array<std::uint64_t, kRepairCauseNames.size()> repaired_keys{};
+  // Payload bytes that this node sent and received to repair itself, by kind.
+  std::uint64_t digest_bytes = 0;
+  std::uint64_t listing_bytes = 0;
+  std::uint64_t value_bytes = 0;
+  std::uint64_t purged = 0;
+  std::uint64_t store_resets = 0;
+  std::uint64_t content_mismatches = 0;
+  /// Versions that a pull replaced before its source had seen them in a round: an upper bound of
+  /// the writes that lost to a concurrent one.
+  std::uint64_t conflicts = 0;
+  std::uint64_t adopted_keys = 0;
+  std::uint64_t malformed_messages = 0;
+};
+
+struct HintCounters {
+  std::uint64_t stored = 0;
+  std::uint64_t delivered = 0;
+  std::uint64_t expired = 0;
+  std::uint64_t dropped = 0;      // Because `hint_store_max_bytes` was reached.
+  std::uint64_t disk_errors = 0;  // Failed writes, and damaged files found at the start.
+};
+
+/// One long-running job. `done` and `total` count segments, except that a scrub counts keys and
+/// its total is an estimate.
+struct Progress {
+  std::uint64_t runs = 0;  // How many have finished since the node started.
+  bool is_running = false;
+  std::uint64_t done = 0;
+  std::uint64_t total = 0;
+};
+
+struct MemberReport {
+  std::string name{};     // "datacenter/rack/first token"; the NODE of `remove`.
+  std::string address{};  // Its peer address; empty if the configuration no longer names it.
+  bool is_self = false;
+  Condition condition = Condition::Down;
+  /// Seconds since the start of the reporting node's last complete round with this member. It is
+  /// not set if the two share no range. Before the first round it counts from the node's start.
+  std::optional<double> synced_age_seconds{};
+  /// Seconds since the start of this member's last complete round with all its peers, by its own
+  /// last report: it has every write older than that. It is not set before the first such round.
+  std::optional<double> behind_seconds{};
+  double clock_offset_seconds = 0;  // Its clock minus that of the reporting node.
+  std::uint64_t records = 0;
+  std::uint64_t hint_bytes = 0;  // That the reporting node keeps for it.
+};
+
+struct Report {
+  std::string name{};
+  Condition condition = Condition::Starting;
+  /// A sentence on what the node waits for and what an operator can do; empty if nothing.
+  std::string blocked_by{};
+  std::vector<MemberReport> members{};  // Sorted by name, including this node.
+  std::uint64_t records = 0;
+  std::uint64_t tombstones = 0;  // As of the last sweep.
+  std::uint64_t unrepairable_keys = 0;
+  std::optional<double> horizon_age_seconds{};  // Not set while the horizon is 0.
+  bool repairs_reads = true;
+  Progress repair{};  // A run is one pass over all peers that an operator requested.
+  Progress recovery{};
+  Progress scrub{};  // Adoption is the first scrub.
+  Progress handover{};
+  Counters counters{};
+  HintCounters hints{};
+};
+
+struct OperatorCommand {
+  enum class Kind : std::uint8_t {
+    Repair,  // Starts a round with every peer now.
+    Scrub,
+    Leave,
+    Join,    // Makes a node that has left, or was removed, a member again.
+    Remove,  // Takes the unreachable member `node` out of the ring.
+    Force,   // Ends a blocked recovery with the replicas that are reachable.
+    EnableReadRepair,
+    DisableReadRepair,
+  };
+
+  Kind kind = Kind::Repair;
+  std::string node{};  // A MemberReport's name or address.
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,45 @@
+// NodeStore: the Store of a ring node, over a pool of servers or over the embedded store.
+//
+// Threads: the worker that runs the engine.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "base/log.h"
+#include "call/call.h"
+#include "call/target.h"
+#include "convergence/model/store.h"
+#include "net/loop.h"
+#include "pool/snapshot.h"
+
+namespace kvferry::convergence {
+
+/// Where a node's data is. Exactly one of `pool` and `embedded` is set.
+struct StorePlace {
+  std::shared_ptr<const pool::PoolSnapshot> pool{};
+  /// Speaks both protocols, whichever the ring uses. It outlives the store.
+  call::Target* embedded = nullptr;
+  std::uint64_t embedded_bytes_max = 0;  // The embedded store's memory limit.
+};
+
+struct NodeStoreOptions {
+  bool is_redis = true;  // The ring's protocol; otherwise memcached's.
+  std::uint32_t version_db = 15;
+  std::uint64_t table_bytes_max = 0;  // `version_memory_limit`; 0 means the store's own limit.
+  std::uint64_t value_bytes_max = 0;  // `repair_value_max`.
+};
+
+class NodeStore : public Store {
+ public:
+  /// Applies a reloaded configuration or a newly resolved address. If that changes where any key
+  /// is, the store closes and opens again.
+  virtual void relocate(const StorePlace& place) = 0;
+};
+
+/// `loop`, `calls` and `log` outlive the store.
+std::unique_ptr<NodeStore> make_node_store(net::Loop& loop, call::CallPool& calls, base::Log& log,
+                                           const NodeStoreOptions& options,
+                                           const StorePlace& place);
+
+}  // namespace kvferry::convergence
