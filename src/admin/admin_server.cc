@@ -12,6 +12,9 @@ namespace kvferry::admin {
 namespace {
 
 constexpr std::string_view kElsewhereText = "requests of pages of other sites are refused\n";
+constexpr std::string_view kWebPageText =
+    "this command changes data, so web pages may not send it; "
+    "use a client that sends neither Origin nor Sec-Fetch-Site, such as curl\n";
 
 constexpr std::string_view kBearer = "Bearer ";
 constexpr std::string_view kHealthPath = "/healthz";
@@ -31,6 +34,10 @@ bool is_from_elsewhere(const http::Request& request) noexcept {
 bool is_fetched_from_elsewhere(const http::Request& request) noexcept {
   const std::string_view site = request.field("sec-fetch-site").value_or("none");
   return site != "none" && site != "same-origin";
+}
+
+bool is_from_web_page(const http::Request& request) noexcept {
+  return request.field("origin").has_value() || request.field("sec-fetch-site").has_value();
 }
 
 /// HEAD is answered by the route of GET.
@@ -95,7 +102,21 @@ void AdminServer::add_tree(std::string path, Handler handler, std::string help) 
                      .path = std::move(path),
                      .handler = std::move(handler),
                      .help = std::move(help),
-                     .is_tree = true});
+                     .kind = RouteKind::Tree});
+}
+
+void AdminServer::add_action(std::string path, Handler handler, std::string help) {
+  KVF_CHECK(path.starts_with('/') && handler != nullptr);
+  auto guarded = [handler = std::move(handler)](const http::Request& request) {
+    return is_from_web_page(request)
+               ? http::Response{.status = 403, .body = std::string(kWebPageText)}
+               : handler(request);
+  };
+  routes_.push_back({.method = "POST",
+                     .path = std::move(path),
+                     .handler = std::move(guarded),
+                     .help = std::move(help),
+                     .kind = RouteKind::Action});
 }
 
 void AdminServer::on_accepted(net::StreamPtr stream, const net::Address& /*peer*/) {
@@ -148,14 +169,16 @@ http::Response AdminServer::answer(const http::Request& request) const {
 http::Response AdminServer::answer_route(const http::Request& request) const {
   std::string allowed;
   for (const Route& route : routes_) {
-    const bool is_within = route.path.ends_with('/') ? request.path.starts_with(route.path)
-                                                     : request.path == route.path;
-    if (route.is_tree && is_within && (request.method == "GET" || request.method == "POST")) {
+    const bool is_prefix = route.kind != RouteKind::Exact && route.path.ends_with('/');
+    if (is_prefix ? !request.path.starts_with(route.path) : request.path != route.path) {
+      continue;
+    }
+    if (route.kind == RouteKind::Tree && (request.method == "GET" || request.method == "POST")) {
       return is_from_elsewhere(request) || is_fetched_from_elsewhere(request)
                  ? http::Response{.status = 403, .body = std::string(kElsewhereText)}
                  : route.handler(request);
     }
-    if (route.path != request.path) {
+    if (route.kind == RouteKind::Tree && route.path != request.path) {
       continue;
     }
     if (route.method == route_method(request)) {

@@ -61,6 +61,12 @@ class AdminServer final : private net::AcceptHandler {
   /// are refused for both.
   void add_tree(std::string path, Handler handler, std::string help = {});
 
+  /// Answers POST on all paths that begin with `path` if it ends in '/', and otherwise on `path`
+  /// alone. It is meant for commands that change stored data, so every request that a browser
+  /// sends for a web page is refused. That includes pages of the same origin, because a hostile
+  /// site can point its own host name at this server.
+  void add_action(std::string path, Handler handler, std::string help = {});
+
   /// /healthz answers 503 from now on, or 200 again.
   void set_draining(bool is_draining) noexcept { is_draining_ = is_draining; }
 
@@ -76,12 +82,13 @@ class AdminServer final : private net::AcceptHandler {
 
  private:
   class Connection;
+  enum class RouteKind : std::uint8_t { Exact, Tree, Action };
   struct Route {
     std::string method;
     std::string path;
     Handler handler;
     std::string help;
-    bool is_tree = false;  // `path` is where all of its paths begin.
+    RouteKind kind = RouteKind::Exact;
   };
 
   AdminServer(net::Loop& loop, AdminOptions options);

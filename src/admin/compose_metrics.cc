@@ -240,6 +240,17 @@ void write_ring(MetricsWriter& out, const MetricsModel& model) {
   }
 }
 
+void write_family(MetricsWriter& out, const MetricFamily& family) {
+  out.family(family.name, family.help, family.name.ends_with("_total") ? Counter : Gauge);
+  for (const MetricFamily::Sample& sample : family.samples) {
+    Labels labels;
+    for (const auto& [name, value] : sample.labels) {
+      labels.emplace_back(name, value);
+    }
+    std::visit([&](auto number) { out.sample(labels, number); }, sample.value);
+  }
+}
+
 void write_seeds(MetricsWriter& out, const MetricsModel& model) {
   if (model.seed_events.empty()) {
     return;
@@ -339,6 +350,9 @@ std::string compose_metrics(const MetricsModel& model) {
   write_redis_pools(out, model.redis_pools);
   write_pubsubs(out, model.pubsubs);
   write_ring(out, model);
+  for (const MetricFamily& family : model.convergence) {
+    write_family(out, family);
+  }
   write_seeds(out, model);
   write_tls(out, model);
   out.family("kvferry_store_value", "Values of the embedded store, under the names of its stats.",

@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/clock.h"
@@ -126,6 +128,17 @@ struct MissedWriteMetrics {
   std::vector<Count> counts = {};
 };
 
+/// A counter or gauge that is named and described by the module that measures it.
+struct MetricFamily {
+  struct Sample {
+    std::vector<std::pair<std::string, std::string>> labels = {};  // Names and values.
+    std::variant<std::uint64_t, double> value = {};
+  };
+  std::string name = {};  // The name of a counter ends in "_total"; any other is a gauge.
+  std::string help = {};
+  std::vector<Sample> samples = {};
+};
+
 struct MetricsModel {
   ProcessMetrics process{};
   std::vector<FrontMetrics> fronts = {};
@@ -137,9 +150,10 @@ struct MetricsModel {
   std::vector<NamedCount> ring = {};      // What a node of a ring counts; empty: there is none.
   std::vector<NamedCount> ring_now = {};  // The same that holds now.
   std::vector<MissedWriteMetrics> ring_missed = {};
-  base::HistogramSum ring_local_latency{};   // Of requests to other nodes of the datacenter.
-  base::HistogramSum ring_remote_latency{};  // Of those to other datacenters.
-  std::vector<NamedCount> routes = {};       // What native routes count, by name.
+  std::vector<MetricFamily> convergence = {};  // Empty with `convergence: off`.
+  base::HistogramSum ring_local_latency{};     // Of requests to other nodes of the datacenter.
+  base::HistogramSum ring_remote_latency{};    // Of those to other datacenters.
+  std::vector<NamedCount> routes = {};         // What native routes count, by name.
   std::vector<NamedCount> near_caches =
       {};                            // What their copies take, by name; empty: there are none.
   std::vector<TlsMetrics> tls = {};  // Empty when nobody speaks TLS.

@@ -126,15 +126,6 @@ Response set_timeout_factor(NodeKeeper& node, const Request& request) {
   return done();
 }
 
-/// The body tells what holds, whatever was asked for: copies are not repaired.
-Response switch_read_repairs(const Request& request) {
-  Response response{.body = "Read Repairs: DISABLED\r\n"};
-  if (request.path != "/read_repairs/disable") {
-    response.status = 501;
-  }
-  return response;
-}
-
 Response step_log_level(base::Log& log, int step) {
   constexpr int kMost = static_cast<int>(base::LogLevel::Debug);
   int level = kMost;
@@ -212,14 +203,13 @@ void add_command_routes(admin::AdminServer& server, NodeKeeper& node) {
       "/set_timeout_factor/",
       [&node](const Request& request) { return set_timeout_factor(node, request); },
       "1 to 10: other nodes may take so many times as long");
-  server.add_tree("/read_repairs/", switch_read_repairs);
 }
 
 }  // namespace
 
 base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
     net::Loop& loop, base::Log& log, NodeKeeper& node,
-    const std::function<admin::MetricsModel()>& collect) {
+    const std::function<admin::MetricsModel()>& collect, ConvergenceControl* convergence) {
   const NodeAddress& place = node.config().admin_listen;
   auto address = place.path.empty() ? net::Address::from_ip(place.host, place.port)
                                     : net::Address::from_path(place.path);
@@ -235,6 +225,7 @@ base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
   add_info_routes(server, node, collect);
   add_log_routes(server, log);
   add_command_routes(server, node);
+  add_convergence_routes(server, convergence);
   return opened;
 }
 

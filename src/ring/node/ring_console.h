@@ -14,13 +14,15 @@
 #include "admin/metrics_model.h"
 #include "base/result.h"
 #include "net/loop.h"
+#include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"
 
 namespace kvferry::ring {
 
-/// Listens where the file of `node` says, on `loop`. All outlive it.
+/// Listens where the file of `node` says, on `loop`. All outlive it. `convergence` is null with
+/// `convergence: off`.
 base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
     net::Loop& loop, base::Log& log, NodeKeeper& node,
-    const std::function<admin::MetricsModel()>& collect);
+    const std::function<admin::MetricsModel()>& collect, ConvergenceControl* convergence = nullptr);
 
 }  // namespace kvferry::ring

@@ -1,0 +1,161 @@
+#include "ring/node/convergence_console.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <fmt/format.h>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "base/check.h"
+#include "ring/node/convergence_json.h"
+
+namespace kvferry::ring {
+namespace {
+
+using convergence::OperatorCommand;
+
+constexpr std::string_view kRemovePath = "/convergence/remove/";
+constexpr std::string_view kEnableReadRepairPath = "/read_repairs/enable";
+constexpr std::string_view kDisableReadRepairPath = "/read_repairs/disable";
+
+/// A command that takes no argument.
+struct CommandRoute {
+  OperatorCommand::Kind kind;
+  std::string_view path;
+  std::string_view help;
+};
+constexpr std::array<CommandRoute, 5> kCommandRoutes = {{
+    {OperatorCommand::Kind::Repair, "/convergence/repair",
+     "compares versions with every peer now, and copies what is newer"},
+    {OperatorCommand::Kind::Scrub, "/convergence/scrub",
+     "compares the content of this node's keys with the other replicas"},
+    {OperatorCommand::Kind::Leave, "/convergence/leave",
+     "hands this node's ranges over and takes it out of the ring"},
+    {OperatorCommand::Kind::Join, "/convergence/join",
+     "makes this node a member again after it has left or was removed"},
+    {OperatorCommand::Kind::Force, "/convergence/force",
+     "ends a blocked recovery, and accepts that writes may be lost"},
+}};
+
+/// Decodes %XX. Returns nothing if a percent sign lacks its two hexadecimal digits.
+std::optional<std::string> percent_decoded(std::string_view text) {
+  std::string decoded;
+  while (!text.empty()) {
+    if (text.front() != '%') {
+      decoded += text.front();
+      text.remove_prefix(1);
+      continue;
+    }
+    std::uint8_t byte = 0;
+    if (text.size() < 3 ||
+        std::from_chars(text.data() + 1, text.data() + 3, byte, 16).ptr != text.data() + 3) {
+      return std::nullopt;
+    }
+    decoded += static_cast<char>(byte);
+    text.remove_prefix(3);
+  }
+  return decoded;
+}
+
+std::string percent_encoded(std::string_view text) {
+  constexpr std::string_view kKeptSigns = "-._~/:";
+  std::string encoded;
+  for (const char byte : text) {
+    const bool is_kept = (byte >= '0' && byte <= '9') || (byte >= 'a' && byte <= 'z') ||
+                         (byte >= 'A' && byte <= 'Z') ||
+                         kKeptSigns.find(byte) != std::string_view::npos;
+    encoded +=
+        is_kept ? std::string(1, byte) : fmt::format("%{:02X}", static_cast<std::uint8_t>(byte));
+  }
+  return encoded;
+}
+
+http::Response answer_command(ConvergenceControl* control, const OperatorCommand& command,
+                              std::string_view success = "OK\r\n") {
+  if (control == nullptr) {
+    return {.status = 409, .body = std::string(kConvergenceOffText) + "\n"};
+  }
+  if (const base::Result<void> started = control->command(command); !started) {
+    return {.status = 409, .body = started.error().text() + "\n"};
+  }
+  return {.body = std::string(success)};
+}
+
+http::Response answer_remove(ConvergenceControl* control, std::string_view path) {
+  std::optional<std::string> node =
+      percent_decoded(path.substr(std::min(path.size(), kRemovePath.size())));
+  if (!node || node->empty()) {
+    return {.status = 400,
+            .body =
+                "write /convergence/remove/NODE, where NODE is the name or address of a member "
+                "in /convergence, percent-encoded if necessary\n"};
+  }
+  return answer_command(control, {.kind = OperatorCommand::Kind::Remove, .node = std::move(*node)});
+}
+
+http::Response answer_read_repairs(ConvergenceControl* control, std::string_view path) {
+  constexpr std::string_view kDisabled = "Read Repairs: DISABLED\r\n";
+  if (control == nullptr) {
+    // Without versions nothing can be repaired, and the body reports that in Dynomite's words.
+    return {.status = path == kDisableReadRepairPath ? 200 : 501, .body = std::string(kDisabled)};
+  }
+  if (path == kEnableReadRepairPath) {
+    return answer_command(control, {.kind = OperatorCommand::Kind::EnableReadRepair},
+                          "Read Repairs: ENABLED\r\n");
+  }
+  if (path == kDisableReadRepairPath) {
+    return answer_command(control, {.kind = OperatorCommand::Kind::DisableReadRepair}, kDisabled);
+  }
+  return {.status = 400, .body = "write /read_repairs/enable or /read_repairs/disable\n"};
+}
+
+}  // namespace
+
+void add_convergence_routes(admin::AdminServer& server, ConvergenceControl* control) {
+  server.add_route(
+      "GET", kConvergencePath,
+      [control](const http::Request&) {
+        return http::Response{.content_type = "application/json",
+                              .body = control == nullptr ? compose_convergence_off_json()
+                                                         : compose_report_json(control->report())};
+      },
+      "the state of this node and its peers, and the progress of repairs");
+  for (const CommandRoute& route : kCommandRoutes) {
+    server.add_action(
+        std::string(route.path),
+        [control, kind = route.kind](const http::Request&) {
+          return answer_command(control, {.kind = kind});
+        },
+        std::string(route.help));
+  }
+  server.add_action(
+      std::string(kRemovePath),
+      [control](const http::Request& request) { return answer_remove(control, request.path); },
+      "NODE: takes an unreachable member out of the ring");
+  server.add_tree(
+      "/read_repairs/",
+      [control](const http::Request& request) {
+        return answer_read_repairs(control, request.path);
+      },
+      "enable or disable: whether quorum reads trigger the repair of stale replicas");
+}
+
+std::string path_of(const OperatorCommand& command) {
+  if (command.kind == OperatorCommand::Kind::Remove) {
+    return std::string(kRemovePath) + percent_encoded(command.node);
+  }
+  if (command.kind == OperatorCommand::Kind::EnableReadRepair) {
+    return std::string(kEnableReadRepairPath);
+  }
+  if (command.kind == OperatorCommand::Kind::DisableReadRepair) {
+    return std::string(kDisableReadRepairPath);
+  }
+  const auto* const route = std::ranges::find(kCommandRoutes, command.kind, &CommandRoute::kind);
+  KVF_CHECK(route != kCommandRoutes.end());
+  return std::string(route->path);
+}
+
+}  // namespace kvferry::ring

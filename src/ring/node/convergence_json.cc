@@ -1,0 +1,256 @@
+#include "ring/node/convergence_json.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+#include <utility>
+#include <vector>
+
+#include "base/json_text.h"
+
+namespace kvferry::ring {
+namespace {
+
+using convergence::Condition;
+using convergence::MemberReport;
+using convergence::Report;
+using RepairedKeys = decltype(convergence::Counters::repaired_keys);
+
+// Each visit_fields() lists the members of one JSON object, for both the writer and the reader.
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::Progress& progress) {
+  visit("running", progress.is_running);
+  visit("done", progress.done);
+  visit("total", progress.total);
+  visit("runs", progress.runs);
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, RepairedKeys& keys) {
+  for (std::size_t cause = 0; cause < keys.size(); ++cause) {
+    visit(convergence::kRepairCauseNames.at(cause), keys.at(cause));
+  }
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::Counters& counters) {
+  visit("direct_overwrites", counters.direct_overwrites);
+  visit("leader_overwrites", counters.leader_overwrites);
+  visit("updates", counters.updates);
+  visit("reads", counters.reads);
+  visit("reads_without_quorum", counters.reads_without_quorum);
+  visit("writes_without_quorum", counters.writes_without_quorum);
+  visit("prepares", counters.prepares);
+  visit("unknown_outcomes", counters.unknown_outcomes);
+  visit("repaired_keys", counters.repaired_keys);
+  visit("digest_bytes", counters.digest_bytes);
+  visit("listing_bytes", counters.listing_bytes);
+  visit("value_bytes", counters.value_bytes);
+  visit("purged", counters.purged);
+  visit("store_resets", counters.store_resets);
+  visit("content_mismatches", counters.content_mismatches);
+  visit("conflicts", counters.conflicts);
+  visit("adopted_keys", counters.adopted_keys);
+  visit("malformed_messages", counters.malformed_messages);
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::HintCounters& hints) {
+  visit("stored", hints.stored);
+  visit("delivered", hints.delivered);
+  visit("expired", hints.expired);
+  visit("dropped", hints.dropped);
+  visit("disk_errors", hints.disk_errors);
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, MemberReport& member) {
+  visit("name", member.name);
+  visit("address", member.address);
+  visit("self", member.is_self);
+  visit("state", member.condition);
+  visit("behind_seconds", member.behind_seconds);
+  visit("synced_age_seconds", member.synced_age_seconds);
+  visit("clock_offset_seconds", member.clock_offset_seconds);
+  visit("records", member.records);
+  visit("hint_bytes", member.hint_bytes);
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, Report& report) {
+  visit("name", report.name);
+  visit("state", report.condition);
+  visit("blocked_by", report.blocked_by);
+  visit("members", report.members);
+  visit("records", report.records);
+  visit("tombstones", report.tombstones);
+  visit("unrepairable_keys", report.unrepairable_keys);
+  visit("horizon_age_seconds", report.horizon_age_seconds);
+  visit("read_repairs", report.repairs_reads);
+  visit("repair", report.repair);
+  visit("recovery", report.recovery);
+  visit("scrub", report.scrub);
+  visit("handover", report.handover);
+  visit("counters", report.counters);
+  visit("hints", report.hints);
+}
+
+/// Appends members to the JSON object that is open at the end of a string.
+class ReportWriter {
+ public:
+  explicit ReportWriter(std::string& out) : out_(out) {}
+
+  template <typename Value>
+  void operator()(std::string_view name, Value& value) {
+    out_ += out_.ends_with('{') ? "" : ",";
+    base::append_json_string(out_, name);
+    out_ += ':';
+    write(value);
+  }
+
+ private:
+  void write(bool& flag) { out_ += flag ? "true" : "false"; }
+  void write(std::uint64_t& count) { out_ += std::to_string(count); }
+  void write(std::string& text) { base::append_json_string(out_, text); }
+  void write(Condition& condition) { base::append_json_string(out_, name_of(condition)); }
+  void write(double& seconds) {
+    out_ += fmt::format("{:.3f}", std::isfinite(seconds) ? seconds : 0.0);
+  }
+  void write(std::optional<double>& seconds) {
+    if (seconds) {
+      write(*seconds);
+    } else {
+      out_ += "null";
+    }
+  }
+  void write(std::vector<MemberReport>& members) {
+    out_ += '[';
+    for (MemberReport& member : members) {
+      out_ += out_.ends_with('[') ? "" : ",";
+      write(member);
+    }
+    out_ += ']';
+  }
+  template <typename Object>
+  void write(Object& object) {
+    out_ += '{';
+    visit_fields(*this, object);
+    out_ += '}';
+  }
+
+  std::string& out_;
+};
+
+/// Reads the members of one JSON object. The library throws on a value of the wrong type, so every
+/// read() checks the type first.
+class ReportReader {
+ public:
+  /// `bad_member` receives the name of the first member that is missing or has a wrong value.
+  ReportReader(const nlohmann::json& object, std::string_view& bad_member)
+      : object_(object), bad_member_(bad_member) {}
+
+  template <typename Value>
+  void operator()(std::string_view name, Value& value) {
+    const auto found = object_.find(std::string(name));
+    if ((found == object_.end() || !read(*found, value)) && bad_member_.empty()) {
+      bad_member_ = name;
+    }
+  }
+
+ private:
+  template <typename Value>
+  static bool read_if(bool has_type, const nlohmann::json& json, Value& value) {
+    if (has_type) {
+      value = json.get<Value>();
+    }
+    return has_type;
+  }
+  static bool read(const nlohmann::json& json, bool& flag) {
+    return read_if(json.is_boolean(), json, flag);
+  }
+  static bool read(const nlohmann::json& json, std::uint64_t& count) {
+    return read_if(json.is_number_unsigned(), json, count);
+  }
+  static bool read(const nlohmann::json& json, std::string& text) {
+    return read_if(json.is_string(), json, text);
+  }
+  static bool read(const nlohmann::json& json, double& seconds) {
+    return read_if(json.is_number(), json, seconds);
+  }
+  static bool read(const nlohmann::json& json, std::optional<double>& seconds) {
+    return json.is_null() || read(json, seconds.emplace());
+  }
+  static bool read(const nlohmann::json& json, Condition& condition) {
+    const auto& names = convergence::kConditionNames;
+    std::string name;
+    const auto* const found = read(json, name) ? std::ranges::find(names, name) : names.end();
+    if (found == names.end()) {
+      return false;
+    }
+    condition = static_cast<Condition>(found - names.begin());
+    return true;
+  }
+  bool read(const nlohmann::json& json, std::vector<MemberReport>& members) {
+    return json.is_array() && std::all_of(json.begin(), json.end(), [&](const auto& element) {
+             return this->read(element, members.emplace_back()) && bad_member_.empty();
+           });
+  }
+  template <typename Object>
+  bool read(const nlohmann::json& json, Object& object) {
+    if (!json.is_object()) {
+      return false;
+    }
+    ReportReader inner(json, bad_member_);
+    visit_fields(inner, object);
+    return true;
+  }
+
+  const nlohmann::json& object_;
+  std::string_view& bad_member_;
+};
+
+}  // namespace
+
+std::string compose_report_json(const Report& report) {
+  std::string out = R"({"convergence":"on")";
+  Report visited = report;  // The field lists are shared with the reader, so they are not const.
+  ReportWriter writer(out);
+  visit_fields(writer, visited);
+  return out + "}\n";
+}
+
+std::string compose_convergence_off_json() {
+  std::string out = R"({"convergence":"off","message":)";
+  base::append_json_string(out, kConvergenceOffText);
+  return out + "}\n";
+}
+
+base::Result<std::optional<Report>> parse_report_json(std::string_view body) {
+  const nlohmann::json whole = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
+  if (!whole.is_object()) {
+    return base::Error(base::ErrorCode::InvalidInput, "the response is not a JSON object");
+  }
+  std::string_view bad_member;
+  ReportReader reader(whole, bad_member);
+  std::string mode;
+  reader("convergence", mode);
+  if (mode == "off") {
+    return std::optional<Report>();
+  }
+  if (mode != "on") {
+    bad_member = "convergence";
+  }
+  Report report;
+  visit_fields(reader, report);
+  if (!bad_member.empty()) {
+    return base::Error(base::ErrorCode::InvalidInput,
+                       fmt::format("the response has no valid '{}'", bad_member));
+  }
+  return std::optional(std::move(report));
+}
+
+}  // namespace kvferry::ring

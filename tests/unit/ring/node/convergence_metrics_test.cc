@@ -1,0 +1,100 @@
+#include "ring/node/convergence_metrics.h"
+
+#include <fstream>
+#include <set>
+#include <sstream>
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/support/tests_folder.h"
+#include "tests/unit/ring/node/report_sample.h"
+
+namespace kvferry::ring::convergence_metrics_test {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+admin::MetricsModel model_of(const convergence::Report& report) {
+  admin::MetricsModel model;
+  add_convergence_metrics(report, model);
+  return model;
+}
+
+TEST(ConvergenceMetrics, ShowEveryNumberOfTheReport) {
+  const std::string text = admin::compose_metrics(model_of(make_report_sample()));
+  for (const char* line : {R"(convergence_state{state="recovering"} 1)",
+                           R"(convergence_state{state="left"} 0)",
+                           "convergence_blocked 1",
+                           "records 101",
+                           "tombstones 103",
+                           "unrepairable_keys 104",
+                           "horizon_age_seconds 75.5",
+                           "read_repairs_enabled 0",
+                           "recovery_remaining_segments 75",
+                           R"(job_running{kind="recovery"} 1)",
+                           R"(job_runs_total{kind="handover"} 8)",
+                           R"(synced_age_seconds{peer="dc1/b/0"} 4.5)",
+                           R"(peer_up{peer="dc1/b/0"} 1)",
+                           R"(peer_up{peer="dc1/c/0"} 0)",
+                           R"(hint_bytes{peer="dc1/c/0"} 2048)",
+                           R"(clock_offset_seconds{peer="dc1/b/0"} -0.125)",
+                           R"(writes_total{path="direct"} 201)",
+                           R"(writes_total{path="leader"} 202)",
+                           R"(writes_total{path="update"} 203)",
+                           "reads_total 204",
+                           R"(quorum_failures_total{request="read"} 205)",
+                           R"(quorum_failures_total{request="write"} 206)",
+                           "prepares_total 207",
+                           "unknown_outcomes_total 208",
+                           R"(repaired_keys_total{cause="anti_entropy"} 304)",
+                           R"(repair_bytes_total{kind="digest"} 209)",
+                           R"(repair_bytes_total{kind="listing"} 210)",
+                           R"(repair_bytes_total{kind="value"} 211)",
+                           "purged_total 212",
+                           "store_resets_total 213",
+                           "content_mismatches_total 214",
+                           "conflicts_total 215",
+                           "adopted_keys_total 216",
+                           "malformed_messages_total 217",
+                           R"(hints_total{event="stored"} 401)",
+                           R"(hints_total{event="delivered"} 402)",
+                           R"(hints_total{event="expired"} 403)",
+                           R"(hints_total{event="dropped"} 404)",
+                           R"(hints_total{event="disk_error"} 405)"}) {
+    EXPECT_THAT(text, HasSubstr("\nkvferry_ring_" + std::string(line) + "\n"));
+  }
+  EXPECT_THAT(text, HasSubstr("# TYPE kvferry_ring_purged_total counter\n"));
+  EXPECT_THAT(text, HasSubstr("# TYPE kvferry_ring_records gauge\n"));
+}
+
+TEST(ConvergenceMetrics, LeaveOutWhatHasNoValue) {
+  convergence::Report report = make_report_sample();
+  report.horizon_age_seconds.reset();
+  report.recovery.is_running = false;
+  const std::string text = admin::compose_metrics(model_of(report));
+  EXPECT_THAT(text, Not(HasSubstr("horizon_age_seconds")));
+  EXPECT_THAT(text, Not(HasSubstr(R"(peer="dc1/a/0")")));
+  EXPECT_THAT(text, Not(HasSubstr(R"(synced_age_seconds{peer="dc1/c/0"})")));
+  EXPECT_THAT(text, Not(HasSubstr(R"(state="down")")));
+  EXPECT_THAT(text, HasSubstr("\nkvferry_ring_recovery_remaining_segments 0\n"));
+}
+
+TEST(ConvergenceMetrics, AreUniqueAndDocumented) {
+  const std::ifstream file(test::tests_folder() + "/../docs/operations.md");
+  std::stringstream document;
+  document << file.rdbuf();
+  std::set<std::string> names;
+  const admin::MetricsModel model = model_of(make_report_sample());
+  for (const admin::MetricFamily& family : model.convergence) {
+    EXPECT_TRUE(names.insert(family.name).second) << family.name;
+    EXPECT_NE(document.str().find("`" + family.name + "`"), std::string::npos)
+        << family.name << " is missing in docs/operations.md";
+  }
+  EXPECT_GT(names.size(), 20U);
+}
+
+}  // namespace
+}  // namespace kvferry::ring::convergence_metrics_test
