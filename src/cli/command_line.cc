@@ -18,6 +18,7 @@ constexpr const char* kUsage =
     "       kvferry check FILE...            is a configuration right?\n"
     "       kvferry explain -c FILE KEY...   where does a key go, and why?\n"
     "       kvferry ring FILE...             what do the nodes of a ring make together?\n"
+    "       kvferry ring status ADDRESS      is a running ring healthy? (more: ring --help)\n"
     "\n"
     "Without a configuration an in-memory cache is served on 127.0.0.1:11211.\n"
     "\n"

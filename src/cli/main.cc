@@ -1,4 +1,4 @@
-// Entry point: decides between serving and the commands that only read configuration.
+// Entry point: decides between serving and the subcommands.
 #include <cstdio>
 #include <optional>
 #include <string>

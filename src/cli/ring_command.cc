@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cli/exit_status.h"
+#include "cli/ring_operator_command.h"
 #include "ring/membership/ring_survey.h"
 #include "ring/membership/seeds.h"
 #include "ring/topology/ring.h"
@@ -232,7 +233,7 @@ class RingExplainer final : public KeyExplainer {
 };
 
 int ring_usage_error(std::string_view what) {
-  fmt::print(stderr, "kvferry ring: {}\n{}", what, kRingUsage);
+  fmt::print(stderr, "kvferry ring: {}\n{}\n{}", what, kRingUsage, kRingOperatorUsage);
   return kExitUsage;
 }
 
@@ -270,11 +271,14 @@ int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) 
 }
 
 int run_ring(const std::vector<std::string>& arguments) {
+  if (is_ring_operator_command(arguments)) {
+    return run_ring_operator_command(arguments);
+  }
   RingCommandOptions options;
   for (std::size_t at = 0; at < arguments.size(); ++at) {
     const std::string& word = arguments[at];
     if (word == "-h" || word == "--help") {
-      fmt::print(stdout, "{}", kRingUsage);
+      fmt::print(stdout, "{}\n{}", kRingUsage, kRingOperatorUsage);
       return 0;
     }
     if (word == "-c") {

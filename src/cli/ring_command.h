@@ -1,6 +1,6 @@
 // `kvferry ring`: shows the ring that the files of its nodes describe, and what changes it.
 //
-// Reads files only: no node is asked.
+// The commands for a running node are in ring_operator_command.h.
 // Threads: the main thread, before anything is started.
 #pragma once
 

@@ -1,0 +1,45 @@
+// ConsoleClient: blocking requests to the console of a running ring node (its stats_listen).
+//
+// Errors:  each names the address and what to do.
+// Threads: one.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/memory_budget.h"
+#include "base/result.h"
+#include "config/model.h"
+#include "convergence/model/report.h"
+#include "net/loop.h"
+#include "ring/discovery/http_client.h"
+
+namespace kvferry::cli {
+
+class ConsoleClient {
+ public:
+  struct Status {
+    std::string json{};                           // The body as the node sent it.
+    std::optional<convergence::Report> report{};  // Not set with `convergence: off`.
+  };
+
+  static base::Result<std::unique_ptr<ConsoleClient>> open(const config::Endpoint& address);
+
+  base::Result<Status> status();
+  /// The error has the code Refused if the node rejected the command. After any other error the
+  /// node may or may not have received it.
+  base::Result<void> send(const convergence::OperatorCommand& command);
+
+ private:
+  explicit ConsoleClient(const config::Endpoint& address);
+  /// Sends a POST if there is a body, and otherwise a GET.
+  base::Result<std::string> exchange(const std::string& path, std::string_view body);
+
+  config::Endpoint address_;
+  base::MemoryBudget budget_{0};
+  std::unique_ptr<net::Loop> loop_;
+  std::unique_ptr<ring::Transport> transport_;
+};
+
+}  // namespace kvferry::cli

@@ -1,0 +1,36 @@
+// `kvferry ring status|repair|scrub|leave|join|force|remove`: the commands for a running node.
+//
+// Threads: the main thread.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace kvferry::cli {
+
+inline constexpr std::string_view kRingOperatorUsage =
+    "usage: kvferry ring status [--json] ADDRESS\n"
+    "       kvferry ring repair|scrub|leave|join|force [--no-wait] ADDRESS\n"
+    "       kvferry ring remove [--no-wait] ADDRESS NODE\n"
+    "Operates a running node that has 'convergence: on'. ADDRESS is its stats_listen.\n"
+    "  status     shows every member, its state, and how far it is behind\n"
+    "  repair     compares the node's versions with every peer, and copies what is newer\n"
+    "  scrub      compares the content of the node's keys with the other replicas\n"
+    "  leave      hands the node's keys over, and takes it out of the ring\n"
+    "  join       makes the node a member if it is none, and waits until it serves\n"
+    "  force      ends a blocked recovery; acknowledged writes may be lost\n"
+    "  remove     takes the unreachable member NODE, as status names it, out of the ring\n"
+    "  --json     prints the node's report as JSON\n"
+    "  --no-wait  returns once the node has accepted the command, without showing progress\n"
+    "Exit status: 0 healthy or finished, 1 unhealthy or refused, 2 usage, 3 no report from the "
+    "node.\n";
+
+/// Whether the words after `kvferry ring` are one of these commands and not a list of files. If a
+/// file has the name of the command, the words are a command only if an address follows.
+bool is_ring_operator_command(const std::vector<std::string>& arguments);
+
+/// Returns the exit status. is_ring_operator_command() must be true for `arguments`.
+int run_ring_operator_command(const std::vector<std::string>& arguments);
+
+}  // namespace kvferry::cli

@@ -1,0 +1,25 @@
+// What `kvferry ring status` prints about the report of a node.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "convergence/model/report.h"
+
+namespace kvferry::cli {
+
+/// Whether every member serves or has left, and the node is neither blocked nor unable to repair
+/// some key. How far members are behind is not judged, because that depends on `repair_interval`.
+bool is_healthy(const convergence::Report& report);
+
+/// Returns a table of the members, followed by the running jobs and by what blocks the node.
+std::string status_text(const convergence::Report& report);
+
+/// For example "25 % (16384 of 65536 segments)".
+std::string segments_text(const convergence::Progress& job);
+/// For example "120 of about 500 keys".
+std::string scrubbed_keys_text(const convergence::Progress& scrub);
+
+}  // namespace kvferry::cli
