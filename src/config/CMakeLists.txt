@@ -33,6 +33,8 @@ kvferry_library(config
     keys/pool_link_keys.cc
     keys/process_keys.cc
     keys/route_keys.cc
+    ring/convergence_keys.cc
+    ring/convergence_rules.cc
     ring/dynomite_keys.cc
     ring/dynomite_reader.cc
     ring/dynomite_writer.cc
@@ -70,6 +72,7 @@ kvferry_library(config
     yaml_text.h
     yaml_tree.h
     keys/key_table.h
+    ring/convergence_rules.h
     ring/dynomite_reader.h
     ring/dynomite_writer.h
     ring/peer_reader.h
@@ -98,6 +101,7 @@ kvferry_library(config
     yaml_text_test.cc
     yaml_tree_test.cc
     keys/key_table_test.cc
+    ring/convergence_rules_test.cc
     ring/dynomite_reader_test.cc
     ring/dynomite_writer_test.cc
     ring/seed_reader_test.cc

@@ -9,6 +9,7 @@
 #include "config/lua_reader.h"
 #include "config/reader.h"
 #include "config/redis_command_reader.h"
+#include "config/ring/dynomite_reader.h"
 #include "config/route_reader.h"
 #include "config/scalar.h"
 
@@ -107,6 +108,9 @@ hint. Warnings and notices do not keep a configuration from being used.
 | E-tls | a certificate, key, authority or list of ciphers that cannot be used |
 | W10 | a server whose weight is so small that it gets no keys |
 | W11 | a ketama ring that spreads keys more than 20 % off the weights |
+| W24 | a key of a ring node that has no effect with the node's other settings |
+| W25 | `ordering_datacenter: local` in a ring that has a datacenter named `local` |
+| W26 | clients of the store's own listeners can select `version_db` |
 | W40 | a file with a secret that others may read |
 | W41 | a certificate that is not valid, or ends to be within 14 days |
 | W42 | users are given, and clients that do not log in may do everything all the same |
@@ -225,6 +229,14 @@ A value is kept whole while it passes a route. `flush_all` and other commands wi
 With `protocol: redis` clients, pools and routes are of Redis; the embedded store may stand behind both kinds.
 [redis.md](redis.md#routes) says what becomes of commands with several keys.)";
 
+constexpr std::string_view kConvergenceIntro =
+    R"(Keys of a [ring node](cluster.md). Only `convergence: on` gives the others an effect, and changing any of them then needs a restart.
+So does changing the `n_val` or `ordering_datacenter` that a bucket type gives to its keys.
+
+`convergence: on` is refused with `gossip_compat: c`, and with a store pool that has `on_return: flush` or any `on_down` but `keep`.
+`conn_msg_rate`, `local_peer_connections` and `remote_peer_connections` do not apply to versioned requests.
+`kvferry ring FILE...` reports files that disagree on the settings that must be equal on all nodes.)";
+
 std::string routes_table() {
   std::string out = table("Routes", kRoutesIntro, route_entry_keys());
   out += "\n| route | what it does |\n|---|---|\n";
@@ -266,6 +278,7 @@ std::string configuration_document() {
   out += table("Store", "Keys of `kvferry: store:`.", store_keys());
   out += routes_table();
   out += table("Lua", kLuaIntro, lua_keys());
+  out += table("Convergence", kConvergenceIntro, convergence_keys());
   out += kErrors;
   return out;
 }

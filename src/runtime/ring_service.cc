@@ -7,6 +7,12 @@ namespace kvferry::runtime {
 
 base::Result<void> RingService::check_reloadable(
     const std::optional<ring::NodeConfig>& node) const {
+  if (node && node_ != nullptr && ring::changes_convergence(node_->config(), *node)) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "'convergence', its keys, and the n_val and ordering_datacenter of bucket "
+                       "types cannot change while kvferry runs with or switches to 'convergence: "
+                       "on'; one of them differs: restart it to change it");
+  }
   if (node.has_value() != (node_ != nullptr) ||
       (node && !ring::is_reloadable(node_->config(), *node))) {
     return base::Error(base::ErrorCode::Unsupported,

@@ -114,7 +114,6 @@ constexpr ReservedKey kReservedPoolKeys[] = {
     {"mirror"},
     {"key_prefix"},
     {"strip_prefix"},
-    {"hint_dir"},
     {"share_connections"},
     // Dynomite's.
     {"dyn_listen", Dialect::Dynomite},
@@ -167,6 +166,17 @@ constexpr ReservedKey kReservedPoolKeys[] = {
     {"bucket_types", Dialect::Dynomite},
     {"default_bucket_type", Dialect::Dynomite},
     {"riak", Dialect::Dynomite},
+    {"convergence", Dialect::Dynomite},
+    {"ordering_datacenter", Dialect::Dynomite},
+    {"version_db", Dialect::Dynomite},
+    {"version_memory_limit", Dialect::Dynomite},
+    {"hint_dir", Dialect::Dynomite},
+    {"hint_sync_interval", Dialect::Dynomite},
+    {"repair_interval", Dialect::Dynomite},
+    {"sweep_interval", Dialect::Dynomite},
+    {"scrub_interval", Dialect::Dynomite},
+    {"repair_rate", Dialect::Dynomite},
+    {"repair_value_max", Dialect::Dynomite},
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include <array>
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "config/field.h"
 #include "config/keys/key_table.h"
@@ -295,7 +296,8 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       }}},
     {{.name = "bucket_types",
       .type = ValueType::List,
-      .hint = "an entry is a mapping with name, read_consistency, write_consistency and n_val",
+      .hint = "an entry is a mapping with name, read_consistency, write_consistency, n_val and "
+              "ordering_datacenter",
       .doc = "Levels of their own for keys that begin with `name/`."},
      {[](NodeDraft& draft, const Value& value, Reader& reader) {
         read_bucket_types(value, reader, draft);
@@ -437,7 +439,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Text,
       .most = kPathBytesMax,
       .default_text = "conf/recon_key.pem",
-      .doc = "No effect: nodes do not compare their copies."},
+      .doc = "No effect: repair uses the connections between nodes and their encryption."},
      kIgnored},
     {{.name = "recon_iv_file",
       .type = ValueType::Text,
@@ -493,43 +495,19 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .default_text = "200000",
       .doc = "No effect: memory is limited by bytes here."},
      kIgnored},
-    {{.name = "read_repairs_enabled",
-      .type = ValueType::Bool,
-      .default_text = "false",
-      .doc = "Copies that a read finds to be old are mended."},
-     kNodeField<&NodeConfig::repairs_reads>},
-    {{.name = "enable_hinted_handoff",
-      .type = ValueType::Bool,
-      .default_text = "false",
-      .doc = "Writes that a node has missed are kept for it."},
-     kNodeField<&NodeConfig::has_hints>},
-    {{.name = "hint_ttl_seconds",
-      .type = ValueType::Int,
-      .least = 1,
-      .most = kInt32Max,
-      .default_text = "86400",
-      .doc = "No effect: no hints are kept."},
-     kIgnored},
-    {{.name = "hint_store_max_bytes",
-      .type = ValueType::Int,
-      .least = 1,
-      .most = kBytesMax,
-      .default_text = "67108864",
-      .doc = "No effect: the same."},
-     kIgnored},
     {{.name = "hint_drain_interval_ms",
       .type = ValueType::Int,
       .least = 1,
       .most = kDayMillis,
       .default_text = "30000",
-      .doc = "No effect: the same."},
+      .doc = "No effect: hints are delivered as soon as their peer is reachable."},
      kIgnored},
     {{.name = "recon_interval_seconds",
       .type = ValueType::Int,
       .least = 1,
       .most = kInt32Max,
       .default_text = "300",
-      .doc = "No effect: nodes do not compare their copies."},
+      .doc = "No effect: `repair_interval` sets how often replicas are compared."},
      kIgnored},
     {{.name = "dyn_connections",
       .type = ValueType::Int,
@@ -569,7 +547,6 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .choices = kMembershipWords,
       .later_choices = kLaterMembershipWords},
      {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
-    {{.name = "hint_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
     {{.name = "search_index_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
     {{.name = "observability", .type = ValueType::Mapping, .doc = "No effect."}, kIgnored},
     {{.name = "noxu_path",
@@ -592,7 +569,12 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
 }  // namespace
 
 std::span<const Key<NodeDraft>> node_keys() {
-  return kNodeKeys;
+  static const std::vector<Key<NodeDraft>> kAll = [] {
+    std::vector<Key<NodeDraft>> keys(std::begin(kNodeKeys), std::end(kNodeKeys));
+    keys.insert(keys.end(), convergence_keys().begin(), convergence_keys().end());
+    return keys;
+  }();
+  return kAll;
 }
 
 }  // namespace kvferry::config

@@ -11,6 +11,7 @@
 #include "config/address_text.h"
 #include "config/keys/key_table.h"
 #include "config/pool_reader.h"
+#include "config/ring/convergence_rules.h"
 #include "config/ring/peer_reader.h"
 #include "config/ring/seed_reader.h"
 #include "config/scalar.h"
@@ -24,8 +25,8 @@ using ring::Consistency;
 using ring::NodeConfig;
 using ring::Token;
 
-constexpr std::array<std::string_view, 4> kBucketKeys = {"name", "read_consistency",
-                                                         "write_consistency", "n_val"};
+constexpr std::array<std::string_view, 5> kBucketKeys = {
+    "name", "read_consistency", "write_consistency", "n_val", "ordering_datacenter"};
 constexpr std::array<std::string_view, 3> kProfileKeys = {"cert", "key", "ca"};
 
 /// What an entry of a small mapping says; null when the key is not there.
@@ -308,6 +309,9 @@ class NodesLoading {
                         {.noun = "a node of a ring", .path = {}, .reserved = {}}, draft);
     if (errors == reader.error_count()) {
       check_node(draft, reader);
+      for (const Node::Entry& key : entry.value->entries) {
+        draft.file.key_places.emplace(key.key->text, reader.place_of(*key.key, key.key->text));
+      }
     }
     loaded_.nodes.push_back(std::move(draft.file));
   }
@@ -428,6 +432,9 @@ void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft) {
       }
       type.copies_max = static_cast<std::uint32_t>(number.value);
     }
+    if (const Node* const ordering = value_of(*item, "ordering_datacenter")) {
+      type.ordering_datacenter = ordering->text;
+    }
     draft.file.node.bucket_types.push_back(std::move(type));
   }
 }
@@ -470,6 +477,7 @@ void check_node(NodeDraft& draft, Reader& reader) {
   check_peer_options(draft, reader);
   check_tokens(draft, reader);
   check_ring(draft, reader);
+  check_convergence(draft, reader);
   complete_seed_options(draft, reader);
 }
 

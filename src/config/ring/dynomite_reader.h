@@ -8,6 +8,8 @@
 // Threads:  any thread; load_nodes() reads files and so belongs to the control thread.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -32,6 +34,8 @@ struct RingNodeFile {
   Secret store_password{};
   bool logs_json = false;
   Position where{};
+  /// For each key that the file sets, a problem without a message that points at the key.
+  std::map<std::string, Problem, std::less<>> key_places{};
 };
 
 /// A node while its keys are being read.
@@ -52,6 +56,8 @@ inline constexpr std::string_view kStoreServerKeys[] = {
 
 /// The keys of such a pool: all of the C implementation, and those of its rewrite.
 std::span<const Key<NodeDraft>> node_keys();
+/// Those of node_keys() that configure `convergence: on`.
+std::span<const Key<NodeDraft>> convergence_keys();
 
 /// The node that stands for `key` in messages: its value, or the name of the pool.
 const Node& place_of(const NodeDraft& draft, std::string_view key);

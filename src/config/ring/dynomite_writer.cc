@@ -5,6 +5,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/check.h"
+#include "config/ring/convergence_rules.h"
 #include "config/show.h"
 
 namespace kvferry::config {
@@ -22,6 +24,19 @@ YamlValue write_level(std::optional<ring::Consistency> level) {
   return level ? yaml_plain(ring::name_of(*level)) : YamlValue();
 }
 
+/// Removes the idle keys that have their default, since the output would be warned of otherwise.
+void remove_idle_defaults(const RingNodeFile& file, const Model& model,
+                          std::vector<Key<NodeDraft>>& keys) {
+  const PoolConfig* const store = model.find_pool(file.node.store_name());
+  KVF_CHECK(store != nullptr);
+  const std::vector<IdleKey> idle = idle_convergence_keys(file.node, *store);
+  const Writer changes(YamlForm::Changes, Secrets::Hidden);
+  std::erase_if(keys, [&](const Key<NodeDraft>& key) {
+    return std::ranges::count(idle, key.info.name, &IdleKey::name) != 0 &&
+           changes.block_mapping<NodeDraft>({&key, 1}, file).text.empty();
+  });
+}
+
 }  // namespace
 
 std::string node_to_yaml(const RingNodeFile& file, Model model) {
@@ -31,6 +46,7 @@ std::string node_to_yaml(const RingNodeFile& file, Model model) {
       return std::ranges::count(kStoreServerKeys, key.info.name) != 0;
     });
   }
+  remove_idle_defaults(file, model, keys);
   const Writer writer(YamlForm::Everything, Secrets::Hidden);
   const YamlValue node = writer.block_mapping<NodeDraft>(keys, file);
   std::erase_if(model.pools, [](const PoolConfig& pool) { return pool.is_ring(); });
@@ -67,10 +83,12 @@ YamlValue write_bucket_types(const RingNodeFile& file, const Writer& writer) {
   std::vector<YamlValue> items;
   items.reserve(file.node.bucket_types.size());
   for (const ring::BucketType& type : file.node.bucket_types) {
-    items.push_back(yaml_flow_mapping({{"name", yaml_scalar(type.name)},
-                                       {"read_consistency", write_level(type.levels.read)},
-                                       {"write_consistency", write_level(type.levels.write)},
-                                       {"n_val", writer.value(type.copies_max)}}));
+    items.push_back(
+        yaml_flow_mapping({{"name", yaml_scalar(type.name)},
+                           {"read_consistency", write_level(type.levels.read)},
+                           {"write_consistency", write_level(type.levels.write)},
+                           {"n_val", writer.value(type.copies_max)},
+                           {"ordering_datacenter", writer.value(type.ordering_datacenter)}}));
   }
   return yaml_block_list(items);
 }

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "config/ring/convergence_rules.h"
 #include "config/ring/dynomite_reader.h"
 
 namespace kvferry::config {
@@ -41,13 +42,9 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
              "the certificates of other nodes are not checked, so anybody may connect",
              "name their authority in peer_tls_ca");
   }
-  if (node.has_hints) {
-    complain(loaded, file, Severity::Warning, "enable_hinted_handoff",
-             "nodes that were down do not get what they have missed yet");
-  }
-  if (node.repairs_reads) {
-    complain(loaded, file, Severity::Warning, "read_repairs_enabled",
-             "copies that differ are counted, and not repaired yet");
+  if (const PoolConfig* const store =
+          loaded.model ? loaded.model->find_pool(node.store_name()) : nullptr) {
+    check_convergence_store(file, *store, loaded.problems);
   }
 }
 

@@ -1,6 +1,7 @@
 #include "ring/membership/node_config.h"
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 
 namespace kvferry::ring {
@@ -10,6 +11,28 @@ std::string address_text(std::string_view host, std::uint16_t port) {
   const bool has_colons = host.find(':') != std::string_view::npos;
   std::string text(has_colons ? "[" : "");
   return text.append(host).append(has_colons ? "]:" : ":").append(std::to_string(port));
+}
+
+using KeyRule = std::pair<std::uint32_t, std::string>;  // n_val and ordering_datacenter.
+
+/// Returns the rule of each bucket type that differs from the default, and the default itself under
+/// the empty name, which no type can have.
+std::map<std::string, KeyRule> key_rules_of(const NodeConfig& node) {
+  const auto rule_of = [&node](const BucketType& type) {
+    return KeyRule(type.copies_max, type.ordering_datacenter.empty()
+                                        ? node.convergence.ordering_datacenter
+                                        : type.ordering_datacenter);
+  };
+  const BucketTypes types(node.bucket_types, node.default_bucket_type);
+  const BucketType* const default_type = types.default_type();
+  const KeyRule usual = rule_of(default_type == nullptr ? BucketType{} : *default_type);
+  std::map<std::string, KeyRule> rules{{"", usual}};
+  for (const BucketType& type : types.all()) {
+    if (rule_of(type) != usual) {
+      rules.emplace(type.name, rule_of(type));
+    }
+  }
+  return rules;
 }
 
 }  // namespace
@@ -29,12 +52,24 @@ bool NodeConfig::refuses_plain_frames() const {
   return has_strict_peer_auth && (has_profile ? own->second : peer_tls).ca.empty();
 }
 
+bool has_same_key_rules(const NodeConfig& left, const NodeConfig& right) {
+  return key_rules_of(left) == key_rules_of(right);
+}
+
+bool changes_convergence(const NodeConfig& running, const NodeConfig& wanted) {
+  return (running.convergence.is_on || wanted.convergence.is_on) &&
+         (running.convergence != wanted.convergence || !has_same_key_rules(running, wanted));
+}
+
 bool is_reloadable(const NodeConfig& running, NodeConfig wanted) {
+  if (changes_convergence(running, wanted)) {
+    return false;
+  }
   const auto reloadable = [](auto& node) {
     return std::tie(node.read_consistency, node.write_consistency, node.bucket_types,
                     node.default_bucket_type, node.store, node.store_pool, node.store_connections,
                     node.preconnect, node.ejects, node.retry_timeout, node.failure_limit,
-                    node.clients_max, node.has_c_nodes);
+                    node.clients_max, node.has_c_nodes, node.convergence);
   };
   reloadable(wanted) = reloadable(running);
   return wanted == running;

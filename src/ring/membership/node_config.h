@@ -116,8 +116,6 @@ struct NodeConfig {
   std::uint32_t buffer_bytes = 16'384;  // mbuf_size: encrypted peers cut messages into such pieces.
 
   // What a copy has missed.
-  bool repairs_reads = false;
-  bool has_hints = false;
   ConvergenceOptions convergence{};
 
   /// Where other nodes reach this one.
@@ -137,8 +135,17 @@ struct NodeConfig {
   friend bool operator==(const NodeConfig&, const NodeConfig&) = default;
 };
 
+/// Whether both nodes give every key the same `n_val` and `ordering_datacenter`.
+bool has_same_key_rules(const NodeConfig& left, const NodeConfig& right);
+
+/// Whether `wanted` changes a setting that convergence reads only at the start: one of its own
+/// keys, or the rules of has_same_key_rules(). While convergence stays off, these settings have no
+/// effect.
+bool changes_convergence(const NodeConfig& running, const NodeConfig& wanted);
+
 /// Whether a node that runs with `running` can go on with `wanted`: they differ only in levels,
-/// bucket types, the store, gossip_compat and the limit of clients.
+/// bucket types, the store, gossip_compat and the limit of clients, and changes_convergence() is
+/// false.
 bool is_reloadable(const NodeConfig& running, NodeConfig wanted);
 
 /// `seed` as the ring sees it.

@@ -48,6 +48,31 @@ void compare_options(const NamedNode& first, const NamedNode& other, RingSurvey&
   }
 }
 
+void compare_convergence(const NamedNode& first, const NamedNode& other, RingSurvey& survey) {
+  const ConvergenceOptions& left = first.config.convergence;
+  const ConvergenceOptions& right = other.config.convergence;
+  if (left.is_on != right.is_on) {
+    survey.faults.push_back(fmt::format(
+        "'convergence' is on in {} and off in {}; the ring converges only if all nodes have it on",
+        left.is_on ? first.file : other.file, left.is_on ? other.file : first.file));
+  }
+}
+
+/// Compares two files that both have `convergence: on`.
+void compare_ordering(const NamedNode& first, const NamedNode& other, RingSurvey& survey) {
+  if (first.config.convergence.ordering_datacenter !=
+      other.config.convergence.ordering_datacenter) {
+    survey.faults.push_back(fmt::format(
+        "'ordering_datacenter' differs between {} and {}; it must be equal on all nodes",
+        first.file, other.file));
+  } else if (!has_same_key_rules(first.config, other.config)) {
+    survey.faults.push_back(
+        fmt::format("the 'n_val' or 'ordering_datacenter' of a bucket type differs between {} and "
+                    "{}; with 'convergence: on' they must be equal on all nodes",
+                    first.file, other.file));
+  }
+}
+
 /// Without gossip a node knows only its seeds.
 void find_missing_seeds(const NamedNode& file, RingSurvey& survey) {
   if (file.config.has_gossip) {
@@ -66,9 +91,15 @@ void find_missing_seeds(const NamedNode& file, RingSurvey& survey) {
 
 RingSurvey survey_ring(std::span<const NamedNode> files) {
   RingSurvey survey{.options = files.front().config.ring};
+  const auto first_on = std::ranges::find_if(
+      files, [](const NamedNode& file) { return file.config.convergence.is_on; });
   for (const NamedNode& file : files) {
     enter_node(nodes_of(file.config).front(), file.file, survey);
     compare_options(files.front(), file, survey);
+    compare_convergence(files.front(), file, survey);
+    if (file.config.convergence.is_on) {
+      compare_ordering(*first_on, file, survey);
+    }
   }
   for (const NamedNode& file : files) {
     for (const RingNode& seed : nodes_of(file.config)) {

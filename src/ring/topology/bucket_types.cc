@@ -18,7 +18,7 @@ const BucketType* BucketTypes::search(std::string_view key) const noexcept {
       return &types_[*index];
     }
   }
-  return default_ ? &types_[*default_] : nullptr;
+  return default_type();
 }
 
 std::optional<std::size_t> BucketTypes::index_of(std::string_view name) const noexcept {

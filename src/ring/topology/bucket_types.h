@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,12 @@ class BucketTypes {
   const BucketType* find(std::string_view key) const noexcept {
     return types_.empty() ? nullptr : search(key);
   }
+  /// Returns the type of the keys that have no type of their own, or null.
+  const BucketType* default_type() const noexcept {
+    return default_ ? &types_[*default_] : nullptr;
+  }
+  /// Returns all types, sorted by name.
+  std::span<const BucketType> all() const noexcept { return types_; }
 
  private:
   const BucketType* search(std::string_view key) const noexcept;

@@ -12,7 +12,8 @@
 namespace kvferry::config::dynomite_writer_test {
 namespace {
 
-/// Has a value other than the default for each key that has an effect, except `store`.
+/// Has a value other than the default for each key that has an effect, except `store` and
+/// `convergence`.
 constexpr std::string_view kFullNode = R"(ring:
   listen: /run/ring.sock
   dyn_listen: 0.0.0.0:8101
@@ -42,7 +43,7 @@ constexpr std::string_view kFullNode = R"(ring:
   read_consistency: dc_quorum
   write_consistency: DC_SAFE_QUORUM
   bucket_types: [{name: hot, read_consistency: DC_ONE, n_val: 2},
-    {name: cold, write_consistency: DC_EACH_SAFE_QUORUM}]
+    {name: cold, write_consistency: DC_EACH_SAFE_QUORUM, ordering_datacenter: local}]
   default_bucket_type: cold
   timeout: 401
   dyn_read_timeout: 402
@@ -66,8 +67,20 @@ constexpr std::string_view kFullNode = R"(ring:
   peer_tls_ca: ca.crt
   peer_tls_profiles: {west: {cert: w.crt, key: w.key}}
   mbuf_size: 1024
-  read_repairs_enabled: true
-  enable_hinted_handoff: true
+  ordering_datacenter: west
+  version_db: 3
+  version_memory_limit: 5mb
+  read_repairs_enabled: false
+  enable_hinted_handoff: false
+  hint_dir: /var/lib/hints
+  hint_sync_interval: 250ms
+  hint_store_max_bytes: 1000
+  hint_ttl_seconds: 61
+  repair_interval: 2s
+  sweep_interval: 3m
+  scrub_interval: 4h
+  repair_rate: 1mb
+  repair_value_max: 2mb
   log_format: ndjson
 )";
 
@@ -110,6 +123,23 @@ TEST_F(DynomiteWriterTest, WritesWhatReadsBackEqual) {
   expect_round_trip(
       "ring: {listen: h:1, store: own, tokens: '1,2'}\n"
       "own: {redis: true, servers: [h:2:1]}\nkvferry: {workers: 2}\n");
+}
+
+TEST_F(DynomiteWriterTest, WritesConvergenceSoThatItReadsBackEqual) {
+  std::string text(kFullNode);
+  const std::string_view compat = "gossip_compat: c";
+  expect_round_trip(text.replace(text.find(compat), compat.size(), "convergence: on"));
+}
+
+TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
+  for (const std::string keys :
+       {"convergence: off", "convergence: on", "convergence: on, data_store: 1",
+        "convergence: on, enable_hinted_handoff: false"}) {
+    const std::string shown =
+        show("ring: {listen: h:1, rack: r, servers: [h:2:1], " + keys + "}\n");
+    EXPECT_EQ(load(shown).loaded.text().find("warning"), std::string::npos) << shown;
+    EXPECT_EQ(shown.find("repair_interval: 10s") == std::string::npos, keys.ends_with("off"));
+  }
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {

@@ -114,12 +114,5 @@ TEST_F(ServerLoaderTest, AServerIsOneNode) {
   EXPECT_THAT(server.loaded.text(), HasSubstr("start one server for each file"));
 }
 
-TEST_F(ServerLoaderTest, WhatIsMerelyMissingIsWarnedOf) {
-  const LoadedServer server =
-      load_server({write("node.yml", std::string(kNode) + "  read_repairs_enabled: true\n")});
-  EXPECT_TRUE(server.loaded.model);
-  EXPECT_THAT(server.loaded.text(), HasSubstr("not repaired yet"));
-}
-
 }  // namespace
 }  // namespace kvferry::config::server_loader_test

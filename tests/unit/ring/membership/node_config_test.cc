@@ -26,5 +26,52 @@ TEST(NodeConfig, IsCalledByItsClientAddressWithoutPeers) {
   EXPECT_EQ(config.label(), "/run/ring.sock");
 }
 
+NodeConfig with_buckets(bool converges) {
+  NodeConfig config;
+  config.convergence.is_on = converges;
+  config.bucket_types = {{.name = "one", .copies_max = 1}, {.name = "plain"}};
+  return config;
+}
+
+TEST(NodeConfig, TheKeysOfConvergenceAreNotReloadable) {
+  const NodeConfig running = with_buckets(true);
+  EXPECT_TRUE(is_reloadable(running, running));
+  EXPECT_FALSE(is_reloadable(running, with_buckets(false)));
+  EXPECT_FALSE(is_reloadable(with_buckets(false), running));
+  NodeConfig wanted = running;
+  wanted.convergence.repair_interval *= 2;
+  EXPECT_TRUE(changes_convergence(running, wanted));
+  EXPECT_FALSE(is_reloadable(running, wanted));
+}
+
+TEST(NodeConfig, KeysWithoutEffectDoNotPreventAReload) {
+  NodeConfig wanted = with_buckets(false);
+  wanted.convergence.hint_dir = "hints";
+  EXPECT_TRUE(is_reloadable(with_buckets(false), wanted));
+}
+
+TEST(NodeConfig, ConvergenceFixesTheRulesThatBucketTypesGiveToKeys) {
+  for (const bool converges : {false, true}) {
+    const NodeConfig running = with_buckets(converges);
+    std::vector<NodeConfig> changed(5, running);
+    changed[0].bucket_types[0].copies_max = 2;
+    changed[1].bucket_types[1].ordering_datacenter = "local";
+    changed[2].default_bucket_type = "one";
+    changed[3].bucket_types[0].name = "other";
+    changed[4].bucket_types.clear();
+    for (const NodeConfig& wanted : changed) {
+      EXPECT_EQ(is_reloadable(running, wanted), !converges) << &wanted - changed.data();
+    }
+  }
+}
+
+TEST(NodeConfig, TheLevelsOfBucketTypesStayReloadableWithConvergence) {
+  NodeConfig wanted = with_buckets(true);
+  wanted.bucket_types[0].levels.read = Consistency::DcQuorum;
+  wanted.bucket_types.push_back({.name = "new", .levels = {.write = Consistency::DcQuorum}});
+  wanted.default_bucket_type = "new";
+  EXPECT_TRUE(is_reloadable(with_buckets(true), wanted));
+}
+
 }  // namespace
 }  // namespace kvferry::ring::node_config_test

@@ -57,6 +57,29 @@ TEST(RingSurvey, TellsWhereFilesDisagree) {
   EXPECT_EQ(survey_ring(files).faults.size(), 2U);
 }
 
+TEST(RingSurvey, ReportsFilesThatDisagreeOnConvergence) {
+  std::vector<NamedNode> files = {node("a", "r1", "0"), node("b", "r2", "0"), node("c", "r3", "0")};
+  for (NamedNode& file : files) {
+    file.config.has_gossip = true;
+  }
+  files[2].config.convergence.ordering_datacenter = "local";
+  EXPECT_THAT(survey_ring(files).faults, IsEmpty());
+
+  files[1].config.convergence.is_on = true;
+  files[2].config.convergence.is_on = true;
+  EXPECT_THAT(survey_ring(files).faults,
+              ElementsAre(HasSubstr("'convergence' is on in b.yml and off in a.yml"),
+                          HasSubstr("'convergence' is on in c.yml and off in a.yml"),
+                          HasSubstr("'ordering_datacenter' differs between b.yml and c.yml")));
+
+  files[0].config.convergence.is_on = true;
+  files[2].config.convergence.ordering_datacenter.clear();
+  EXPECT_THAT(survey_ring(files).faults, IsEmpty());
+  files[1].config.bucket_types = {{.name = "cart", .ordering_datacenter = "local"}};
+  EXPECT_THAT(survey_ring(files).faults,
+              ElementsAre(HasSubstr("of a bucket type differs between a.yml and b.yml")));
+}
+
 TEST(RingSurvey, FindsPartsThatAreFarFromEven) {
   const auto ring = make_ring(
       {}, {{"dc", "r", {*parse_token("0")}, "a"}, {"dc", "r", {*parse_token("1000")}, "b"}});

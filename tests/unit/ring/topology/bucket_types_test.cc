@@ -25,5 +25,13 @@ TEST(BucketTypes, OtherKeysHaveTheDefaultTypeOrNone) {
   EXPECT_EQ(BucketTypes().find("user/1"), nullptr);
 }
 
+TEST(BucketTypes, ListsAllTypesByName) {
+  const BucketTypes types({{.name = "user"}, {.name = "cart"}}, "user");
+  ASSERT_EQ(types.all().size(), 2U);
+  EXPECT_EQ(types.all()[0].name, "cart");
+  EXPECT_EQ(types.default_type(), &types.all()[1]);
+  EXPECT_EQ(BucketTypes().default_type(), nullptr);
+}
+
 }  // namespace
 }  // namespace kvferry::ring::bucket_types_test
