@@ -32,6 +32,7 @@ kvferry_fuzz_target(any_reply_parser SOURCES any_reply_parser_fuzz.cc DEPS memca
 kvferry_fuzz_target(binary_request_parser SOURCES binary_request_parser_fuzz.cc DEPS memcache_binary)
 kvferry_fuzz_target(config SOURCES config_fuzz.cc DEPS config)
 kvferry_fuzz_target(convergence_report SOURCES convergence_report_fuzz.cc DEPS ring_node)
+kvferry_fuzz_target(convergence_codec SOURCES convergence_codec_fuzz.cc DEPS convergence_model)
 kvferry_fuzz_target(dnode_frames SOURCES dnode_frames_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(dnode_gossip SOURCES dnode_gossip_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(hint_file SOURCES hint_file_fuzz.cc DEPS convergence_hints)

@@ -33,6 +33,7 @@ kvferry_library(base
     text_sink.h
   TESTS
     byte_chain_test.cc
+    callback_test.cc
     carry_buffer_test.cc
     histogram_test.cc
     intrusive_list_test.cc

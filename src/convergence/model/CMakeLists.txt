@@ -15,4 +15,10 @@ kvferry_library(convergence_model
     store.h
     version.h
   DEPS base ring_topology
-  LIBS PkgConfig::xxhash)
+  LIBS PkgConfig::xxhash
+  TESTS
+    codec_test.cc
+    hybrid_clock_test.cc
+    node_state_test.cc
+    place_set_test.cc
+    version_test.cc)

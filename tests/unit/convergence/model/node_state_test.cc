@@ -1,0 +1,101 @@
+#include "convergence/model/node_state.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "convergence/model/codec.h"
+
+namespace kvferry::convergence::node_state_test {
+namespace {
+
+using ::testing::HasSubstr;
+
+PlaceSet places(std::initializer_list<PlaceSet::Interval> intervals) {
+  PlaceSet set;
+  for (const PlaceSet::Interval& interval : intervals) {
+    set.append(interval);
+  }
+  return set;
+}
+
+/// Neighbouring fields differ, so that the fixture notices a change of their order.
+NodeState fixture_state() {
+  return {.owner = 0x0102030405060708,
+          .phase = Phase::Enforced,
+          .incarnation = {11, 12},
+          .epoch = {13, 14},
+          .synced = {15, 16},
+          .horizon = {17, 18},
+          .ceiling = {19, 20},
+          .owned = places({{0, 99}, {200, UINT64_MAX}}),
+          .complete = places({{0, 99}}),
+          .outgoing = places({{100, 199}}),
+          .has_adopted = true,
+          .is_solo = false,
+          .roster = {{.datacenter = "east", .rack = "rack1", .tokens = {5, 6}, .changed = {21, 22}},
+                     {.datacenter = "west",
+                      .rack = "rack2",
+                      .tokens = {(std::uint64_t{2} << 32) | 7},
+                      .standing = Standing::Left,
+                      .changed = {23, 24}}}};
+}
+
+std::optional<base::ErrorCode> error_of(std::string_view bytes) {
+  const base::Result<NodeState> state = parse_node_state(bytes);
+  return state ? std::nullopt : std::optional(state.error().code());
+}
+
+TEST(NodeState, ReadsBackWhatItWrote) {
+  for (const NodeState& state : {NodeState{}, fixture_state()}) {
+    EXPECT_TRUE(parse_node_state(serialize(state)).value() == state);
+  }
+}
+
+TEST(NodeState, EveryTruncationAndExtensionIsDamage) {
+  const std::string bytes = serialize(fixture_state());
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    EXPECT_EQ(error_of(bytes.substr(0, size)), base::ErrorCode::InvalidInput) << size;
+  }
+  EXPECT_EQ(error_of(bytes + '\0'), base::ErrorCode::InvalidInput);
+}
+
+TEST(NodeState, EveryFlippedBitAfterTheFormatIsDamage) {
+  const std::string sound = serialize(fixture_state());
+  for (std::size_t bit = 8; bit < 8 * sound.size(); ++bit) {
+    std::string bytes = sound;
+    bytes[bit / 8] = static_cast<char>(bytes[bit / 8] ^ (1 << (bit % 8)));
+    EXPECT_EQ(error_of(bytes), base::ErrorCode::InvalidInput) << bit;
+  }
+}
+
+TEST(NodeState, ALaterFormatIsNotMistakenForDamage) {
+  const base::Result<NodeState> state = parse_node_state("\2anything");
+  ASSERT_FALSE(state);
+  EXPECT_EQ(state.error().code(), base::ErrorCode::Unsupported);
+  EXPECT_THAT(state.error().text(), HasSubstr("format 2, which needs a later release"));
+}
+
+TEST(NodeState, FormatZeroIsDamage) {
+  const std::string body = '\0' + encode(fixture_state());
+  EXPECT_EQ(error_of(body + encode(hash_bytes(body))), base::ErrorCode::InvalidInput);
+}
+
+TEST(NodeState, RejectsImpossibleContentDespiteAGoodChecksum) {
+  PlaceSet reversed;
+  reversed.append({2, 1});
+  std::vector<NodeState> states(8, fixture_state());
+  ASSERT_TRUE(decode("\x7f", states[0].phase));
+  ASSERT_TRUE(decode("\x7f", states[1].roster[0].standing));
+  states[2].owned = reversed;
+  states[3].complete = reversed;
+  states[4].outgoing = reversed;
+  states[5].roster[0].tokens = {};
+  states[6].roster[0].tokens = {2, 1};
+  states[7].roster[1].tokens = {std::uint64_t{3} << 32};
+  for (std::size_t i = 0; i < states.size(); ++i) {
+    EXPECT_EQ(error_of(serialize(states[i])), base::ErrorCode::InvalidInput) << i;
+  }
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::node_state_test
