@@ -39,7 +39,7 @@ def test_other_choices_of_a_store_are_refused_unless_it_has_the_only_copy(tmp_pa
     with Ring(tmp_path, engine_in_turn(1), RACKS, bucket_types="[{name: one, n_val: 1}]", **SAFE) as ring, ring.nodes[0].client() as client:
         ring.wait_connected()
         for line in ("XADD x * f v", "XADD x NOMKSTREAM MAXLEN = 5 * f v", "XADD x MINID ~ 5 9-1 f v", "XTRIM x maxlen ~ 5",
-                     "XCLAIM x g c 10 1-1", "XAUTOCLAIM x g c 10 0", "SPOP s 1000000"):
+                     "XCLAIM x g c 10 1-1", "XAUTOCLAIM x g c 10 0", "SPOP s 1000000", "XADD x IDMP p 1 * f v"):
             assert client.command(*line.split()).startswith(b"-ERR kvferry: "), line
         for line in ("XADD x 1-* * *", "XADD x MAXLEN 5 2-1 maxlen ~", "XTRIM x MAXLEN 1", "XGROUP CREATE x g 0", "XCLAIM x g c 0 2-1", "XADD one/x * f v"):
             assert not client.command(*line.split()).startswith(b"-"), line

@@ -32,12 +32,12 @@ DIFFERENCES = {
     "01/B": Differences(instead={111: NESTED}),
     # TTL is a read.
     "02a/A": Differences(left_out=(72, 73), instead={60: MEMBERS}),
-    # Of three values that differ, the fastest is told.
-    "02b/A": Differences(instead={84: MEMBERS, 128: (bulk(b"fresh"), bulk(b"stale"), bulk(b"third"))}),
+    # Of three values that differ, the fastest is told. HGETALL asks all racks, whose replies were not recorded.
+    "02b/A": Differences(left_out=(85, 88), instead={84: MEMBERS, 128: (bulk(b"fresh"), bulk(b"stale"), bulk(b"third"))}),
     "02b/B": Differences(instead={83: MEMBERS}),
     "02b/C": Differences(instead={82: MEMBERS}),
     # Sets are compared without their order.
-    "02c/A": Differences(instead={75: request("SMEMBERS", "r:d"), 76: request("SMEMBERS", "r:d"), 83: MEMBERS}),
+    "02c/A": Differences(left_out=(85, 88), instead={75: request("SMEMBERS", "r:d"), 76: request("SMEMBERS", "r:d"), 83: MEMBERS}),
     # The test waits until the store is back; the recording did not.
     "07/B": Differences(instead={63: NOTHING, 67: NOTHING}),
     # noreply leaves nobody waiting. The get, of which the C node has died, has no recorded reply.

@@ -7,12 +7,14 @@ kvferry_library(ring_replication
     failure.cc
     memcache_plan.cc
     nondeterministic.cc
+    pending_reads.cc
     pop_queue.cc
     quorum.cc
     reply_match.cc
     request_plan.cc
     ring_call.cc
     ring_view.cc
+    scan_cursors.cc
     unanimity.cc
   HEADERS
     c_compat.h
@@ -23,6 +25,7 @@ kvferry_library(ring_replication
     failure.h
     memcache_plan.h
     nondeterministic.h
+    pending_reads.h
     pop_queue.h
     quorum.h
     reply_match.h
@@ -30,6 +33,7 @@ kvferry_library(ring_replication
     ring_call.h
     ring_nodes.h
     ring_view.h
+    scan_cursors.h
     unanimity.h
   DEPS base memcache resp redis_commands call backend request fanout ring_topology
   TESTS
@@ -37,10 +41,13 @@ kvferry_library(ring_replication
     coordinator_test.cc
     decision_test.cc
     memcache_plan_test.cc
+    nondeterministic_test.cc
+    pending_reads_test.cc
     quorum_cases_test.cc
     quorum_test.cc
     reply_match_test.cc
     request_plan_test.cc
     ring_fanout_test.cc
+    scan_cursors_test.cc
     unanimity_test.cc
   TEST_DEPS route)

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -11,6 +13,7 @@
 #include "fanout/split_get.h"
 #include "protocol/memcache/base64.h"
 #include "request/redis_answers.h"
+#include "request/route_command.h"
 #include "ring/replication/failure.h"
 #include "ring/replication/memcache_plan.h"
 #include "ring/replication/nondeterministic.h"
@@ -213,13 +216,36 @@ void Coordinator::send_apart(Call& call, const Request& request, const LevelOver
 
 void Coordinator::send_to_site(Site site, Call& call, const Request& request,
                                const Quorum::Terms& terms) {
-  if (choose(site, terms)) {
+  const bool is_alone = choose(site, terms);
+  if (terms.is_cursor && request.args.size() > kCursorWord) [[unlikely]] {
+    send_scan(call, request, terms);
+  } else if (is_alone) {
     nodes_.target(replicas_.front().node, false).send(call, request);
   } else if (terms.is_nondeterministic && replicas_.size() > 1) [[unlikely]] {
     send_nondeterministic(call, request, terms);
   } else {
     take_ring_call().start(call, request, terms, replicas_);
   }
+}
+
+void Coordinator::send_scan(Call& call, const Request& request, const Quorum::Terms& terms) {
+  const std::string_view cursor = request.args[kCursorWord];
+  if (ScanCursors::is_start(cursor)) {
+    take_ring_call().start(call, request, terms, replicas_);
+    return;
+  }
+  const std::optional<ScanCursors::Position> position = cursors_.decode(cursor, replicas_);
+  if (!position) {
+    fail_call(call, kForeignCursorText, call::not_sent(call::FailureKind::Rejected), true);
+    return;
+  }
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  words[kCursorWord] = position->store_cursor;
+  request::RouteCommand page;
+  page.assign(words, request::RedisAsk(request).session());
+  // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
+  take_ring_call().start(call, *page.ask().request, {.fails_over = false, .is_cursor = true},
+                         std::span(replicas_).subspan(position->replica, 1));
 }
 
 void Coordinator::send_nondeterministic(Call& call, const Request& request,

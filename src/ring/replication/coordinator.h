@@ -6,6 +6,7 @@
 //   other commands of several     an error: no node has all the keys
 //   reads without a key           the own store
 //   SCRIPT LOAD, FLUSHALL ...     all nodes; the own store answers
+//   later pages of HSCAN ...      the replica that issued the cursor
 //   get of several keys           one request for each key
 //
 // The level of a request is the first one that is set of: its own, that of its client's connection,
@@ -27,11 +28,13 @@
 #include "protocol/redis_commands/key_places.h"
 #include "ring/replication/cas_queue.h"
 #include "ring/replication/client_levels.h"
+#include "ring/replication/pending_reads.h"
 #include "ring/replication/pop_queue.h"
 #include "ring/replication/request_plan.h"
 #include "ring/replication/ring_call.h"
 #include "ring/replication/ring_nodes.h"
 #include "ring/replication/ring_view.h"
+#include "ring/replication/scan_cursors.h"
 #include "ring/topology/bucket_types.h"
 
 namespace kvferry::ring {
@@ -69,6 +72,13 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   void set_bucket_types(BucketTypes types) noexcept { buckets_ = std::move(types); }
   /// The same nodes under another distribution, to count the keys that it would move; null: none.
   void set_shadow(std::shared_ptr<const Ring> ring) noexcept { shadow_ = std::move(ring); }
+  /// Set it before the first request.
+  void set_cursor_form(ScanCursors::Form form) noexcept { cursors_ = {view_.ring(), form}; }
+  /// Lets writes of this coordinator overtake the reads of `previous`, which served the same
+  /// clients until now. Call it before the first request.
+  void share_pending_reads(const Coordinator& previous) {
+    pending_reads_ = previous.pending_reads_;
+  }
 
   /// What single clients want in the place of the levels of all; null: nothing. It outlives this.
   void set_client_levels(const ClientLevels* levels) noexcept { client_levels_ = levels; }
@@ -103,6 +113,8 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   void send_home(call::Call& call, const redis::Request& request);
   /// Whom to ask at `site`, in replicas_. True: only the first one, who can be asked.
   bool choose(const Site& site, const Quorum::Terms& terms);
+  /// Sends a page of HSCAN, SSCAN or ZSCAN to replicas_, or to the one that issued its cursor.
+  void send_scan(call::Call& call, const redis::Request& request, const Quorum::Terms& terms);
   /// Sends a write whose effect the store chooses to replicas_, which are several.
   void send_nondeterministic(call::Call& call, const redis::Request& request,
                              const Quorum::Terms& terms);
@@ -116,6 +128,8 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   // RingCallHome
   call::CallPool& calls() override { return calls_; }
   RingNodes& nodes() override { return nodes_; }
+  PendingReads& pending_reads() override { return *pending_reads_; }
+  const ScanCursors& scan_cursors() const override { return cursors_; }
   void on_over(RingCall& call, const Quorum* quorum) override;
 
   call::CallPool& calls_;
@@ -127,6 +141,8 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   RingCounts counts_;
   BucketTypes buckets_;
   std::shared_ptr<const Ring> shadow_;
+  ScanCursors cursors_{view_.ring(), ScanCursors::Form::Tagged};
+  std::shared_ptr<PendingReads> pending_reads_ = std::make_shared<PendingReads>();
   std::vector<std::unique_ptr<RingCall>> all_;  // As many as were ever at work at a time.
   std::vector<RingCall*> free_;
   std::size_t live_ = 0;

@@ -12,22 +12,52 @@ namespace {
 constexpr std::size_t kPopCountDigitsMax = 6;
 constexpr std::size_t kMinIdleTimeWord = 4;
 
-/// Walks the options of XADD or XTRIM, up to the id.
+constexpr std::string_view kIdleTimeRefusal =
+    "ERR kvferry: each copy in the ring has its own idle times; find entries with XPENDING, "
+    "and claim them with a min-idle-time of 0";
+constexpr std::string_view kUnknownOptionRefusal =
+    "ERR kvferry: this stream command has an unknown option or a malformed id, so the replicas in "
+    "the ring might differ after it; remove the option or correct the id";
+
+/// Whether `word` is an id whose time the client has chosen, such as "5", "5-1" or "5-*".
+bool is_explicit_stream_id(std::string_view word) {
+  return !word.empty() && word.front() >= '0' && word.front() <= '9';
+}
+
+/// Walks the options of XADD up to the id, or those of XTRIM.
 std::string_view stream_refusal(std::span<const std::string_view> args) {
-  for (std::size_t at = 2; at + 1 < args.size(); ++at) {
+  for (std::size_t at = 2; at < args.size(); ++at) {
     const auto is = [word = args[at]](std::string_view name) { return resp::is_word(word, name); };
     if (is("*")) {
       return "ERR kvferry: each copy in the ring would choose another id; give one, such as "
              "MILLISECONDS-*";
     }
     if (is("maxlen") || is("minid") || is("limit")) {
-      ++at;
-      if (args[at] == "~") {
+      const std::string_view next = ++at < args.size() ? args[at] : std::string_view();
+      if (next == "~") {
         return "ERR kvferry: each copy in the ring could keep other entries; trim without ~";
       }
-      at += args[at] == "=" ? 1U : 0U;
+      at += next == "=" ? 1U : 0U;
     } else if (!is("nomkstream") && !is("keepref") && !is("delref") && !is("acked")) {
-      break;
+      return is_explicit_stream_id(args[at]) ? std::string_view() : kUnknownOptionRefusal;
+    }
+  }
+  return {};
+}
+
+/// Walks the options of XREADGROUP, up to STREAMS.
+std::string_view read_group_refusal(std::span<const std::string_view> args) {
+  for (std::size_t at = 1; at < args.size() && !resp::is_word(args[at], "streams"); ++at) {
+    const auto is = [word = args[at]](std::string_view name) { return resp::is_word(word, name); };
+    if (is("claim")) {
+      return kIdleTimeRefusal;  // Even with 0, the reply holds each replica's own idle times.
+    }
+    if (is("group")) {
+      at += 2;
+    } else if (is("count") || is("block")) {
+      ++at;
+    } else if (!is("noack")) {
+      return kUnknownOptionRefusal;
     }
   }
   return {};
@@ -43,8 +73,10 @@ std::string_view divergence_refusal(const redis::Request& request) {
   }
   if ((name == "xclaim" || name == "xautoclaim") && args.size() > kMinIdleTimeWord &&
       args[kMinIdleTimeWord] != "0") {
-    return "ERR kvferry: each copy in the ring has its own idle times; find entries with XPENDING, "
-           "and claim them with a min-idle-time of 0";
+    return kIdleTimeRefusal;
+  }
+  if (name == "xreadgroup") {
+    return read_group_refusal(args);
   }
   if (name == "spop" && args.size() > 2 && args[2].size() > kPopCountDigitsMax) {
     return "ERR kvferry: in a ring the count of SPOP must be a number below 1000000";

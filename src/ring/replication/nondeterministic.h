@@ -4,6 +4,8 @@
 // It would not do to let one copy choose the id of XADD: a store rejects an id below its last one,
 // so the other copies would lose entries whenever two writers overtake each other.
 //
+// A stream command with an option that this file does not know counts as nondeterministic.
+//
 // Threads:   pure.
 #pragma once
 

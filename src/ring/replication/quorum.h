@@ -60,6 +60,9 @@ class Quorum {
     bool prefers_own_rack = false;  // Its reply is waited for, and told where most agree with it.
     bool is_nondeterministic = false;  // A write whose effect each store may choose.
     bool ignores_values = false;       // RingCall counts all replies but errors as the same.
+    /// HSCAN, SSCAN or ZSCAN. `level` applies to the first page, and later pages must come from the
+    /// replica that issued the cursor (scan_cursors.h).
+    bool is_cursor = false;
   };
 
   /// Someone who is to be asked now.
@@ -117,6 +120,8 @@ class Quorum {
   void on_failure(std::uint32_t replica, Failure failure);
   /// Nobody who has not answered yet will.
   void on_timeout();
+  /// From now on, a read whose replica fails is not sent to another one.
+  void stop_failover() noexcept { terms_.fails_over = false; }
 
   /// What the client is told; nothing while that is open. It does not change any more.
   const std::optional<Answer>& answer() const noexcept { return answer_; }

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <string_view>
 
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/effect.h"
+#include "protocol/resp/words.h"
+#include "ring/replication/scan_cursors.h"
 
 namespace kvferry::ring {
 namespace {
@@ -25,13 +28,89 @@ bool has_word(std::string_view words, std::string_view word) {
   return false;
 }
 
-/// Reads whose replies differ between copies that are equal. Time to live in seconds is the same
-/// nearly always, and worth a quorum.
-bool is_own_matter(const Command& command) {
-  constexpr std::array<std::string_view, 3> kMaps = {"hgetall", "hkeys", "hvals"};
-  return command.name != "ttl" &&
-         (has_word(redis::facts(command).tips, "nondeterministic_output") ||
-          std::ranges::find(kMaps, command.name) != kMaps.end());
+struct NamedMatch {
+  std::string_view name;
+  ReplyMatch match;
+};
+
+/// Reads whose replies differ between equal replicas in a way that the table's tips do not
+/// describe.
+constexpr NamedMatch kTableMatches[] = {
+    {"dump", ReplyMatch::Dump},
+    {"expiretime", ReplyMatch::ExpirySeconds},
+    {"hexpiretime", ReplyMatch::ExpirySeconds},
+    {"hgetall", ReplyMatch::UnorderedPairs},
+    {"hpexpiretime", ReplyMatch::ExpiryMillis},
+    {"hpttl", ReplyMatch::ExpiryMillis},
+    {"hscan", ReplyMatch::ScanPageOfPairs},
+    {"httl", ReplyMatch::ExpirySeconds},
+    {"memory|usage", ReplyMatch::Presence},
+    {"pexpiretime", ReplyMatch::ExpiryMillis},
+    {"pttl", ReplyMatch::ExpiryMillis},
+    {"sscan", ReplyMatch::ScanPage},
+    {"ttl", ReplyMatch::ExpirySeconds},
+    {"xinfo|consumers", ReplyMatch::ButForIntegers},
+    {"xinfo|stream", ReplyMatch::ButForIntegers},
+    {"xpending", ReplyMatch::ButForIntegers},
+    {"zscan", ReplyMatch::ScanPageOfPairs},
+};
+
+/// The same for the vector sets of Redis 8, whose graphs each store builds with random numbers.
+constexpr NamedMatch kVectorSetMatches[] = {
+    {"vinfo", ReplyMatch::ButForIntegers},
+    {"vlinks", ReplyMatch::Presence},
+    {"vrandmember", ReplyMatch::Length},
+    {"vsim", ReplyMatch::Length},
+};
+
+const NamedMatch* find_match(std::span<const NamedMatch> matches, std::string_view name) {
+  const auto found = std::ranges::find_if(
+      matches, [name](const NamedMatch& entry) { return resp::is_word(name, entry.name); });
+  return found == matches.end() ? nullptr : &*found;
+}
+
+ReplyMatch match_of(const Command& command) {
+  if (const NamedMatch* const named = find_match(kTableMatches, command.name)) {
+    return named->match;
+  }
+  if (const NamedMatch* const named = find_match(kVectorSetMatches, command.name)) {
+    return named->match;
+  }
+  const std::string_view tips = redis::facts(command).tips;
+  if (command.merge == redis::Merge::KeyedArray) {
+    return ReplyMatch::ByElement;
+  }
+  if (has_word(tips, "nondeterministic_output_order")) {
+    return ReplyMatch::Unordered;
+  }
+  const bool is_random =
+      !redis::may_change_data(command) && has_word(tips, "nondeterministic_output");
+  return is_random ? ReplyMatch::Length : ReplyMatch::Exact;
+}
+
+/// Returns the match for the options of HSCAN or ZSCAN, which may leave the values out.
+ReplyMatch scan_match_of(std::span<const std::string_view> args) {
+  for (std::size_t at = kCursorWord + 1; at < args.size(); at += 2) {
+    if (resp::is_word(args[at], "novalues") || resp::is_word(args[at], "noscores")) {
+      return ReplyMatch::ScanPage;
+    }
+  }
+  return ReplyMatch::ScanPageOfPairs;
+}
+
+/// SORT does not sort if its BY pattern lacks a '*'. A set then comes in the store's own order.
+ReplyMatch sort_match_of(std::span<const std::string_view> args) {
+  const auto has_option = [args](std::string_view name, auto accepts) {
+    return std::ranges::adjacent_find(args, [&](std::string_view word, std::string_view value) {
+             return resp::is_word(word, name) && accepts(value);
+           }) != args.end();
+  };
+  if (!has_option("by",
+                  [](std::string_view by) { return by.find('*') == std::string_view::npos; })) {
+    return ReplyMatch::Exact;
+  }
+  return has_option("limit", [](std::string_view) { return true; }) ? ReplyMatch::Length
+                                                                    : ReplyMatch::Unordered;
 }
 
 /// Commands without a key that leave something behind in every store. The table does not call
@@ -58,31 +137,39 @@ RequestPlanner::Trait RequestPlanner::trait_of(const Command& command) {
     trait.reach =
         changes_all(command) ? RequestPlan::Reach::AllNodes : RequestPlan::Reach::OwnStore;
   }
-  trait.is_own_rack = !redis::may_change_data(command) && is_own_matter(command);
+  // XREADGROUP has no such tip, but its option CLAIM depends on idle times.
   trait.is_nondeterministic =
-      command.is_write() && has_word(redis::facts(command).tips, "nondeterministic_output");
+      command.is_write() && (has_word(redis::facts(command).tips, "nondeterministic_output") ||
+                             command.name == "xreadgroup");
   trait.takes_stricter_level = command.name == "ttl";
-  if (command.merge == redis::Merge::KeyedArray) {
-    trait.match = ReplyMatch::ByElement;
-  } else if (has_word(redis::facts(command).tips, "nondeterministic_output_order")) {
-    trait.match = ReplyMatch::Unordered;
-  }
+  trait.match = match_of(command);
   return trait;
 }
 
 RequestPlan RequestPlanner::plan(const redis::Request& request, const Levels& levels) const {
   // Commands that only a configuration or a server knows share the id behind those of the table.
-  const Trait trait =
-      request.command.id < traits_.size() ? traits_[request.command.id] : trait_of(request.command);
+  const bool is_in_table = request.command.id < traits_.size();
+  const Trait trait = is_in_table ? traits_[request.command.id] : trait_of(request.command);
   RequestPlan plan;
   plan.reach = trait.reach;
   plan.terms.is_write = redis::changes_data(request);
   plan.terms.is_nondeterministic = trait.is_nondeterministic;
   plan.terms.match = trait.match;
+  plan.terms.is_cursor =
+      trait.match == ReplyMatch::ScanPage || trait.match == ReplyMatch::ScanPageOfPairs;
+  if (trait.match == ReplyMatch::ScanPageOfPairs) {
+    plan.terms.match = scan_match_of(request.args);
+  } else if (request.command.key_rule == KeyRule::Sort && !plan.terms.is_write) {
+    plan.terms.match = sort_match_of(request.args);
+  } else if (!is_in_table) {
+    // A command that no backend has described has no name of its own, and counts as a write.
+    if (const NamedMatch* const named = find_match(kVectorSetMatches, request.args.front())) {
+      plan.terms.match = named->match;
+      plan.terms.is_write = false;
+    }
+  }
   plan.terms.level = plan.terms.is_write ? levels.write : levels.read;
-  if (trait.is_own_rack) {
-    plan.terms.level = Consistency::DcOne;
-  } else if (trait.takes_stricter_level) {
+  if (trait.takes_stricter_level) {
     plan.terms.level = std::max(levels.read, levels.write);
   }
   plan.terms.fails_over = levels.fails_over && levels.read == Consistency::DcOne;

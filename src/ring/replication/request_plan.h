@@ -2,8 +2,6 @@
 // replies are compared.
 //
 //   the owners of its keys        at the consistency level for reads or for writes
-//   the owner in the own rack     reads whose replies differ between equal copies: HGETALL, PTTL,
-//                                 SRANDMEMBER, SSCAN ... Other racks stand in at DC_ONE only
 //   the own store                 reads without a key: KEYS, SCAN, DBSIZE ...
 //   all nodes                     what changes every store: SCRIPT LOAD, FLUSHALL ...
 //
@@ -11,6 +9,9 @@
 // may change something, so SUNIONSTORE and SORT with STORE do, and TTL does not; the original has
 // it the other way round, and loses what SUNIONSTORE has written in other racks. TTL has the
 // stricter one of the two levels, so that it promises no less than there.
+//
+// A read whose replies differ between equal replicas, such as HGETALL or PTTL, keeps its level and
+// gets a comparison that fits it (reply_match.h).
 //
 // Threads:   constant once made.
 #pragma once
@@ -57,7 +58,6 @@ class RequestPlanner {
  private:
   struct Trait {
     RequestPlan::Reach reach = RequestPlan::Reach::Owners;
-    bool is_own_rack = false;
     bool is_nondeterministic = false;
     bool takes_stricter_level = false;
     ReplyMatch match = ReplyMatch::Exact;

@@ -76,6 +76,20 @@ request::RouteRequest& RingCall::held_request() {
   return *request_;
 }
 
+/// Makes sure that no read fails over behind a later write of the same client and key.
+template <typename Request>
+void RingCall::track_order(const Request& request, const Quorum::Terms& terms) {
+  if (terms.is_write) {
+    home_.pending_reads().on_write(origin_.lane, request);
+  } else if (is_single_ && terms.fails_over) {
+    home_.pending_reads().add(ticket_, origin_.lane, request);
+  }
+}
+
+void RingCall::track_order(const request::RedisAsk& request, const Quorum::Terms& terms) {
+  track_order(*request.request, terms);
+}
+
 template <typename Request>
 void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& terms,
                      std::span<const Replica> replicas) {
@@ -89,6 +103,7 @@ void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& 
   const bool may_ask_again =
       is_single_ ? terms.fails_over
                  : terms.is_write && replicas.front().datacenter != replicas.back().datacenter;
+  track_order(request, terms);
   is_asking_ = true;
   is_unanimous_ = !home_.nodes().wants_each_decision() && unanimity_.begin(terms, replicas);
   if (is_unanimous_) [[likely]] {
@@ -169,6 +184,9 @@ void RingCall::proceed_by_ballot() {
 }
 
 void RingCall::finish(const Quorum* quorum) {
+  if (is_single_) {
+    home_.pending_reads().remove(ticket_);
+  }
   if (std::exchange(holds_request_, false)) {
     (*request_).reset();
   }
@@ -217,7 +235,7 @@ void RingCall::send(const Quorum::Ask& ask, const Replica& replica,
 /// Whether the reply that begins with `part` is the answer, whatever follows.
 bool RingCall::may_pass(const ReplyPart& part) const {
   return is_single_ && parent_ != nullptr && part.is_first && !part.is_last &&
-         !memcache::is_error(part.code);
+         !memcache::is_error(part.code) && !ballot_->quorum.terms().is_cursor;
 }
 
 Flow RingCall::pass(Call& call, const ReplyPart& part) {
@@ -268,6 +286,9 @@ void RingCall::learn(std::uint32_t replica, const ReplyPart& part, std::string_v
   if (part.failure && !part.failure.may_have_run) {
     --calls_that_may_run_;
   }
+  if (ticket_.is_overtaken()) {
+    ballot_->quorum.stop_failover();
+  }
   const Failure failure = failure_of(ballot_->replicas[replica], part, is_redis_);
   if (failure != Failure::None && failure != Failure::Declined) {
     ballot_->quorum.on_failure(replica, failure);
@@ -298,7 +319,11 @@ void RingCall::answer_parent() {
   const Quorum::Answer& answer = *ballot_->quorum.answer();
   call::Failure failure = answer.replica ? ballot_->failures[*answer.replica] : call::Failure{};
   if (!answer.reply.empty() && !failure) {
-    tell(answer.reply);
+    if (ballot_->quorum.terms().is_cursor && answer.replica) [[unlikely]] {
+      answer_page(answer.reply, *answer.replica);
+    } else {
+      tell(answer.reply);
+    }
     return;
   }
   if (!failure) {
@@ -310,6 +335,15 @@ void RingCall::answer_parent() {
     fail_call(parent, answer.error_text(), failure, is_redis_);
   } else {
     call::fail(parent, answer.reply, failure);
+  }
+}
+
+void RingCall::answer_page(std::string_view page, std::uint32_t replica) {
+  if (const auto encoded = home_.scan_cursors().encode(page, ballot_->replicas, replica)) {
+    tell(*encoded);
+  } else {
+    fail_call(*std::exchange(parent_, nullptr), kNoCursorText,
+              call::outcome_unknown(call::FailureKind::Rejected), is_redis_);
   }
 }
 

@@ -23,8 +23,10 @@
 #include "call/relay.h"
 #include "call/target.h"
 #include "request/route_request.h"
+#include "ring/replication/pending_reads.h"
 #include "ring/replication/quorum.h"
 #include "ring/replication/ring_nodes.h"
+#include "ring/replication/scan_cursors.h"
 #include "ring/replication/unanimity.h"
 
 namespace kvferry::ring {
@@ -39,6 +41,8 @@ class RingCallHome {
  public:
   virtual call::CallPool& calls() = 0;
   virtual RingNodes& nodes() = 0;
+  virtual PendingReads& pending_reads() = 0;
+  virtual const ScanCursors& scan_cursors() const = 0;
   /// `call` has asked everybody, and everybody has answered. `quorum` tells what has happened;
   /// null: all have said the same. It is not used again before this returns.
   virtual void on_over(RingCall& call, const Quorum* quorum) = 0;
@@ -86,10 +90,14 @@ class RingCall final : public call::Relay {
   void send(const Quorum::Ask& ask, const Replica& replica, const memcache::Request& request);
   request::RouteRequest& held_request();
   void ask_stand_ins();
+  void track_order(const request::RedisAsk& request, const Quorum::Terms& terms);
+  template <typename Request>
+  void track_order(const Request& request, const Quorum::Terms& terms);
   bool may_pass(const call::ReplyPart& part) const;
   call::Flow pass(call::Call& call, const call::ReplyPart& part);
   void learn(std::uint32_t replica, const call::ReplyPart& part, std::string_view bytes);
   void answer_parent();
+  void answer_page(std::string_view page, std::uint32_t replica);
 
   RingCallHome& home_;
   call::Call* parent_ = nullptr;  // Null once it was answered.
@@ -98,6 +106,7 @@ class RingCall final : public call::Relay {
   // Both lie apart, and are made at their first use: most requests need neither.
   std::unique_ptr<Ballot> ballot_;
   std::unique_ptr<request::RouteRequest> request_;  // For those who are asked later.
+  PendingReads::Ticket ticket_;  // Registered while this is a read that may fail over.
   /// Calls to replicas, except those that are known not to have been sent.
   std::uint32_t calls_that_may_run_ = 0;
   bool holds_request_ = false;

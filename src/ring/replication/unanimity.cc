@@ -9,7 +9,8 @@ bool Unanimity::begin(const Quorum::Terms& terms, std::span<const Replica> repli
       std::ranges::count(replicas, replicas.front().datacenter, &Replica::datacenter));
   const bool has_remote_votes =
       terms.level == Consistency::DcEachSafeQuorum && racks != replicas.size();
-  if (replicas.size() > kUnanimousCopiesMax || has_remote_votes || terms.ignores_values) {
+  if (replicas.size() > kUnanimousCopiesMax || has_remote_votes || terms.ignores_values ||
+      terms.is_cursor) {
     return false;
   }
   const bool is_one = terms.level == Consistency::DcOne;

@@ -100,6 +100,47 @@ TEST_F(CoordinatorTest, ReadsFromTheOwnRackAndFallsOver) {
   EXPECT_TRUE(coordinator_->is_idle());
 }
 
+TEST_F(CoordinatorTest, AReadDoesNotFailOverBehindALaterWriteOfItsKey) {
+  start({});
+  const std::string key = key_at(kA2);
+  const std::string other = key_at(kA2, 1);
+  test::Outcome& overtaken = send("GET " + key);
+  test::Outcome& unrelated = send("GET " + other);
+  // The membership changes between the reads and the write.
+  const std::unique_ptr<Coordinator> previous = std::move(coordinator_);
+  start({});
+  coordinator_->share_pending_reads(*previous);
+  send("DEL " + key);
+  for (int request = 0; request < 3; ++request) {
+    nodes_.stores[kA2].fail(to_call_failure(Failure::Lost));
+  }
+  EXPECT_EQ(nodes_.stores[kB2].take(), (Texts{"DEL " + key, "GET " + other}));
+  nodes_.stores[kB2].answer(":1\r\n");
+  nodes_.stores[kB2].answer("$1\r\nv\r\n");
+  nodes_.forwards[kX1].answer(":1\r\n");
+  EXPECT_EQ(overtaken.bytes, redis_error(text_of(Failure::Lost)));
+  EXPECT_EQ(unrelated.bytes, "$1\r\nv\r\n");
+}
+
+TEST_F(CoordinatorTest, AScanStaysWithTheReplicaThatAnsweredItsFirstPage) {
+  start({});
+  const std::string key = key_at(kA2);
+  test::Outcome& first = send("SSCAN " + key + " 0");
+  nodes_.stores[kA2].fail(to_call_failure(Failure::Lost));
+  nodes_.stores[kB2].answer("*2\r\n$1\r\n6\r\n*0\r\n");
+  nodes_.stores[kA2].take();
+  nodes_.stores[kB2].take();
+  const std::size_t begin = first.bytes.find('\n', first.bytes.find('$')) + 1;
+  const std::string cursor = first.bytes.substr(begin, first.bytes.find('\r', begin) - begin);
+
+  test::Outcome& second = send("SSCAN " + key + " " + cursor + " COUNT 5");
+  EXPECT_EQ(nodes_.stores[kB2].take(), Texts{"SSCAN " + key + " 6 COUNT 5"});
+  nodes_.stores[kB2].fail(to_call_failure(Failure::Lost));
+  EXPECT_EQ(second.bytes, redis_error(text_of(Failure::Lost)));
+  EXPECT_EQ(send("SSCAN " + key + " 6").bytes, redis_error(kForeignCursorText));
+  EXPECT_TRUE(nodes_.stores[kA2].take().empty());
+}
+
 TEST_F(CoordinatorTest, WritesToAllRacksAndOnceToTheOtherDatacenter) {
   start({});
   const std::string key = key_at(kA1);
@@ -380,6 +421,19 @@ TEST_F(MemcacheRing, AnotherRackStandsInForReads) {
   store(kB2).answer("VALUE k 0 1\r\nv\r\nEND\r\n");
   EXPECT_EQ(read.bytes, "VALUE k 0 1\r\nv\r\nEND\r\n");
   EXPECT_EQ(read.code, memcache::ReplyCode::Value);
+}
+
+TEST_F(MemcacheRing, AReadDoesNotFailOverBehindALaterWriteOfItsKey) {
+  start({});
+  const std::string key = key_at(kA2);
+  test::Outcome& read = ask("get " + key + "\r\n");
+  ask("delete " + key + "\r\n");
+  store(kA2).fail(to_call_failure(Failure::Lost), "SERVER_ERROR any text\r\n");
+  EXPECT_EQ(read.bytes, memcache_error(text_of(Failure::Lost)));
+  EXPECT_EQ(store(kB2).take(), Texts{"delete " + key + "\r\n"});
+  for (FakeReplica* replica : {&store(kA2), &store(kB2), &nodes_.forwards[kX1]}) {
+    replica->answer("DELETED\r\n");
+  }
 }
 
 TEST_F(MemcacheRing, CopiesAgreeWhateverTheirUniqueNumbers) {

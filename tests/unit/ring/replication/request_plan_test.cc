@@ -1,5 +1,7 @@
 #include "ring/replication/request_plan.h"
 
+#include <utility>
+
 #include <gtest/gtest.h>
 
 #include "tests/unit/ring/replication/ring_request.h"
@@ -41,11 +43,33 @@ TEST_F(RequestPlanTest, ReadsTheTimeToLiveAtTheStricterLevel) {
   EXPECT_EQ(level("TTL k"), Consistency::DcSafeQuorum);
 }
 
-TEST_F(RequestPlanTest, AsksTheOwnRackForWhatNoTwoCopiesSayAlike) {
-  for (const std::string_view read :
-       {"HGETALL k", "HKEYS k", "HVALS k", "HSCAN k 0", "SSCAN k 0", "ZSCAN k 0", "PTTL k",
-        "SRANDMEMBER k", "OBJECT IDLETIME k"}) {
-    EXPECT_EQ(level(read), Consistency::DcOne) << read;
+TEST_F(RequestPlanTest, KeepsTheLevelOfReadsWhoseRepliesDifferByNature) {
+  using enum ReplyMatch;
+  const std::pair<std::string_view, ReplyMatch> reads[] = {
+      {"HGETALL k", UnorderedPairs},
+      {"HKEYS k", Unordered},
+      {"HVALS k", Unordered},
+      {"HSCAN k 0 MATCH novalues", ScanPageOfPairs},
+      {"HSCAN k 0 COUNT 5 NOVALUES", ScanPage},
+      {"SSCAN k 0", ScanPage},
+      {"ZSCAN k 0", ScanPageOfPairs},
+      {"PTTL k", ExpiryMillis},
+      {"PEXPIRETIME k", ExpiryMillis},
+      {"HPTTL k FIELDS 1 f", ExpiryMillis},
+      {"HTTL k FIELDS 1 f", ExpirySeconds},
+      {"SRANDMEMBER k", Length},
+      {"VRANDMEMBER k 2", Length},
+      {"OBJECT IDLETIME k", Length},
+      {"MEMORY USAGE k", Presence},
+      {"XPENDING k g - + 9", ButForIntegers},
+      {"DUMP k", Dump},
+      {"SORT k BY nosort", Unordered},
+      {"SORT k BY weight_*", Exact}};
+  for (const auto& [read, match] : reads) {
+    const Quorum::Terms terms = plan(read).terms;
+    EXPECT_EQ(terms.level, Consistency::DcQuorum) << read;
+    EXPECT_EQ(terms.match, match) << read;
+    EXPECT_EQ(terms.is_cursor, read.substr(1).starts_with("SCAN")) << read;
   }
   EXPECT_EQ(level("SPOP k"), Consistency::DcSafeQuorum);
 }

@@ -22,16 +22,14 @@ enum class Difference {
   None,
   ReadsOnly,  // TTL and PFCOUNT change nothing, and go where reads go.
   IsWrite,    // SUNIONSTORE and ZUNIONSTORE write, and go where writes go.
-  OwnRack,    // PTTL differs between equal copies.
+  AtLevel,    // The original reads hashes and scans in the own rack alone, whatever the level.
 };
 
 Difference difference_of(std::string_view command) {
   static const std::map<std::string_view, Difference> kDifferences = {
-      {"TTL", Difference::ReadsOnly},
-      {"PFCOUNT", Difference::ReadsOnly},
-      {"SUNIONSTORE", Difference::IsWrite},
-      {"ZUNIONSTORE", Difference::IsWrite},
-      {"PTTL", Difference::OwnRack}};
+      {"TTL", Difference::ReadsOnly},       {"PFCOUNT", Difference::ReadsOnly},
+      {"SUNIONSTORE", Difference::IsWrite}, {"ZUNIONSTORE", Difference::IsWrite},
+      {"HGETALL", Difference::AtLevel},     {"HSCAN", Difference::AtLevel}};
   const auto found = kDifferences.find(command);
   return found == kDifferences.end() ? Difference::None : found->second;
 }
@@ -113,13 +111,16 @@ TEST(RingFanout, ReachesWhomDynomiteReaches) {
         EXPECT_FALSE(plan.terms.is_write) << where;
         EXPECT_TRUE(std::ranges::includes(recorded, reached)) << where;
         break;
+      case Difference::AtLevel: {
+        const RingRequest plain({"GET", words[1]});
+        const RequestPlan of_get = planner.plan(plain.request(), {.read = level, .write = level});
+        EXPECT_EQ(reached, reach_of(view, of_get, plain.request())) << where;
+        EXPECT_TRUE(std::ranges::includes(reached, recorded)) << where;
+        break;
+      }
       case Difference::IsWrite:
         EXPECT_TRUE(plan.terms.is_write) << where;
         EXPECT_TRUE(std::ranges::includes(reached, recorded)) << where;
-        break;
-      case Difference::OwnRack:
-        EXPECT_EQ(reached.size(), 1U) << where;
-        EXPECT_TRUE(std::ranges::includes(recorded, reached)) << where;
         break;
     }
   }

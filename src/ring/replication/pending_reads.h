@@ -1,0 +1,75 @@
+// PendingReads: the reads that may still fail over to another replica, by client and key.
+//
+// A read that fails over reaches the other replica behind the writes that its client has sent in
+// the meantime. If one of them changed a key of the read, the reply would show the client's own
+// future. Such a read is marked as overtaken, and fails instead.
+//
+// Lifetime:  the table outlives its tickets.
+// Memory:    a ticket keeps its entries from one request to the next.
+// Threads:   one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "base/intrusive_list.h"
+#include "protocol/memcache/request.h"
+#include "protocol/redis_commands/key_places.h"
+#include "protocol/redis_commands/request.h"
+
+namespace kvferry::ring {
+
+class PendingReads {
+  /// One key of one read.
+  struct Entry : base::ListHook<Entry> {
+    std::uint64_t lane = 0;
+    std::uint64_t key_hash = 0;
+    bool is_overtaken = false;
+  };
+
+ public:
+  /// The registration of one read.
+  class Ticket {
+   public:
+    /// Whether the client has sent a write of one of the read's keys since add().
+    bool is_overtaken() const noexcept;
+
+   private:
+    friend class PendingReads;
+    std::vector<Entry> entries_;  // Only the first key_count_ are in use.
+    std::size_t key_count_ = 0;
+  };
+
+  /// Registers `read` of the client `lane`. `ticket` must not be registered already.
+  void add(Ticket& ticket, std::uint64_t lane, const redis::Request& read);
+  void add(Ticket& ticket, std::uint64_t lane, const memcache::Request& read);
+  /// Does nothing if `ticket` is not registered.
+  void remove(Ticket& ticket) noexcept;
+
+  /// Marks the reads of `lane` that share a key with `write`. A write without keys, such as
+  /// FLUSHALL, marks all reads of `lane`.
+  void on_write(std::uint64_t lane, const redis::Request& write);
+  void on_write(std::uint64_t lane, const memcache::Request& write);
+
+ private:
+  using Bucket = base::List<Entry, Entry>;
+
+  static constexpr std::size_t kBucketCount = 1024;
+
+  std::span<const std::uint64_t> hash_keys(const redis::Request& request);
+  void add(Ticket& ticket, std::uint64_t lane, std::span<const std::uint64_t> key_hashes);
+  Bucket& bucket_of(std::uint64_t lane, std::uint64_t key_hash);
+  /// Marks the entries of `lane` in `bucket` that have `key_hash`, or all of them if it is null.
+  static void overtake(Bucket& bucket, std::uint64_t lane, const std::uint64_t* key_hash);
+
+  std::vector<Bucket> buckets_;  // Allocated by the first read.
+  std::size_t ticket_count_ = 0;
+  // Scratch space of hash_keys().
+  redis::KeyPlaces keys_;
+  std::vector<std::uint64_t> key_hashes_;
+};
+
+}  // namespace kvferry::ring
