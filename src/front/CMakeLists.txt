@@ -20,6 +20,7 @@ kvferry_library(front
     redis/commands/resp_client_commands.cc
     redis/commands/resp_cluster_commands.cc
     redis/commands/resp_handlers.cc
+    redis/commands/resp_info_command.cc
     redis/commands/resp_latency_commands.cc
     redis/commands/resp_operator_commands.cc
     redis/commands/resp_server_commands.cc
@@ -63,6 +64,7 @@ kvferry_library(front
     redis/commands/resp_cluster_commands.h
     redis/commands/resp_command_context.h
     redis/commands/resp_handlers.h
+    redis/commands/resp_info_command.h
     redis/commands/resp_latency_commands.h
     redis/commands/resp_operator_commands.h
     redis/commands/resp_server_commands.h

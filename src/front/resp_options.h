@@ -90,6 +90,8 @@ struct RespOptions {
   std::shared_ptr<const std::vector<bool>> hooked{};
   /// The pool behind the listener; empty: the embedded store.
   std::string pool;
+  /// The listener belongs to a ring, and `pool` is the store of this node.
+  bool is_ring = false;
   /// Operators may ask single servers.
   bool has_servers = false;
   /// It stands in for a Redis Cluster; null: for a single server.

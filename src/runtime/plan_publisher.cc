@@ -11,6 +11,8 @@ namespace {
 void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& options) {
   options.resp.pool = store.has_servers() ? store.name : std::string();
   options.resp.has_servers = store.is_redis();
+  options.resp.is_ring = true;
+  options.resp.sums_keyspace = store.is_redis();
   options.resp.password.reset();  // The password is for the store, not for clients of the ring.
   // A value goes to several replicas, so it cannot be streamed.
   options.resp.streams_values = false;

@@ -36,6 +36,7 @@ def test_embedded_stores_serve_redis(tmp_path, io, racks):
         with ring.nodes[0].client() as client:
             assert client.value("MSET", *PAIRS, "large", LARGE) == b"OK"
             assert b"redis_version" in client.value("INFO")
+            assert b"db0:keys=%d," % client.value("DBSIZE") in client.value("INFO")
         assert sum(at_store(node, "EXISTS", *KEYS) for node in ring.nodes) == len(racks) * len(KEYS)
         for number, node in enumerate(ring.nodes):
             with node.client(version=3) as client:
@@ -56,6 +57,7 @@ def test_a_pool_of_redis_servers_is_a_store(tmp_path, io, redis_server, redis_wi
         assert sum(counts) == len(KEYS) and all(counts)
         assert near.value("MGET", *KEYS) == VALUES
         assert near.value("DBSIZE") == len(KEYS)
+        assert b"db0:keys=%d," % len(KEYS) in near.value("INFO")
         servers[0].kill()
         assert near.value("MGET", *KEYS) == VALUES
         assert [near.value("GET", key) for key in KEYS] == VALUES

@@ -70,6 +70,11 @@ class RedisHost {
   /// an error when there is none of that name.
   virtual void ask_backend(const RespOptions& asker, std::string_view label, call::Call& call,
                            const redis::Request& request) = 0;
+  /// Returns whether the listener belongs to a ring whose store is exactly one Redis server.
+  virtual bool has_sole_store_server(const RespOptions& /*asker*/) { return false; }
+  /// Sends the RESP2 `request` to that server. Requires has_sole_store_server().
+  virtual void ask_store_server(const RespOptions& /*asker*/, call::Call& /*call*/,
+                                std::string_view /*request*/) {}
   /// Tells `done` the lines of INFO keyspace of the servers behind a listener with
   /// RespOptions::sums_keyspace. False: there are none, and it is told nothing.
   virtual bool count_keys(const RespOptions& /*asker*/,

@@ -42,6 +42,16 @@ void WorkerRedis::ask_backend(const front::RespOptions& asker, std::string_view 
       .forward(call, request.bytes);
 }
 
+bool WorkerRedis::has_sole_store_server(const front::RespOptions& asker) {
+  const pool::RedisPool* const pool = asker.is_ring ? pools_.find(asker.pool) : nullptr;
+  return pool != nullptr && pool->backends().size() == 1;
+}
+
+void WorkerRedis::ask_store_server(const front::RespOptions& asker, call::Call& call,
+                                   std::string_view request) {
+  pools_.find(asker.pool)->backends().front()->lane(resp::Version::Two, 0).forward(call, request);
+}
+
 bool WorkerRedis::count_keys(const front::RespOptions& asker,
                              std::function<void(std::string_view lines)> done) {
   pool::RedisPool* const pool = pools_.find(asker.pool);

@@ -39,6 +39,9 @@ class WorkerRedis final : public front::RedisHost {
   }
   void ask_backend(const front::RespOptions& asker, std::string_view label, call::Call& call,
                    const redis::Request& request) override;
+  bool has_sole_store_server(const front::RespOptions& asker) override;
+  void ask_store_server(const front::RespOptions& asker, call::Call& call,
+                        std::string_view request) override;
   bool count_keys(const front::RespOptions& asker,
                   std::function<void(std::string_view lines)> done) override;
   call::Target* slow_lane(const front::RespOptions& asker) override;

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "front/redis/commands/resp_operator_commands.h"
+#include "front/redis/commands/resp_info_command.h"
 #include "front/redis/redis_host.h"
 #include "protocol/redis_commands/command_help.h"
 #include "protocol/redis_commands/command_replies.h"
@@ -128,50 +128,6 @@ void config_rewrite(const CommandContext& /*context*/, CommandArgs /*args*/, Rep
       "changed holds until the next reload");
 }
 
-/// Defers the reply to INFO until the backends have reported their key counts, and inserts those
-/// into `text`. Returns false, without deferring, if `text` has no Keyspace section.
-bool defer_for_keyspace(const CommandContext& context, const std::string& text) {
-  constexpr std::string_view kTitle = "# Keyspace\r\n";
-  RedisHost* const host = context.worker.redis_host;
-  const std::size_t title = text.find(kTitle);
-  if (host == nullptr || title == std::string::npos) {
-    return false;
-  }
-  const std::size_t begin = title + kTitle.size();
-  const std::size_t end = std::min(text.find("\r\n#", begin), text.size());
-  const std::shared_ptr<LaterReply> later = context.defer_to_any_thread();
-  const bool is_asked = host->count_keys(
-      context.options, [later, version = context.version, before = text.substr(0, begin),
-                        after = text.substr(end)](std::string_view lines) {
-        std::string answer;
-        ReplyWriter(version, answer).verbatim("txt", before + std::string(lines) + after);
-        later->answer(std::move(answer));
-      });
-  if (!is_asked) {
-    later->answer("-UNAVAIL kvferry: this pool is not there any more\r\n",
-                  call::not_sent(call::FailureKind::Draining));
-  }
-  return true;
-}
-
-void server_info(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
-  if (args.size() > 2 && resp::is_word(args[1], "backend")) {
-    // INFO BACKEND <label> [section] becomes INFO [section] at that backend.
-    std::vector<std::string_view> words(args.begin() + 2, args.end());
-    const std::string_view label = std::exchange(words.front(), "info");
-    send_to_backend(context, label, words);
-    return;
-  }
-  std::string text;
-  if (RedisHost* const host = context.worker.redis_host; host != nullptr) {
-    host->info(context.options, args.subspan(1), text);
-  }
-  if (context.options.sums_keyspace && defer_for_keyspace(context, text)) {
-    return;
-  }
-  reply.verbatim("txt", text);
-}
-
 constexpr CommandHandler kServerHandlers[] = {
     {"client|help", subcommand_help, HookAccess::Allowed},
     {"cluster|help", subcommand_help, HookAccess::Allowed},
@@ -190,7 +146,7 @@ constexpr CommandHandler kServerHandlers[] = {
     {"config|set", config_set, HookAccess::Allowed},
     {"echo", echo, HookAccess::Allowed},
     {"function|help", subcommand_help, HookAccess::Allowed},
-    {"info", server_info},
+    {"info", answer_info},
     {"kvferry|help", subcommand_help, HookAccess::Allowed},
     {"latency|help", subcommand_help, HookAccess::Allowed},
     {"memory|help", subcommand_help, HookAccess::Allowed},

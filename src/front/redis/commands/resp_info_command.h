@@ -1,0 +1,18 @@
+// The command INFO.
+//
+// kvferry composes the reply itself, except on a ring whose store is one Redis server. As behind
+// Dynomite, that server then answers for all sections that Redis has. If it cannot, the client gets
+// kvferry's own sections, because client libraries send INFO before they use a connection and the
+// other racks can still serve them.
+//
+// Threads:   the worker that owns the connection.
+#pragma once
+
+#include "front/redis/commands/resp_command_context.h"
+#include "protocol/resp/reply_writer.h"
+
+namespace kvferry::front {
+
+void answer_info(const CommandContext& context, CommandArgs args, resp::ReplyWriter& reply);
+
+}  // namespace kvferry::front
