@@ -59,6 +59,12 @@ void RingService::commit(const ring::NodeConfig& node) {
   node_->start();
 }
 
+void RingService::on_peer_arrived() {
+  for (const auto& worker : workers_.all()) {
+    worker->retry_ring_peers();
+  }
+}
+
 void RingService::add_metrics_to(admin::MetricsModel& model) const {
   if (node_ == nullptr) {
     return;

@@ -41,6 +41,7 @@ class RingService {
   // Workers report these, and only after commit().
   void on_gossip(std::string_view payload) { node_->on_gossip(payload); }
   void on_contacts(const std::vector<std::string>& hosts) { node_->on_contacts(hosts); }
+  void on_peer_arrived();
 
   /// Returns null if the server is not a node of a ring.
   const ring::NodeConfig* config() const { return node_ == nullptr ? nullptr : &node_->config(); }

@@ -233,6 +233,11 @@ def test_a_node_hears_that_another_has_taken_its_token(tmp_path, io):
             old.server.process.thaw()
         old.server.wait_log("another node has taken the tokens of this one", 30)
         assert '"%s"' % new.peer_host in first.console("/cluster_describe")
+        with old.client() as client:
+            wait_for(lambda: b"state does not allow" in client.command("GET", "k"), 30, "the old node has stopped serving")
+            assert all(b"state does not allow" in client.command("SET", key, "lost") for key in KEYS)
+        assert "JOINING" in old.console("/state/get_state")
+        assert values_in(first, KEYS) == values_in(old, KEYS) == [None] * len(KEYS)
 
 
 @pytest.fixture(scope="module")

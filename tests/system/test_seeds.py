@@ -136,3 +136,21 @@ def test_the_next_florida_is_asked_and_a_state_of_an_operator_stays(tmp_path, io
         wait_ring(a, b)
         assert "STANDBY" in a.console("/state/get_state")
         assert b"GET /REST/v1/admin/get_seeds HTTP/1.1\r\n" in florida.asked
+
+
+def test_an_empty_answer_of_florida_does_not_make_a_ring_of_one(tmp_path, io, florida):
+    with SeededRing(tmp_path, io, "florida", {"endpoints": ["127.0.0.1:%d" % florida.server_address[1]]}) as ring:
+        a, b, _ = ring.nodes
+        ring.start(a)
+        for body in ("", "\n", "|"):
+            florida.response = "HTTP/1.0 200 OK\r\n\r\n" + body
+            wait_more(a, "failures")
+            assert figure(a, "answers") == 0 and not serves(a)
+        for state in ("resuming", "normal"):
+            a.console("/state/" + state)
+            wait_more(a, "failures")
+            assert not serves(a)
+        assert "JOINING" in a.console("/state/get_state")
+        florida.response = "HTTP/1.0 200 OK\r\n\r\n" + b.seed
+        ring.start(b)
+        wait_replicated(a, b)

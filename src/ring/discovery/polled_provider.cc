@@ -58,6 +58,11 @@ void PolledProvider::ask_florida() {
 
 PolledProvider::Listing PolledProvider::add_to_known(std::string_view text) const {
   Listing seeds = parse_seed_list(text);
+  // A service that is starting may answer with nothing. A new node would then be a ring of one.
+  if (seeds && seeds->empty()) {
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "the answer names no node; it must list at least this one");
+  }
   const Peers& known = peers();
   if (!seeds || !known) {
     return seeds;

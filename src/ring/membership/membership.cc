@@ -61,6 +61,9 @@ void Membership::take_seat(OwnSeat& own) {
 /// Only once: nobody talks to a node without a token, so the winner always seems silent to it, and
 /// nodes of the C implementation follow each claim, however old.
 void Membership::claim_deserted_seats(const Moment& now) {
+  const bool holds_none =
+      std::ranges::none_of(own_, [](const OwnSeat& own) { return own.seat->second.is_own; });
+  reclaim_rounds_left_ = holds_none ? kReclaimRounds : std::max(reclaim_rounds_left_ - 1, 0);
   for (OwnSeat& own : own_) {
     if (own.may_claim_again && is_silent(own.seat->second, now)) {
       clock_.pass(own.seat->second.as_of);
@@ -68,6 +71,11 @@ void Membership::claim_deserted_seats(const Moment& now) {
       own.may_claim_again = false;
     }
   }
+}
+
+bool Membership::has_lost_tokens() const noexcept {
+  return reclaim_rounds_left_ > 0 ||
+         std::ranges::none_of(own_, [](const OwnSeat& own) { return own.seat->second.is_own; });
 }
 
 void Membership::date_own_seats(const Moment& now) {
@@ -130,7 +138,8 @@ void Membership::settle_joining(bool has_contacts) {
 void Membership::set_state(NodeState state, const Moment& now) {
   const bool has_lost =
       std::ranges::any_of(own_, [](const OwnSeat& own) { return !own.seat->second.is_own; });
-  if (state == NodeState::Normal && has_lost) {
+  if (state == NodeState::Normal && (has_lost || has_lost_tokens())) {
+    reclaim_rounds_left_ = 0;
     state_ = NodeState::Joining;
     rounds_ = 0;
     has_heard_ = false;

@@ -46,6 +46,8 @@ inline constexpr int kSilentRounds = 40;
 /// A node that joins and hears nobody for so many intervals is on its own, and starts. As long it
 /// counts as new: it takes tokens over from others, not they from it.
 inline constexpr int kJoiningRoundsMax = 10;
+/// A node that claims lost tokens again by itself waits so many intervals for the winner to object.
+inline constexpr int kReclaimRounds = 20;
 /// Records that are dated later than this after now are refused.
 inline constexpr std::chrono::hours kAheadMax{24};
 /// Tokens of the whole ring.
@@ -112,6 +114,8 @@ class Membership {
   // What is known.
 
   NodeState state() const noexcept { return state_; }
+  /// Whether other nodes hold all tokens of this one, or did so less than kReclaimRounds ago.
+  bool has_lost_tokens() const noexcept;
   const SelfNode& self() const noexcept { return self_; }
   const MembershipOptions& options() const noexcept { return options_; }
   const MembershipCounts& counts() const noexcept { return counts_; }
@@ -165,6 +169,7 @@ class Membership {
   NodeState state_ = NodeState::Joining;
   int rounds_ = 0;          // Since it claims its tokens, up to kJoiningRoundsMax.
   bool has_heard_ = false;  // Of another node, since then.
+  int reclaim_rounds_left_ = 0;
   std::uint32_t seed_answers_ = 0;
 
   SeatMap seats_;

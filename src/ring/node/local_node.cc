@@ -15,6 +15,8 @@ namespace {
 
 /// Nodes of a ring are often started together: whoever comes first tries again soon.
 constexpr base::Millis kBackoffMin{100};
+/// Connections that arrive within this time are reported to the other workers once.
+constexpr base::Millis kArrivalGatherTime{10};
 
 /// Whether what is sent to a node of `place` has to be encrypted the way of the C implementation.
 bool is_secured(const NodeConfig& config, const RingNode& other) {
@@ -99,6 +101,21 @@ LocalNode::Era::Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Pe
   whole.coordinator.set_client_levels(&node.client_levels_);
   whole.coordinator.set_bucket_types({plan->config.bucket_types, plan->config.default_bucket_type});
   whole.coordinator.set_shadow(plan->shadow);
+  if (plan->config.has_c_nodes) {
+    whole.coordinator.set_cursor_form(ScanCursors::Form::Plain);
+  }
+  if (!node.eras_.empty()) {
+    whole.coordinator.share_pending_reads(node.eras_.back()->whole.coordinator);
+  }
+}
+
+bool LocalNode::refuse_if_not_member(call::Call& call) const {
+  const NodePlan& plan = *eras_.back()->plan;
+  if (plan.is_member()) [[likely]] {
+    return false;
+  }
+  fail_call(call, Failure::Refused, is_redis(plan.config));
+  return true;
 }
 
 bool LocalNode::take_level(call::Call& call, const redis::Request& request) {
@@ -118,7 +135,7 @@ bool LocalNode::take_level(call::Call& call, const redis::Request& request) {
 }
 
 void LocalNode::send(call::Call& call, const redis::Request& request, const LevelOverride& wanted) {
-  if (take_level(call, request)) {
+  if (take_level(call, request) || refuse_if_not_member(call)) {
     return;
   }
   // Clients of scripts may select others; nodes cannot tell each other of that.
@@ -145,6 +162,9 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
 
 void LocalNode::send(call::Call& call, const memcache::Request& request,
                      const LevelOverride& wanted) {
+  if (refuse_if_not_member(call)) {
+    return;
+  }
   if (eras_.back()->plan->config.has_c_nodes && request.key_count != 0) {
     if (const auto refusal = c_node_refusal(request); !refusal.empty()) {
       call::fail(call, refusal, call::not_sent(call::FailureKind::Rejected));
@@ -237,7 +257,7 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
   if (is_shut_) {
     return;
   }
-  store_.set_state(plan->state);
+  store_.set_state(plan->is_member() ? plan->state : NodeState::Joining);
   service_.set_tls(plan->tls.listener);
   Peers peers = find_peers(*plan);
   eras_.push_back(std::make_unique<Era>(*this, std::move(plan), std::move(peers)));
@@ -248,6 +268,12 @@ void LocalNode::gossip(std::string_view host, std::string_view payload) {
       peers_, [&](const std::shared_ptr<Peer>& one) { return one->place.host == host; });
   if (peer != peers_.end()) {
     (*peer)->node->gossip(gossip_id_++, payload);
+  }
+}
+
+void LocalNode::retry_peers() {
+  for (const std::shared_ptr<Peer>& peer : peers_) {
+    peer->node->retry_soon();
   }
 }
 
@@ -263,6 +289,7 @@ std::vector<std::string> LocalNode::contacts() const {
 
 void LocalNode::shut() {
   is_shut_ = true;
+  arrival_timer_.cancel();
   store_.shut();
   service_.shut();
   for (const std::shared_ptr<Peer>& peer : peers_) {
@@ -350,6 +377,12 @@ void LocalNode::on_peer_changed(PeerNode& node, std::string_view reason) {
       peers_, [&](const std::shared_ptr<Peer>& one) { return one->node.get() == &node; });
   if (peer != peers_.end() && !is_shut_) {
     host_.on_ring_link((*peer)->place, reason);
+  }
+}
+
+void LocalNode::on_peer_arrived() {
+  if (!arrival_timer_.is_armed()) {
+    context_.loop.timers().arm(arrival_timer_, context_.loop.now() + kArrivalGatherTime);
   }
 }
 

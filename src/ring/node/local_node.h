@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "call/target.h"
+#include "net/timer.h"
 #include "pool/pool_context.h"
 #include "ring/node/node_plan.h"
 #include "ring/node/own_store.h"
@@ -38,6 +39,8 @@ class LocalNodeHost {
   virtual void on_ring_link(const PeerPlace& peer, std::string_view reason) = 0;
   /// What another node tells of the ring: for dnode::parse_gossip().
   virtual void on_ring_gossip(std::string_view payload) = 0;
+  /// A node has connected to this worker. The host calls LocalNode::retry_peers() on all workers.
+  virtual void on_ring_peer_arrived() = 0;
   /// Whether the client of this number (CLIENT ID) is still connected.
   virtual bool is_client_there(std::uint64_t client) = 0;
   /// A node that had connected to this one is gone, and not in peace.
@@ -75,6 +78,9 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
 
   /// Sends `payload` to the node at `host`; nothing when no connection leads there.
   void gossip(std::string_view host, std::string_view payload);
+  /// Retries the links that are down without waiting for their back-off. The source address of a
+  /// connection does not identify a node, so this applies to all peers.
+  void retry_peers();
   /// Hosts to which connections stand.
   std::vector<std::string> contacts() const;
 
@@ -142,22 +148,30 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   class DatacenterTarget final : public call::Target {
    public:
     explicit DatacenterTarget(LocalNode& node) : node_(node) {}
-    void send(call::Call& call, const redis::Request& request) override {
-      node_.eras_.back()->datacenter.coordinator.send(call, request);
-    }
+    void send(call::Call& call, const redis::Request& request) override { forward(call, request); }
     void send(call::Call& call, const memcache::Request& request) override {
-      node_.eras_.back()->datacenter.coordinator.send(call, request);
+      forward(call, request);
     }
 
    private:
+    template <typename Request>
+    void forward(call::Call& call, const Request& request) {
+      if (!node_.refuse_if_not_member(call)) {
+        node_.eras_.back()->datacenter.coordinator.send(call, request);
+      }
+    }
+
     LocalNode& node_;
   };
 
   /// Whether `request` is a word about the connection itself; then it is answered.
   bool take_level(call::Call& call, const redis::Request& request);
+  /// Fails `call` and returns true unless NodePlan::is_member().
+  bool refuse_if_not_member(call::Call& call) const;
   Peers find_peers(const NodePlan& plan);
   std::shared_ptr<Peer> connect(const NodePlan& plan, std::uint32_t member);
   static void tune(Peer& peer, const NodePlan& plan, const RingNode& other);
+  void report_arrivals() { host_.on_ring_peer_arrived(); }
   void report_peers(RingFigures& figures) const;
   void add_counts(const Era& era, RingCounts& counts) const;
 
@@ -165,6 +179,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   void on_peer_changed(PeerNode& node, std::string_view reason) override;
   // PeerServiceHost
   void on_gossip(std::string_view payload) override { host_.on_ring_gossip(payload); }
+  void on_peer_arrived() override;
   void on_peer_left(const net::Address& peer, std::string_view reason) override;
 
   LocalNodeHost& host_;
@@ -179,6 +194,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   MissedWrites missed_;
   bool is_logging_decisions_ = false;
   std::uint64_t gossip_id_ = 0;
+  net::Timer arrival_timer_{net::Timer::Callback::to<&LocalNode::report_arrivals>(this)};
   DatacenterTarget datacenter_target_{*this};
   PeerService service_;
   bool is_shut_ = false;

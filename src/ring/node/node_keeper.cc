@@ -41,6 +41,14 @@ Moment now_of(const net::Loop& loop) {
           .wall = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now())};
 }
 
+/// Returns `state`, except that membership decides between NORMAL and JOINING.
+NodeState shown_state(NodeState state, const NodePlan& plan) {
+  if (state != NodeState::Normal && state != NodeState::Joining) {
+    return state;
+  }
+  return plan.is_member() ? NodeState::Normal : NodeState::Joining;
+}
+
 base::Result<net::Address> address_of(const NodeAddress& address) {
   return address.path.empty() ? net::Address::from_ip(address.host, address.port)
                               : net::Address::from_path(address.path);
@@ -147,9 +155,22 @@ base::Result<void> NodeKeeper::open_port(std::size_t workers) {
 void NodeKeeper::set_state(NodeState state) {
   if (talk_ != nullptr) {
     talk_->members.set_state(state, now_of(context_.loop));
+    follow_members();
   }
   auto plan = std::make_shared<NodePlan>(*plan_);
-  plan->state = state;
+  plan->state = shown_state(state, *plan);
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+void NodeKeeper::set_membership(bool knows_members, bool has_lost_token) {
+  if (knows_members == plan_->knows_members && has_lost_token == plan_->has_lost_token) {
+    return;
+  }
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->knows_members = knows_members;
+  plan->has_lost_token = has_lost_token;
+  plan->state = shown_state(plan->state, *plan);
   plan_ = std::move(plan);
   context_.publish();
 }
@@ -385,18 +406,17 @@ void NodeKeeper::on_contacts(const std::vector<std::string>& hosts) {
 /// Makes the rings anew when others are in them than before.
 void NodeKeeper::follow_members() {
   const std::shared_ptr<const MembershipSnapshot> known = talk_->members.snapshot();
-  if (known->version == talk_->version) {
-    return;
+  if (std::exchange(talk_->version, known->version) != known->version && known->self() != nullptr) {
+    change_places(places_of(*known));
   }
-  talk_->version = known->version;
-  if (known->self() == nullptr) {
-    context_.log.write(
-        base::LogLevel::Error, "ring",
-        "another node has taken the tokens of this one; the ring stays as it was here",
-        {{"node", config().label()}});
-    return;
+  const bool has_lost_token = talk_->members.has_lost_tokens();
+  if (has_lost_token && !plan_->has_lost_token) {
+    context_.log.write(base::LogLevel::Error, "ring",
+                       "another node has taken the tokens of this one, which now refuses all "
+                       "requests; stop it, or claim the tokens again with /state/normal",
+                       {{"node", config().label()}});
   }
-  change_places(places_of(*known));
+  set_membership(plan_->knows_members, has_lost_token);
 }
 
 void NodeKeeper::merge_seeds(const std::vector<Seed>& seeds) {

@@ -71,7 +71,7 @@ class NodeKeeper {
   /// Takes over a file that was read again (ring::is_reloadable). A level that an operator has
   /// set stays, unless the file has changed that one.
   void reconfigure(const NodeConfig& wanted);
-  /// Decides what this node does with requests.
+  /// Decides what this node does with requests. With gossip, NORMAL also claims lost tokens again.
   void set_state(NodeState state);
   /// For the requests that follow.
   void set_levels(const Levels& levels);
@@ -139,6 +139,9 @@ class NodeKeeper {
   void renew_address(const Name& name);
   void on_round();
   void follow_members();
+  /// Publishes both flags of NodePlan if one has changed. NORMAL becomes JOINING while the node is
+  /// not a member, and the other states stay.
+  void set_membership(bool knows_members, bool has_lost_token);
   void merge_seeds(const std::vector<Seed>& seeds);
   /// Publishes the rings of `places`, unless they are those of the plan.
   void change_places(const std::vector<Place>& places);

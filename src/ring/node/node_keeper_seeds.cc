@@ -21,16 +21,17 @@ base::Result<void> NodeKeeper::open_provider(NodePlan& plan) {
   }
   provider_ = std::move(opened).value();
   if (!provider_->peers()) {
+    plan.knows_members = false;
     plan.state = NodeState::Joining;
   }
   return {};
 }
 
-/// A node without a place is JOINING and knows nobody, so it refuses all keys instead of taking
-/// them all for its own. A state that an operator has chosen stays.
+/// A node without a place would take all keys for its own. It therefore stops serving before its
+/// ring shrinks, and starts only when its ring is complete.
 void NodeKeeper::follow_provider(const Peers& peers) {
-  if (!peers && plan_->state == NodeState::Normal) {
-    set_state(NodeState::Joining);
+  if (!peers) {
+    set_membership(plan_->knows_members, true);
   }
   NodeConfig told = config();
   told.seeds = peers.value_or(std::vector<Seed>());
@@ -39,8 +40,8 @@ void NodeKeeper::follow_provider(const Peers& peers) {
   } else {
     change_places(places_of(told));
   }
-  if (peers && plan_->state == NodeState::Joining) {
-    set_state(NodeState::Normal);
+  if (peers) {
+    set_membership(true, talk_ != nullptr && talk_->members.has_lost_tokens());
   }
 }
 

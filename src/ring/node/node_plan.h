@@ -72,6 +72,13 @@ struct NodePlan {
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: nothing is encrypted the old way.
   PeerTlsContexts tls{};
   PeerTuning tuning{};
+  /// False until the seed provider has given its first valid answer, unless the file has seeds.
+  bool knows_members = true;
+  /// Another node holds this node's place in the ring, according to gossip or etcd.
+  bool has_lost_token = false;
+
+  /// A node that is not a member refuses all requests of clients and peers, whatever its state.
+  bool is_member() const noexcept { return knows_members && !has_lost_token; }
 };
 
 }  // namespace kvferry::ring

@@ -28,6 +28,7 @@ class PeerGossipLink final : private PeerLinkHost {
 
   /// As PeerLink::gossip(), but waits for the next attempt to connect where it has to.
   bool send(std::uint64_t id, std::string_view payload);
+  void retry_soon() { link_.retry_soon(); }
 
  private:
   void on_peer_up(PeerLink& link) override;

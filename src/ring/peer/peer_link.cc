@@ -52,7 +52,17 @@ void PeerLink::stop() {
   fail_waiting();
 }
 
+void PeerLink::retry_soon() {
+  if (phase_ == Phase::Down || phase_ == Phase::Connecting) {
+    backoff_.on_success();
+  }
+  if (phase_ == Phase::Down) {
+    wake_at(std::min(wakes_at_, std::max(loop_.now(), attempted_at_ + options_.backoff_min)));
+  }
+}
+
 void PeerLink::connect() {
+  attempted_at_ = loop_.now();
   phase_ = Phase::Connecting;
   const PeerWire::Terms terms{.role = PeerWire::Role::Dials,
                               .ring_key = options_.ring_key.get(),

@@ -96,6 +96,9 @@ class PeerLink final : public net::StreamHandler {
   void start();
   /// Closes, fails what is outstanding, and rests until start().
   void stop();
+  /// Reports that the peer may be back. A link that is down tries again now, or backoff_min after
+  /// its last attempt, and its back-off starts from the beginning.
+  void retry_soon();
   void set_failure_limit(std::uint32_t limit) noexcept { options_.failure_limit = limit; }
   /// For the connections that follow.
   void set_tls(net::TlsContextPtr tls) { options_.tls = std::move(tls); }
@@ -160,6 +163,7 @@ class PeerLink final : public net::StreamHandler {
   /// Down: the next attempt. Connecting: its end. Up: the next deadline.
   net::Timer timer_;
   base::SteadyTime wakes_at_{};
+  base::SteadyTime attempted_at_{};
   base::SteadyTime connected_at_{};
   /// Since when nothing has come, though a reply is late.
   std::optional<base::SteadyTime> silent_since_;

@@ -58,6 +58,15 @@ void PeerNode::stop() {
   }
 }
 
+void PeerNode::retry_soon() {
+  for (const auto& link : links_) {
+    link->retry_soon();
+  }
+  if (gossip_link_ != nullptr) {
+    gossip_link_->retry_soon();
+  }
+}
+
 void PeerNode::set_down(bool is_down) {
   if (is_down != is_down_) {
     is_down_ = is_down;

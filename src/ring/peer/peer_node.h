@@ -61,6 +61,8 @@ class PeerNode final : public PeerLinkHost {
   void start();
   /// Fails what is outstanding, and rests until start().
   void stop();
+  /// Calls PeerLink::retry_soon() on all links.
+  void retry_soon();
   /// An operator, or gossip, says whether it is to be asked at all.
   void set_down(bool is_down);
   /// For the requests that follow.

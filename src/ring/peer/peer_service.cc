@@ -94,6 +94,7 @@ void PeerService::on_accepted(net::StreamPtr stream, const net::Address& peer) {
       {.session = std::make_unique<PeerSession>(*this, loop_, calls_, stats_, std::move(stream),
                                                 options_, kPeerLanes | next_lane_++),
        .peer = peer});
+  host_.on_peer_arrived();
 }
 
 void PeerService::on_peer_request(call::Call& call, const PeerRequest& request) {

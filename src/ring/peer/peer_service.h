@@ -33,6 +33,8 @@ class PeerServiceHost {
  public:
   /// `payload` is for dnode::parse_gossip().
   virtual void on_gossip(std::string_view payload) = 0;
+  /// A connection was accepted, possibly from a node that has just started.
+  virtual void on_peer_arrived() = 0;
   /// For the log. No reason: the peer has closed the connection in peace.
   virtual void on_peer_left(const net::Address& peer, std::string_view reason) = 0;
 

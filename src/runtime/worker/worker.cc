@@ -213,6 +213,10 @@ void Worker::join_ring(std::shared_ptr<const ring::NodePlan> plan, int socket,
   });
 }
 
+void Worker::retry_ring_peers() {
+  mailbox_->post([this] { room_->node.retry_peers(); });
+}
+
 void Worker::gossip(std::string host, std::string payload) {
   mailbox_->post([this, host = std::move(host), payload = std::move(payload)] {
     room_->node.gossip(host, payload);

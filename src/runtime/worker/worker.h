@@ -67,6 +67,8 @@ class WorkerHost {
   virtual void on_ring_gossip(std::string payload) = 0;
   /// Connections to nodes at these hosts stand.
   virtual void on_ring_contacts(std::vector<std::string> hosts) = 0;
+  /// Another node has connected to this worker.
+  virtual void on_ring_peer_arrived() = 0;
   /// The worker has drained and its loop has ended.
   virtual void on_worker_ended(std::size_t index) = 0;
 
@@ -116,6 +118,8 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
                  std::shared_ptr<ring::RingFigures> figures);
   /// Sends what this node tells of the ring to the node at `host`.
   void gossip(std::string host, std::string payload);
+  /// Makes the worker retry its links to other nodes that are down.
+  void retry_ring_peers();
   /// Runs `work` on the worker, which has scripts; hooks may have changed after it.
   void run_with_scripts(std::function<void(ScriptWorker&)> work);
   /// Shows the Redis pools of the worker to `look`, on its thread; never when it has ended.

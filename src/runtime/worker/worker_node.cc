@@ -79,6 +79,12 @@ void WorkerNode::gossip(std::string_view host, std::string_view payload) {
   }
 }
 
+void WorkerNode::retry_peers() {
+  if (node_ != nullptr) {
+    node_->retry_peers();
+  }
+}
+
 void WorkerNode::drain() {
   listener_.reset();
   if (node_ != nullptr) {

@@ -35,6 +35,8 @@ class WorkerNode final : private ring::LocalNodeHost {
             std::shared_ptr<ring::RingFigures> figures);
   /// Sends gossip to the node at `host`, if a connection leads there.
   void gossip(std::string_view host, std::string_view payload);
+  /// Calls ring::LocalNode::retry_peers().
+  void retry_peers();
   /// What the file says of the node; null: there is no ring.
   const ring::NodeConfig* config() const { return plan_ == nullptr ? nullptr : &plan_->config; }
   /// The store is there, or is another one. It lives until the next call, and while it owes
@@ -77,6 +79,7 @@ class WorkerNode final : private ring::LocalNodeHost {
   void on_ring_gossip(std::string_view payload) override {
     control_.on_ring_gossip(std::string(payload));
   }
+  void on_ring_peer_arrived() override { control_.on_ring_peer_arrived(); }
   bool is_client_there(std::uint64_t client) override { return clients_.find(client) != nullptr; }
   void on_ring_session_lost(const net::Address& peer, std::string_view reason) override;
 

@@ -276,6 +276,31 @@ TEST(Membership, TakesItsTokenBackFromAWinnerThatWasDeadAlready) {
   EXPECT_EQ(members.snapshot()->self(), nullptr);
 }
 
+TEST(Membership, CountsItsTokenAsLostUntilTheSecondClaimHasStood) {
+  Membership members(node("m", {token(1)}), {}, at(0));
+  pass_time(members, 0, 100);
+  EXPECT_FALSE(members.has_lost_tokens());
+  hear(members, {record(1, 400, NodeState::Normal, "z"), record(1, 401, NodeState::Normal, "z")},
+       100);
+  EXPECT_TRUE(members.has_lost_tokens());
+  const int claimed_at = 101 + kSilentRounds;
+  pass_time(members, 100, claimed_at + kReclaimRounds - 1);
+  EXPECT_NE(members.snapshot()->self(), nullptr);
+  EXPECT_TRUE(members.has_lost_tokens());
+  members.on_round(at(claimed_at + kReclaimRounds));
+  EXPECT_FALSE(members.has_lost_tokens());
+}
+
+TEST(Membership, HasItsTokenAtOnceWhenAnOperatorClaimsIt) {
+  Membership members(node("m", {token(1)}), {}, at(0));
+  pass_time(members, 0, 100);
+  hear(members, {record(1, 400, NodeState::Normal, "z"), record(1, 401, NodeState::Normal, "z")},
+       100);
+  pass_time(members, 100, 105);
+  members.set_state(NodeState::Normal, at(105));
+  EXPECT_FALSE(members.has_lost_tokens());
+}
+
 TEST(Membership, NoticesSilenceInTimeAfterRareHeartbeats) {
   Membership members(node("a", {token(1)}), {}, at(0));
   for (int second = 10; second <= 100; second += 10) {

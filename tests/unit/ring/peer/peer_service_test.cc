@@ -60,6 +60,7 @@ class PeerServiceTest : public testing::TestWithParam<Engine>,
   }
 
   void on_gossip(std::string_view payload) override { gossip.emplace_back(payload); }
+  void on_peer_arrived() override { ++arrivals; }
   void on_peer_left(const net::Address& /*peer*/, std::string_view reason) override {
     ends.emplace_back(reason);
   }
@@ -107,7 +108,14 @@ class PeerServiceTest : public testing::TestWithParam<Engine>,
   std::vector<std::string> gossip;
   std::vector<std::string> ends;
   std::vector<std::string> changes;
+  int arrivals = 0;
 };
+
+TEST_P(PeerServiceTest, ReportsEachConnectionThatArrives) {
+  connect(2);
+  rig.run_until([&] { return service.session_count() == 2; });
+  EXPECT_EQ(arrivals, 2);
+}
 
 TEST_P(PeerServiceTest, SendsRequestsToTheStoreAndForwardsToAllRacks) {
   connect(1);
