@@ -1,4 +1,47 @@
 kvferry_library(convergence_stores
+  SOURCES
+    callback_order.cc
+    embedded_channel.cc
+    embedded_redis_dialect.cc
+    embedded_store.cc
+    key_layout.cc
+    memcached_dialect.cc
+    memcached_dump.cc
+    memcached_store.cc
+    node_store.cc
+    redis_copy.cc
+    redis_identity.cc
+    redis_link.cc
+    redis_reads.cc
+    redis_store.cc
+    redis_writes.cc
+    resp_text.cc
+    server_connection.cc
+    server_group.cc
+    server_session.cc
+    table_store.cc
+    values.cc
+    version_table.cc
   HEADERS
+    callback_order.h
+    channel.h
+    dialect.h
+    embedded_channel.h
+    key_layout.h
+    memcached_dump.h
     node_store.h
-  DEPS base net call pool convergence_model)
+    redis_copy.h
+    redis_identity.h
+    redis_link.h
+    redis_reads.h
+    redis_writes.h
+    resp_text.h
+    saved_state.h
+    server_connection.h
+    server_group.h
+    server_session.h
+    server_store.h
+    table_store.h
+    values.h
+    version_table.h
+  DEPS base net memcache resp redis_commands call placement backend pool convergence_model)

@@ -1,0 +1,77 @@
+// Dialect: the commands with which a TableStore handles plain items, in one protocol.
+//
+// A function that appends to `out` appends one command unless it returns their number.
+//
+// Threads: the dialects have no state.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "convergence/model/store.h"
+#include "convergence/stores/channel.h"
+
+namespace kvferry::convergence {
+
+/// What a store has for a key.
+struct Probed {
+  Expiry expiry = kAbsent;
+  bool is_expiry_rough = false;  // It was computed from a remaining time in whole seconds.
+  std::uint32_t flags = 0;
+  std::string_view bytes{};  // A view into the replies.
+};
+
+/// What a dialect has to remember about a client's command until its reply arrives.
+struct CommandNotes {
+  bool may_change_item = false;  // It does so if it succeeds.
+  bool may_create_item = false;  // A read that creates the item that it misses.
+  bool returns_cas = false;
+  bool is_checked_cas = false;  // It passed the CAS check, and was sent as a replacement.
+  bool shows_presence = false;  // The reply is enough for is_hit().
+};
+
+enum class Refusal : std::uint8_t { TableFull, BadKey };
+
+class Dialect {
+ public:
+  /// The other functions take only keys for which this holds.
+  virtual bool can_store(std::string_view key) const = 0;
+  virtual bool is_error(std::string_view reply) const = 0;
+  /// Returns a whole error reply.
+  virtual std::string_view error_of(Refusal refusal) const = 0;
+
+  virtual std::size_t append_probe(std::string& out, std::string_view key,
+                                   bool with_value) const = 0;
+  /// Removes the probe's replies. Returns nothing if they are not what was asked for.
+  virtual std::optional<Probed> take_probe(Replies& replies, bool with_value) const = 0;
+  virtual void append_set(std::string& out, std::string_view key, const Item& item) const = 0;
+  virtual void append_delete(std::string& out, std::string_view key) const = 0;
+  virtual void append_expiry(std::string& out, std::string_view key, Expiry expiry) const = 0;
+
+  /// Appends a client's command, with its CAS condition decided against `cas`. Without `cas`, the
+  /// condition fails. Returns the error reply to a malformed command, and otherwise "".
+  virtual std::string_view append_client_command(std::string& out, std::string_view command,
+                                                 std::optional<std::uint64_t> cas,
+                                                 CommandNotes& notes) const = 0;
+  virtual bool is_hit(std::string_view reply) const = 0;
+  virtual bool has_changed_item(const CommandNotes& notes, std::string_view reply) const = 0;
+  /// Returns the reply for the client, which shows `cas` instead of the store's own CAS value.
+  virtual std::string client_reply(const CommandNotes& notes, std::string_view reply,
+                                   std::uint64_t cas) const = 0;
+
+ protected:
+  ~Dialect() = default;
+};
+
+const Dialect& memcached_dialect() noexcept;
+/// The part of Redis's commands that the embedded store has.
+const Dialect& embedded_redis_dialect() noexcept;
+
+/// Whether memcached's text protocol can carry `key` only in base64.
+bool needs_base64(std::string_view key) noexcept;
+std::string base64_of(std::string_view key);
+
+}  // namespace kvferry::convergence

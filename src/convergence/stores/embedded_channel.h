@@ -1,0 +1,58 @@
+// EmbeddedChannel: the embedded store as a Channel, in both of its protocols.
+//
+// Commands run within send(). Their replies are kept for the end of the event-loop iteration.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "call/target.h"
+#include "convergence/stores/channel.h"
+#include "net/loop.h"
+#include "protocol/resp/request_parser.h"
+
+namespace kvferry::convergence {
+
+class EmbeddedChannel final : public Channel, private call::ReplySink {
+ public:
+  EmbeddedChannel(net::Loop& loop, call::CallPool& calls, call::Target& target);
+  virtual ~EmbeddedChannel() = default;
+
+  void send(std::string_view commands) override;
+  void expect(std::size_t count, base::Millis extra_time, OnReplies done) override;
+
+  /// Reports the outstanding groups as lost within this call.
+  void lose_groups();
+
+ private:
+  struct Group {
+    std::size_t reply_end = 0;  // An index of `ends`.
+    OnReplies done{};
+  };
+  struct Queue {
+    std::string bytes;
+    std::vector<std::size_t> ends;
+    std::vector<Group> groups;
+  };
+
+  /// These run the first of `commands`, and return its size, or 0 if it is malformed.
+  std::size_t run_redis(std::string_view commands, call::Call& call);
+  std::size_t run_memcached(std::string_view commands, call::Call& call);
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void deliver();
+
+  net::Loop& loop_;
+  call::CallPool& calls_;
+  call::Target& target_;
+  net::Task task_;
+  resp::RequestParser redis_parser_;
+  Queue waiting_;
+  Queue delivering_;
+  std::vector<std::string_view> replies_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,92 @@
+// The store of a node that keeps its data in the embedded store.
+#include <utility>
+
+#include "convergence/stores/embedded_channel.h"
+#include "convergence/stores/resp_text.h"
+#include "convergence/stores/table_store.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr base::Millis kEmbeddedReopenDelay{50};
+
+class EmbeddedTableStore final : public TableStore {
+ public:
+  EmbeddedTableStore(const StoreContext& context, const StorePlace& place)
+      : TableStore(context,
+                   context.options.is_redis ? embedded_redis_dialect() : memcached_dialect()),
+        channel_(context.loop, context.calls, *place.embedded),
+        timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_opening_due>(this)) {
+    update(place, 0);
+  }
+
+  void open(StoreListener& listener) override {
+    listener_ = &listener;
+    context().loop.timers().arm(timer_, context().loop.now());
+  }
+  void close(std::string_view reason) override {
+    if (!timer_.is_armed()) {
+      context().loop.timers().arm(timer_, context().loop.now() + kEmbeddedReopenDelay);
+      listener_->on_store_closed(reason);
+      channel_.lose_groups();
+    }
+  }
+  void update(const StorePlace& place, std::size_t /*index*/) override {
+    const std::uint64_t limit = context().options.table_bytes_max;
+    set_table_limit(limit != 0 ? limit : place.embedded_bytes_max);
+  }
+
+  void scan(const std::string& cursor, Done<ScanPage> done) override {
+    run({"SCAN", cursor.empty() ? "0" : std::string_view(cursor), "COUNT",
+         Decimal(kScanPageKeys).text()},
+        [finish = std::move(done)](Replies replies) mutable {
+          finish(replies.is_lost ? ScanPage{} : read_scan_reply(replies.next()));
+        });
+  }
+
+  void wipe(std::string_view state, Done<StoreOutcome> done) override {
+    run({"FLUSHALL"},
+        [this, saved = std::string(state), finish = std::move(done)](Replies replies) mutable {
+          on_emptied();
+          if (!replies.is_lost) {
+            on_saved(std::move(saved));
+          }
+          finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Done);
+        });
+  }
+
+ private:
+  Channel& channel() noexcept override { return channel_; }
+
+  void run(std::initializer_list<std::string_view> words, Channel::OnReplies done) {
+    std::string command;
+    append_command(command, words);
+    channel_.send(command);
+    channel_.expect(1, {}, std::move(done));
+  }
+
+  void on_opening_due() {
+    std::string commands;
+    const std::size_t count = append_unsettled_deletes(commands);
+    append_command(commands, {"DBSIZE"});
+    channel_.send(commands);
+    channel_.expect(count + 1, {}, [this](Replies replies) {
+      if (!replies.is_lost) {
+        listener_->on_store_opened(finish_opening(replies.all.back() != ":0\r\n", "embedded"));
+      }
+    });
+  }
+
+  StoreListener* listener_ = nullptr;
+  EmbeddedChannel channel_;
+  net::Timer timer_;
+};
+
+}  // namespace
+
+std::unique_ptr<ServerStore> make_embedded_store(const StoreContext& context,
+                                                 const StorePlace& place) {
+  return std::make_unique<EmbeddedTableStore>(context, place);
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,136 @@
+#include "convergence/stores/memcached_dump.h"
+
+#include <charconv>
+#include <utility>
+
+#include "protocol/memcache/reply.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A walk ends if the server sends nothing, or the engine asks for nothing, for so long. While it
+/// lasts, the server's crawler does no other work.
+constexpr base::Seconds kDumpIdleMax{120};
+
+}  // namespace
+
+std::optional<std::string> key_of_dump_line(std::string_view line) {
+  constexpr std::string_view kPrefix = "key=";
+  constexpr int kHexBase = 16;
+  if (!line.starts_with(kPrefix)) {
+    return std::nullopt;
+  }
+  line = line.substr(0, line.find(' ')).substr(kPrefix.size());
+  std::string key;
+  for (std::size_t i = 0; i < line.size(); ++i) {
+    auto byte = static_cast<unsigned char>(line[i]);
+    if (byte == '%') {
+      const char* const digits = line.data() + i + 1;
+      i += 2;
+      if (i >= line.size() ||
+          std::from_chars(digits, digits + 2, byte, kHexBase).ptr != digits + 2) {
+        return std::nullopt;
+      }
+    }
+    key += static_cast<char>(byte);
+  }
+  return key;
+}
+
+MemcachedDump::MemcachedDump(const StoreContext& context)
+    : context_(context),
+      task_(net::Task::Callback::to<&MemcachedDump::deliver>(this)),
+      timer_(net::Timer::Callback::to<&MemcachedDump::give_up>(this)) {}
+
+void MemcachedDump::scan(const Endpoint& endpoint, const std::string& cursor,
+                         Store::Done<ScanPage> done) {
+  if (done_) {
+    superseded_.push_back(std::move(done_));
+  }
+  done_ = std::move(done);
+  if (cursor.empty()) {
+    give_up();
+    std::string problem;
+    stream_ = connect_to(context_.loop, endpoint, *this, problem);
+    if (stream_ != nullptr) {
+      // A walk of the hash table, unlike one of the LRUs, misses no item that is in use.
+      stream_->write("lru_crawler metadump hash\r\n");
+      phase_ = Phase::Reading;
+    }
+  } else if (stream_ != nullptr) {
+    stream_->resume_reading();
+  }
+  context_.loop.timers().arm(timer_, context_.loop.now() + kDumpIdleMax);
+  context_.loop.defer(task_);
+}
+
+void MemcachedDump::abort() {
+  give_up();
+  if (done_) {
+    superseded_.push_back(std::move(done_));
+  }
+  for (Store::Done<ScanPage>& done : std::exchange(superseded_, {})) {
+    done({});
+  }
+}
+
+void MemcachedDump::on_data(std::string_view bytes) {
+  input_ += bytes;
+  const std::string input = std::exchange(input_, {});
+  std::string_view rest = input;
+  for (std::size_t end = rest.find('\n'); end != std::string_view::npos && phase_ == Phase::Reading;
+       end = rest.find('\n')) {
+    on_line(rest.substr(0, end));
+    rest.remove_prefix(end + 1);
+  }
+  if (phase_ == Phase::Reading && rest.size() > memcache::kReplyLineBytesMax) {
+    give_up();
+  } else if (phase_ == Phase::Reading) {
+    input_ = rest;
+    if (keys_.size() >= kScanPageKeys) {
+      stream_->pause_reading();
+    }
+  }
+  context_.loop.defer(task_);
+}
+
+void MemcachedDump::on_line(std::string_view line) {
+  if (std::optional<std::string> key = key_of_dump_line(line)) {
+    keys_.push_back(std::move(*key));
+  } else if (line.starts_with("END")) {
+    phase_ = Phase::Complete;
+    stream_.reset();
+  } else if (!line.starts_with("OK")) {
+    if (!line.starts_with("BUSY") && !std::exchange(has_warned_, true)) {
+      context_.log.write(base::LogLevel::Warning, kStoreLogModule,
+                         "memcached does not list its keys, so they cannot be scrubbed; start it "
+                         "without -X and with its LRU crawler",
+                         {{"reply", line}});
+    }
+    give_up();
+  }
+}
+
+void MemcachedDump::give_up() {
+  phase_ = Phase::None;
+  stream_.reset();
+  timer_.cancel();
+  input_.clear();
+  keys_.clear();
+  context_.loop.defer(task_);
+}
+
+void MemcachedDump::deliver() {
+  for (Store::Done<ScanPage>& done : std::exchange(superseded_, {})) {
+    done({.outcome = StoreOutcome::Rejected});
+  }
+  if (!done_ || (phase_ == Phase::Reading && keys_.empty())) {
+    return;
+  }
+  ScanPage page{.outcome = phase_ == Phase::None ? StoreOutcome::Rejected : StoreOutcome::Done,
+                .keys = std::exchange(keys_, {}),
+                .cursor = phase_ == Phase::Reading ? "more" : ""};
+  std::exchange(done_, {})(std::move(page));
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,52 @@
+// MemcachedDump: Store::scan() for memcached, by `lru_crawler metadump` on a connection of its own.
+//
+// The connection is read only while a page is wanted, so the server's crawler waits for the engine.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/stores/server_store.h"
+
+namespace kvferry::convergence {
+
+/// Returns the key in a line of the dump, or nothing for any other line.
+std::optional<std::string> key_of_dump_line(std::string_view line);
+
+class MemcachedDump final : private net::StreamHandler {
+ public:
+  explicit MemcachedDump(const StoreContext& context);
+  virtual ~MemcachedDump() = default;
+
+  void scan(const Endpoint& endpoint, const std::string& cursor, Store::Done<ScanPage> done);
+  /// Ends the walk. An outstanding scan() fails within this call.
+  void abort();
+
+ private:
+  enum class Phase : std::uint8_t { None, Reading, Complete };
+
+  void on_data(std::string_view bytes) override;
+  void on_end() override { give_up(); }
+  void on_closed(int /*error*/) override { give_up(); }
+  void on_line(std::string_view line);
+  void give_up();
+  void deliver();
+
+  const StoreContext& context_;
+  net::StreamPtr stream_;
+  net::Task task_;
+  net::Timer timer_;
+  Phase phase_ = Phase::None;
+  std::string input_;
+  std::vector<std::string> keys_;
+  Store::Done<ScanPage> done_;
+  std::vector<Store::Done<ScanPage>> superseded_;  // Of walks that the engine abandoned.
+  bool has_warned_ = false;
+};
+
+}  // namespace kvferry::convergence

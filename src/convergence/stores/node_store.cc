@@ -1,0 +1,305 @@
+// PoolStore joins the stores of a node's servers into one, which is open only while all of them
+// are.
+#include "convergence/stores/node_store.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "convergence/stores/saved_state.h"
+#include "convergence/stores/server_group.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr std::string_view kKeysApartError =
+    "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
+
+class PoolStore final : public NodeStore {
+ public:
+  PoolStore(const StoreContext& context, StorePlace place)
+      : context_(context),
+        place_(std::move(place)),
+        answer_task_(net::Task::Callback::to<&PoolStore::run_answers>(this)),
+        place_task_(net::Task::Callback::to<&PoolStore::apply_place>(this)) {}
+
+  void open(StoreListener& listener) override {
+    listener_ = &listener;
+    context_.loop.defer(place_task_);
+  }
+  void relocate(const StorePlace& place) override {
+    place_ = place;
+    if (listener_ != nullptr) {
+      context_.loop.defer(place_task_);
+    }
+  }
+
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
+    if (admit(done)) {
+      group_->inspect(keys, detail, std::move(done));
+    }
+  }
+  void read(std::span<const std::string> keys, std::string_view command,
+            Done<Inspection> done) override {
+    if (!admit(done)) {
+      return;
+    }
+    if (const std::optional<std::size_t> index = group_->common_server(keys)) {
+      group_->server(*index).read(keys, command, group_->in_turn(*index, std::move(done)));
+    } else {
+      answer_later(
+          Inspection{.outcome = StoreOutcome::Rejected, .reply = std::string(keys_apart_error())},
+          std::move(done));
+    }
+  }
+  void write(const Write& write, Done<Written> done) override {
+    if (!admit(done)) {
+      return;
+    }
+    if (const std::optional<std::size_t> index = group_->common_server(write.keys)) {
+      group_->server(*index).write(write, group_->in_turn(*index, std::move(done)));
+    } else {
+      answer_later(
+          Written{.outcome = StoreOutcome::Rejected, .replies = {std::string(keys_apart_error())}},
+          std::move(done));
+    }
+  }
+  std::optional<std::string> replay_form(std::string_view command,
+                                         std::string_view reply) const override {
+    return members_.empty() ? std::nullopt : group_->server(0).replay_form(command, reply);
+  }
+
+  void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
+    if (admit(done)) {
+      const std::size_t index = group_->layout().server_of(key);
+      group_->server(index).load(key, format, group_->in_turn(index, std::move(done)));
+    }
+  }
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
+    if (admit(done)) {
+      const std::size_t index = group_->layout().server_of(key);
+      group_->server(index).install(key, item, group_->in_turn(index, std::move(done)));
+    }
+  }
+  void erase(const std::string& key, Done<StoreOutcome> done) override {
+    if (admit(done)) {
+      const std::size_t index = group_->layout().server_of(key);
+      group_->server(index).erase(key, group_->in_turn(index, std::move(done)));
+    }
+  }
+
+  void list(std::uint32_t segment, Done<Listing> done) override {
+    if (admit(done)) {
+      group_->list(segment, std::move(done));
+    }
+  }
+  void scan(const std::string& cursor, Done<ScanPage> done) override {
+    if (admit(done)) {
+      group_->scan(cursor, std::move(done));
+    }
+  }
+
+  void save(std::string_view state, Done<StoreOutcome> done) override {
+    store(state, false, std::move(done));
+  }
+  void wipe(std::string_view state, Done<StoreOutcome> done) override {
+    store(state, true, std::move(done));
+  }
+
+ private:
+  /// Listens to one server.
+  struct Member final : StoreListener {
+    Member(PoolStore& pool_store, std::size_t server_index)
+        : owner(pool_store), index(server_index) {}
+    virtual ~Member() = default;
+
+    void on_store_opened(StoreOpening found) override {
+      opening = std::move(found);
+      is_open = true;
+      owner.on_member_opened();
+    }
+    void on_store_closed(std::string_view reason) override {
+      is_open = false;
+      owner.on_member_closed(index, reason);
+    }
+
+    PoolStore& owner;
+    const std::size_t index;
+    bool is_open = false;
+    StoreOpening opening;
+  };
+
+  std::string_view keys_apart_error() const noexcept {
+    return context_.options.is_redis ? kKeysApartError
+                                     : "SERVER_ERROR the keys are on different servers\r\n";
+  }
+
+  /// Returns whether the store is open. Otherwise it takes `done`, and fails it later.
+  template <typename Result>
+  bool admit(Done<Result>& done) {
+    if (!is_open_) [[unlikely]] {
+      answer_later(Result{StoreOutcome::Failed}, std::move(done));
+    }
+    return is_open_;
+  }
+
+  template <typename Result>
+  void answer_later(Result result, Done<Result> done) {
+    answers_.emplace_back([answer = std::move(result), finish = std::move(done)]() mutable {
+      finish(std::move(answer));
+    });
+    context_.loop.defer(answer_task_);
+  }
+
+  void run_answers() {
+    if (!is_open_ && !has_reported_closed_ && listener_ != nullptr && !answers_.empty()) {
+      report_closed("the store has not opened yet");
+    }
+    for (base::Callback<void()>& answer : std::exchange(answers_, {})) {
+      answer();
+    }
+  }
+
+  void report_closed(std::string_view reason) {
+    has_reported_closed_ = true;
+    listener_->on_store_closed(reason);
+  }
+
+  void apply_place() {
+    if (group_ != nullptr && group_->layout().is_same_as(KeyLayout(context_.options, place_))) {
+      for (std::size_t i = 0; i < members_.size(); ++i) {
+        group_->server(i).update(place_, i);
+      }
+      return;
+    }
+    if (group_ != nullptr) {
+      has_moved_keys_ = true;
+      close_members("the store's servers or the placement of its keys have changed");
+    }
+    group_ = std::make_unique<ServerGroup>(context_, place_);
+    members_.clear();
+    for (std::size_t i = 0; i < group_->layout().server_count(); ++i) {
+      group_->server(i).open(*members_.emplace_back(std::make_unique<Member>(*this, i)));
+    }
+    if (!group_->layout().problem().empty()) {
+      report_closed(group_->layout().problem());
+    }
+  }
+
+  /// Closes all servers, so that every outstanding operation ends and every opening is fresh.
+  void close_members(std::string_view reason) {
+    is_open_ = false;
+    report_closed(reason);
+    is_closing_members_ = true;
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      group_->server(i).close(reason);
+    }
+    is_closing_members_ = false;
+  }
+
+  void on_member_closed(std::size_t index, std::string_view reason) {
+    if (is_closing_members_) {
+      return;
+    }
+    std::string text(reason);
+    if (place_.pool != nullptr && index < place_.pool->options.servers.size()) {
+      text = place_.pool->options.servers[index].label + ": " + text;
+    }
+    if (is_open_) {
+      close_members(text);
+    } else {
+      report_closed(text);
+    }
+  }
+
+  void on_member_opened() {
+    if (!std::ranges::all_of(members_, [](const auto& member) { return member->is_open; })) {
+      return;
+    }
+    // Operations that failed earlier must not appear to have failed after this opening.
+    run_answers();
+    StoreOpening opening = merge_openings();
+    is_open_ = true;
+    listener_->on_store_opened(std::move(opening));
+  }
+
+  StoreOpening merge_openings() {
+    StoreOpening merged{.is_intact = !has_moved_keys_,
+                        .has_records = false,
+                        .has_data = false,
+                        .format = members_.front()->opening.format};
+    std::vector<PoolState> states;
+    for (const std::unique_ptr<Member>& member : members_) {
+      const StoreOpening& opening = member->opening;
+      std::optional<PoolState> state = unwrap_state<PoolState>(opening.state);
+      merged.is_intact = merged.is_intact && opening.is_intact && state &&
+                         state->placement == group_->layout().fingerprint(member->index);
+      merged.has_records = merged.has_records || opening.has_records;
+      merged.has_data = merged.has_data || opening.has_data;
+      merged.evicts = merged.evicts || opening.evicts;
+      if (opening.format != merged.format) {
+        merged.format = "mixed";  // It equals the format of no server.
+      }
+      if (state) {
+        states.push_back(std::move(*state));
+      }
+    }
+    // If a wipe has missed a server, the state from before it makes the engine repeat the wipe.
+    const PoolState* chosen = nullptr;
+    for (const PoolState& state : states) {
+      merged.is_intact = merged.is_intact && state.wipes == states.front().wipes;
+      wipes_ = std::max(wipes_, state.wipes);
+      saves_ = std::max(saves_, state.saves);
+      if (chosen == nullptr || state.wipes < chosen->wipes ||
+          (state.wipes == chosen->wipes && state.saves > chosen->saves)) {
+        chosen = &state;
+      }
+    }
+    merged.state = chosen == nullptr ? "" : chosen->state;
+    return merged;
+  }
+
+  void store(std::string_view state, bool wipes, Done<StoreOutcome> done) {
+    if (!admit(done)) {
+      return;
+    }
+    wipes_ += wipes ? 1U : 0U;
+    PoolState saved{.wipes = wipes_, .saves = ++saves_, .state = std::string(state)};
+    std::vector<std::string> states;
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      saved.placement = group_->layout().fingerprint(i);
+      states.push_back(wrap_state(saved));
+    }
+    group_->save(states, wipes, [this, finish = std::move(done)](StoreOutcome outcome) mutable {
+      has_moved_keys_ = has_moved_keys_ && !(is_open_ && outcome == StoreOutcome::Done);
+      finish(StoreOutcome{outcome});
+    });
+  }
+
+  const StoreContext context_;
+  StorePlace place_;
+  StoreListener* listener_ = nullptr;
+  std::vector<std::unique_ptr<Member>> members_;
+  std::unique_ptr<ServerGroup> group_;
+  std::vector<base::Callback<void()>> answers_;
+  net::Task answer_task_;
+  net::Task place_task_;
+  bool is_open_ = false;
+  bool has_reported_closed_ = false;
+  bool is_closing_members_ = false;
+  bool has_moved_keys_ = false;  // Since the last save.
+  std::uint64_t wipes_ = 0;
+  std::uint64_t saves_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<NodeStore> make_node_store(net::Loop& loop, call::CallPool& calls, base::Log& log,
+                                           const NodeStoreOptions& options,
+                                           const StorePlace& place) {
+  return std::make_unique<PoolStore>(
+      StoreContext{.loop = loop, .calls = calls, .log = log, .options = options}, place);
+}
+
+}  // namespace kvferry::convergence

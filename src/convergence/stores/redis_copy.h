@@ -1,0 +1,27 @@
+// Reads and writes whole Redis values of any type, which takes several round trips.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "convergence/stores/redis_reads.h"
+
+namespace kvferry::convergence {
+
+/// Store::load(). With `may_dump`, collections are read with DUMP instead of as elements.
+void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key, bool may_dump,
+                     Store::Done<Loaded> done);
+
+/// Store::inspect() with Detail::WithDigest. The digest of a value that is far too large to copy
+/// covers only its type.
+void digest_redis_keys(RedisLink& link, RedisReads& reads, std::span<const std::string> keys,
+                       Store::Done<Inspection> done);
+
+/// Store::install() for an item that is present and not a string. It builds the value under a
+/// temporary key, so a value that the server refuses leaves the old one in place.
+void install_redis_collection(RedisLink& link, const std::string& key, const Item& item,
+                              Store::Done<StoreOutcome> done);
+
+}  // namespace kvferry::convergence

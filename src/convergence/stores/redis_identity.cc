@@ -1,0 +1,329 @@
+#include "convergence/stores/redis_identity.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "backend/greeting.h"
+#include "convergence/stores/redis_writes.h"
+#include "convergence/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr std::string_view kStateKey = "kvf:state";
+constexpr std::uint64_t kRedisMajorMin = 7;
+constexpr std::uint64_t kFlushesPerWipe = 2;
+/// The extra time for a script that removes all records.
+constexpr base::Seconds kRemoveAllTime{10};
+
+// The arguments are the mode, both databases and the new value. Mode "save" returns 0 if the key
+// has vanished. Mode "drop" removes the records without FLUSHDB, which would look like a flush to
+// any other node that uses this server.
+static_assert(kSegmentBits == 16, "the script names the last segment");
+constexpr std::string_view kStateScript = R"(if ARGV[1] == 'wipe' then
+  redis.call('SELECT', ARGV[2])
+  redis.call('FLUSHDB', 'ASYNC')
+  redis.call('SELECT', ARGV[3])
+  redis.call('FLUSHDB', 'ASYNC')
+end
+redis.call('SELECT', ARGV[3])
+if redis.call('DEL', 'kvf:state') == 0 and ARGV[1] == 'save' then
+  return 0
+end
+if ARGV[1] == 'drop' then
+  for segment = 0, 65535 do
+    redis.call('UNLINK', 'kvf:' .. segment)
+  end
+end
+redis.call('SET', 'kvf:state', ARGV[4])
+return 1)";
+
+// Returns the commands that the user may not run. A script that met one would stop halfway.
+constexpr std::string_view kPermissionScript = R"(local denied = {}
+for line in string.gmatch(ARGV[1], '[^,]+') do
+  local words = {}
+  for word in string.gmatch(line, '%S+') do
+    words[#words + 1] = word
+  end
+  local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(words))
+  if not (is_known and is_allowed) then
+    denied[#denied + 1] = words[1]
+  end
+end
+return table.concat(denied, ', '))";
+
+constexpr std::string_view kNeededCommands =
+    "MULTI,EXEC,SCAN 0,HGET kvf:0 f,HSET kvf:0 f v,HDEL kvf:0 f,HGETALL kvf:0,SET kvf:state v,"
+    "DEL kvf:state,UNLINK kvf:0,EXISTS kvf:0,TYPE kvf:0,MGET kvf:0,MEMORY USAGE kvf:0,DUMP kvf:0,"
+    "RESTORE kvf:0 0 v,MOVE kvf:0 0,RENAME kvf:0 kvf:1,PERSIST kvf:0,PEXPIRE kvf:0 1,"
+    "PEXPIREAT kvf:0 1,PEXPIRETIME kvf:0,LRANGE kvf:0 0 1,RPUSH kvf:0 v,SMEMBERS kvf:0,"
+    "SADD kvf:0 v,ZRANGE kvf:0 0 1,ZADD kvf:0 0 v,XRANGE kvf:0 - +";
+
+/// Returns the value of `name`, such as "id=", in a line of such fields.
+std::string_view field_of(std::string_view line, std::string_view name, char separator) {
+  while (!line.empty()) {
+    const std::string_view field = line.substr(0, line.find(separator));
+    if (field.starts_with(name)) {
+      return field.substr(name.size());
+    }
+    line.remove_prefix(std::min(line.size(), field.size() + 1));
+  }
+  return {};
+}
+
+std::uint64_t flushes_in(std::string_view info) {
+  std::uint64_t flushes = 0;
+  for (const std::string_view name : {"cmdstat_flushall:", "cmdstat_flushdb:", "cmdstat_swapdb:"}) {
+    const std::string_view line = line_after(info, name);
+    flushes += leading_number(field_of(line, "calls=", ',')) -
+               leading_number(field_of(line, "failed_calls=", ','));
+  }
+  return flushes;
+}
+
+bool evicts_by(std::string_view info) {
+  return leading_number(line_after(info, "maxmemory:")) != 0 &&
+         line_after(info, "maxmemory_policy:") != "noeviction";
+}
+
+std::string format_in(std::string_view info) {
+  const std::string_view valkey = line_after(info, "valkey_version:");
+  return valkey.empty() ? "redis " + std::string(line_after(info, "redis_version:"))
+                        : "valkey " + std::string(valkey);
+}
+
+void append_identity_reads(std::string& out) {
+  append_command(out, {"INFO", "server", "replication", "memory", "commandstats"});
+  append_command(out, {"GET", kStateKey});
+}
+
+/// Nodes that share a server have different version databases, and so different names.
+std::string connection_name(const RedisLink& link) {
+  return "kvferry-versions-" + link.version_db_text;
+}
+
+}  // namespace
+
+void RedisIdentity::open() {
+  const Endpoint& endpoint = link_.session.endpoint();
+  backend::RedisOptions login;
+  login.user = endpoint.user;
+  login.password = endpoint.password;
+  const backend::Greeting greeting = backend::redis_greeting(login, resp::Version::Two, 0);
+  std::string commands = greeting.bytes + link_.select_data + link_.select_versions;
+  append_command(commands, {"CLIENT", "SETNAME", connection_name(link_)});
+  append_command(commands, {"INFO", "server"});
+  append_command(commands, {"CLIENT", "ID"});
+  append_command(commands, {"CLIENT", "LIST", "TYPE", "normal"});
+  link_.session.send(commands);
+  link_.session.expect(greeting.step_count + 6U, {}, [this](Replies replies) {
+    if (link_.accept(replies)) {
+      on_greeted({.all = replies.all.last(3)});
+    }
+  });
+}
+
+void RedisIdentity::on_greeted(Replies replies) {
+  const std::string_view version = line_after(replies.next(), "redis_version:");
+  if (leading_number(version) < kRedisMajorMin) {
+    link_.session.close("the server has version " + quote_reply(version) +
+                        "; convergence needs Redis 7.0 or later, or Valkey");
+    return;
+  }
+  const Decimal own_id(integer_of(replies.next()).value_or(0));
+  const std::string name = connection_name(link_);
+  std::string commands;
+  std::size_t kills = 0;
+  for (std::string_view clients = bulk_of(replies.next()).value_or(""); !clients.empty();) {
+    const std::string_view line = clients.substr(0, clients.find('\n'));
+    clients.remove_prefix(std::min(clients.size(), line.size() + 1));
+    const std::string_view id = field_of(line, "id=", ' ');
+    if (field_of(line, "name=", ' ') == name && id != own_id.text()) {
+      append_command(commands, {"CLIENT", "KILL", "ID", id});
+      ++kills;
+    }
+  }
+  append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
+  append_identity_reads(commands);
+  append_command(commands, {"DBSIZE"});
+  commands += link_.select_data;
+  append_command(commands, {"DBSIZE"});
+  commands += link_.select_versions;
+  link_.session.send(commands);
+  link_.session.expect(kills + 7, {}, [this, kills](Replies identity) {
+    if (link_.accept(identity)) {
+      on_identified({.all = identity.all.subspan(kills)});
+    }
+  });
+}
+
+void RedisIdentity::on_identified(Replies replies) {
+  if (const std::string_view denied = bulk_of(replies.next()).value_or(""); !denied.empty()) {
+    link_.session.close("the pool's user cannot run " + std::string(denied) +
+                        "; allow these commands and the keys kvf:* with ACL SETUSER");
+    return;
+  }
+  const std::string_view info = replies.next();
+  const std::string_view value = bulk_of(replies.next()).value_or("");
+  if (!accept_role(info)) {
+    return;
+  }
+  if (!value.empty() && static_cast<std::uint8_t>(value.front()) != kSavedStateFormat) {
+    link_.session.close("the key kvf:state in database " + link_.version_db_text +
+                        " has an unknown format; upgrade kvferry, or empty that database");
+    return;
+  }
+  const RedisState saved =
+      unwrap_state<RedisState>(value).value_or(RedisState{.data_db = link_.data_db});
+  RedisState found{.run_id = std::string(line_after(info, "run_id:")),
+                   .flushes = flushes_in(info),
+                   .data_db = link_.data_db,
+                   .state = saved.state};
+  const std::uint64_t saved_flushes = saved.run_id == found.run_id ? saved.flushes : 0;
+  const bool is_flushed =
+      shows_flush(run_id_ == found.run_id ? flushes_ : saved_flushes, found.flushes) ||
+      saved.data_db != found.data_db;
+  found.is_intact = saved.is_intact && saved.run_id == found.run_id && !is_flushed &&
+                    !has_seen_loss_ && link_.spoiled_keys.empty();
+
+  const bool has_records = integer_of(replies.next()).value_or(0) > (value.empty() ? 0 : 1);
+  replies.next();
+  opening_ = {.state = saved.state,
+              .is_intact = found.is_intact,
+              .has_records = has_records && !is_flushed,
+              .has_data = integer_of(replies.next()) != 0,
+              .format = format_in(info)};
+  note_eviction(info);
+  // Records whose data was flushed would pass for tombstones.
+  settle(std::move(found), has_records && is_flushed);
+}
+
+void RedisIdentity::settle(RedisState found, bool drops_records) {
+  std::string value = wrap_state(found);
+  send_state(drops_records ? "drop" : "open", value);
+  std::vector<Record> spoiled;
+  spoiled.reserve(link_.spoiled_keys.size());
+  for (const std::string& key : link_.spoiled_keys) {
+    spoiled.push_back({.key = key});
+  }
+  std::string removal;
+  append_forced_change(removal, link_, spoiled, true);
+  link_.session.send(removal);
+  link_.session.expect(
+      2, drops_records ? kRemoveAllTime : base::Seconds(0),
+      [this, identity = std::move(found), written = std::move(value)](Replies replies) {
+        if (!link_.accept(replies)) {
+          return;
+        }
+        run_id_ = identity.run_id;
+        flushes_ = identity.flushes;
+        confirmed_value_ = written;
+        has_seen_loss_ = false;
+        link_.spoiled_keys.clear();
+        link_.session.set_open();
+        on_opened_(opening_);
+      });
+}
+
+bool RedisIdentity::accept_role(std::string_view info) {
+  if (line_after(info, "role:") == "master") {
+    return true;
+  }
+  has_seen_loss_ = true;  // A primary replaces the data of its replicas.
+  link_.session.close(
+      "the server is a replica; point the pool at a primary, or run REPLICAOF NO ONE");
+  return false;
+}
+
+void RedisIdentity::note_eviction(std::string_view info) {
+  opening_.evicts = evicts_by(info);
+  const std::string_view policy = line_after(info, "maxmemory_policy:");
+  if (opening_.evicts && policy.starts_with("allkeys-") &&
+      !std::exchange(has_warned_of_policy_, true)) {
+    link_.context.log.write(
+        base::LogLevel::Warning, kStoreLogModule,
+        "the store may evict version records, which lets keys revert to older values; set "
+        "maxmemory-policy to noeviction or a volatile-* policy",
+        {{"server", link_.session.endpoint().address.to_string()}, {"policy", policy}});
+  }
+}
+
+void RedisIdentity::check() {
+  if (std::exchange(is_checking_, true)) {
+    return;
+  }
+  wipes_at_check_ = link_.wipes;
+  std::string commands;
+  append_identity_reads(commands);
+  link_.session.send(commands);
+  link_.session.expect(2, {}, [this](Replies replies) {
+    is_checking_ = false;
+    if (link_.accept(replies)) {
+      on_checked(replies);
+    }
+  });
+}
+
+void RedisIdentity::on_checked(Replies replies) {
+  const std::string_view info = replies.next();
+  // A wipe that was sent after this check has already been counted in flushes_.
+  if (!accept_role(info) || wipes_at_check_ != link_.wipes) {
+    return;
+  }
+  const std::uint64_t flushes = flushes_in(info);
+  if (line_after(info, "run_id:") != run_id_ || shows_flush(flushes_, flushes) ||
+      bulk_of(replies.next()) != confirmed_value_) {
+    has_seen_loss_ = true;
+    link_.session.close(
+        "the server was flushed or has lost the key kvf:state; flush only through the ring");
+  } else if (evicts_by(info) != opening_.evicts) {
+    link_.session.close("the server's eviction settings have changed");
+  } else {
+    flushes_ = flushes;
+  }
+}
+
+void RedisIdentity::save(std::string_view state, Store::Done<StoreOutcome> done) {
+  store("save", state, std::move(done));
+}
+
+void RedisIdentity::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
+  ++link_.wipes;
+  flushes_ += kFlushesPerWipe;
+  store("wipe", state, [this, finish = std::move(done)](StoreOutcome outcome) mutable {
+    if (outcome != StoreOutcome::Done) {
+      run_id_.clear();
+    }
+    finish(StoreOutcome{outcome});
+  });
+}
+
+void RedisIdentity::store(std::string_view mode, std::string_view state,
+                          Store::Done<StoreOutcome> done) {
+  std::string value = wrap_state(RedisState{.run_id = run_id_,
+                                            .flushes = flushes_,
+                                            .data_db = link_.data_db,
+                                            .is_intact = true,
+                                            .state = std::string(state)});
+  send_state(mode, value);
+  link_.session.expect(
+      1, {}, [this, written = std::move(value), finish = std::move(done)](Replies replies) mutable {
+        if (link_.accept(replies) && replies.next() != ":1\r\n") {
+          link_.session.close(
+              "the server has lost the key kvf:state; flush only through the ring, and avoid the "
+              "allkeys-* eviction policies");
+        }
+        confirmed_value_ = std::move(written);
+        finish(link_.session.is_open() ? StoreOutcome::Done : StoreOutcome::Failed);
+      });
+}
+
+void RedisIdentity::send_state(std::string_view mode, std::string_view value) {
+  std::string command;
+  append_command(
+      command, {"EVAL", kStateScript, "0", mode, link_.data_db_text, link_.version_db_text, value});
+  link_.session.send(command);
+}
+
+}  // namespace kvferry::convergence

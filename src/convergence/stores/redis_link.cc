@@ -1,0 +1,130 @@
+#include "convergence/stores/redis_link.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include "convergence/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+struct ErrorAdvice {
+  std::string_view prefix;
+  std::string_view advice;
+};
+
+constexpr std::array kOutages = {
+    ErrorAdvice{"LOADING ", "wait until it has loaded its data"},
+    ErrorAdvice{"BUSY ", "wait for the running script, or end it with SCRIPT KILL"},
+    ErrorAdvice{"READONLY ", "point the pool at a primary, or run REPLICAOF NO ONE"},
+    ErrorAdvice{"MASTERDOWN ", "point the pool at a primary, or run REPLICAOF NO ONE"},
+    ErrorAdvice{"MISCONF ", "repair its persistence, which its own log explains"},
+    ErrorAdvice{"NOREPLICAS ", "restore its replicas, or lower min-replicas-to-write"},
+    ErrorAdvice{"NOAUTH ", "set the pool's user and password"},
+    ErrorAdvice{"WRONGPASS ", "correct the pool's user and password"},
+};
+
+std::string_view advice_for_own_command(std::string_view reply) noexcept {
+  if (const std::string_view advice = outage_advice(reply); !advice.empty()) {
+    return advice;
+  }
+  const auto mentions = [reply](std::string_view words) {
+    return is_redis_error(reply) && reply.find(words) != std::string_view::npos;
+  };
+  if (mentions("NOPERM") || mentions("can't run this command") || mentions("ACL failure")) {
+    return "allow the command for the pool's user with ACL SETUSER";
+  }
+  if (mentions("DB index")) {
+    return "set version_db and db_base below the server's `databases` setting";
+  }
+  if (mentions("nknown")) {
+    return "convergence needs Redis 7.0 or later, or Valkey, without renamed commands";
+  }
+  if (mentions("WRONGTYPE")) {
+    return "set version_db to a database that nothing else uses";
+  }
+  return "check that the server is a standalone Redis 7.0 or later, or Valkey, and see its log";
+}
+
+}  // namespace
+
+void append_segment_name(std::string& out, std::uint32_t segment) {
+  static_assert(kSegmentBits <= 16, "the length of a name has one digit");
+  std::array<char, 16> bytes{'$', '0', '\r', '\n', 'k', 'v', 'f', ':'};
+  char* end = std::to_chars(bytes.data() + 8, bytes.data() + 13, segment).ptr;
+  bytes[1] = static_cast<char>('0' + (end - (bytes.data() + 4)));
+  *end++ = '\r';
+  *end++ = '\n';
+  out.append(bytes.data(), end);
+}
+
+void append_record_change(std::string& out, std::string_view key, const Version& version) {
+  out += version.is_zero() ? "*3\r\n$4\r\nHDEL\r\n" : "*4\r\n$4\r\nHSET\r\n";
+  append_segment_name(out, segment_of(key));
+  append_bulk(out, key);
+  if (!version.is_zero()) {
+    const std::array<char, kVersionBytes> record = pack_version(version);
+    append_bulk(out, {record.data(), record.size()});
+  }
+}
+
+std::string_view outage_advice(std::string_view error) noexcept {
+  if (!is_redis_error(error)) {
+    return {};
+  }
+  error.remove_prefix(1);
+  constexpr std::string_view kAborted = "EXECABORT Transaction discarded because of: ";
+  if (error.starts_with(kAborted)) {
+    error.remove_prefix(kAborted.size());
+  }
+  for (const ErrorAdvice& outage : kOutages) {
+    if (error.starts_with(outage.prefix)) {
+      return outage.advice;
+    }
+  }
+  return {};
+}
+
+RedisLink::RedisLink(const StoreContext& store_context, SessionHost& host,
+                     const pool::PoolSnapshot& pool, std::size_t index)
+    : context(store_context),
+      session(store_context.loop, host, endpoint_of(pool, index)),
+      data_db(pool.options.redis.db_base),
+      data_db_text(std::to_string(data_db)),
+      version_db_text(std::to_string(store_context.options.version_db)) {
+  append_command(select_data, {"SELECT", data_db_text});
+  append_command(select_versions, {"SELECT", version_db_text});
+}
+
+void RedisLink::close_for(std::string_view reply) {
+  session.close("the server answered " + quote_reply(reply) + "; " +
+                std::string(advice_for_own_command(reply)));
+}
+
+bool RedisLink::accept(const Replies& replies) {
+  const auto error = std::ranges::find_if(replies.all, is_redis_error);
+  if (error != replies.all.end()) {
+    close_for(*error);
+    return false;
+  }
+  return !replies.is_lost;
+}
+
+Version RedisLink::decode_record(std::uint64_t key_hash, std::string_view record) {
+  const std::optional<Version> version = unpack_version(record);
+  if (!version) {
+    session.close("database " + version_db_text +
+                  " holds a damaged version record; empty it with FLUSHDB, or set version_db to a "
+                  "database that nothing else uses");
+    return {};
+  }
+  for (const RecordCorrection& correction : corrections) {
+    if (correction.key_hash == key_hash && correction.wrong == *version) {
+      return correction.right;
+    }
+  }
+  return *version;
+}
+
+}  // namespace kvferry::convergence

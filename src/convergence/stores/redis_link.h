@@ -1,0 +1,69 @@
+// RedisLink: what the parts of a Redis store share: the session, the databases and the layout of
+// the records.
+//
+// Between groups of commands, the connection always has the version database selected. Reads rely
+// on that, and close the store if a SELECT fails. Writes select their database inside their own
+// transaction or script, so they never reach the wrong one.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/stores/server_session.h"
+#include "convergence/stores/server_store.h"
+
+namespace kvferry::convergence {
+
+/// segment_of() for a key whose hash_bytes() is known.
+constexpr std::uint32_t segment_of_hash(std::uint64_t key_hash) noexcept {
+  return static_cast<std::uint32_t>(key_hash >> (64 - kSegmentBits));
+}
+
+/// Appends the name of the hash that holds the records of `segment`, as a bulk string.
+void append_segment_name(std::string& out, std::uint32_t segment);
+/// Appends HSET for the record of `key`, or HDEL for the zero version.
+void append_record_change(std::string& out, std::string_view key, const Version& version);
+
+/// Returns what the operator should do if `error` shows that the server cannot serve the ring at
+/// present, whatever the command was. Otherwise it returns "".
+std::string_view outage_advice(std::string_view error) noexcept;
+
+/// A record that a failed overwrite has changed, and that is being set back.
+struct RecordCorrection {
+  std::uint64_t key_hash = 0;
+  Version wrong{};
+  Version right{};
+};
+
+struct RedisLink {
+  RedisLink(const StoreContext& store_context, SessionHost& host, const pool::PoolSnapshot& pool,
+            std::size_t index);
+
+  /// Closes the store because of an unexpected reply to one of the node's own commands.
+  void close_for(std::string_view reply);
+  /// Returns whether `replies` arrived and has no error. An error closes the store.
+  bool accept(const Replies& replies);
+  /// Decodes the record of the key whose hash_bytes() is `key_hash`. Damage closes the store.
+  Version decode_record(std::uint64_t key_hash, std::string_view record);
+
+  const StoreContext& context;
+  ServerSession session;
+  const std::uint32_t data_db;
+  const std::string data_db_text;
+  const std::string version_db_text;
+  std::string select_data;  // Whole commands.
+  std::string select_versions;
+
+  /// The calls of wipe() so far. A write that began before one takes no further step after it.
+  std::uint64_t wipes = 0;
+  std::vector<RecordCorrection> corrections;
+  /// Keys whose data may not match their record. The next opening removes both.
+  std::vector<std::string> spoiled_keys;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,161 @@
+#include "convergence/stores/redis_reads.h"
+
+#include <utility>
+
+#include "convergence/stores/resp_text.h"
+
+namespace kvferry::convergence {
+
+void RedisReads::inspect(std::span<const std::string> keys, bool with_expiry,
+                         Store::Done<Inspection> done) {
+  if (!with_expiry) {
+    add(Kind::Versions, keys, 0).on_inspected = std::move(done);
+    return;
+  }
+  for (const std::string& key : keys) {
+    value_commands_ += "*2\r\n$11\r\nPEXPIRETIME\r\n";
+    append_bulk(value_commands_, key);
+  }
+  add(Kind::Expiries, keys, keys.size()).on_inspected = std::move(done);
+}
+
+void RedisReads::read(std::span<const std::string> keys, std::string_view command,
+                      Store::Done<Inspection> done) {
+  value_commands_ += command;
+  if (keys.size() == 1 && has_command_name(command, "get")) {
+    add(Kind::Get, keys, 1).on_inspected = std::move(done);
+    return;
+  }
+  for (const std::string& key : keys) {
+    value_commands_ += "*2\r\n$6\r\nEXISTS\r\n";
+    append_bulk(value_commands_, key);
+  }
+  add(Kind::Command, keys, 1 + keys.size()).on_inspected = std::move(done);
+}
+
+void RedisReads::query(std::span<const std::string> keys, std::string_view commands,
+                       std::size_t count, base::Millis extra_time, OnValues done) {
+  value_commands_ += commands;
+  extra_time_ += extra_time;
+  add(Kind::Query, keys, count).on_values = std::move(done);
+}
+
+RedisReads::Read& RedisReads::add(Kind kind, std::span<const std::string> keys,
+                                  std::size_t command_count) {
+  for (const std::string& key : keys) {
+    const std::uint64_t hash = hash_bytes(key);
+    batch_->key_hashes.push_back(hash);
+    record_commands_ += "*3\r\n$4\r\nHGET\r\n";
+    append_segment_name(record_commands_, segment_of_hash(hash));
+    append_bulk(record_commands_, key);
+  }
+  value_command_count_ += command_count;
+  link_.context.loop.defer(flush_);
+  Read& read = batch_->reads.emplace_back();
+  read.kind = kind;
+  read.key_count = keys.size();
+  read.command_count = command_count;
+  return read;
+}
+
+void RedisReads::flush() {
+  if (batch_->reads.empty()) {
+    return;
+  }
+  ServerSession& session = link_.session;
+  std::size_t count = batch_->key_hashes.size();
+  session.send(record_commands_);
+  if (value_command_count_ != 0) {
+    session.send(link_.select_data);
+    session.send(value_commands_);
+    session.send(link_.select_versions);
+    count += 2 + std::exchange(value_command_count_, 0);
+  }
+  recycle(record_commands_);
+  recycle(value_commands_);
+  auto sent = std::exchange(batch_, spare_ ? std::move(spare_) : std::make_unique<Batch>());
+  session.expect(count, std::exchange(extra_time_, base::Millis(0)),
+                 [this, batch = std::move(sent)](Replies replies) mutable {
+                   on_replies(*batch, replies);
+                   batch->reads.clear();
+                   batch->key_hashes.clear();
+                   spare_ = std::move(batch);
+                 });
+}
+
+void RedisReads::take_records(const Batch& batch, Replies& replies) {
+  versions_.clear();
+  for (const std::uint64_t hash : batch.key_hashes) {
+    const std::string_view reply = replies.next();
+    if (const std::optional<std::string_view> record = bulk_of(reply)) {
+      versions_.push_back(link_.decode_record(hash, *record));
+    } else if (reply == kNullBulk) {
+      versions_.emplace_back();
+    } else {
+      link_.close_for(reply);
+      return;
+    }
+  }
+  if (!replies.all.empty()) {
+    link_.accept({.all = replies.all.first(1)});
+    link_.accept({.all = replies.all.last(1)});
+    replies.next();
+  }
+}
+
+void RedisReads::on_replies(Batch& batch, Replies replies) {
+  if (!replies.is_lost) {
+    take_records(batch, replies);
+  }
+  std::size_t first_key = 0;
+  for (Read& read : batch.reads) {
+    Replies own{.is_lost = true};
+    std::span<const Version> versions;
+    if (!replies.is_lost && link_.session.is_open()) {
+      own = {.all = replies.all.first(read.command_count)};
+      replies.all = replies.all.subspan(read.command_count);
+      versions = std::span(versions_).subspan(first_key, read.key_count);
+      first_key += read.key_count;
+    }
+    if (read.kind == Kind::Query) {
+      read.on_values(versions, own);
+    } else {
+      read.on_inspected(own.is_lost ? Inspection{} : inspection_of(read, versions, own));
+    }
+  }
+}
+
+Inspection RedisReads::inspection_of(const Read& read, std::span<const Version> versions,
+                                     Replies replies) {
+  Inspection inspection{.outcome = StoreOutcome::Done};
+  if (read.kind == Kind::Get || read.kind == Kind::Command) {
+    inspection.reply = replies.next();
+    if (!outage_advice(inspection.reply).empty()) {
+      link_.close_for(inspection.reply);
+      return {};
+    }
+  }
+  inspection.keys.reserve(versions.size());
+  for (const Version& version : versions) {
+    inspection.keys.push_back({.version = version});
+  }
+  if (read.kind == Kind::Get) {
+    if (is_redis_error(inspection.reply) && !inspection.reply.starts_with("-WRONGTYPE")) {
+      return {.outcome = StoreOutcome::Rejected, .reply = std::move(inspection.reply)};
+    }
+    inspection.keys.front().expiry = inspection.reply == kNullBulk ? kAbsent : kPersistent;
+    return inspection;
+  }
+  for (std::size_t i = 0; i < replies.all.size(); ++i) {
+    const std::optional<std::int64_t> number = integer_of(replies.all[i]);
+    if (!number) {
+      link_.close_for(replies.all[i]);
+      return {};
+    }
+    const Expiry presence = *number == 0 ? kAbsent : kPersistent;
+    inspection.keys[i].expiry = read.kind == Kind::Expiries ? *number : presence;
+  }
+  return inspection;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,71 @@
+// RedisReads: collects the reads of one event-loop iteration and sends them as one group:
+//
+//   HGET of every record, SELECT data, every value command, SELECT versions
+//
+// The group needs no transaction, which a full server would refuse, because all versioned writes
+// use the same connection and so cannot come in between.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/stores/redis_link.h"
+
+namespace kvferry::convergence {
+
+class RedisReads {
+ public:
+  /// Receives the versions of the keys and the replies to the commands, which may be errors.
+  using OnValues = base::Callback<void(std::span<const Version>, Replies)>;
+
+  /// `flush` is the task that calls flush().
+  RedisReads(RedisLink& link, net::Task& flush) noexcept : link_(link), flush_(flush) {}
+
+  void inspect(std::span<const std::string> keys, bool with_expiry, Store::Done<Inspection> done);
+  void read(std::span<const std::string> keys, std::string_view command,
+            Store::Done<Inspection> done);
+  /// Reads the records of `keys`, and runs `count` commands in the data database.
+  void query(std::span<const std::string> keys, std::string_view commands, std::size_t count,
+             base::Millis extra_time, OnValues done);
+
+  void flush();
+
+ private:
+  enum class Kind : std::uint8_t { Versions, Expiries, Get, Command, Query };
+  struct Read {
+    Kind kind = Kind::Versions;
+    std::size_t key_count = 0;
+    std::size_t command_count = 0;
+    Store::Done<Inspection> on_inspected{};  // Unless the kind is Query.
+    OnValues on_values{};
+  };
+  struct Batch {
+    std::vector<Read> reads;
+    std::vector<std::uint64_t> key_hashes;
+  };
+
+  Read& add(Kind kind, std::span<const std::string> keys, std::size_t command_count);
+  void on_replies(Batch& batch, Replies replies);
+  /// Sets versions_, and leaves the replies to the value commands in `replies`.
+  void take_records(const Batch& batch, Replies& replies);
+  Inspection inspection_of(const Read& read, std::span<const Version> versions, Replies replies);
+
+  RedisLink& link_;
+  net::Task& flush_;
+  std::unique_ptr<Batch> batch_ = std::make_unique<Batch>();
+  std::unique_ptr<Batch> spare_;
+  std::string record_commands_;
+  std::string value_commands_;
+  std::size_t value_command_count_ = 0;
+  base::Millis extra_time_{0};
+  std::vector<Version> versions_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,142 @@
+// The store of one Redis or Valkey server, which keeps the records in a database of their own.
+#include <utility>
+#include <vector>
+
+#include "convergence/stores/redis_copy.h"
+#include "convergence/stores/redis_identity.h"
+#include "convergence/stores/redis_reads.h"
+#include "convergence/stores/redis_writes.h"
+#include "convergence/stores/resp_text.h"
+#include "convergence/stores/server_store.h"
+#include "convergence/stores/values.h"
+
+namespace kvferry::convergence {
+namespace {
+
+class RedisStore final : public ServerStore, private SessionHost {
+ public:
+  RedisStore(const StoreContext& context, const pool::PoolSnapshot& pool, std::size_t index)
+      : flush_(net::Task::Callback::to<&RedisStore::flush>(this)),
+        link_(context, *this, pool, index),
+        reads_(link_, flush_),
+        writes_(link_, flush_),
+        identity_(link_, RedisIdentity::OnOpened::to<&RedisStore::on_opened>(this)) {}
+
+  void open(StoreListener& listener) override {
+    listener_ = &listener;
+    link_.session.start();
+  }
+  void close(std::string_view reason) override { link_.session.close(reason); }
+  void update(const StorePlace& place, std::size_t index) override {
+    link_.session.set_endpoint(endpoint_of(*place.pool, index));
+  }
+
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
+    if (detail == Detail::WithDigest) {
+      digest_redis_keys(link_, reads_, keys, std::move(done));
+    } else {
+      reads_.inspect(keys, detail == Detail::WithExpiry, std::move(done));
+    }
+  }
+  void read(std::span<const std::string> keys, std::string_view command,
+            Done<Inspection> done) override {
+    reads_.read(keys, command, std::move(done));
+  }
+  void write(const Write& write, Done<Written> done) override {
+    writes_.write(write, std::move(done));
+  }
+  std::optional<std::string> replay_form(std::string_view command,
+                                         std::string_view reply) const override {
+    return redis_replay_form(command, reply);
+  }
+
+  void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
+    load_redis_item(link_, reads_, key, format == identity_.format(), std::move(done));
+  }
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
+    if (item.is_present() && static_cast<Encoding>(item.value.encoding) != Encoding::String) {
+      install_redis_collection(link_, key, item, std::move(done));
+    } else {
+      writes_.install(key, item, std::move(done));
+    }
+  }
+
+  void list(std::uint32_t segment, Done<Listing> done) override {
+    reads_.flush();  // The servers of a pool must agree on the order of listings and inspections.
+    std::string command = "*2\r\n$7\r\nHGETALL\r\n";
+    append_segment_name(command, segment);
+    link_.session.send(command);
+    link_.session.expect(1, {}, [this, finish = std::move(done)](Replies replies) mutable {
+      finish(replies.is_lost ? Listing{} : listing_of(replies.next()));
+    });
+  }
+  void scan(const std::string& cursor, Done<ScanPage> done) override {
+    std::string command;
+    append_command(command, {"SCAN", cursor.empty() ? "0" : std::string_view(cursor), "COUNT",
+                             Decimal(kScanPageKeys).text()});
+    reads_.query({}, command, 1, {},
+                 [finish = std::move(done)](std::span<const Version>, Replies replies) mutable {
+                   finish(replies.is_lost ? ScanPage{} : read_scan_reply(replies.next()));
+                 });
+  }
+
+  void save(std::string_view state, Done<StoreOutcome> done) override {
+    flush();
+    identity_.save(state, std::move(done));
+  }
+  void wipe(std::string_view state, Done<StoreOutcome> done) override {
+    flush();
+    identity_.wipe(state, std::move(done));
+  }
+
+ private:
+  void on_session_started() override { identity_.open(); }
+  void on_check_due() override { identity_.check(); }
+  void on_session_closed(std::string_view reason) override {
+    flush();  // What has been collected fails with the connection.
+    listener_->on_store_closed(reason);
+  }
+  void on_opened(StoreOpening opening) { listener_->on_store_opened(std::move(opening)); }
+
+  void flush() {
+    reads_.flush();
+    writes_.flush();
+  }
+
+  Listing listing_of(std::string_view reply) {
+    if (!split_words(reply, words_) || words_.size() % 2 != 0) {
+      link_.close_for(reply);
+      return {};
+    }
+    Listing listing{.outcome = StoreOutcome::Done};
+    listing.records.reserve(words_.size() / 2);
+    for (std::size_t i = 0; i < words_.size(); i += 2) {
+      const std::uint64_t key_hash = link_.corrections.empty() ? 0 : hash_bytes(words_[i]);
+      const Version version = link_.decode_record(key_hash, words_[i + 1]);
+      if (!version.is_zero()) {
+        listing.records.push_back({std::string(words_[i]), version});
+      }
+    }
+    if (!link_.session.is_open()) {
+      return {};
+    }
+    return listing;
+  }
+
+  StoreListener* listener_ = nullptr;
+  net::Task flush_;
+  RedisLink link_;
+  RedisReads reads_;
+  RedisWrites writes_;
+  RedisIdentity identity_;
+  std::vector<std::string_view> words_;
+};
+
+}  // namespace
+
+std::unique_ptr<ServerStore> make_redis_store(const StoreContext& context,
+                                              const pool::PoolSnapshot& pool, std::size_t index) {
+  return std::make_unique<RedisStore>(context, pool, index);
+}
+
+}  // namespace kvferry::convergence

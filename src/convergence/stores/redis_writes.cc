@@ -1,0 +1,387 @@
+#include "convergence/stores/redis_writes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "convergence/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A transaction is sent early once it has this many bytes, so that it blocks the server briefly.
+constexpr std::size_t kTransactionBytesMax = std::size_t{128} * 1024;
+
+// The arguments are the data database or "", the version database, and for each record its key,
+// hash and content. The first DEL lets a full server accept the commands after it.
+constexpr std::string_view kForcedChangeScript = R"(redis.call('SELECT', ARGV[2])
+redis.call('DEL', 'kvf:staging')
+local replies = {0}
+for i = 3, #ARGV, 3 do
+  if ARGV[i + 2] == '' then
+    replies[#replies + 1] = redis.call('HDEL', ARGV[i + 1], ARGV[i])
+  else
+    replies[#replies + 1] = redis.call('HSET', ARGV[i + 1], ARGV[i], ARGV[i + 2])
+  end
+end
+if ARGV[1] ~= '' then
+  redis.call('SELECT', ARGV[1])
+  for i = 3, #ARGV, 3 do
+    replies[1] = replies[1] + redis.call('UNLINK', ARGV[i])
+  end
+end
+return replies)";
+
+constexpr std::string_view kOvertakenError =
+    "-TRYAGAIN kvferry: the store was flushed before the command ran\r\n";
+
+Written rejected_write(std::string_view error, std::size_t command) {
+  return {.outcome = StoreOutcome::Rejected,
+          .replies = {std::string(error)},
+          .rejected_command = command};
+}
+
+/// EXEC reports a cause that arose after the commands were queued inside its own error.
+std::string cause_of_abort(std::string_view error) {
+  constexpr std::string_view kBecause = "-EXECABORT Transaction discarded because of: ";
+  return error.starts_with(kBecause) ? "-" + std::string(error.substr(kBecause.size()))
+                                     : std::string(error);
+}
+
+}  // namespace
+
+void append_forced_change(std::string& out, const RedisLink& link, std::span<const Record> records,
+                          bool removes_data) {
+  append_array_header(out, 5 + 3 * records.size());
+  append_bulk(out, "EVAL");
+  append_bulk(out, kForcedChangeScript);
+  append_bulk(out, "0");
+  append_bulk(out, removes_data ? std::string_view(link.data_db_text) : std::string_view());
+  append_bulk(out, link.version_db_text);
+  for (const Record& record : records) {
+    const std::array<char, kVersionBytes> packed = pack_version(record.version);
+    append_bulk(out, record.key);
+    append_segment_name(out, segment_of(record.key));
+    append_bulk(out, {packed.data(), record.version.is_zero() ? 0 : packed.size()});
+  }
+}
+
+void RedisWrites::Change::finish(Written written) {
+  if (kind == Kind::Install) {
+    on_installed(StoreOutcome{written.outcome});
+  } else {
+    on_written(std::move(written));
+  }
+}
+
+void RedisWrites::Batch::add_key(std::string_view name, const KeyState& before, bool is_probed) {
+  keys.push_back({.name = {names.size(), name.size()}, .before = before, .is_probed = is_probed});
+  names += name;
+}
+
+std::unique_ptr<RedisWrites::Batch> RedisWrites::Batch::extract(Change& change) const {
+  auto single = std::make_unique<Batch>();
+  for (const ChangedKey& key : keys_of(change)) {
+    single->add_key(name_of(key), key.before, key.is_probed);
+  }
+  single->commands = commands.substr(change.commands.begin, change.commands.size);
+  Change& moved = single->changes.emplace_back(std::move(change));
+  moved.keys.begin = 0;
+  moved.commands.begin = 0;
+  return single;
+}
+
+RedisWrites::Change& RedisWrites::begin_change(Kind kind, const Version& version,
+                                               std::size_t key_count) {
+  if (batch_->commands.size() >= kTransactionBytesMax) {
+    flush();
+  }
+  link_.context.loop.defer(flush_);
+  Change& change = batch_->changes.emplace_back();
+  change.kind = kind;
+  change.version = version;
+  change.wipes = link_.wipes;
+  change.keys = {batch_->keys.size(), key_count};
+  change.commands.begin = batch_->commands.size();
+  return change;
+}
+
+void RedisWrites::write(const Write& write, Store::Done<Written> done) {
+  Change& change = begin_change(write.is_overwrite ? Kind::Overwrite : Kind::Update, write.version,
+                                write.keys.size());
+  std::string& out = batch_->commands;
+  for (std::size_t i = 0; i < write.keys.size(); ++i) {
+    const bool is_known = i < write.before.size();
+    const bool is_probed = !write.is_overwrite && (!is_known || write.before[i].expiry >= 0);
+    batch_->add_key(write.keys[i], is_known ? write.before[i] : KeyState{}, is_probed);
+    if (is_probed) {
+      append_command(out, {"EXISTS", write.keys[i]});
+      ++change.probe_count;
+    }
+  }
+  for (const std::string& command : write.commands) {
+    out += command;
+  }
+  change.command_count = write.commands.size();
+  change.is_removal = write.is_overwrite && write.commands.size() == 1 &&
+                      (has_command_name(write.commands.front(), "del") ||
+                       has_command_name(write.commands.front(), "unlink"));
+  change.reports_expiry = !write.is_overwrite && write.set_expiry.empty();
+  for (std::size_t i = 0; i < write.keys.size(); ++i) {
+    if (change.reports_expiry) {
+      out += "*2\r\n$11\r\nPEXPIRETIME\r\n";
+      append_bulk(out, write.keys[i]);
+      ++change.expiry_count;
+    } else if (i < write.set_expiry.size() && write.set_expiry[i] != kAbsent) {
+      append_expiry_change(out, write.keys[i], write.set_expiry[i]);
+      ++change.expiry_count;
+    }
+  }
+  change.commands.size = out.size() - change.commands.begin;
+  change.on_written = std::move(done);
+}
+
+void RedisWrites::install(const std::string& key, const Item& item,
+                          Store::Done<StoreOutcome> done) {
+  Change& change = begin_change(Kind::Install, item.version, 1);
+  batch_->add_key(key, {}, false);
+  if (item.is_present()) {
+    append_string_set(batch_->commands, key, item);
+  } else {
+    append_command(batch_->commands, {"UNLINK", key});
+  }
+  change.is_removal = !item.is_present();
+  change.command_count = 1;
+  change.commands.size = batch_->commands.size() - change.commands.begin;
+  change.on_installed = std::move(done);
+}
+
+void RedisWrites::flush() {
+  if (!batch_->changes.empty()) {
+    send(std::exchange(batch_, spare_ ? std::move(spare_) : std::make_unique<Batch>()));
+  }
+}
+
+void RedisWrites::send(std::unique_ptr<Batch> batch) {
+  std::size_t count = 4 + batch->keys.size();
+  scratch_ = link_.select_versions;
+  for (const Change& change : batch->changes) {
+    count += change.reply_count();
+    for (const ChangedKey& key : batch->keys_of(change)) {
+      append_record_change(scratch_, batch->name_of(key), change.version);
+    }
+  }
+  scratch_ += "*1\r\n$4\r\nEXEC\r\n";
+  ServerSession& session = link_.session;
+  session.send("*1\r\n$5\r\nMULTI\r\n");
+  session.send(link_.select_data);
+  session.send(batch->commands);
+  session.send(scratch_);
+  recycle(scratch_);
+  session.expect(count, {}, [this, sent = std::move(batch)](Replies replies) mutable {
+    on_replies(*sent, replies);
+    sent->changes.clear();
+    sent->keys.clear();
+    recycle(sent->names);
+    recycle(sent->commands);
+    spare_ = std::move(sent);
+  });
+}
+
+void RedisWrites::on_replies(Batch& batch, Replies replies) {
+  if (replies.is_lost) {
+    for (Change& change : batch.changes) {
+      change.finish({});
+    }
+  } else if (is_redis_error(replies.all.back())) {
+    on_aborted(batch, replies);
+  } else {
+    on_executed(batch, replies.all.back());
+  }
+}
+
+void RedisWrites::on_executed(Batch& batch, std::string_view reply) {
+  std::size_t data_count = 0;
+  for (const Change& change : batch.changes) {
+    data_count += change.reply_count();
+  }
+  if (!split_array(reply, results_) || results_.size() != 2 + data_count + batch.keys.size()) {
+    for (const Change& change : batch.changes) {
+      spoil(batch, change);
+    }
+    link_.close_for(reply);
+    on_replies(batch, {.is_lost = true});
+    return;
+  }
+  const std::span<const std::string_view> records = std::span(results_).last(batch.keys.size());
+  for (const Change& change : batch.changes) {
+    check_records(batch, change, records.subspan(change.keys.begin, change.keys.size));
+  }
+  std::span<const std::string_view> rest = std::span(results_).subspan(1);
+  for (Change& change : batch.changes) {
+    const std::span<const std::string_view> own = rest.first(change.reply_count());
+    rest = rest.subspan(own.size());
+    complete(batch, change, {.all = own});
+  }
+}
+
+void RedisWrites::check_records(const Batch& batch, const Change& change,
+                                std::span<const std::string_view> replies) {
+  const std::span<const ChangedKey> keys = batch.keys_of(change);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (is_redis_error(replies[i])) {
+      link_.close_for(replies[i]);
+    } else if (replies[i] == ":1\r\n" && !change.version.is_zero() &&
+               !keys[i].before.version.is_zero()) {
+      // The commands may have run on an empty key, whose new version would then hide the loss.
+      spoil(batch, change);
+      link_.session.close(
+          "a version record vanished, so the server was flushed or evicts records; flush only "
+          "through the ring, and avoid the allkeys-* eviction policies");
+      return;
+    }
+  }
+}
+
+void RedisWrites::complete(const Batch& batch, Change& change, Replies replies) {
+  if (change.kind != Kind::Update && change.command_count != 0 &&
+      is_redis_error(replies.all.front())) {
+    restore_records(batch.extract(change), replies.all.front());
+    return;
+  }
+  if (!link_.session.is_open()) {
+    change.finish({});
+    return;
+  }
+  Written written{.outcome = StoreOutcome::Done};
+  if (change.kind == Kind::Update) {
+    for (const ChangedKey& key : batch.keys_of(change)) {
+      written.was_present.push_back(key.is_probed ? replies.next() != ":0\r\n"
+                                                  : key.before.is_present());
+    }
+  }
+  if (change.kind != Kind::Install) {
+    const std::span<const std::string_view> own = replies.all.first(change.command_count);
+    written.replies.assign(own.begin(), own.end());
+  }
+  if (change.reports_expiry) {
+    for (const std::string_view reply : replies.all.last(change.expiry_count)) {
+      written.expiry.push_back(integer_of(reply).value_or(kAbsent));
+    }
+  }
+  change.finish(std::move(written));
+}
+
+void RedisWrites::on_aborted(Batch& batch, Replies replies) {
+  const auto is_outage = [](std::string_view reply) { return !outage_advice(reply).empty(); };
+  if (const auto outage = std::ranges::find_if(replies.all, is_outage);
+      outage != replies.all.end()) {
+    link_.close_for(*outage);
+  } else if (!replies.all.back().starts_with("-EXECABORT")) {
+    // MULTI itself was refused, so the commands ran one by one.
+    for (const Change& change : batch.changes) {
+      spoil(batch, change);
+    }
+    link_.close_for(replies.all.front());
+  }
+  if (!link_.session.is_open()) {
+    on_replies(batch, {.is_lost = true});
+  } else if (batch.changes.size() == 1) {
+    on_refused(batch, replies);
+  } else {
+    for (Change& change : batch.changes) {
+      // Repeating an erase after a wipe is harmless, because it creates nothing.
+      if (change.wipes == link_.wipes || (change.is_removal && change.version.is_zero())) {
+        send(batch.extract(change));
+      } else {
+        change.finish(rejected_write(kOvertakenError, 0));
+      }
+    }
+  }
+}
+
+void RedisWrites::on_refused(Batch& batch, Replies replies) {
+  Change& change = batch.changes.front();
+  const auto first_error = std::ranges::find_if(replies.all, is_redis_error);
+  const auto position = static_cast<std::size_t>(first_error - replies.all.begin());
+  const std::size_t first_command = 2 + change.probe_count;
+  const bool is_of_command =
+      position >= first_command && position < first_command + change.command_count;
+  const std::string error = cause_of_abort(*first_error);
+  const bool is_full = error.starts_with("-OOM ");
+  if (is_full && change.is_removal && (change.wipes == link_.wipes || change.version.is_zero())) {
+    force_removal(batch.extract(change));
+  } else if (is_full || (is_of_command && change.kind != Kind::Install)) {
+    change.finish(rejected_write(error, is_of_command ? position - first_command : 0));
+  } else {
+    link_.close_for(error);
+    change.finish({});
+  }
+}
+
+void RedisWrites::force_removal(std::unique_ptr<Batch> batch) {
+  std::vector<Record> records;
+  for (const ChangedKey& key : batch->keys) {
+    records.push_back({std::string(batch->name_of(key)), batch->changes.front().version});
+  }
+  std::string script;
+  append_forced_change(script, link_, records, true);
+  link_.session.send(script);
+  link_.session.expect(1, {}, [this, sent = std::move(batch)](Replies replies) {
+    Change& change = sent->changes.front();
+    std::vector<std::string_view> results;
+    if (replies.is_lost) {
+      change.finish({});
+    } else if (!split_array(replies.all[0], results) || results.size() != 1 + sent->keys.size()) {
+      link_.close_for(replies.all[0]);
+      change.finish({});
+    } else {
+      check_records(*sent, change, std::span(results).subspan(1));
+      complete(*sent, change, {.all = std::span(results).first(1)});
+    }
+  });
+}
+
+// A transaction does not roll back, so the records are new although the command failed. Until the
+// old ones are back, RedisLink::decode_record() reports them in place of the new ones.
+void RedisWrites::restore_records(std::unique_ptr<Batch> batch, std::string_view error) {
+  Change& change = batch->changes.front();
+  if (change.kind == Kind::Install || !link_.session.is_open()) {
+    spoil(*batch, change);
+    link_.close_for(error);
+    change.finish({});
+    return;
+  }
+  std::vector<Record> records;
+  for (const ChangedKey& key : batch->keys) {
+    const std::string_view name = batch->name_of(key);
+    link_.corrections.push_back({hash_bytes(name), change.version, key.before.version});
+    if (change.wipes == link_.wipes) {
+      records.push_back({std::string(name), key.before.version});
+    }
+  }
+  std::string script;
+  append_forced_change(script, link_, records, false);
+  link_.session.send(script);
+  link_.session.expect(
+      1, {}, [this, sent = std::move(batch), reply = std::string(error)](Replies replies) {
+        const bool is_restored = link_.accept(replies);
+        Change& failed = sent->changes.front();
+        for (const ChangedKey& key : sent->keys) {
+          const std::uint64_t hash = hash_bytes(sent->name_of(key));
+          std::erase_if(link_.corrections,
+                        [hash](const RecordCorrection& other) { return other.key_hash == hash; });
+        }
+        if (!is_restored) {
+          spoil(*sent, failed);
+        }
+        failed.finish(is_restored ? rejected_write(reply, 0) : Written{});
+      });
+}
+
+void RedisWrites::spoil(const Batch& batch, const Change& change) {
+  for (const ChangedKey& key : batch.keys_of(change)) {
+    link_.spoiled_keys.emplace_back(batch.name_of(key));
+  }
+}
+
+}  // namespace kvferry::convergence

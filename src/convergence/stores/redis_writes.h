@@ -1,0 +1,110 @@
+// RedisWrites: collects the writes of one event-loop iteration and sends them as one transaction:
+//
+//   MULTI, SELECT data, every command, SELECT versions, HSET of every record, EXEC
+//
+// If the server refuses the transaction, each write is sent again alone. A removal that a full
+// server still refuses then runs as a script, which may allocate memory once it has deleted.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/stores/redis_link.h"
+
+namespace kvferry::convergence {
+
+/// Appends a script that sets records, in a full server too. The zero version removes a record.
+/// With `removes_data` it removes the keys as well. Its reply is an array of the number of removed
+/// keys, followed by each record's reply to HSET or HDEL.
+void append_forced_change(std::string& out, const RedisLink& link, std::span<const Record> records,
+                          bool removes_data);
+
+class RedisWrites {
+ public:
+  /// `flush` is the task that calls flush().
+  RedisWrites(RedisLink& link, net::Task& flush) noexcept : link_(link), flush_(flush) {}
+
+  void write(const Write& write, Store::Done<Written> done);
+  /// `item` is a string or a tombstone.
+  void install(const std::string& key, const Item& item, Store::Done<StoreOutcome> done);
+
+  void flush();
+
+ private:
+  enum class Kind : std::uint8_t { Update, Overwrite, Install };
+  /// A part of one of a batch's buffers.
+  struct Extent {
+    std::size_t begin = 0;
+    std::size_t size = 0;
+  };
+  struct ChangedKey {
+    Extent name{};
+    KeyState before{};
+    bool is_probed = false;  // EXISTS precedes the commands.
+  };
+  /// One write() or install(). Its part of the data database's commands is the probes, the
+  /// commands, and then the reads or changes of expiry.
+  struct Change {
+    Kind kind = Kind::Update;
+    bool is_removal = false;
+    bool reports_expiry = false;
+    Version version{};
+    std::uint64_t wipes = 0;
+    Extent keys{};
+    Extent commands{};
+    std::size_t probe_count = 0;
+    std::size_t command_count = 0;
+    std::size_t expiry_count = 0;
+    Store::Done<Written> on_written{};  // Unless the kind is Install.
+    Store::Done<StoreOutcome> on_installed{};
+
+    std::size_t reply_count() const noexcept { return probe_count + command_count + expiry_count; }
+    void finish(Written written);
+  };
+  struct Batch {
+    std::vector<Change> changes;
+    std::vector<ChangedKey> keys;
+    std::string names;
+    std::string commands;
+
+    std::span<const ChangedKey> keys_of(const Change& change) const noexcept {
+      return std::span(keys).subspan(change.keys.begin, change.keys.size);
+    }
+    std::string_view name_of(const ChangedKey& key) const noexcept {
+      return std::string_view(names).substr(key.name.begin, key.name.size);
+    }
+    void add_key(std::string_view name, const KeyState& before, bool is_probed);
+    /// Moves `change` into a batch of its own.
+    std::unique_ptr<Batch> extract(Change& change) const;
+  };
+
+  Change& begin_change(Kind kind, const Version& version, std::size_t key_count);
+  void send(std::unique_ptr<Batch> batch);
+  void on_replies(Batch& batch, Replies replies);
+  void on_executed(Batch& batch, std::string_view reply);
+  void on_aborted(Batch& batch, Replies replies);
+  void on_refused(Batch& batch, Replies replies);
+  /// Closes the store if a record that the engine saw had vanished before the change.
+  void check_records(const Batch& batch, const Change& change,
+                     std::span<const std::string_view> replies);
+  void complete(const Batch& batch, Change& change, Replies replies);
+  void force_removal(std::unique_ptr<Batch> batch);
+  void restore_records(std::unique_ptr<Batch> batch, std::string_view error);
+  void spoil(const Batch& batch, const Change& change);
+
+  RedisLink& link_;
+  net::Task& flush_;
+  std::unique_ptr<Batch> batch_ = std::make_unique<Batch>();
+  std::unique_ptr<Batch> spare_;
+  std::string scratch_;
+  std::vector<std::string_view> results_;
+};
+
+}  // namespace kvferry::convergence

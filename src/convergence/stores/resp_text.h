@@ -1,0 +1,71 @@
+// Composes Redis commands and takes whole RESP2 replies apart.
+//
+// Lifetime: returned views point into the argument.
+// Errors:   the readers accept any bytes, and return nothing or false for those of another shape.
+// Threads:  pure functions.
+#pragma once
+
+#include <array>
+#include <charconv>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/model/store.h"
+
+namespace kvferry::convergence {
+
+inline constexpr std::string_view kNullBulk = "$-1\r\n";
+
+/// An integer as decimal text, without an allocation.
+class Decimal {
+ public:
+  template <typename Integer>
+  explicit Decimal(Integer number) noexcept
+      : size_(static_cast<std::size_t>(
+            std::to_chars(digits_.data(), digits_.data() + digits_.size(), number).ptr -
+            digits_.data())) {}
+
+  std::string_view text() const noexcept { return {digits_.data(), size_}; }
+
+ private:
+  std::array<char, 20> digits_{};
+  std::size_t size_;
+};
+
+void append_array_header(std::string& out, std::size_t count);
+void append_bulk(std::string& out, std::string_view word);
+void append_command(std::string& out, std::initializer_list<std::string_view> words);
+/// Appends SET with the value and the expiry of `item`, a string that is present.
+void append_string_set(std::string& out, std::string_view key, const Item& item);
+/// Appends PERSIST or PEXPIREAT.
+void append_expiry_change(std::string& out, std::string_view key, Expiry expiry);
+
+inline bool is_redis_error(std::string_view reply) noexcept {
+  return reply.starts_with('-');
+}
+std::optional<std::int64_t> integer_of(std::string_view reply) noexcept;
+/// Returns the content of a bulk string that is not null.
+std::optional<std::string_view> bulk_of(std::string_view reply) noexcept;
+/// Sets `elements` to the whole replies in an array.
+bool split_array(std::string_view reply, std::vector<std::string_view>& elements);
+/// Sets `words` to the contents of an array of bulk strings, such as a command.
+bool split_words(std::string_view reply, std::vector<std::string_view>& words);
+/// Whether `command` has the name `lower`, in any letter case.
+bool has_command_name(std::string_view command, std::string_view lower) noexcept;
+
+/// Converts the reply to SCAN. Any other reply gives a page with the outcome Rejected.
+ScanPage read_scan_reply(std::string_view reply);
+/// Store::replay_form() for Redis commands.
+std::optional<std::string> redis_replay_form(std::string_view command, std::string_view reply);
+
+/// Returns the rest of the line that starts with `prefix` in the text of INFO or `stats`, or "".
+std::string_view line_after(std::string_view text, std::string_view prefix) noexcept;
+/// Returns the number at the start of `text`, or 0.
+std::uint64_t leading_number(std::string_view text) noexcept;
+
+}  // namespace kvferry::convergence

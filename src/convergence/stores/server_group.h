@@ -1,0 +1,74 @@
+// ServerGroup: spreads the operations of a Store over the servers of one KeyLayout.
+//
+// It ignores records and keys that lie on a server to which the layout does not assign them.
+// Its operations may be called only while all servers are open.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "convergence/stores/callback_order.h"
+#include "convergence/stores/key_layout.h"
+#include "convergence/stores/server_store.h"
+
+namespace kvferry::convergence {
+
+class ServerGroup {
+ public:
+  template <typename Result>
+  using Done = Store::Done<Result>;
+
+  ServerGroup(const StoreContext& context, const StorePlace& place);
+
+  const KeyLayout& layout() const noexcept { return layout_; }
+  ServerStore& server(std::size_t index) noexcept { return *servers_[index]; }
+  /// Returns the server that holds all of `keys`, if there is one.
+  std::optional<std::size_t> common_server(std::span<const std::string> keys) const;
+
+  /// Returns the callback to use for an operation on one server, so that it keeps its turn.
+  template <typename Result>
+  Done<Result> in_turn(std::size_t index, Done<Result> done) {
+    if (servers_.size() == 1) {
+      return done;
+    }
+    return [this, index, finish = std::move(done)](Result&& result) mutable {
+      if (order_.is_clear(index)) {
+        finish(std::move(result));
+        return;
+      }
+      auto operation = std::make_shared<CallbackOrder::Operation>();
+      operation->finish = [held = std::move(result), later = std::move(finish)]() mutable {
+        later(std::move(held));
+      };
+      order_.on_arrival(index, std::move(operation));
+    };
+  }
+
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done);
+  void list(std::uint32_t segment, Done<Listing> done);
+  void scan(const std::string& cursor, Done<ScanPage> done);
+  /// Calls save() or wipe() on each server with its element of `states`.
+  void save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done);
+
+ private:
+  /// The result of an operation on several servers, while their parts arrive.
+  template <typename Result>
+  struct Gathering {
+    std::shared_ptr<Result> result;
+    CallbackOrder::OperationPtr operation;
+  };
+  template <typename Result>
+  static Gathering<Result> gather(std::size_t server_count, Result initial, Done<Result> done);
+
+  const KeyLayout layout_;
+  CallbackOrder order_;
+  std::vector<std::unique_ptr<ServerStore>> servers_;
+};
+
+}  // namespace kvferry::convergence

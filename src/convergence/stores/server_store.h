@@ -1,0 +1,66 @@
+// ServerStore: the Store of one server, or of the embedded store, as a part of a node's store.
+//
+// It keeps the contract of Store, except that its operations may be called only while it is open.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string_view>
+
+#include "convergence/stores/node_store.h"
+#include "convergence/stores/server_connection.h"
+
+namespace kvferry::convergence {
+
+/// What every part of a node's store is made with.
+struct StoreContext {
+  net::Loop& loop;
+  call::CallPool& calls;
+  base::Log& log;
+  NodeStoreOptions options{};
+
+  bool exceeds_value_limit(std::uint64_t bytes) const noexcept {
+    return options.value_bytes_max != 0 && bytes > options.value_bytes_max;
+  }
+};
+
+inline constexpr std::string_view kStoreLogModule = "convergence";
+
+/// The number of keys that scan() aims at for one page.
+inline constexpr std::size_t kScanPageKeys = 512;
+
+class ServerStore : public Store {
+ public:
+  void erase(const std::string& key, Done<StoreOutcome> done) final {
+    install(key, Item{}, std::move(done));
+  }
+  /// Fails the outstanding operations, and opens again later.
+  virtual void close(std::string_view reason) = 0;
+  /// Applies new settings that move no key. This part is server number `index` of `place`.
+  virtual void update(const StorePlace& place, std::size_t index) = 0;
+};
+
+inline Endpoint endpoint_of(const pool::PoolSnapshot& pool, std::size_t index) {
+  const backend::PoolOptions& options = pool.options;
+  return {.address = index < pool.addresses.size() ? pool.addresses[index] : net::Address(),
+          .tls = pool.tls,
+          .host = options.servers[index].host,
+          .user = options.redis.user,
+          .password = options.redis.password,
+          .is_redis = options.protocol == backend::Protocol::Redis,
+          .connect_timeout = options.connect_timeout,
+          .timeout = options.timeout};
+}
+
+// `context` outlives the store that these return.
+std::unique_ptr<ServerStore> make_redis_store(const StoreContext& context,
+                                              const pool::PoolSnapshot& pool, std::size_t index);
+std::unique_ptr<ServerStore> make_memcached_store(const StoreContext& context,
+                                                  const pool::PoolSnapshot& pool,
+                                                  std::size_t index);
+std::unique_ptr<ServerStore> make_embedded_store(const StoreContext& context,
+                                                 const StorePlace& place);
+
+}  // namespace kvferry::convergence

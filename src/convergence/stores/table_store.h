@@ -1,0 +1,111 @@
+// TableStore: the operations of a store whose records are in a VersionTable.
+//
+// Every operation is one group of commands, even if an empty one, and uses the table only when the
+// group's replies arrive. The table therefore changes in the same order as the data.
+//
+// A subclass provides the channel, opens the store, and implements scan() and wipe().
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/stores/channel.h"
+#include "convergence/stores/dialect.h"
+#include "convergence/stores/server_store.h"
+#include "convergence/stores/version_table.h"
+
+namespace kvferry::convergence {
+
+class TableStore : public ServerStore {
+ public:
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) final;
+  void read(std::span<const std::string> keys, std::string_view command,
+            Done<Inspection> done) final;
+  void write(const Write& write, Done<Written> done) final;
+  std::optional<std::string> replay_form(std::string_view command,
+                                         std::string_view reply) const final;
+  void load(const std::string& key, std::string_view format, Done<Loaded> done) final;
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done) final;
+  void list(std::uint32_t segment, Done<Listing> done) final;
+  void save(std::string_view state, Done<StoreOutcome> done) final;
+
+ protected:
+  TableStore(const StoreContext& context, const Dialect& dialect) noexcept
+      : context_(context), dialect_(dialect) {}
+
+  virtual Channel& channel() noexcept = 0;
+
+  const StoreContext& context() const noexcept { return context_; }
+  /// Sets the cap on the table; 0 means none.
+  void set_table_limit(std::uint64_t bytes) noexcept { table_bytes_max_ = bytes; }
+  /// Appends a deletion for each item that a lost write may have changed, and returns their number.
+  std::size_t append_unsettled_deletes(std::string& out) const;
+  bool has_unsettled_keys() const noexcept { return !unsettled_keys_.empty(); }
+  /// Forgets the unsettled keys, whose items must have been deleted, and describes the store.
+  StoreOpening finish_opening(bool has_data, std::string_view format);
+  /// The store has lost its items.
+  void on_emptied() noexcept;
+  void on_saved(std::string state) noexcept;
+
+ private:
+  /// What an operation keeps until its replies arrive. The objects are reused.
+  struct Pending {
+    std::vector<std::string> keys;
+    std::vector<CommandNotes> notes;
+    Detail detail = Detail::VersionOnly;
+    std::size_t reserved_bytes = 0;
+    // Of write():
+    Version version{};
+    bool is_overwrite = false;
+    bool reports_expiry = false;
+    std::vector<std::optional<bool>> was_present;  // Nothing where a probe will tell.
+    std::vector<Expiry> set_expiry;
+    // The callback of inspect() and read(), or of write().
+    Done<Inspection> on_inspected;
+    Done<Written> on_written;
+  };
+  using PendingPtr = std::unique_ptr<Pending>;
+
+  PendingPtr acquire(std::span<const std::string> keys);
+  /// Sends commands_, and passes the replies to `Handler`.
+  template <void (TableStore::*Handler)(Pending&, Replies)>
+  void submit(PendingPtr pending, std::size_t count);
+  void send_commands(std::size_t count, Channel::OnReplies done);
+  /// Answers with `result`, or with Failed if the store closes first.
+  template <typename Result>
+  void answer_later(Result result, Done<Result> done);
+
+  std::size_t append_probe(std::string_view key, bool with_value);
+  /// A reply that makes no sense closes the store and sets `replies.is_lost`.
+  Probed take_probe(std::string_view key, bool with_value, Replies& replies);
+  /// Returns the bytes set aside for the new entries of `keys`, or nothing if they do not fit.
+  std::optional<std::size_t> reserve(std::span<const std::string> keys);
+
+  /// Appends a write's commands and returns their number, or fills `refusal`.
+  std::size_t append_write(const Write& write, Pending& pending, Written& refusal);
+  void on_inspected(Pending& pending, Replies replies);
+  void on_read(Pending& pending, Replies replies);
+  void on_written(Pending& pending, Replies replies);
+  Written apply_write(const Pending& pending, Replies replies);
+  void discard_items(std::span<const std::string> keys);
+
+  const StoreContext& context_;
+  const Dialect& dialect_;
+  VersionTable table_;
+  std::uint64_t table_bytes_max_ = 0;
+  std::uint64_t reserved_bytes_ = 0;
+  std::string state_;
+  bool is_intact_ = false;
+  std::vector<std::string> unsettled_keys_;
+  std::string commands_;
+  std::vector<PendingPtr> spare_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,61 @@
+// VersionTable: the records of a store that cannot hold them itself, kept in the node's memory.
+//
+// Each segment packs its entries into one buffer, so an entry needs no allocation of its own.
+//
+// Threads: that of the engine.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "convergence/model/version.h"
+
+namespace kvferry::convergence {
+
+inline constexpr std::size_t kTableKeyBytesMax = 255;
+/// The CAS value of an item that no versioned write has changed.
+inline constexpr std::uint64_t kInitialCas = 1;
+
+struct TableEntry {
+  Version version{};
+  std::uint64_t cas = kInitialCas;
+  std::uint32_t expiry_seconds = 0;  // The last known Unix time at which the item expires, or 0.
+};
+
+class VersionTable {
+ public:
+  /// The memory that an entry for `key` is charged, including its share of spare capacity.
+  static std::size_t cost_of(std::string_view key) noexcept;
+
+  std::optional<TableEntry> find(std::string_view key) const noexcept;
+  /// `key` has at most kTableKeyBytesMax bytes.
+  void put(std::string_view key, const TableEntry& entry);
+  void erase(std::string_view key);
+  void clear() noexcept;
+  std::vector<Record> list(std::uint32_t segment) const;
+
+  /// The sum of cost_of() over all keys.
+  std::uint64_t bytes() const noexcept { return bytes_; }
+
+ private:
+  struct Slot {
+    std::uint32_t tag = 0;  // The low bits of the key's hash.
+    std::uint32_t offset = 0;
+  };
+  struct Segment {
+    std::vector<Slot> slots;  // In the order of their offsets.
+    std::vector<char> entries;
+
+    std::string_view key_at(const Slot& slot) const noexcept;
+    /// Returns slots.size() if the key is missing.
+    std::size_t index_of(std::string_view key, std::uint64_t hash) const noexcept;
+  };
+
+  std::vector<Segment> segments_;  // Empty until the first put().
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace kvferry::convergence
