@@ -45,13 +45,15 @@ enum class MessageType : std::uint8_t {
   Digests = 73,
   List = 74,
   Inspect = 75,
+  Flush = 76,
 };
 
 /// Each peer has one connection per channel, so that large copies do not delay requests.
 enum class Channel : std::uint8_t { Requests, Repair };
 
 constexpr Channel channel_of(MessageType type) noexcept {
-  return type < MessageType::Fetch ? Channel::Requests : Channel::Repair;
+  return type < MessageType::Fetch || type == MessageType::Flush ? Channel::Requests
+                                                                 : Channel::Repair;
 }
 
 enum class LinkState : std::uint8_t {

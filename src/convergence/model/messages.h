@@ -1,5 +1,5 @@
 // The messages of convergence protocol version 1. A payload is an Envelope followed by one message
-// (codec.h). A reply that has only an envelope is a refusal: the peer has not executed the request.
+// (codec.h). An empty reply is a refusal: the peer has not executed the request.
 //
 // Threads: plain values.
 #pragma once
@@ -29,7 +29,7 @@ inline constexpr std::size_t kRepairBatchMax = 4096;
 
 struct Envelope {
   NodeId sender = 0;
-  Stamp epoch{};  // Only STATUS is accepted from a node of another epoch.
+  Stamp epoch{};  // Only Status and Flush are accepted from a node of another epoch.
 
   static auto fields(auto& self) { return std::tie(self.sender, self.epoch); }
 };
@@ -216,11 +216,14 @@ struct Fetched {
 };
 
 struct FetchReply {
+  Stamp incarnation{};
   Stamp horizon{};
   Stamp synced{};
   std::vector<Fetched> items{};
 
-  static auto fields(auto& self) { return std::tie(self.horizon, self.synced, self.items); }
+  static auto fields(auto& self) {
+    return std::tie(self.incarnation, self.horizon, self.synced, self.items);
+  }
 };
 
 struct Fetch {
@@ -324,6 +327,22 @@ struct Inspect {
   std::vector<std::string> keys{};
 
   static auto fields(auto& self) { return std::tie(self.keys); }
+};
+
+struct FlushReply {
+  bool is_done = false;
+
+  static auto fields(auto& self) { return std::tie(self.is_done); }
+};
+
+/// Makes the receiver empty its store and enter a new epoch.
+struct Flush {
+  using Reply = FlushReply;
+  static constexpr MessageType kType = MessageType::Flush;
+
+  Stamp epoch{};
+
+  static auto fields(auto& self) { return std::tie(self.epoch); }
 };
 
 }  // namespace kvferry::convergence

@@ -15,7 +15,7 @@
 
 namespace kvferry::convergence {
 
-/// How far the ring has come in switching convergence on. A node's phase never decreases.
+/// How far the ring has come in switching convergence on.
 enum class Phase : std::uint8_t {
   Starting,  // The node holds requests until it knows.
   Waiting,   // Requests take the unversioned path.
@@ -25,16 +25,17 @@ enum class Phase : std::uint8_t {
 
 enum class Standing : std::uint8_t { Member, Leaving, Left };
 
-/// One node that is or was in the ring. Of two entries for a node, the later `changed` wins.
+/// One node that is or was in the ring. Of two entries for a node, the one with the later
+/// `joined` wins, and then the one with the later standing.
 struct RosterEntry {
   std::string datacenter{};
   std::string rack{};
   std::vector<std::uint64_t> tokens{};  // Sorted; the sign is above the 32 bits of the magnitude.
   Standing standing = Standing::Member;
-  Stamp changed{};
+  Stamp joined{};  // Zero unless the node has rejoined after leaving.
 
   static auto fields(auto& self) {
-    return std::tie(self.datacenter, self.rack, self.tokens, self.standing, self.changed);
+    return std::tie(self.datacenter, self.rack, self.tokens, self.standing, self.joined);
   }
   friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
 };

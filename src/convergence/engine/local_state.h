@@ -1,0 +1,108 @@
+// LocalState: the life cycle of the node's store, and the NodeState that is kept in it.
+//
+//   Unknown --opened--> Ready <--done-- Wiping
+//      |                 |  \--flush-----^
+//      \--failed--> Closed <--lost; opens again by itself
+//
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/callback.h"
+#include "convergence/engine/layout.h"
+#include "convergence/model/messages.h"
+#include "convergence/model/store.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// The stored ceiling runs this far ahead of the promises, so that few promises wait for a write.
+inline constexpr base::Millis kCeilingLead{1'000};
+
+class LocalState final : public StoreListener {
+ public:
+  using Done = base::Callback<void(bool)>;
+
+  /// `owner` is NodeState::owner.
+  LocalState(Node& node, std::uint64_t owner);
+
+  void on_store_opened(StoreOpening opening) override;
+  void on_store_closed(std::string_view reason) override;
+
+  const NodeState& get() const noexcept { return state_; }
+  /// The change is saved soon, with the next save() or at the end of this event-loop iteration.
+  NodeState& edit();
+  /// Calls `done` when the present state is in the store, or has failed to get there.
+  void save(Done done);
+
+  bool is_ready() const noexcept { return stage_ == Stage::Ready; }
+  bool is_unknown() const noexcept { return stage_ == Stage::Unknown; }
+  bool is_closed() const noexcept { return stage_ == Stage::Closed; }
+  const std::string& closed_reason() const noexcept { return closed_reason_; }
+  const StoreOpening& opening() const noexcept { return opening_; }
+  /// Whether the replica votes for everything that it owns.
+  bool is_whole() const { return is_ready() && state_.complete == state_.owned; }
+
+  /// Changes whenever what an operation has read from the store may no longer hold.
+  std::uint64_t generation() const noexcept { return generation_; }
+  bool is_current(std::uint64_t generation) const noexcept {
+    return is_ready() && generation == generation_;
+  }
+
+  /// Takes a new incarnation, and stops voting until recovery has ended.
+  void lose_data(std::string_view reason);
+  void follow_layout(const Layout& layout, const PlaceSet& missed);
+  /// Draws the consequences of a member's status for this node's epoch and completeness.
+  void review(const Status& peer);
+
+  /// The epoch of the ring, which the store may still have to follow.
+  const Stamp& epoch() const noexcept { return epoch_; }
+  /// Enters `epoch`, unless the ring is in a later one. `done` tells whether the store was emptied.
+  void flush(const Stamp& epoch, Done done);
+
+  /// The replica votes for no stamp up to this one, because it may have forgotten promises.
+  const Stamp& floor() const noexcept { return floor_; }
+  void raise_floor(const Stamp& stamp);
+  /// No promise of this replica is higher.
+  const Stamp& promised() const noexcept { return promised_; }
+  /// Calls `done`, possibly at once, when a restart can no longer forget a promise of `ballot`.
+  void secure_promise(const Stamp& ballot, Done done);
+
+ private:
+  enum class Stage : std::uint8_t { Unknown, Closed, Wiping, Ready };
+
+  void load(const NodeState& stored);
+  void review_epoch(const Status& peer);
+  void enter_epoch(const Stamp& epoch);
+  void wipe();
+  void on_wiped(const Stamp& epoch, StoreOutcome outcome);
+  void become_ready();
+  void write_state();
+  static void finish(std::vector<Done>& waiters, bool is_done);
+
+  Node& node_;
+  NodeState state_;
+  StoreOpening opening_;
+  std::string closed_reason_;
+  Stage stage_ = Stage::Unknown;
+  std::uint64_t generation_ = 0;
+  Stamp epoch_;
+  Stamp floor_;
+  Stamp promised_;
+  Stamp saved_ceiling_;
+  std::vector<Done> save_waiters_;
+  std::vector<Done> flush_waiters_;
+  bool has_loaded_ = false;
+  bool is_dirty_ = false;
+  bool is_saving_ = false;
+  bool knows_store_epoch_ = false;  // False for a store that had no state, until recovery ends.
+  bool was_told_to_flush_ = false;  // `epoch_` came from a Flush, not from the store or a status.
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,356 @@
+#include "convergence/engine/membership.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "convergence/engine/node.h"
+#include "convergence/engine/reporting.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A slower exchange says too little about the peer's clock.
+constexpr base::Millis kClockSampleTimeMax{500};
+
+bool is_well_formed(const Status& status) {
+  constexpr std::int64_t kUnixMsMax = std::int64_t{1} << 46;
+  const NodeState& state = status.state;
+  return status.unix_ms >= 0 && status.unix_ms < kUnixMsMax &&
+         status.condition <= Condition::Left && state.phase <= Phase::Enforced &&
+         state.owned.is_well_formed() && state.complete.is_well_formed() &&
+         state.outgoing.is_well_formed() && is_well_formed(state.roster);
+}
+
+}  // namespace
+
+Membership::Membership(Node& node) : node_(node), started_at_(node.environment.now()) {}
+
+void Membership::configure(const RingDescription& description) {
+  is_ring_known_ = description.is_known;
+  apply(node_.roster.configure(*description.ring, node_.state.get().phase < Phase::Switched));
+  node_.wake();
+}
+
+void Membership::on_state_loaded(const NodeState& stored) {
+  if (stored.phase < Phase::Switched) {
+    return;
+  }
+  // The stored state already accounts for its own roster, but not for what was learned since.
+  const std::vector<RosterEntry> learned = node_.roster.entries();
+  Roster then = node_.roster;
+  then.reset();
+  if (then.merge(stored.roster)) {
+    if (const auto since = then.merge(learned)) {
+      node_.state.follow_layout(*then.layout(), since->missed);
+    }
+  }
+  auto change = node_.roster.merge(stored.roster);
+  if (change) {
+    change->missed = {};
+  }
+  apply(change);
+  enter(stored.phase);
+}
+
+base::Result<void> Membership::amend(const RosterEntry& entry) {
+  const auto change = node_.roster.merge(std::span(&entry, 1));
+  if (!change) {
+    return change.error();
+  }
+  apply(change);
+  return {};
+}
+
+void Membership::apply(const base::Result<Roster::Change>& change) {
+  if (!change) {
+    node_.log(base::LogLevel::Error, "ignoring a membership update that does not form a valid ring",
+              {{"error", change.error().text()}});
+    return;
+  }
+  if (!change->is_changed && followed_ != nullptr) {
+    return;
+  }
+  const std::string& datacenter = node_.roster.own().entry.datacenter;
+  for (const NodeId id : node_.roster.others()) {
+    node_.peers.at(id).is_local = node_.roster.find(id)->entry.datacenter == datacenter;
+  }
+  node_.state.follow_layout(node_.layout(), change->missed);
+  if (std::exchange(followed_, node_.roster.layout()) != node_.roster.layout()) {
+    node_.records.rebuild(!node_.records.is_certainly_empty());
+  }
+  node_.announce();
+}
+
+void Membership::on_link(NodeId id, LinkState link) {
+  Peer& peer = node_.peers.at(id);
+  if (link == LinkState::Incapable && peer.link != link) {
+    node_.log(base::LogLevel::Warning,
+              node_.state.get().phase < Phase::Switched
+                  ? "the ring does not use versions until this node has convergence: on"
+                  : "this node counts as down until it has convergence: on",
+              {{"node", node_.name(id)}});
+  }
+  peer.link = link;
+  peer.is_greeted = false;
+  peer.knows_of_drain = false;
+  peer.clock_base_ms.reset();
+  peer.status.reset();
+  exchange(id);
+  node_.wake();
+}
+
+void Membership::exchange_all() {
+  for (const auto& [id, peer] : node_.peers.all()) {
+    exchange(id);
+  }
+}
+
+void Membership::exchange(NodeId id) {
+  Peer& peer = node_.peers.at(id);
+  if (peer.link != LinkState::Up) {
+    return;
+  }
+  if (peer.asked_at.has_value()) {
+    peer.must_ask_again = true;
+    return;
+  }
+  peer.asked_at = node_.environment.now();
+  peer.must_ask_again = false;
+  node_.messenger.call(id, compose(id), [this, id, was_stopping = is_stopping_](Status* reply) {
+    on_exchanged(id, was_stopping, reply);
+  });
+}
+
+void Membership::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
+  Peer& peer = node_.peers.at(id);
+  const base::SteadyTime now = node_.environment.now();
+  const auto took = std::chrono::floor<base::Millis>(now - peer.asked_at.value_or(now));
+  peer.asked_at.reset();
+  node_.wake();
+  if (reply == nullptr || !is_well_formed(*reply)) {
+    peer.is_greeted = false;
+    if (peer.link == LinkState::Up) {
+      node_.network.reset(id);
+    }
+    return;
+  }
+  if (took <= kClockSampleTimeMax) {
+    peer.clock_base_ms = node_.clock.base_of(reply->unix_ms + (took.count() / 2));
+  }
+  absorb(id, std::move(*reply));
+  peer.knows_of_drain = was_stopping;
+  if (peer.link == LinkState::Up && !std::exchange(peer.is_greeted, true)) {
+    node_.anti_entropy.schedule_now(id);
+  }
+  if (peer.must_ask_again) {
+    exchange(id);
+  }
+}
+
+Status Membership::on_status(NodeId sender, Status status) {
+  if (!is_well_formed(status)) {
+    node_.messenger.report_malformed(MessageType::Status);
+  } else if (node_.roster.find(sender) != nullptr && sender != node_.self()) {
+    if (node_.peers.at(sender).link != LinkState::Up) {
+      node_.network.reconnect_now(sender);
+    }
+    absorb(sender, std::move(status));
+  }
+  return compose(sender);
+}
+
+Status Membership::compose(NodeId receiver) {
+  const LocalState& local = node_.state;
+  Status status{.clock = node_.clock.next(),
+                .unix_ms = node_.environment.unix_ms(),
+                .rules_hash = node_.rules_hash,
+                .roster_hash = node_.roster.hash(),
+                .ring_hash = node_.layout().hash(),
+                .condition = condition_of(node_),
+                .is_store_ready = local.is_ready(),
+                .is_stopping = is_stopping_,
+                .records = node_.records.count(),
+                .state = local.get(),
+                .incarnations = node_.peers.incarnations()};
+  status.state.epoch = local.epoch();
+  status.state.ceiling = local.promised();
+  if (status.state.phase == Phase::Switched && !has_announced_switch_) {
+    status.state.phase = Phase::Waiting;
+  }
+  const Peer* const peer = node_.peers.find(receiver);
+  const bool has_roster = peer != nullptr && peer->status.has_value() &&
+                          peer->status->roster_hash == status.roster_hash;
+  status.state.roster = has_roster ? std::vector<RosterEntry>() : node_.roster.entries();
+  return status;
+}
+
+void Membership::absorb(NodeId sender, Status status) {
+  Peer& peer = node_.peers.at(sender);
+  const std::optional<Status>& last = peer.status;
+  // Requests and replies travel on different connections, and may overtake each other.
+  if (last.has_value() && last->clock.origin == status.clock.origin && last->clock > status.clock) {
+    return;
+  }
+  node_.wake();
+  if (status.rules_hash != node_.rules_hash) {
+    if (!last.has_value() || last->rules_hash != status.rules_hash) {
+      node_.log(base::LogLevel::Error,
+                "this node counts as down: its hash, hash_tag, distribution, ordering_datacenter "
+                "or bucket types differ",
+                {{"node", node_.name(sender)}});
+    }
+    peer.status = std::move(status);
+    return;
+  }
+  node_.clock.observe(status.clock);
+  if (status.state.phase >= Phase::Switched && !status.state.is_solo) {
+    enter(status.state.phase);
+  }
+  if (status.state.phase >= Phase::Switched && !status.state.roster.empty()) {
+    apply(node_.roster.merge(status.state.roster));
+  }
+  if (status.roster_hash != node_.roster.hash() &&
+      !(last && last->roster_hash == status.roster_hash)) {
+    node_.announce();
+  }
+  for (const Incarnation& incarnation : status.incarnations) {
+    if (node_.roster.find(incarnation.node) != nullptr && node_.peers.learn(incarnation)) {
+      node_.announce();
+    }
+  }
+  status.state.roster.clear();
+  peer.last_synced = status.state.synced;
+  peer.status = std::move(status);
+  check_own_incarnation();
+  node_.state.review(*peer.status);
+}
+
+void Membership::check_own_incarnation() {
+  const Stamp& own = node_.state.get().incarnation;
+  if (!node_.state.is_ready()) {
+    return;
+  }
+  if (node_.peers.incarnation(node_.self()) > own) {
+    node_.state.lose_data(node_.state.get().complete.empty()
+                              ? ""
+                              : "another store has taken this node's place in the meantime");
+  }
+  node_.peers.learn({node_.self(), own});
+}
+
+void Membership::review_peers() {
+  check_own_incarnation();
+  for (const auto& [id, peer] : node_.peers.all()) {
+    if (peer.status.has_value() && peer.status->rules_hash == node_.rules_hash) {
+      node_.state.review(*peer.status);
+    }
+  }
+}
+
+void Membership::step() {
+  const bool is_overdue = node_.environment.now() - started_at_ >= kStartingTimeMax;
+  has_checked_clock_ = has_checked_clock_ || is_overdue || !node_.peers.is_settling();
+  if (has_checked_clock_) {
+    std::vector<std::int64_t> bases;
+    for (const auto& [id, peer] : node_.peers.all()) {
+      if (peer.clock_base_ms.has_value()) {
+        bases.push_back(*peer.clock_base_ms);
+      }
+    }
+    node_.clock.check(std::move(bases));
+  }
+  step_phase();
+  const bool has_no_hope =
+      !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
+  const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
+  if (is_overdue || (is_settled && has_no_hope)) {
+    enter(Phase::Waiting);
+  }
+}
+
+void Membership::step_phase() {
+  const NodeState& state = node_.state.get();
+  if (state.is_solo && has_link_in(LinkState::Incapable)) {
+    // A gossip seed starts without knowing any member, and must not switch the ring by itself.
+    node_.state.lose_data("");
+    node_.state.edit().phase = Phase::Starting;
+    node_.state.edit().horizon = state.epoch;
+    has_announced_switch_ = false;
+    enter(Phase::Waiting);
+  }
+  if (is_ring_known_ && !node_.state.is_unknown() && are_all_peers_in(Phase::Starting)) {
+    enter(Phase::Switched);
+  }
+  if (has_announced_switch_ && are_all_peers_in(Phase::Switched)) {
+    enter(Phase::Enforced);
+    if (state.is_solo && !node_.roster.others().empty()) {
+      node_.state.edit().is_solo = false;
+      node_.announce();
+    }
+  }
+}
+
+/// Whether all other members are up, have this node's ring, and have reached `phase`.
+bool Membership::are_all_peers_in(Phase phase) const {
+  return std::ranges::all_of(node_.roster.others(), [&](NodeId id) {
+    const Status* const status = node_.peers.status(id);
+    return status != nullptr && status->ring_hash == node_.layout().hash() &&
+           status->state.phase >= phase;
+  });
+}
+
+bool Membership::has_link_in(LinkState link) const {
+  return std::ranges::any_of(node_.roster.others(),
+                             [&](NodeId id) { return node_.peers.at(id).link == link; });
+}
+
+void Membership::enter(Phase phase) {
+  if (phase <= node_.state.get().phase) {
+    return;
+  }
+  node_.state.edit().phase = phase;
+  node_.announce();
+  if (phase == Phase::Waiting) {
+    has_waited_ = true;
+  } else if (phase == Phase::Switched) {
+    node_.environment.after(has_waited_ ? node_.settings.switch_delay : base::Millis(0), [this] {
+      has_announced_switch_ = node_.state.get().phase >= Phase::Switched;
+      node_.announce();
+    });
+  } else {
+    has_announced_switch_ = true;
+    node_.log(base::LogLevel::Notice, "all members have convergence on; writes are versioned");
+  }
+}
+
+std::string Membership::obstacle() const {
+  if (!is_ring_known_) {
+    return "the seed provider has not named the ring's members yet";
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const Status* const status = node_.peers.status(id);
+    if (node_.peers.at(id).link == LinkState::Incapable) {
+      return node_.name(id) + " does not have convergence: on";
+    }
+    if (status == nullptr) {
+      return node_.name(id) + " cannot be reached, or has other ring settings";
+    }
+    if (status->ring_hash != node_.layout().hash()) {
+      return node_.name(id) + " knows other members than this node; compare their seeds";
+    }
+  }
+  return {};
+}
+
+void Membership::drain() {
+  is_stopping_ = true;
+  exchange_all();
+}
+
+bool Membership::has_announced_drain() const {
+  return std::ranges::all_of(node_.peers.all(), [this](const auto& entry) {
+    return entry.second.knows_of_drain || !node_.peers.is_responsive(entry.first);
+  });
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,70 @@
+// Membership: exchanges Status messages with the peers, and keeps the roster and the phase.
+//
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/result.h"
+#include "convergence/engine/engine.h"
+#include "convergence/engine/peers.h"
+#include "convergence/engine/roster.h"
+#include "convergence/model/messages.h"
+
+namespace kvferry::convergence {
+
+/// A node that has not learned the ring's phase after this time takes the unversioned path.
+inline constexpr base::Millis kStartingTimeMax{2'000};
+
+class Membership {
+ public:
+  explicit Membership(Node& node);
+
+  void configure(const RingDescription& description);
+  void on_state_loaded(const NodeState& stored);
+  void on_link(NodeId id, LinkState link);
+  /// Takes a peer's status in, and returns this node's.
+  Status on_status(NodeId sender, Status status);
+
+  /// Sends this node's status to every peer that is connected.
+  void exchange_all();
+  /// Advances the phase and checks the clock. It runs after every change.
+  void step();
+  /// Applies the peers' last statuses to a store that has just become ready.
+  void review_peers();
+  /// Changes one roster entry, as an operator's command or the end of a handover does.
+  base::Result<void> amend(const RosterEntry& entry);
+
+  void drain();
+  bool is_stopping() const noexcept { return is_stopping_; }
+  bool has_announced_drain() const;
+  /// Whether this node has ever passed requests to its store without versions.
+  bool has_waited() const noexcept { return has_waited_; }
+  /// Explains why the ring does not use versions yet, or is empty.
+  std::string obstacle() const;
+
+ private:
+  void exchange(NodeId id);
+  void on_exchanged(NodeId id, bool was_stopping, Status* reply);
+  Status compose(NodeId receiver);
+  void absorb(NodeId sender, Status status);
+  void apply(const base::Result<Roster::Change>& change);
+  void check_own_incarnation();
+
+  void step_phase();
+  bool are_all_peers_in(Phase phase) const;
+  bool has_link_in(LinkState link) const;
+  void enter(Phase phase);
+
+  Node& node_;
+  base::SteadyTime started_at_;
+  std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
+  bool is_ring_known_ = true;
+  bool has_waited_ = false;
+  bool has_announced_switch_ = false;
+  bool has_checked_clock_ = false;
+  bool is_stopping_ = false;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,207 @@
+#include "convergence/engine/messenger.h"
+
+#include <algorithm>
+#include <array>
+
+#include "convergence/engine/node.h"
+#include "convergence/engine/repair/fetch_service.h"
+#include "convergence/engine/repair/round.h"
+#include "convergence/engine/requests/follower.h"
+#include "convergence/engine/validation.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A buffer that a large value has grown is freed instead of reused.
+constexpr std::size_t kMessageBytesKept = std::size_t{256} << 10;
+
+}  // namespace
+
+bool Messenger::may_send(NodeId peer, MessageType type) const {
+  return type == MessageType::Status || node_.peers.is_up(peer);
+}
+
+base::Millis Messenger::timeout_of(NodeId peer, MessageType type) const {
+  const Settings& settings = node_.settings;
+  if (channel_of(type) == Channel::Repair || type == MessageType::Flush) {
+    return settings.repair_timeout;
+  }
+  const Peer* const known = node_.peers.find(peer);
+  const base::Millis timeout =
+      known != nullptr && known->is_local ? settings.local_timeout : settings.remote_timeout;
+  return type == MessageType::Status ? std::max(timeout, settings.status_interval) : timeout;
+}
+
+void Messenger::begin_message(std::string& bytes) const {
+  if (bytes.capacity() > kMessageBytesKept) {
+    std::string().swap(bytes);
+  }
+  bytes.clear();
+  Encoder(bytes).put(Envelope{.sender = self_, .epoch = node_.state.epoch()});
+}
+
+void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload,
+                         Network::ReplyHandler on_reply) {
+  if (node_.network.send(peer, type, payload, timeout_of(peer, type), on_reply)) {
+    count_bytes(type, payload.size());
+  } else {
+    on_reply(std::string_view());
+  }
+}
+
+bool Messenger::open_reply(NodeId peer, MessageType type, std::string_view& payload) {
+  if (payload.empty()) {
+    return false;
+  }
+  count_bytes(type, payload.size());
+  Decoder decoder(payload);
+  Envelope envelope;
+  if (!decoder.get(envelope)) {
+    report_malformed(type);
+    return false;
+  }
+  if (envelope.sender != peer) {
+    if (malformed_throttle_.allows(node_.environment.now())) {
+      node_.log(base::LogLevel::Error,
+                "the node at this member's address has another datacenter, rack or tokens; "
+                "compare the seeds with its own file",
+                {{"node", node_.name(peer)}});
+    }
+    return false;
+  }
+  payload = decoder.rest();
+  return accepts_epoch(type, envelope);
+}
+
+bool Messenger::accepts_epoch(MessageType type, const Envelope& envelope) {
+  if (envelope.epoch == node_.state.epoch() || type == MessageType::Status ||
+      type == MessageType::Flush) {
+    return true;
+  }
+  node_.announce();
+  return false;
+}
+
+void Messenger::count_bytes(MessageType type, std::size_t bytes) {
+  if (type == MessageType::Digests) {
+    node_.counters.digest_bytes += bytes;
+  } else if (type == MessageType::List) {
+    node_.counters.listing_bytes += bytes;
+  } else if (type == MessageType::Fetch) {
+    node_.counters.value_bytes += bytes;
+  }
+}
+
+void Messenger::report_malformed(MessageType type) {
+  ++node_.counters.malformed_messages;
+  if (malformed_throttle_.allows(node_.environment.now())) {
+    node_.log(base::LogLevel::Warning, "ignoring a malformed message from another node",
+              {{"type", std::to_string(static_cast<int>(type))},
+               {"suppressed", std::to_string(malformed_throttle_.suppressed())}});
+  }
+}
+
+template <typename Request>
+void Messenger::dispatch(NodeId sender, std::string_view body, Engine::Responder respond) {
+  Request request;
+  if (!decode(body, request) || !is_valid(request, node_.settings.segment_bits)) {
+    report_malformed(Request::kType);
+    respond({});
+    return;
+  }
+  serve(sender, std::move(request),
+        [this, respond = std::move(respond)](typename Request::Reply* reply) mutable {
+          respond(reply == nullptr ? std::string_view() : compose(reply_bytes_, *reply));
+        });
+}
+
+void Messenger::on_request(MessageType type, std::string_view payload, Engine::Responder respond) {
+  Decoder decoder(payload);
+  Envelope envelope;
+  const bool is_known = type >= MessageType::Status && type <= MessageType::Flush;
+  if (!is_known || !decoder.get(envelope)) {
+    report_malformed(type);
+    respond({});
+    return;
+  }
+  if (!accepts_epoch(type, envelope)) {
+    respond({});
+    return;
+  }
+  using Dispatch = void (Messenger::*)(NodeId, std::string_view, Engine::Responder);
+  static constexpr std::array<Dispatch, 13> kByType = {
+      &Messenger::dispatch<Status>,  &Messenger::dispatch<Put>,     &Messenger::dispatch<Read>,
+      &Messenger::dispatch<Submit>,  &Messenger::dispatch<Prepare>, &Messenger::dispatch<Accept>,
+      &Messenger::dispatch<Fetch>,   &Messenger::dispatch<Hint>,    &Messenger::dispatch<Purge>,
+      &Messenger::dispatch<Digests>, &Messenger::dispatch<List>,    &Messenger::dispatch<Inspect>,
+      &Messenger::dispatch<Flush>};
+  const Dispatch handler =
+      kByType.at(static_cast<std::size_t>(type) - static_cast<std::size_t>(MessageType::Status));
+  (this->*handler)(envelope.sender, decoder.rest(), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, Status request, Respond<Status> respond) {
+  Status reply = node_.membership.on_status(sender, std::move(request));
+  respond(&reply);
+}
+
+void Messenger::serve(NodeId /*sender*/, Put request, Respond<PutReply> respond) {
+  serve_put(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Read request, Respond<ReadReply> respond) {
+  serve_read(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Submit request, Respond<SubmitReply> respond) {
+  node_.leader.submit(std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Prepare request, Respond<PrepareReply> respond) {
+  serve_prepare(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, Accept request, Respond<AcceptReply> respond) {
+  serve_accept(node_, sender, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, Fetch request, Respond<FetchReply> respond) {
+  serve_fetch(node_, std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, Hint request, Respond<HintReply> respond) {
+  if (!node_.state.is_ready()) {
+    respond(nullptr);
+    return;
+  }
+  node_.puller.catch_up(std::move(request.records), sender, request.cause,
+                        [respond = std::move(respond)](bool has_all) mutable {
+                          HintReply reply{.has_all = has_all};
+                          respond(&reply);
+                        });
+}
+
+void Messenger::serve(NodeId /*sender*/, Purge request, Respond<PurgeReply> respond) {
+  node_.sweeper.serve(std::move(request), std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, const Digests& request, Respond<DigestsReply> respond) {
+  serve_digests(node_, sender, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId sender, const List& request, Respond<ListReply> respond) {
+  serve_list(node_, sender, request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Inspect& request, Respond<InspectReply> respond) {
+  node_.scrubber.serve(request, std::move(respond));
+}
+
+void Messenger::serve(NodeId /*sender*/, const Flush& request, Respond<FlushReply> respond) {
+  node_.state.flush(request.epoch, [respond = std::move(respond)](bool is_done) mutable {
+    FlushReply reply{.is_done = is_done};
+    respond(&reply);
+  });
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,101 @@
+// Node: the parts of one engine. Each part holds a reference to the whole, to reach the others.
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <string_view>
+
+#include "base/check.h"
+#include "convergence/engine/engine.h"
+#include "convergence/engine/local_state.h"
+#include "convergence/engine/membership.h"
+#include "convergence/engine/messenger.h"
+#include "convergence/engine/node_clock.h"
+#include "convergence/engine/peers.h"
+#include "convergence/engine/repair/anti_entropy.h"
+#include "convergence/engine/repair/handover.h"
+#include "convergence/engine/repair/hint_sender.h"
+#include "convergence/engine/repair/puller.h"
+#include "convergence/engine/repair/record_index.h"
+#include "convergence/engine/repair/recovery.h"
+#include "convergence/engine/repair/scrubber.h"
+#include "convergence/engine/repair/sweeper.h"
+#include "convergence/engine/replica.h"
+#include "convergence/engine/requests/leader.h"
+#include "convergence/engine/requests/submitter.h"
+#include "convergence/engine/roster.h"
+
+namespace kvferry::convergence {
+
+/// Announcements are sent at most this often, however many requests call for one.
+inline constexpr base::Millis kAnnounceIntervalMin{8};
+
+struct Node {
+  Node(const Surroundings& surroundings, Settings settings_in, const RingDescription& ring);
+
+  NodeId self() const noexcept { return roster.self(); }
+  const Layout& layout() const noexcept { return *roster.layout(); }
+  /// Keys whose bucket type limits their replicas stay unversioned.
+  bool is_versioned(std::string_view key) const;
+  /// A member's name and address, for people.
+  std::string name(NodeId id) const;
+  void log(base::LogLevel level, std::string_view message,
+           std::initializer_list<base::LogField> fields = {}) const {
+    environment.log(level, message, fields);
+  }
+
+  /// Lets every background job look for work at the end of this event-loop iteration.
+  void wake();
+  void wake_after(base::Millis delay);
+  /// The same, and sends the peers this node's status, because something in it has changed.
+  void announce();
+  /// Counts `bytes` toward `repair_rate`, and runs `next` as soon as that allows, possibly at once.
+  void pace(std::size_t bytes, base::Callback<void()> next);
+  /// Does the periodic work, and schedules itself again.
+  void tick();
+
+  EngineHost& host;
+  Environment& environment;
+  Network& network;
+  Store& store;
+  HintQueues& hints;
+  const Settings settings;
+  const std::uint64_t rules_hash;
+  ring::BucketTypes buckets;
+  Counters counters{};
+  std::size_t open_operations = 0;
+
+  NodeClock clock;
+  Roster roster;
+  LocalState state;
+  Peers peers{*this};
+  Messenger messenger;
+  Membership membership{*this};
+  Replica replica{*this};
+  Submitter submitter{*this};
+  Leader leader{*this};
+
+  RecordIndex records{*this};
+  Puller puller{*this};
+  HintSender hint_sender{*this};
+  AntiEntropy anti_entropy{*this};
+  Recovery recovery{*this};
+  Handover handover{*this};
+  Scrubber scrubber{*this};
+  Sweeper sweeper{*this};
+
+ private:
+  void step();
+
+  Routing routing_;
+  base::SteadyTime announced_at_{};
+  base::SteadyTime paced_until_{};
+  bool is_awake_ = false;
+  bool is_announcing_ = false;
+};
+
+}  // namespace kvferry::convergence

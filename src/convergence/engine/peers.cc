@@ -1,0 +1,129 @@
+#include "convergence/engine/peers.h"
+
+#include <algorithm>
+
+#include "convergence/engine/node.h"
+
+namespace kvferry::convergence {
+
+const Peer* Peers::find(NodeId id) const {
+  const auto peer = peers_.find(id);
+  return peer == peers_.end() ? nullptr : &peer->second;
+}
+
+const Status* Peers::status(NodeId id) const {
+  const Peer* const peer = find(id);
+  const bool is_usable = peer != nullptr && peer->is_greeted && peer->status.has_value() &&
+                         peer->status->rules_hash == node_.rules_hash;
+  return is_usable ? &*peer->status : nullptr;
+}
+
+const Status* Peers::in_step(NodeId id) const {
+  const Status* const known = status(id);
+  const bool is_in_step = known != nullptr && known->is_store_ready &&
+                          known->ring_hash == node_.layout().hash() &&
+                          known->state.epoch == node_.state.epoch();
+  return is_in_step ? known : nullptr;
+}
+
+bool Peers::is_up(NodeId id) const {
+  return id == node_.self() || status(id) != nullptr;
+}
+
+bool Peers::has_store(NodeId id) const {
+  if (id == node_.self()) {
+    return !node_.state.is_closed();
+  }
+  const Status* const known = status(id);
+  return known != nullptr && known->condition != Condition::StoreDown;
+}
+
+bool Peers::is_responsive(NodeId id) const {
+  const Peer* const peer = find(id);
+  const bool is_late = peer != nullptr && peer->asked_at.has_value() &&
+                       node_.environment.now() - *peer->asked_at > node_.settings.status_interval;
+  return !is_late && has_store(id);
+}
+
+bool Peers::can_reach(const Range& range, const Demand& demand) const {
+  std::uint32_t racks = 0;
+  std::uint32_t available = 0;
+  for (std::size_t i = 0; i < range.owners.size(); ++i) {
+    const Owner& owner = range.owners[i];
+    if (!demand.includes(owner.datacenter)) {
+      continue;
+    }
+    ++racks;
+    available += has_store(owner.id) ? 1U : 0U;
+    if (i + 1 == range.owners.size() || range.owners[i + 1].datacenter != owner.datacenter) {
+      if (available < demand.votes_needed(racks)) {
+        return false;
+      }
+      racks = 0;
+      available = 0;
+    }
+  }
+  return true;
+}
+
+bool Peers::is_settling() const {
+  return std::ranges::any_of(node_.roster.others(), [this](NodeId id) {
+    const Peer* const peer = find(id);
+    if (peer == nullptr || peer->link == LinkState::Untried) {
+      return !node_.roster.find(id)->address.empty();
+    }
+    return peer->link == LinkState::Up && !peer->is_greeted;
+  });
+}
+
+bool Peers::has_voter_in(const Stamp& epoch) const {
+  return std::ranges::any_of(peers_, [&](const auto& entry) {
+    const std::optional<Status>& last = entry.second.status;
+    return last.has_value() && last->state.epoch == epoch && !last->state.complete.empty();
+  });
+}
+
+bool Peers::learn(const Incarnation& incarnation) {
+  if (incarnation.stamp <= this->incarnation(incarnation.node)) {
+    return false;
+  }
+  incarnations_[incarnation.node] = incarnation.stamp;
+  node_.clock.observe(incarnation.stamp);
+  views_.clear();
+  return true;
+}
+
+Stamp Peers::incarnation(NodeId id) const {
+  const auto known = incarnations_.find(id);
+  return known == incarnations_.end() ? Stamp{} : known->second;
+}
+
+std::vector<Incarnation> Peers::incarnations() const {
+  std::vector<Incarnation> all;
+  all.reserve(incarnations_.size());
+  for (const auto& [id, stamp] : incarnations_) {
+    all.push_back({id, stamp});
+  }
+  return all;
+}
+
+View Peers::view(const Range& range) {
+  const Layout& layout = node_.layout();
+  if (views_.empty() || views_ring_hash_ != layout.hash()) {
+    views_.assign(layout.ranges().size(), 0);
+    views_ring_hash_ = layout.hash();
+  }
+  View& view = views_[range.index];
+  if (view == 0) {
+    for (const Owner& owner : range.owners) {
+      if (owner.datacenter == range.local_datacenter()) {
+        view ^= hash_bytes(encode(Incarnation{owner.id, incarnation(owner.id)}));
+      }
+    }
+    const View rack_count = layout.rack_count(range.local_datacenter());
+    view = (view & ~kViewOwnersMask) | std::min(rack_count, kViewOwnersMask);
+  }
+  return view;
+}
+
+}  // namespace kvferry::convergence

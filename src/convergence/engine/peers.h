@@ -1,0 +1,72 @@
+// Peers: what this node knows of the others: links, last statuses, incarnations and views.
+//
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "convergence/engine/layout.h"
+#include "convergence/engine/requests/tally.h"
+#include "convergence/model/messages.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+struct Peer {
+  LinkState link = LinkState::Untried;
+  /// The peer has answered a Status on this link, so each side has drawn its consequences from the
+  /// other's state. No other request is sent before.
+  bool is_greeted = false;
+  std::optional<Status> status{};
+  std::optional<std::int64_t> clock_base_ms{};  // See NodeClock::base_of().
+  std::optional<base::SteadyTime> asked_at{};   // Set while a Status is outstanding.
+  Stamp last_synced{};                          // From its last status, kept while it is down.
+  bool must_ask_again = false;
+  bool knows_of_drain = false;
+  bool is_local = false;  // It is in this node's datacenter.
+};
+
+class Peers {
+ public:
+  explicit Peers(Node& node) : node_(node) {}
+
+  Peer& at(NodeId id) { return peers_[id]; }
+  const Peer* find(NodeId id) const;
+  std::map<NodeId, Peer>& all() noexcept { return peers_; }
+
+  /// Returns the last status of a peer that can be asked, and null for any other node.
+  const Status* status(NodeId id) const;
+  /// The same, for a peer whose store is ready and that has this node's ring and epoch.
+  const Status* in_step(NodeId id) const;
+  /// This node is always up.
+  bool is_up(NodeId id) const;
+  /// Whether the node is up, has its store, and is not late with a Status.
+  bool is_responsive(NodeId id) const;
+  /// Whether enough owners are up and have their stores.
+  bool can_reach(const Range& range, const Demand& demand) const;
+  /// Whether the first contact with some member is still in progress.
+  bool is_settling() const;
+  bool has_voter_in(const Stamp& epoch) const;
+
+  /// Returns whether the incarnation is news.
+  bool learn(const Incarnation& incarnation);
+  Stamp incarnation(NodeId id) const;
+  std::vector<Incarnation> incarnations() const;
+  /// `range` belongs to the present layout.
+  View view(const Range& range);
+
+ private:
+  bool has_store(NodeId id) const;
+
+  Node& node_;
+  std::map<NodeId, Peer> peers_;
+  std::map<NodeId, Stamp> incarnations_;
+  std::vector<View> views_;  // By range; 0 if not yet computed.
+  std::uint64_t views_ring_hash_ = 0;
+};
+
+}  // namespace kvferry::convergence

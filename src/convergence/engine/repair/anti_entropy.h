@@ -1,0 +1,56 @@
+// AntiEntropy: runs a round with each partner in turn, and derives `synced` and the horizon.
+//
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "convergence/engine/repair/retry_timer.h"
+#include "convergence/model/report.h"
+#include "convergence/model/version.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+class AntiEntropy {
+ public:
+  explicit AntiEntropy(Node& node);
+
+  void step();
+  void schedule_now(NodeId peer);
+  /// Starts a pass over all partners that are up, which progress() follows.
+  void request_pass();
+
+  Progress progress() const;
+  /// When the last complete round with `peer` began; the node's start if there was none.
+  base::SteadyTime synced_at(NodeId peer) const;
+
+ private:
+  struct Schedule {
+    base::SteadyTime due{};
+    RetryTimer retry{};
+    Stamp synced{};  // The start of the last complete round in this ring and generation.
+    std::optional<base::SteadyTime> synced_at{};
+    bool is_requested = false;
+  };
+
+  void start_round(NodeId peer);
+  void finish_pass();
+  void advance_synced();
+  void advance_horizon();
+
+  Node& node_;
+  base::SteadyTime started_at_;
+  std::map<NodeId, Schedule> schedules_;
+  std::uint64_t ring_hash_ = 0;
+  std::uint64_t generation_ = 0;
+  Progress round_;
+  std::uint64_t passes_ = 0;
+  std::uint64_t pass_size_ = 0;  // The partners of the requested pass; 0 if none is running.
+  bool is_in_round_ = false;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,19 @@
+// The source's side of a pull: reads keys with their versions for a replica that is behind.
+//
+// It takes no locks, so two replicas that pull from each other cannot deadlock.
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+
+#include "convergence/engine/messenger.h"
+
+namespace kvferry::convergence {
+
+/// A reply takes no further value once it has this many bytes.
+inline constexpr std::size_t kFetchReplyBytes = std::size_t{4} << 20;
+
+void serve_fetch(Node& node, Fetch request, Respond<FetchReply> respond);
+
+}  // namespace kvferry::convergence

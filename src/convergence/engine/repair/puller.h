@@ -1,0 +1,86 @@
+// Puller: copies keys from another replica into this one. Every kind of repair ends here.
+//
+// A pull installs a key only if the source's version is higher, so it is safe at any time.
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/log.h"
+#include "convergence/engine/join.h"
+#include "convergence/model/messages.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+inline constexpr std::size_t kKeysPerFetch = 512;
+/// More keys than this that cannot be copied are not counted.
+inline constexpr std::size_t kUnrepairableKeysMax = 10'000;
+
+/// What a recovery may do with one of its sources, beyond an ordinary pull.
+struct RecoveryRights {
+  /// Here a local key below the source's horizon is erased if the source has nothing for it,
+  /// because its tombstone may have been purged.
+  PlaceSet erases{};
+  /// Here no replica is complete, so versions below the horizon are taken from any source.
+  PlaceSet trusts{};
+};
+
+struct PullOptions {
+  RepairCause cause = RepairCause::AntiEntropy;
+  bool has_locks = false;  // The caller holds the keys' locks.
+  /// The source has voted with the wanted versions, so they hold even below the horizon.
+  bool trusts_wanted = false;
+  bool replaces_equal = false;  // The source's content also replaces an equal version.
+  std::shared_ptr<const RecoveryRights> rights{};
+};
+
+struct PullResult {
+  bool is_answered = true;  // The source replied, and the own store worked.
+  bool is_settled = true;   // In addition, no key was unavailable, too large or rejected.
+  Stamp incarnation{};      // The source's in its last reply.
+  /// The local version of each key afterwards, or zero where the pull did not get that far.
+  std::vector<Version> versions{};
+
+  bool is_from(const Stamp& expected) const noexcept {
+    return incarnation.is_zero() || incarnation == expected;
+  }
+};
+
+class Puller {
+ public:
+  explicit Puller(Node& node) : node_(node) {}
+
+  /// `wanted` names each key once, with the lowest version that is of use. `done` may run before
+  /// this returns.
+  void pull(NodeId source, std::vector<Record> wanted, PullOptions options,
+            base::Callback<void(PullResult&&)> done);
+  /// Pulls the keys that are behind `wanted` from any replica that has them, starting with
+  /// `first_source`. `done` tells whether all of them have caught up.
+  void catch_up(std::vector<Record> wanted, NodeId first_source, RepairCause cause, StepDone done);
+
+  /// Whether an earlier pull found this very version too large to copy.
+  bool is_too_large(const Record& record) const;
+  std::size_t unrepairable_count() const noexcept { return unrepairable_.size(); }
+  void note_unrepairable(const Record& record, bool is_too_large);
+  void on_written(const std::string& key, const Version& version);
+
+ private:
+  struct Unrepairable {
+    Version version{};
+    bool is_too_large = false;
+  };
+
+  Node& node_;
+  std::map<std::string, Unrepairable> unrepairable_;
+  base::LogThrottle throttle_;
+};
+
+}  // namespace kvferry::convergence

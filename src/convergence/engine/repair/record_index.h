@@ -1,0 +1,77 @@
+// RecordIndex: lists the store's records, and keeps the digests that anti-entropy compares.
+//
+// For each partner there is one digest per segment: the XOR of a hash of every record that both
+// nodes own. A write updates the digests, and every listing recomputes those of its segment.
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/callback.h"
+#include "convergence/engine/layout.h"
+#include "convergence/model/store.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// Background jobs list this many segments in one step.
+inline constexpr std::uint32_t kSegmentsPerStep = 64;
+
+class RecordIndex {
+ public:
+  /// Receives null if the store has failed.
+  using Listed = base::Callback<void(std::vector<Record>*)>;
+
+  explicit RecordIndex(Node& node);
+
+  /// Recomputes all digests for the present layout, in the background unless there is no record.
+  void rebuild(bool may_have_records);
+  bool is_valid() const noexcept;
+  bool is_certainly_empty() const noexcept { return is_valid() && count_ == 0; }
+  std::uint64_t count() const noexcept {
+    return count_ < 0 ? 0 : static_cast<std::uint64_t>(count_);
+  }
+  std::uint32_t segment_count() const noexcept {
+    return static_cast<std::uint32_t>(counts_.size());
+  }
+
+  /// Must be called from the callback of every store operation that has changed a record.
+  void note(const std::string& key, const Version& before, const Version& after);
+
+  /// `done` never runs before this returns.
+  void list(std::span<const std::uint16_t> segments, Listed done);
+  /// Lists up to kSegmentsPerStep segments from `first` on.
+  void list_from(std::uint32_t first, Listed done);
+
+  /// Returns the digests of the children of `nodes`, or nothing if `peer` is not a partner.
+  std::vector<std::uint64_t> children(NodeId peer, unsigned depth,
+                                      std::span<const std::uint16_t> nodes) const;
+
+ private:
+  /// For each listing in progress, the writes that its segment has received meanwhile.
+  using Overlays = std::multimap<std::uint32_t, std::vector<Record>>;
+
+  void rebuild_from(std::uint32_t first, std::uint64_t rebuild);
+  void finish_listing(Overlays::iterator overlay, std::vector<Record>& records);
+  void toggle(std::uint32_t segment, const std::string& key, std::uint64_t hash);
+
+  Node& node_;
+  std::shared_ptr<const Layout> layout_;
+  std::map<NodeId, std::vector<std::uint64_t>> digests_;
+  std::vector<std::vector<std::uint64_t*>> digests_by_range_;
+  std::vector<std::int32_t> counts_;  // By segment. They may be negative during a rebuild.
+  std::int64_t count_ = 0;
+  Overlays overlays_;
+  std::uint64_t rebuild_ = 0;  // Identifies the latest rebuild.
+  bool is_built_ = false;
+};
+
+}  // namespace kvferry::convergence

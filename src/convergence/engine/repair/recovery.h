@@ -1,0 +1,77 @@
+// Recovery: makes this replica complete for the ranges that it owns, after its store has lost data
+// or the ring has given it new ones.
+//
+//   plan --> a round with each source --> erase stale keys without a version --> vote again
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "convergence/engine/join.h"
+#include "convergence/engine/repair/puller.h"
+#include "convergence/engine/repair/recovery_plan.h"
+#include "convergence/engine/repair/retry_timer.h"
+
+namespace kvferry::convergence {
+
+/// With so few racks in a datacenter, the others form no majority. A recovering replica then votes
+/// on a key after it has pulled that key from all its sources.
+inline constexpr std::uint32_t kPullBeforeUseRacksMax = 2;
+
+class Recovery {
+ public:
+  explicit Recovery(Node& node) : node_(node) {}
+
+  void step();
+  /// Lets the present recovery end with the sources that can be reached.
+  void force();
+
+  /// `done` tells whether the replica may vote on the keys. It may run before this returns.
+  void pull_before_use(std::span<const std::string> keys, StepDone done);
+
+  bool is_running() const noexcept { return run_ != nullptr; }
+  Progress progress() const;
+  const std::string& obstacle() const noexcept { return obstacle_; }
+
+ private:
+  struct Run {
+    RecoveryPlan plan{};
+    std::vector<std::shared_ptr<const RecoveryRights>> rights{};  // For each step.
+    Stamp began{};
+    std::uint64_t generation = 0;
+    std::uint64_t ring_hash = 0;
+    std::size_t step = 0;
+    bool is_forced = false;
+  };
+  using RunPtr = std::shared_ptr<Run>;
+
+  void begin(RecoveryPlan plan);
+  bool is_valid(const Run& run) const;
+  void run_step(const RunPtr& run);
+  bool may_have_unversioned_keys() const;
+  void scan_from(const RunPtr& run, const std::string& cursor);
+  /// Pulls `keys` from all their sources. With `only_unversioned`, it skips keys with a version.
+  void pull_keys(const RunPtr& run, std::vector<std::string> keys, bool only_unversioned,
+                 StepDone done);
+  void pull_from_steps(const RunPtr& run, std::size_t step,
+                       const std::shared_ptr<const std::vector<Record>>& wanted, RepairCause cause,
+                       StepDone done);
+  void finish(const RunPtr& run);
+  void fail();
+
+  Node& node_;
+  RunPtr run_;
+  Progress round_;
+  RetryTimer retry_;
+  std::string obstacle_;
+  std::uint64_t runs_ = 0;
+  bool is_forced_ = false;
+};
+
+}  // namespace kvferry::convergence

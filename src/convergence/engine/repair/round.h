@@ -1,0 +1,41 @@
+// A round: finds the keys for which one peer has a higher version, and pulls them.
+//
+//   descend the digest tree --> list the segments that differ on both sides --> pull
+//
+// When a round succeeds, this replica has every version that the peer had when it began.
+//
+// Threads: one.
+#pragma once
+
+#include <memory>
+
+#include "convergence/engine/join.h"
+#include "convergence/engine/messenger.h"
+#include "convergence/engine/repair/puller.h"
+
+namespace kvferry::convergence {
+
+/// Writes in flight make segments differ for a moment, so anti-entropy looks twice, this far apart.
+inline constexpr base::Millis kSecondLookDelay{200};
+/// How many groups of segments a round lists and pulls at the same time.
+inline constexpr std::size_t kRoundLanes = 4;
+
+struct RoundOptions {
+  PullOptions pull{};
+  PlaceSet places{};  // Only keys at these places are considered.
+  /// Without digests, every segment is listed. They cover only what both nodes own.
+  bool uses_digests = true;
+  bool looks_twice = false;
+  /// If set, the round keeps `done` and `total` up to date. It must outlive the round.
+  Progress* progress = nullptr;
+};
+
+/// The round fails if the ring, this store or the peer's incarnation changes meanwhile. `done` may
+/// run before this returns.
+void run_round(Node& node, NodeId peer, RoundOptions options, StepDone done);
+
+void serve_digests(Node& node, NodeId sender, const Digests& request,
+                   Respond<DigestsReply> respond);
+void serve_list(Node& node, NodeId sender, const List& request, Respond<ListReply> respond);
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,86 @@
+// Replica: this node's copy of its keys: their locks and promises, and the rules for voting.
+//
+// Every change to the store goes through this class, with the key's lock held.
+//
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "convergence/engine/join.h"
+#include "convergence/engine/key_locks.h"
+#include "convergence/model/messages.h"
+#include "convergence/model/store.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// A promise that no write has followed is folded into the floor after this time.
+inline constexpr base::Millis kPromiseAgeMax{10'000};
+
+/// On what grounds a replica takes part in an operation.
+enum class Admission : std::uint8_t {
+  None,        // It does not own the keys, or has no store.
+  Recovering,  // It applies writes, but does not vote.
+  Pulled,      // It is recovering, but has just copied these keys, and votes.
+  Complete,
+};
+
+class Replica {
+ public:
+  explicit Replica(Node& node) : node_(node) {}
+
+  KeyLocks& locks() noexcept { return locks_; }
+
+  bool owns(const std::string& key) const;
+  bool is_complete(const std::string& key) const;
+  /// Calls `done`, usually before this returns. `keys` must stay valid until then.
+  void admit(std::span<const std::string> keys, base::Callback<void(Admission)> done);
+  /// Returns the vote of an operation that was admitted in `generation`, as of now.
+  Vote vote(std::span<const std::string> keys, Admission admission, std::uint64_t generation,
+            bool is_granted, const Stamp& bound);
+
+  /// The highest stamp that the replica must respect for the key, whose version is `version`.
+  Stamp bound(const std::string& key, const Version& version) const;
+  Stamp bound(std::span<const std::string> keys, std::span<const KeyState> states) const;
+  bool permits_ballot(const Stamp& ballot, const Stamp& bound) const;
+  /// Whether a write with this stamp is recent enough to be applied at all.
+  bool is_above_horizon(const Stamp& stamp) const;
+  void promise(std::span<const std::string> keys, const Stamp& ballot);
+
+  /// A suspect key's content may differ from what its version stands for, because a command had
+  /// another effect here than at the leader. The replica neither votes for it nor serves it.
+  bool is_suspect(const std::string& key) const { return suspects_.contains(key); }
+  void mark_suspect(std::span<const std::string> keys);
+
+  /// The caller keeps the keys and `write.before` valid until `done` has run.
+  void write(const Write& write, Store::Done<Written> done);
+  void install(const std::string& key, const Version& before, const Item& item,
+               Store::Done<StoreOutcome> done);
+  /// Removes the key and its record if `should_erase` agrees, given the key's state under its lock.
+  void erase_if(const std::string& key, base::Callback<bool(const KeyState&)> should_erase,
+                StepDone done);
+  void erase(const std::string& key, const Version& before, Store::Done<StoreOutcome> done);
+
+  void on_wiped() { suspects_.clear(); }
+  /// Forgets old promises and tries to repair suspect keys. It runs once a second.
+  void tick();
+
+ private:
+  void note_change(const std::string& key, const Version& before, const Version& after);
+
+  Node& node_;
+  KeyLocks locks_;
+  std::unordered_map<std::string, Stamp> promises_;  // Only those above the key's version.
+  std::unordered_set<std::string> suspects_;
+  bool is_repairing_suspects_ = false;
+};
+
+}  // namespace kvferry::convergence

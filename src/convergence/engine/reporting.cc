@@ -1,0 +1,158 @@
+#include "convergence/engine/reporting.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "convergence/engine/node.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr double kMillisPerSecond = 1e3;
+
+std::optional<double> age_seconds(const Node& node, const Stamp& stamp) {
+  if (stamp.is_zero()) {
+    return std::nullopt;
+  }
+  return std::max(0.0, static_cast<double>(node.clock.unix_ms() - stamp.unix_ms())) /
+         kMillisPerSecond;
+}
+
+MemberReport report_member(const Node& node, NodeId id, const Roster::Member& member) {
+  MemberReport report{.name = member.name,
+                      .address = member.address,
+                      .is_self = id == node.self(),
+                      .hint_bytes = node.hints.bytes(member.name)};
+  const Peer* const peer = node.peers.find(id);
+  if (report.is_self) {
+    report.condition = condition_of(node);
+    report.behind_seconds = age_seconds(node, node.state.get().synced);
+    report.records = node.records.count();
+    return report;
+  }
+  if (const Status* const status = node.peers.status(id)) {
+    report.condition = status->condition;
+    report.records = status->records;
+  } else if (peer != nullptr && peer->link == LinkState::Incapable) {
+    report.condition = Condition::Off;
+  }
+  if (member.entry.standing == Standing::Left) {
+    report.condition = Condition::Left;
+  } else if (peer != nullptr) {
+    report.behind_seconds = age_seconds(node, peer->last_synced);
+    const std::int64_t own = node.clock.base_of(node.environment.unix_ms());
+    report.clock_offset_seconds =
+        static_cast<double>(peer->clock_base_ms.value_or(own) - own) / kMillisPerSecond;
+  }
+  if (std::ranges::count(node.layout().partners(), id) != 0) {
+    const std::chrono::duration<double> age =
+        node.environment.now() - node.anti_entropy.synced_at(id);
+    report.synced_age_seconds = age.count();
+  }
+  return report;
+}
+
+std::string ordering_obstacle(const Node& node) {
+  const std::string& name = node.settings.options.ordering_datacenter;
+  const auto datacenters = node.layout().datacenters();
+  if (name.empty() && datacenters.size() > 1) {
+    return "updates fail because the ring has several datacenters; set ordering_datacenter on all "
+           "nodes";
+  }
+  if (!name.empty() && name != ring::kLocalOrdering &&
+      std::ranges::count(datacenters, name, &ring::Ring::Datacenter::name) == 0) {
+    return "updates fail because the ordering_datacenter " + name + " has no member";
+  }
+  return {};
+}
+
+std::string obstacle_of(const Node& node, Condition condition) {
+  if (condition == Condition::StoreDown) {
+    return "the store cannot be used: " + node.state.closed_reason();
+  }
+  if (node.state.get().phase < Phase::Enforced) {
+    return node.membership.obstacle();
+  }
+  if (condition == Condition::Recovering && !node.recovery.obstacle().empty()) {
+    return node.recovery.obstacle() +
+           "; bring it back, or accept the loss of what only it has with `force`";
+  }
+  if (node.puller.unrepairable_count() != 0) {
+    return "some keys cannot be copied to this node; its log names them";
+  }
+  if (condition == Condition::Left) {
+    return {};
+  }
+  return node.handover.obstacle().empty() ? ordering_obstacle(node) : node.handover.obstacle();
+}
+
+}  // namespace
+
+Condition condition_of(const Node& node) {
+  const NodeState& state = node.state.get();
+  const Standing standing = node.roster.own().entry.standing;
+  if (node.state.is_closed()) {
+    return Condition::StoreDown;
+  }
+  if (state.phase == Phase::Starting || node.state.is_unknown()) {
+    return Condition::Starting;
+  }
+  if (state.phase < Phase::Enforced) {
+    return Condition::Waiting;
+  }
+  if (standing != Standing::Member) {
+    return standing == Standing::Left ? Condition::Left : Condition::Leaving;
+  }
+  if (state.complete != state.owned) {
+    return Condition::Recovering;
+  }
+  return state.has_adopted ? Condition::Serving : Condition::Adopting;
+}
+
+Routing routing_of(const Node& node) {
+  // Rounding keeps the jitter of each measurement from counting as a change.
+  constexpr std::int64_t kCorrectionStepMs = 100;
+  Routing routing{
+      .phase = node.state.get().phase,
+      .clock_correction_ms = node.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
+  for (const auto& [id, member] : node.roster.all()) {
+    const Status* const status = node.peers.in_step(id);
+    const bool is_whole = id == node.self()
+                              ? node.state.is_whole()
+                              : status != nullptr && status->state.complete == status->state.owned;
+    if (!is_whole || member.entry.standing != Standing::Member) {
+      routing.incomplete.push_back(id);
+    }
+    if (member.entry.standing == Standing::Left) {
+      routing.departed.push_back(id);
+    } else if (member.address.empty()) {
+      routing.has_unlisted_members = true;
+    }
+  }
+  return routing;
+}
+
+Report report_of(const Node& node) {
+  const Condition condition = condition_of(node);
+  Report report{.name = node.roster.own().name,
+                .condition = condition,
+                .blocked_by = obstacle_of(node, condition),
+                .records = node.records.count(),
+                .tombstones = node.sweeper.tombstone_count(),
+                .unrepairable_keys = node.puller.unrepairable_count(),
+                .horizon_age_seconds = age_seconds(node, node.state.get().horizon),
+                .repairs_reads = node.hint_sender.repairs_reads(),
+                .repair = node.anti_entropy.progress(),
+                .recovery = node.recovery.progress(),
+                .scrub = node.scrubber.progress(),
+                .handover = node.handover.progress(),
+                .counters = node.counters,
+                .hints = node.hints.counters()};
+  for (const auto& [id, member] : node.roster.all()) {
+    report.members.push_back(report_member(node, id, member));
+  }
+  std::ranges::sort(report.members, {}, &MemberReport::name);
+  return report;
+}
+
+}  // namespace kvferry::convergence

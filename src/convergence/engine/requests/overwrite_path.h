@@ -1,0 +1,25 @@
+// The coordinator's side of writes that do not depend on the old value: overwrites and flushes.
+//
+// An overwrite takes a stamp and goes straight to all replicas. If too few of them vote, a leader
+// runs it again under a ballot.
+//
+// Threads: one.
+#pragma once
+
+#include "base/clock.h"
+#include "convergence/engine/operation.h"
+
+namespace kvferry::convergence {
+
+struct Node;
+
+/// At DC_ONE, a refused overwrite takes a higher stamp this often before it turns to the leader.
+inline constexpr unsigned kRestampsMax = 3;
+/// A key that a leader has written so recently is likely to be written by it again.
+inline constexpr base::Millis kLedRecently{1'000};
+
+void coordinate_overwrite(Node& node, Operation operation, OperationHandler done);
+/// Refuses unless every member is up.
+void coordinate_flush(Node& node, OperationHandler done);
+
+}  // namespace kvferry::convergence

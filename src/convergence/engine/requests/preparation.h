@@ -1,0 +1,28 @@
+// The first phase of a leader's batch: collects promises for a ballot, and brings the leader's
+// replica to the highest version that the promising replicas have.
+//
+// Threads: one.
+#pragma once
+
+#include <vector>
+
+#include "base/callback.h"
+#include "convergence/engine/requests/poll.h"
+#include "convergence/model/messages.h"
+
+namespace kvferry::convergence {
+
+struct Prepared {
+  /// The leader's state of each key, on which the batch may build; empty if the phase has failed.
+  /// A digest is set where the version alone does not determine the content.
+  std::vector<KeyState> base{};
+  /// Whether some key has no version, or has different content at its highest version.
+  bool needs_version = false;
+};
+
+/// `range` stays valid until `done` has run, which may be before this returns.
+void prepare(Node& node, const Range& range, const Demand& demand,
+             std::vector<Poll::Patience> patience, const Prepare& request,
+             base::Callback<void(Prepared&&)> done);
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,115 @@
+#include "convergence/engine/roster.h"
+
+#include <utility>
+
+#include "base/check.h"
+#include "convergence/model/codec.h"
+
+namespace kvferry::convergence {
+
+Roster::Roster(ring::RingOptions options, const ring::RingNode& self)
+    : options_(std::move(options)), self_(id_of(entry_of(self))) {
+  const RosterEntry entry = entry_of(self);
+  KVF_CHECK(replace({{self_, {.entry = entry, .name = name_of(entry), .address = self.name}}}));
+}
+
+void Roster::reset() {
+  Member self = own();
+  self.entry.standing = Standing::Member;
+  self.entry.joined = {};
+  KVF_CHECK(replace({{self_, self}}));
+}
+
+base::Result<Roster::Change> Roster::configure(const ring::Ring& ring, bool forgets) {
+  Members members = forgets ? Members{{self_, own()}} : members_;
+  for (auto& [id, member] : members) {
+    member.address.clear();
+  }
+  for (const ring::RingNode& node : ring.nodes()) {
+    const RosterEntry entry = entry_of(node);
+    const Member added{.entry = entry, .name = name_of(entry)};
+    members.try_emplace(id_of(entry), added).first->second.address = node.name;
+  }
+  return replace(std::move(members));
+}
+
+base::Result<Roster::Change> Roster::merge(std::span<const RosterEntry> entries) {
+  Members members = members_;
+  PlaceSet missed;
+  for (const RosterEntry& entry : entries) {
+    const NodeId id = id_of(entry);
+    const auto [place, is_new] =
+        members.try_emplace(id, Member{.entry = entry, .name = name_of(entry)});
+    RosterEntry& known = place->second.entry;
+    const bool is_unseen_term = is_new || entry.joined > known.joined;
+    if (std::pair(entry.joined, entry.standing) > std::pair(known.joined, known.standing)) {
+      known = entry;
+    }
+    if (is_unseen_term && id == self_) {
+      missed.add(layout_->owned());
+    } else if (is_unseen_term && entry.standing != Standing::Member) {
+      if (const auto with_it = lay_out(members, id)) {
+        missed.add(layout_->owned().without((*with_it)->owned()));
+      }
+    }
+  }
+  auto change = replace(std::move(members));
+  if (change) {
+    change->missed = std::move(missed);
+  }
+  return change;
+}
+
+/// Lays out the members, and the node `extra` whatever its standing is.
+base::Result<std::shared_ptr<const Layout>> Roster::lay_out(const Members& members,
+                                                            NodeId extra) const {
+  std::vector<RosterEntry> active;
+  for (const auto& [id, member] : members) {
+    if (member.entry.standing == Standing::Member || id == extra) {
+      active.push_back(member.entry);
+    }
+  }
+  return Layout::make(options_, active, members.at(self_).entry);
+}
+
+base::Result<Roster::Change> Roster::replace(Members members) {
+  std::uint64_t hash = 0;
+  for (const auto& [id, member] : members) {
+    hash = hash_bytes(encode(member.entry), hash);
+  }
+  const bool is_changed = hash != hash_;
+  if (is_changed) {
+    auto layout = lay_out(members, 0);
+    if (!layout) {
+      return std::move(layout).error();
+    }
+    if (layout_ == nullptr || (*layout)->hash() != layout_->hash()) {
+      layout_ = std::move(layout).value();
+    }
+  }
+  members_ = std::move(members);
+  hash_ = hash;
+  others_.clear();
+  for (const auto& [id, member] : members_) {
+    if (id != self_ && member.entry.standing != Standing::Left) {
+      others_.push_back(id);
+    }
+  }
+  return Change{.is_changed = is_changed};
+}
+
+const Roster::Member* Roster::find(NodeId id) const {
+  const auto member = members_.find(id);
+  return member == members_.end() ? nullptr : &member->second;
+}
+
+std::vector<RosterEntry> Roster::entries() const {
+  std::vector<RosterEntry> entries;
+  entries.reserve(members_.size());
+  for (const auto& [id, member] : members_) {
+    entries.push_back(member.entry);
+  }
+  return entries;
+}
+
+}  // namespace kvferry::convergence

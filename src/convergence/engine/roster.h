@@ -1,0 +1,70 @@
+// Roster: the nodes that are or were members of the ring, and the layout that follows from them.
+//
+// Once the ring uses versions, the roster only grows, and nodes merge their rosters. A member that
+// discovery no longer reports therefore still counts toward every majority, until an operator
+// removes it.
+//
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "convergence/engine/layout.h"
+
+namespace kvferry::convergence {
+
+class Roster {
+ public:
+  struct Member {
+    RosterEntry entry{};
+    std::string name{};
+    std::string address{};  // Empty if the configured ring does not have the node.
+  };
+  /// What a change means for this node's store.
+  struct Change {
+    bool is_changed = false;
+    /// Places that another node owned for a while without this one noticing.
+    PlaceSet missed{};
+  };
+
+  /// The roster begins with this node alone.
+  Roster(ring::RingOptions options, const ring::RingNode& self);
+
+  /// Adds the nodes of the configured ring. With `forgets`, all others are dropped.
+  base::Result<Change> configure(const ring::Ring& ring, bool forgets);
+  /// Returns to this node alone, as a member that has never left.
+  void reset();
+  /// After an error, nothing has changed.
+  base::Result<Change> merge(std::span<const RosterEntry> entries);
+
+  NodeId self() const noexcept { return self_; }
+  const Member& own() const { return members_.at(self_); }
+  const Member* find(NodeId id) const;
+  const std::map<NodeId, Member>& all() const noexcept { return members_; }
+  /// The other nodes that have not left.
+  std::span<const NodeId> others() const noexcept { return others_; }
+  std::vector<RosterEntry> entries() const;
+  std::uint64_t hash() const noexcept { return hash_; }
+  const std::shared_ptr<const Layout>& layout() const noexcept { return layout_; }
+
+ private:
+  using Members = std::map<NodeId, Member>;
+
+  base::Result<Change> replace(Members members);
+  base::Result<std::shared_ptr<const Layout>> lay_out(const Members& members, NodeId extra) const;
+
+  ring::RingOptions options_;
+  NodeId self_;
+  Members members_;
+  std::vector<NodeId> others_;
+  std::uint64_t hash_ = 0;
+  std::shared_ptr<const Layout> layout_;
+};
+
+}  // namespace kvferry::convergence
