@@ -17,7 +17,6 @@ namespace {
 
 using ring::NodeConfig;
 
-constexpr std::int64_t kBytesMax = std::int64_t{1} << 40;
 constexpr std::int64_t kPathBytesMax = 4096;
 
 // In the order of ring::KeyHash.

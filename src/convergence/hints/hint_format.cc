@@ -36,7 +36,7 @@ template <typename T>
 T read_raw(std::string_view bytes) noexcept {
   KVF_CHECK(bytes.size() >= sizeof(T));
   std::array<char, sizeof(T)> raw{};
-  std::memcpy(raw.data(), bytes.data(), sizeof(T));
+  bytes.copy(raw.data(), raw.size());
   return std::bit_cast<T>(raw);
 }
 

@@ -16,9 +16,9 @@ static_assert(!std::is_copy_constructible_v<Callback<void()>>);
 static_assert(std::is_nothrow_move_constructible_v<Callback<void()>>);
 static_assert(!std::is_constructible_v<Callback<void(int)>, void (*)(std::string)>);
 
-/// A closure of `kBytes` bytes that counts its live instances and returns its own address.
-template <std::size_t kBytes, std::size_t kAlignment = alignof(void*)>
-class alignas(kAlignment) Probe {
+/// A closure of `Bytes` bytes that counts its live instances and returns its own address.
+template <std::size_t Bytes, std::size_t Alignment = alignof(void*)>
+class alignas(Alignment) Probe {
  public:
   explicit Probe(int& live) : live_(&live) { ++*live_; }
   Probe(Probe&& other) noexcept : live_(other.live_) { ++*live_; }
@@ -28,12 +28,12 @@ class alignas(kAlignment) Probe {
 
  private:
   int* live_;
-  [[maybe_unused]] std::array<char, kBytes - sizeof(int*)> padding_{};
+  [[maybe_unused]] std::array<char, Bytes - sizeof(int*)> padding_{};
 };
 
 using Located = Callback<std::uintptr_t()>;
-using LargestInline = Probe<kCallbackBytesInline>;
-using SmallestBoxed = Probe<kCallbackBytesInline + 1>;
+using LargestInline = Probe<kCallbacBytesInline>;
+using SmallestBoxed = Probe<kCallbacBytesInline + 1>;
 
 bool is_inline(Located& callback) {
   return callback() - reinterpret_cast<std::uintptr_t>(&callback) < sizeof(callback);
@@ -89,16 +89,17 @@ TEST(Callback, AssigningAnEmptyOneReleasesTheClosure) {
 }
 
 TEST(Callback, KeepsMoveOnlyStateBetweenCallsAndMoves) {
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track in placement new
   Callback<int()> first = [count = std::make_unique<int>(0)]() mutable { return ++*count; };
   EXPECT_EQ(first(), 1);
   Callback<int()> second = std::move(first);
   EXPECT_EQ(second(), 2);
 }
 
-template <std::size_t kCapturedBytes>
+template <std::size_t CapturedBytes>
 void expect_forwarding() {
   Callback<int&(std::unique_ptr<int>, int&)> callback =
-      [captured = std::array<char, kCapturedBytes>{1}](
+      [captured = std::array<char, CapturedBytes>{1}](
           std::unique_ptr<int> addend, int& sum) -> int& { return sum += *addend + captured[0]; };
   int sum = 10;
   EXPECT_EQ(&callback(std::make_unique<int>(5), sum), &sum);
@@ -107,7 +108,7 @@ void expect_forwarding() {
 
 TEST(Callback, ForwardsMoveOnlyArgumentsAndReferences) {
   expect_forwarding<1>();
-  expect_forwarding<2 * kCallbackBytesInline>();
+  expect_forwarding<2 * kCallbacBytesInline>();
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include <string>
 #include <sys/fsuid.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <utility>
 #include <vector>
@@ -107,7 +108,7 @@ class ReadOnlyDirectory {
  public:
   explicit ReadOnlyDirectory(std::string directory) : directory_(std::move(directory)) {
     constexpr uid_t kNobody = 65534;
-    std::filesystem::permissions(directory_, std::filesystem::perms(0555));
+    KVF_CHECK(chmod(directory_.c_str(), 0555) == 0);
     if (geteuid() == 0) {
       setfsuid(kNobody);
     }
@@ -116,8 +117,7 @@ class ReadOnlyDirectory {
   ReadOnlyDirectory& operator=(const ReadOnlyDirectory&) = delete;
   ~ReadOnlyDirectory() {
     setfsuid(geteuid());
-    std::error_code ignored;
-    std::filesystem::permissions(directory_, std::filesystem::perms::owner_all, ignored);
+    chmod(directory_.c_str(), 0700);
   }
 
   /// It is false in a user namespace that maps only root.

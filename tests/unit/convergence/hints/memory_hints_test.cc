@@ -133,7 +133,8 @@ TEST(MemoryHints, BehavesLikeAPlainQueueAcrossBlocks) {
     const std::size_t padding = random() % (random() % 20 == 0 ? 60'000 : 2000);
     model.push_back(std::to_string(step) + std::string(padding, 'k'));
     queues.add("p", model.back(), {}, 0);
-    for (bytes += kHintOverheadBytes + model.back().size(); bytes > kLimit;) {
+    bytes += kHintOverheadBytes + model.back().size();
+    while (bytes > kLimit) {
       pop();
     }
     if (random() % 40 == 0) {

@@ -7,9 +7,9 @@
 namespace kvferry::convergence::codec_test {
 namespace {
 
-template <std::size_t kSize>
-std::string bytes_of(const char (&literal)[kSize]) {
-  return {literal, kSize - 1};
+template <std::size_t Size>
+std::string bytes_of(const char (&literal)[Size]) {
+  return {literal, Size - 1};
 }
 
 enum class Colour : std::uint8_t { Red, Green };
