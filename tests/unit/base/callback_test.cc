@@ -32,8 +32,8 @@ class alignas(Alignment) Probe {
 };
 
 using Located = Callback<std::uintptr_t()>;
-using LargestInline = Probe<kCallbacBytesInline>;
-using SmallestBoxed = Probe<kCallbacBytesInline + 1>;
+using LargestInline = Probe<kCallbackBytesInline>;
+using SmallestBoxed = Probe<kCallbackBytesInline + 1>;
 
 bool is_inline(Located& callback) {
   return callback() - reinterpret_cast<std::uintptr_t>(&callback) < sizeof(callback);
@@ -108,7 +108,7 @@ void expect_forwarding() {
 
 TEST(Callback, ForwardsMoveOnlyArgumentsAndReferences) {
   expect_forwarding<1>();
-  expect_forwarding<2 * kCallbacBytesInline>();
+  expect_forwarding<2 * kCallbackBytesInline>();
 }
 
 }  // namespace

@@ -32,12 +32,8 @@ NodeState fixture_state() {
           .outgoing = places({{100, 199}}),
           .has_adopted = true,
           .is_solo = false,
-          .roster = {{.datacenter = "east", .rack = "rack1", .tokens = {5, 6}, .changed = {21, 22}},
-                     {.datacenter = "west",
-                      .rack = "rack2",
-                      .tokens = {(std::uint64_t{2} << 32) | 7},
-                      .standing = Standing::Left,
-                      .changed = {23, 24}}}};
+          .roster = {{"east", "rack1", {5, 6}, Standing::Member, {21, 22}},
+                     {"west", "rack2", {(std::uint64_t{2} << 32) | 7}, Standing::Left, {23, 24}}}};
 }
 
 std::optional<base::ErrorCode> error_of(std::string_view bytes) {
