@@ -49,4 +49,5 @@ kvferry_fuzz_target(resp_reply_scanner SOURCES resp_reply_scanner_fuzz.cc DEPS r
 kvferry_fuzz_target(resp_request_parser SOURCES resp_request_parser_fuzz.cc DEPS resp)
 kvferry_fuzz_target(seed_answers SOURCES seed_answers_fuzz.cc DEPS ring_discovery)
 kvferry_fuzz_target(snapshot SOURCES snapshot_fuzz.cc DEPS store)
+kvferry_fuzz_target(store_formats SOURCES store_formats_fuzz.cc DEPS convergence_stores)
 kvferry_fuzz_target(store_model SOURCES store_model_fuzz.cc DEPS store)

@@ -34,6 +34,7 @@ kvferry_library(convergence_stores
     redis_identity.h
     redis_link.h
     redis_reads.h
+    redis_scripts.h
     redis_writes.h
     resp_text.h
     saved_state.h
@@ -44,4 +45,12 @@ kvferry_library(convergence_stores
     table_store.h
     values.h
     version_table.h
-  DEPS base net memcache resp redis_commands call placement backend pool convergence_model)
+  DEPS base net memcache resp redis_commands call placement backend pool convergence_model
+  TESTS
+    callback_order_test.cc
+    node_store_test.cc
+    redis_store_test.cc
+    table_store_test.cc
+    values_test.cc
+    version_table_test.cc
+  TEST_DEPS local store)

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/values.h"
 
@@ -20,30 +21,6 @@ constexpr std::uint64_t kMemoryPerValueByteMax = 8;
 constexpr std::size_t kDumpFooterBytes = 10;
 /// A temporary key expires after this time if the node fails before renaming it.
 constexpr std::string_view kStagingLifetimeMs = "600000";
-
-// The arguments are both databases, the temporary key, the key, the expiry or "", the record's hash
-// and its content or "". A transaction would replace the key even if the temporary key had been
-// evicted.
-constexpr std::string_view kCommitScript = R"(redis.call('SELECT', ARGV[2])
-redis.call('DEL', 'kvf:staging')
-if redis.call('MOVE', ARGV[3], ARGV[1]) == 0 then
-  return 0
-end
-redis.call('SELECT', ARGV[1])
-redis.call('UNLINK', ARGV[4])
-redis.call('RENAME', ARGV[3], ARGV[4])
-if ARGV[5] == '' then
-  redis.call('PERSIST', ARGV[4])
-else
-  redis.call('PEXPIREAT', ARGV[4], ARGV[5])
-end
-redis.call('SELECT', ARGV[2])
-if ARGV[7] == '' then
-  redis.call('HDEL', ARGV[6], ARGV[4])
-else
-  redis.call('HSET', ARGV[6], ARGV[4], ARGV[7])
-end
-return 1)";
 
 /// Reads keys in rounds until one round yields all of them. Every round reads all records again, so
 /// the result is that of a single moment.

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "backend/greeting.h"
+#include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/redis_writes.h"
 #include "convergence/stores/resp_text.h"
 
@@ -16,42 +17,6 @@ constexpr std::uint64_t kRedisMajorMin = 7;
 constexpr std::uint64_t kFlushesPerWipe = 2;
 /// The extra time for a script that removes all records.
 constexpr base::Seconds kRemoveAllTime{10};
-
-// The arguments are the mode, both databases and the new value. Mode "save" returns 0 if the key
-// has vanished. Mode "drop" removes the records without FLUSHDB, which would look like a flush to
-// any other node that uses this server.
-static_assert(kSegmentBits == 16, "the script names the last segment");
-constexpr std::string_view kStateScript = R"(if ARGV[1] == 'wipe' then
-  redis.call('SELECT', ARGV[2])
-  redis.call('FLUSHDB', 'ASYNC')
-  redis.call('SELECT', ARGV[3])
-  redis.call('FLUSHDB', 'ASYNC')
-end
-redis.call('SELECT', ARGV[3])
-if redis.call('DEL', 'kvf:state') == 0 and ARGV[1] == 'save' then
-  return 0
-end
-if ARGV[1] == 'drop' then
-  for segment = 0, 65535 do
-    redis.call('UNLINK', 'kvf:' .. segment)
-  end
-end
-redis.call('SET', 'kvf:state', ARGV[4])
-return 1)";
-
-// Returns the commands that the user may not run. A script that met one would stop halfway.
-constexpr std::string_view kPermissionScript = R"(local denied = {}
-for line in string.gmatch(ARGV[1], '[^,]+') do
-  local words = {}
-  for word in string.gmatch(line, '%S+') do
-    words[#words + 1] = word
-  end
-  local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(words))
-  if not (is_known and is_allowed) then
-    denied[#denied + 1] = words[1]
-  end
-end
-return table.concat(denied, ', '))";
 
 constexpr std::string_view kNeededCommands =
     "MULTI,EXEC,SCAN 0,HGET kvf:0 f,HSET kvf:0 f v,HDEL kvf:0 f,HGETALL kvf:0,SET kvf:state v,"

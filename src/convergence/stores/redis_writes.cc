@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/resp_text.h"
 
 namespace kvferry::convergence {
@@ -10,26 +11,6 @@ namespace {
 
 /// A transaction is sent early once it has this many bytes, so that it blocks the server briefly.
 constexpr std::size_t kTransactionBytesMax = std::size_t{128} * 1024;
-
-// The arguments are the data database or "", the version database, and for each record its key,
-// hash and content. The first DEL lets a full server accept the commands after it.
-constexpr std::string_view kForcedChangeScript = R"(redis.call('SELECT', ARGV[2])
-redis.call('DEL', 'kvf:staging')
-local replies = {0}
-for i = 3, #ARGV, 3 do
-  if ARGV[i + 2] == '' then
-    replies[#replies + 1] = redis.call('HDEL', ARGV[i + 1], ARGV[i])
-  else
-    replies[#replies + 1] = redis.call('HSET', ARGV[i + 1], ARGV[i], ARGV[i + 2])
-  end
-end
-if ARGV[1] ~= '' then
-  redis.call('SELECT', ARGV[1])
-  for i = 3, #ARGV, 3 do
-    replies[1] = replies[1] + redis.call('UNLINK', ARGV[i])
-  end
-end
-return replies)";
 
 constexpr std::string_view kOvertakenError =
     "-TRYAGAIN kvferry: the store was flushed before the command ran\r\n";

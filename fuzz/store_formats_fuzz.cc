@@ -1,0 +1,80 @@
+// What the stores of a converging ring parse: values from peers, replies, memcached commands, dump
+// lines and saved states. Whatever a store passes on to its server is a whole number of commands.
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "convergence/stores/dialect.h"
+#include "convergence/stores/memcached_dump.h"
+#include "convergence/stores/resp_text.h"
+#include "convergence/stores/saved_state.h"
+#include "convergence/stores/values.h"
+#include "fuzz/fuzz_support.h"
+#include "protocol/memcache/request_parser.h"
+
+namespace kvferry::convergence {
+namespace {
+
+using fuzz::is_inside;
+using fuzz::require;
+
+void check_redis(std::string_view bytes) {
+  std::vector<std::string_view> elements;
+  if (split_array(bytes, elements)) {
+    std::string joined;
+    append_array_header(joined, elements.size());
+    for (const std::string_view element : elements) {
+      joined += element;
+    }
+    require(joined == bytes);
+  }
+  for (const Encoding encoding :
+       {Encoding::List, Encoding::Set, Encoding::Hash, Encoding::SortedSet}) {
+    std::string commands;
+    const std::size_t count = append_value_build(
+        commands, "k",
+        {.encoding = static_cast<std::uint8_t>(encoding), .bytes = std::string(bytes)});
+    require((count != 0) == (collection_digest(encoding, bytes).value_or(0) != 0));
+    require(split_array("*" + std::to_string(count) + "\r\n" + commands, elements));
+  }
+  require(read_scan_reply(bytes).keys.size() <= bytes.size());
+  require(is_inside(line_after(bytes, "role:"), bytes));
+}
+
+void check_memcached(std::string_view bytes) {
+  const Dialect& dialect = memcached_dialect();
+  std::string command;
+  CommandNotes notes;
+  if (dialect.append_client_command(command, bytes, 7, notes).empty()) {
+    memcache::RequestParser parser({.stream_bytes_min = memcache::kValueBytesMax});
+    const auto parsed = parser.parse(command);
+    require(parsed.is_done() && parsed.value().size_bytes == command.size());
+  }
+  require(dialect.client_reply({}, bytes, 7) == bytes);
+  require(dialect.client_reply({.returns_cas = true}, bytes, 7).size() <= bytes.size());
+  Replies replies{.all = {&bytes, 1}};
+  require(is_inside(dialect.take_probe(replies, true).value_or(Probed{}).bytes, bytes));
+  require(key_of_dump_line(bytes).value_or("").size() <= bytes.size());
+}
+
+template <typename Layer>
+void check_state(std::string_view bytes) {
+  if (const std::optional<Layer> layer = unwrap_state<Layer>(bytes)) {
+    require(unwrap_state<Layer>(wrap_state(*layer)).value_or(Layer{}).state == layer->state);
+  }
+}
+
+}  // namespace
+}  // namespace kvferry::convergence
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  namespace convergence = kvferry::convergence;
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  convergence::check_redis(bytes);
+  convergence::check_memcached(bytes);
+  convergence::check_state<convergence::PoolState>(bytes);
+  convergence::check_state<convergence::RedisState>(bytes);
+  return 0;
+}

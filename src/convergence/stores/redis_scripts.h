@@ -1,0 +1,94 @@
+// The Lua scripts that a Redis store runs where a transaction cannot do the job.
+//
+// Each script that writes begins with a deletion, after which a full server accepts its other
+// commands. A script selects its databases itself, which does not affect the connection.
+#pragma once
+
+#include <string_view>
+
+#include "convergence/model/version.h"
+
+namespace kvferry::convergence {
+
+static_assert(kSegmentBits == 16, "kStateScript names the last segment");
+
+/// Changes records, and may remove their keys. The arguments are the data database or "", the
+/// version database, and for each record its key, hash and content.
+inline constexpr std::string_view kForcedChangeScript = R"(redis.call('SELECT', ARGV[2])
+redis.call('DEL', 'kvf:staging')
+local replies = {0}
+for i = 3, #ARGV, 3 do
+  if ARGV[i + 2] == '' then
+    replies[#replies + 1] = redis.call('HDEL', ARGV[i + 1], ARGV[i])
+  else
+    replies[#replies + 1] = redis.call('HSET', ARGV[i + 1], ARGV[i], ARGV[i + 2])
+  end
+end
+if ARGV[1] ~= '' then
+  redis.call('SELECT', ARGV[1])
+  for i = 3, #ARGV, 3 do
+    replies[1] = replies[1] + redis.call('UNLINK', ARGV[i])
+  end
+end
+return replies)";
+
+/// Moves a staged value into place with its record. The arguments are both databases, the temporary
+/// key, the key, the expiry or "", the record's hash and its content or "". A transaction would
+/// replace the key even if the temporary key had been evicted.
+inline constexpr std::string_view kCommitScript = R"(redis.call('SELECT', ARGV[2])
+redis.call('DEL', 'kvf:staging')
+if redis.call('MOVE', ARGV[3], ARGV[1]) == 0 then
+  return 0
+end
+redis.call('SELECT', ARGV[1])
+redis.call('UNLINK', ARGV[4])
+redis.call('RENAME', ARGV[3], ARGV[4])
+if ARGV[5] == '' then
+  redis.call('PERSIST', ARGV[4])
+else
+  redis.call('PEXPIREAT', ARGV[4], ARGV[5])
+end
+redis.call('SELECT', ARGV[2])
+if ARGV[7] == '' then
+  redis.call('HDEL', ARGV[6], ARGV[4])
+else
+  redis.call('HSET', ARGV[6], ARGV[4], ARGV[7])
+end
+return 1)";
+
+/// Writes the state key. The arguments are the mode, both databases and the new value. Mode "save"
+/// returns 0 if the key has vanished. Mode "drop" removes the records without FLUSHDB, which would
+/// look like a flush to any other node that uses this server.
+inline constexpr std::string_view kStateScript = R"(if ARGV[1] == 'wipe' then
+  redis.call('SELECT', ARGV[2])
+  redis.call('FLUSHDB', 'ASYNC')
+  redis.call('SELECT', ARGV[3])
+  redis.call('FLUSHDB', 'ASYNC')
+end
+redis.call('SELECT', ARGV[3])
+if redis.call('DEL', 'kvf:state') == 0 and ARGV[1] == 'save' then
+  return 0
+end
+if ARGV[1] == 'drop' then
+  for segment = 0, 65535 do
+    redis.call('UNLINK', 'kvf:' .. segment)
+  end
+end
+redis.call('SET', 'kvf:state', ARGV[4])
+return 1)";
+
+/// Returns the commands that the user may not run. A script that met one would stop halfway.
+inline constexpr std::string_view kPermissionScript = R"(local denied = {}
+for line in string.gmatch(ARGV[1], '[^,]+') do
+  local words = {}
+  for word in string.gmatch(line, '%S+') do
+    words[#words + 1] = word
+  end
+  local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(words))
+  if not (is_known and is_allowed) then
+    denied[#denied + 1] = words[1]
+  end
+end
+return table.concat(denied, ', '))";
+
+}  // namespace kvferry::convergence
