@@ -53,7 +53,8 @@ constexpr std::array kChecks = {
     check_message<FetchReply>,   check_message<Hint>,          check_message<HintReply>,
     check_message<Purge>,        check_message<PurgeReply>,    check_message<Digests>,
     check_message<DigestsReply>, check_message<List>,          check_message<ListReply>,
-    check_message<Inspect>,      check_message<InspectReply>};
+    check_message<Inspect>,      check_message<InspectReply>,  check_message<Flush>,
+    check_message<FlushReply>};
 
 }  // namespace
 }  // namespace kvferry::convergence

@@ -1,9 +1,13 @@
 #include "convergence/model/node_state.h"
 
+#include <fstream>
+#include <sstream>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "convergence/model/codec.h"
+#include "tests/support/tests_folder.h"
 
 namespace kvferry::convergence::node_state_test {
 namespace {
@@ -39,6 +43,17 @@ NodeState fixture_state() {
 std::optional<base::ErrorCode> error_of(std::string_view bytes) {
   const base::Result<NodeState> state = parse_node_state(bytes);
   return state ? std::nullopt : std::optional(state.error().code());
+}
+
+TEST(NodeState, ReadsAndWritesTheFixtureOfFormatOne) {
+  const std::ifstream file(test::tests_folder() + "/data/convergence/node_state_format_1.bin",
+                           std::ios::binary);
+  std::ostringstream bytes;
+  bytes << file.rdbuf();
+  const base::Result<NodeState> state = parse_node_state(bytes.str());
+  ASSERT_TRUE(state) << state.error().text();
+  EXPECT_TRUE(*state == fixture_state());
+  EXPECT_EQ(serialize(fixture_state()), bytes.str());
 }
 
 TEST(NodeState, ReadsBackWhatItWrote) {
