@@ -53,8 +53,8 @@ void MemcachedDump::scan(const Endpoint& endpoint, const std::string& cursor,
     std::string problem;
     stream_ = connect_to(context_.loop, endpoint, *this, problem);
     if (stream_ != nullptr) {
-      // A walk of the hash table, unlike one of the LRUs, misses no item that is in use.
-      stream_->write("lru_crawler metadump hash\r\n");
+      // With `hash`, memcached 1.6.18 holds an item lock while it waits for us, and stops serving.
+      stream_->write("lru_crawler metadump all\r\n");
       phase_ = Phase::Reading;
     }
   } else if (stream_ != nullptr) {

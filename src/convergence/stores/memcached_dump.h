@@ -1,6 +1,7 @@
 // MemcachedDump: Store::scan() for memcached, by `lru_crawler metadump` on a connection of its own.
 //
 // The connection is read only while a page is wanted, so the server's crawler waits for the engine.
+// The crawler follows the LRUs, so a walk can miss an item that moves between them meanwhile.
 //
 // Threads: that of the engine.
 #pragma once

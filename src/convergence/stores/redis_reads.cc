@@ -130,16 +130,17 @@ Inspection RedisReads::inspection_of(const Read& read, std::span<const Version> 
   Inspection inspection{.outcome = StoreOutcome::Done};
   if (read.kind == Kind::Get || read.kind == Kind::Command) {
     inspection.reply = replies.next();
-    if (!outage_advice(inspection.reply).empty()) {
-      link_.close_for(inspection.reply);
-      return {};
-    }
   }
   inspection.keys.reserve(versions.size());
   for (const Version& version : versions) {
     inspection.keys.push_back({.version = version});
   }
+  const bool reports_outage = !outage_advice(inspection.reply).empty();
   if (read.kind == Kind::Get) {
+    if (reports_outage) {
+      link_.close_for(inspection.reply);
+      return {};
+    }
     if (is_redis_error(inspection.reply) && !inspection.reply.starts_with("-WRONGTYPE")) {
       return {.outcome = StoreOutcome::Rejected, .reply = std::move(inspection.reply)};
     }
@@ -154,6 +155,10 @@ Inspection RedisReads::inspection_of(const Read& read, std::span<const Version> 
     }
     const Expiry presence = *number == 0 ? kAbsent : kPersistent;
     inspection.keys[i].expiry = read.kind == Kind::Expiries ? *number : presence;
+  }
+  // A client's script can return any error, so only the node's own commands prove an outage.
+  if (reports_outage) {
+    return {.outcome = StoreOutcome::Rejected, .reply = std::move(inspection.reply)};
   }
   return inspection;
 }

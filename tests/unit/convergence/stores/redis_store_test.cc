@@ -321,6 +321,40 @@ TEST_P(RedisStore, TellsTheOperatorWhyItCannotOpen) {
   node.await_reopening();
 }
 
+TEST_P(RedisStore, ABusyServerClosesTheStoreButAScriptThatSaysSoDoesNot) {
+  StoreRig node(rig::kRedis, {"--busy-reply-threshold", "10"});
+  node.start();
+  const std::string script = "return redis.error_reply('BUSY not really')";
+  EXPECT_EQ(node.read({"k"}, words({"EVAL_RO", script, "1", "k"})).outcome, kRejected);
+  EXPECT_EQ(node.update("k", version(1, 1), {words({"EVAL", script, "1", "k"})}).outcome, kDone);
+  EXPECT_EQ(node.reason, "");
+
+  const int fd = node.servers[0]->connect_socket();
+  const std::string endless = words({"EVAL", "while true do end", "0"});
+  ASSERT_GT(write(fd, endless.data(), endless.size()), 0);
+  node.await_reason("SCRIPT KILL");
+  node.servers[0]->ask("SCRIPT KILL\r\n");
+  node.await_reopening();
+  close(fd);
+}
+
+TEST_P(RedisStore, StaysClosedWhileTheServerCannotPersist) {
+  StoreRig node(rig::kRedis, {"--save", "3600 1", "--dbfilename", "blocked"});
+  node.start();
+  const rig::ServerProcess& server = *node.servers[0];
+  const auto folder = std::filesystem::path(server.socket_path()).replace_filename("blocked");
+  std::filesystem::create_directory(folder);  // No snapshot can be renamed onto it.
+  server.ask("BGSAVE\r\n");
+  while (server.ask("INFO persistence\r\n").find("bgsave_status:err") == std::string::npos) {
+    node.run_for(base::Millis(10));
+  }
+  EXPECT_EQ(node.install("k", string_item(version(1), "x")), kFailed);
+  node.reason.clear();
+  node.await_reason("repair its persistence");
+  server.ask("CONFIG SET stop-writes-on-bgsave-error no\r\n");
+  node.await_reopening();
+}
+
 TEST_P(RedisStore, WorksWithTheDocumentedPermissions) {
   StoreRig node(rig::kRedis);
   node.servers[0]->ask(

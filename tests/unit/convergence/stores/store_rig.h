@@ -35,6 +35,9 @@ inline constexpr Kind kEmbeddedMemcached{"EmbeddedMemcached", false, 0};
 inline constexpr Kind kRedisPool{"RedisPool", true, 2};
 inline constexpr Kind kMemcachedPool{"MemcachedPool", false, 2};
 
+/// The pools use io_uring where the kernel has it, so that the tests cover both engines.
+inline constexpr test::Engine kBestEngine{"auto", net::Io::Auto};
+
 inline Version version(std::uint64_t time, std::uint32_t count = 0) {
   return {.stamp = {.time = time, .origin = 7}, .count = count};
 }
@@ -65,7 +68,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
  public:
   explicit StoreRig(const Kind& store_kind, const std::vector<std::string>& server_options = {},
                     const std::string& program = {})
-      : LoopRig(test::kEpoll), kind(store_kind) {
+      : LoopRig(store_kind.server_count > 1 ? kBestEngine : test::kEpoll), kind(store_kind) {
     options.is_redis = kind.is_redis;
     pool.protocol = kind.is_redis ? backend::Protocol::Redis : backend::Protocol::Memcached;
     pool.timeout = test::kStepTimeMax;

@@ -64,6 +64,37 @@ TEST(EmbeddedTable, AHalfDoneMsetLeavesNoNewValueUnderAnOldVersion) {
   EXPECT_NE(node.load("a").item.value.bytes, "new");
 }
 
+using Dump = rig::StoreTest;
+INSTANTIATE_TEST_SUITE_P(Stores, Dump, testing::Values(rig::kMemcached), rig::kind_name);
+
+TEST_P(Dump, APausedWalkBlocksNoKey) {
+  StoreRig node(GetParam());
+  std::vector<std::string> keys;
+  std::string commands;
+  for (int i = 0; i < 30'000; ++i) {
+    keys.push_back("key:" + std::to_string(i));
+    commands += "set " + keys.back() + " 0 0 1 noreply\r\nx\r\n";
+  }
+  node.servers[0]->ask(commands);
+  node.start();
+  ScanPage page;
+  while (page.outcome != kDone) {
+    page = node.run<ScanPage>([&](auto done) { node.store->scan("", std::move(done)); });
+  }
+  EXPECT_LT(page.keys.size(), keys.size());
+  node.run_for(base::Millis(200));  // The crawler fills the connection's buffers.
+  EXPECT_EQ(node.inspect(keys, Detail::WithExpiry).outcome, kDone);
+}
+
+TEST_P(Dump, IsRejectedWithAWarningIfTheServerForbidsIt) {
+  StoreRig node(GetParam(), {"-X"});
+  node.start();
+  EXPECT_EQ(node.run<ScanPage>([&](auto done) { node.store->scan("", std::move(done)); }).outcome,
+            kRejected);
+  node.log->flush();
+  EXPECT_THAT(node.log_text, HasSubstr("without -X"));
+}
+
 using Cas = rig::StoreTest;
 INSTANTIATE_TEST_SUITE_P(Stores, Cas, testing::Values(rig::kMemcached, rig::kEmbeddedMemcached),
                          rig::kind_name);
