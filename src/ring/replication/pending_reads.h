@@ -23,8 +23,9 @@
 namespace kvferry::ring {
 
 class PendingReads {
+  struct InBucket;
   /// One key of one read.
-  struct Entry : base::ListHook<Entry> {
+  struct Entry : base::ListHook<InBucket> {
     std::uint64_t lane = 0;
     std::uint64_t key_hash = 0;
     bool is_overtaken = false;
@@ -55,7 +56,7 @@ class PendingReads {
   void on_write(std::uint64_t lane, const memcache::Request& write);
 
  private:
-  using Bucket = base::List<Entry, Entry>;
+  using Bucket = base::List<Entry, InBucket>;
 
   static constexpr std::size_t kBucketCount = 1024;
 
