@@ -29,6 +29,7 @@ kvferry_library(base
     process_usage.h
     result.h
     slab_pool.h
+    slots.h
     strong.h
     text_sink.h
   TESTS

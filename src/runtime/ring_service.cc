@@ -1,5 +1,6 @@
 #include "runtime/ring_service.h"
 
+#include "convergence/hints/open_hints.h"
 #include "ring/node/ring_console.h"
 #include "ring/node/ring_info.h"
 
@@ -27,6 +28,10 @@ base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
   if (node_ != nullptr) {
     return node_->reload_certificates();
   }
+  auto hub = open_convergence(node);
+  if (!hub) {
+    return base::Error(hub.error().code(), "pool '" + node.name + "': " + hub.error().text());
+  }
   const auto send_gossip = [this](std::string host, std::string payload) {
     workers_.all().front()->gossip(std::move(host), std::move(payload));
   };
@@ -35,25 +40,47 @@ base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
                                       .log = *control_.log,
                                       .publish = [this] { publish(); },
                                       .gossip = send_gossip,
-                                      .tls_monitor = control_.tls.get()},
+                                      .tls_monitor = control_.tls.get(),
+                                      .convergence = *hub},
                                      node, workers_.count());
   if (!made) {
     return base::Error(made.error().code(), "pool '" + node.name + "': " + made.error().text());
   }
-  auto console = ring::open_ring_console(*control_.loop, *control_.log, **made, collect_metrics_);
+  ring::ConvergenceControl* const convergence = *hub == nullptr ? nullptr : this;
+  auto console =
+      ring::open_ring_console(*control_.loop, *control_.log, **made, collect_metrics_, convergence);
   if (!console) {
     return base::Error(console.error().code(),
                        "pool '" + node.name + "': " + console.error().text());
   }
+  convergence_ = std::move(hub).value();
   node_ = std::move(made).value();
   console_ = std::move(console).value();
   return {};
+}
+
+base::Result<std::shared_ptr<convergence::Hub>> RingService::open_convergence(
+    const ring::NodeConfig& node) {
+  if (!node.convergence.is_on) {
+    return std::shared_ptr<convergence::Hub>();
+  }
+  auto hints = convergence::open_hints(node.convergence, *control_.log);
+  if (!hints) {
+    return std::move(hints).error();
+  }
+  return std::make_shared<convergence::Hub>(*control_.log, std::move(hints).value(),
+                                            workers_.count());
 }
 
 void RingService::commit(const ring::NodeConfig& node) {
   if (std::exchange(has_joined_, true)) {
     node_->reconfigure(node);
     return;
+  }
+  if (convergence_ != nullptr) {
+    convergence_->subscribe([this, mailbox = control_.loop->mailbox()](const auto& routing) {
+      mailbox->post([this, departed = routing.departed] { node_->set_departed(departed); });
+    });
   }
   publish();
   node_->start();
@@ -80,6 +107,9 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
     list.push_back({std::string(ring::kRingFigureNames.at(i)), node_->sum(figure)});
   }
   node_->collect_seeds(model);
+  if (convergence_ != nullptr) {
+    ring::add_convergence_metrics(report(), model);
+  }
 }
 
 void RingService::publish() {

@@ -15,14 +15,16 @@
 #include "admin/admin_server.h"
 #include "admin/metrics_model.h"
 #include "base/result.h"
+#include "convergence/service/hub.h"
 #include "ring/membership/node_config.h"
+#include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"
 #include "runtime/control_context.h"
 #include "runtime/worker_set.h"
 
 namespace kvferry::runtime {
 
-class RingService {
+class RingService final : private ring::ConvergenceControl {
  public:
   /// The console reports the numbers that `collect_metrics` returns.
   RingService(const ControlContext& control, const WorkerSet& workers,
@@ -48,11 +50,19 @@ class RingService {
   void add_metrics_to(admin::MetricsModel& model) const;
 
  private:
+  base::Result<std::shared_ptr<convergence::Hub>> open_convergence(const ring::NodeConfig& node);
   void publish();
+
+  // ring::ConvergenceControl
+  convergence::Report report() const override { return convergence_->report(); }
+  base::Result<void> command(const convergence::OperatorCommand& command) override {
+    return convergence_->command(command);
+  }
 
   const ControlContext& control_;
   const WorkerSet& workers_;
   std::function<admin::MetricsModel()> collect_metrics_;
+  std::shared_ptr<convergence::Hub> convergence_;  // Null with `convergence: off`.
   std::unique_ptr<ring::NodeKeeper> node_;
   std::unique_ptr<admin::AdminServer> console_;
   bool has_joined_ = false;

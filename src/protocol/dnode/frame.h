@@ -42,7 +42,14 @@ enum class FrameType : std::uint16_t {
   GossipDigestAck = 11,
   GossipDigestAck2 = 12,
   GossipShutdown = 13,
+  // kvferry's own, sent only to nodes that have announced them. Their length is always true.
+  FirstMessage = 64,   // Up to MessageReply: requests of the convergence protocol.
+  MessageReply = 127,  // May overtake other replies.
 };
+
+constexpr bool is_message(FrameType type) noexcept {
+  return type >= FrameType::FirstMessage && type < FrameType::MessageReply;
+}
 
 /// What stands in data where no key does.
 inline constexpr std::string_view kPlainData = "d";

@@ -8,6 +8,7 @@ kvferry_library(ring_node
     node_keeper_gossip.cc
     node_keeper_seeds.cc
     own_store.cc
+    peer_options.cc
     peer_tls.cc
     ring_console.cc
     ring_info.cc
@@ -19,11 +20,12 @@ kvferry_library(ring_node
     node_keeper.h
     node_plan.h
     own_store.h
+    peer_options.h
     peer_tls.h
     ring_console.h
     ring_figures.h
     ring_info.h
-  DEPS base net memcache redis_commands dnode call backend request pool ring_topology ring_membership ring_replication ring_peer ring_discovery convergence_model admin
+  DEPS base net memcache redis_commands dnode call backend request pool ring_topology ring_membership ring_replication ring_peer ring_discovery convergence_model convergence_service admin
   LIBS nlohmann_json::nlohmann_json
   TESTS
     convergence_console_test.cc

@@ -7,41 +7,28 @@
 #include "backend/backoff.h"
 #include "pool/redis/redis_lift.h"
 #include "protocol/redis_commands/request.h"
+#include "ring/node/peer_options.h"
 #include "ring/replication/c_compat.h"
 
 namespace kvferry::ring {
 
 namespace {
 
-/// Nodes of a ring are often started together: whoever comes first tries again soon.
-constexpr base::Millis kBackoffMin{100};
 /// Connections that arrive within this time are reported to the other workers once.
 constexpr base::Millis kArrivalGatherTime{10};
-
-/// Whether what is sent to a node of `place` has to be encrypted the way of the C implementation.
-bool is_secured(const NodeConfig& config, const RingNode& other) {
-  const bool is_same_dc = other.datacenter == config.datacenter;
-  switch (config.secure) {
-    case SecureOption::None:
-      return false;
-    case SecureOption::Rack:
-      return !is_same_dc || other.rack != config.rack;
-    case SecureOption::Datacenter:
-      return !is_same_dc;
-    case SecureOption::All:
-      return true;
-  }
-  return true;
-}
+constexpr base::Millis kMessageDrainCheck{10};
 
 bool is_redis(const NodeConfig& config) {
   return config.protocol == StoreProtocol::Redis;
 }
 
-PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc) {
-  const PeerTimes usual = default_peer_times(config.timeout, is_same_dc);
-  return {.read = config.peer_read_timeout.value_or(usual.read),
-          .write = config.peer_write_timeout.value_or(usual.write)};
+/// The coordinator refuses any other request at once.
+bool is_whole(const redis::Request& request) {
+  return request.is_complete();
+}
+
+bool is_whole(const memcache::Request& request) {
+  return request.has_complete_value;
 }
 
 bool is_level_command(std::string_view name) {
@@ -101,6 +88,10 @@ LocalNode::Era::Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Pe
   whole.coordinator.set_client_levels(&node.client_levels_);
   whole.coordinator.set_bucket_types({plan->config.bucket_types, plan->config.default_bucket_type});
   whole.coordinator.set_shadow(plan->shadow);
+  if (node.convergence_ != nullptr) {
+    versioned = node.convergence_->make_path(*plan->whole.ring);
+    whole.coordinator.set_versioned_path(versioned.get());
+  }
   if (plan->config.has_c_nodes) {
     whole.coordinator.set_cursor_form(ScanCursors::Form::Plain);
   }
@@ -134,6 +125,16 @@ bool LocalNode::take_level(call::Call& call, const redis::Request& request) {
   return true;
 }
 
+template <typename Request>
+void LocalNode::send_in_order(call::Call& call, const Request& request,
+                              const LevelOverride& wanted) {
+  if (convergence_ != nullptr && is_whole(request)) {
+    convergence_->send(call, request, wanted);
+  } else {
+    eras_.back()->whole.coordinator.send(call, request, wanted);
+  }
+}
+
 void LocalNode::send(call::Call& call, const redis::Request& request, const LevelOverride& wanted) {
   if (take_level(call, request) || refuse_if_not_member(call)) {
     return;
@@ -150,14 +151,13 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
       return;
     }
   }
-  Coordinator& coordinator = eras_.back()->whole.coordinator;
   if (request.version == resp::Version::Two) {
-    coordinator.send(call, request, wanted);
+    send_in_order(call, request, wanted);
     return;
   }
   redis::Request asked = request;
   asked.version = resp::Version::Two;
-  coordinator.send(pool::RedisLift::always(context_, call, request), asked, wanted);
+  send_in_order(pool::RedisLift::always(context_, call, request), asked, wanted);
 }
 
 void LocalNode::send(call::Call& call, const memcache::Request& request,
@@ -171,7 +171,7 @@ void LocalNode::send(call::Call& call, const memcache::Request& request,
       return;
     }
   }
-  eras_.back()->whole.coordinator.send(call, request, wanted);
+  send_in_order(call, request, wanted);
 }
 
 LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
@@ -179,31 +179,53 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
     : host_(host),
       context_(context),
       store_(store),
+      convergence_(make_convergence(*plan)),
       service_(*this, context.loop, context.calls, stats_,
-               PeerTargets{.store = &store_, .datacenter = &datacenter_target_},
+               convergence_ != nullptr
+                   ? convergence_->peer_targets()
+                   : PeerTargets{.store = &store_, .datacenter = &datacenter_target_},
                PeerSessionOptions{.is_redis = is_redis(plan->config),
                                   .ring_key = plan->ring_key,
                                   .buffer_bytes = plan->config.buffer_bytes,
-                                  .refuses_plain_frames = plan->config.refuses_plain_frames()},
+                                  .refuses_plain_frames = plan->config.refuses_plain_frames(),
+                                  .has_messages = convergence_ != nullptr},
                plan->tls.listener) {
   follow(std::move(plan));
 }
 
 LocalNode::~LocalNode() = default;
 
+std::unique_ptr<convergence::WorkerService> LocalNode::make_convergence(const NodePlan& plan) {
+  if (plan.convergence == nullptr) {
+    return nullptr;
+  }
+  const convergence::WorkerService::Targets targets{*this, store_, datacenter_target_};
+  return std::make_unique<convergence::WorkerService>(plan.convergence, context_,
+                                                      is_redis(plan.config), targets);
+}
+
+void LocalNode::run_engine(const convergence::StorePlace& store) {
+  if (convergence_ == nullptr || is_shut_) {
+    return;
+  }
+  if (convergence::EngineRunner* const runner = convergence_->runner()) {
+    runner->relocate(store);
+    return;
+  }
+  const NodePlan& plan = *eras_.back()->plan;
+  convergence_->start_engine(stats_,
+                             {.settings = engine_settings_of(plan.config),
+                              .is_redis = is_redis(plan.config),
+                              .store = store},
+                             engine_plan_of(plan));
+}
+
 std::shared_ptr<LocalNode::Peer> LocalNode::connect(const NodePlan& plan, std::uint32_t member) {
   const PeerPlace& place = plan.places[member];
   const NodeConfig& config = plan.config;
   const RingNode& other = plan.whole.ring->nodes()[member];
   const bool is_same_dc = other.datacenter == config.datacenter;
-  const PeerLinkOptions options{.address = place.address,
-                                .host = place.host,
-                                .is_same_dc = is_same_dc,
-                                .is_redis = is_redis(config),
-                                .ring_key = is_secured(config, other) ? plan.ring_key : nullptr,
-                                .buffer_bytes = config.buffer_bytes,
-                                .confirm_max = default_peer_times(config.timeout, is_same_dc).read,
-                                .backoff_min = kBackoffMin};
+  const PeerLinkOptions options = link_options_of(plan, member);
   const std::uint64_t seed =
       static_cast<std::uint64_t>(context_.loop.now().time_since_epoch().count()) + member;
   auto peer = std::make_shared<Peer>();
@@ -259,6 +281,12 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
   }
   store_.set_state(plan->is_member() ? plan->state : NodeState::Joining);
   service_.set_tls(plan->tls.listener);
+  if (convergence_ != nullptr) {
+    convergence_->set_buckets({plan->config.bucket_types, plan->config.default_bucket_type});
+    if (convergence::EngineRunner* const runner = convergence_->runner()) {
+      runner->follow(engine_plan_of(*plan));
+    }
+  }
   Peers peers = find_peers(*plan);
   eras_.push_back(std::make_unique<Era>(*this, std::move(plan), std::move(peers)));
 }
@@ -287,18 +315,41 @@ std::vector<std::string> LocalNode::contacts() const {
   return hosts;
 }
 
+void LocalNode::drain() {
+  if (convergence_ == nullptr) {
+    service_.drain();
+    return;
+  }
+  service_.drain_plain();
+  convergence_->drain();
+  drain_messages();
+}
+
+/// Peers keep submitting updates until the engine has told them that this node stops.
+void LocalNode::drain_messages() {
+  if (convergence_->is_drained()) {
+    service_.drain();
+  } else {
+    context_.loop.timers().arm(drain_timer_, context_.loop.now() + kMessageDrainCheck);
+  }
+}
+
 void LocalNode::shut() {
   is_shut_ = true;
   arrival_timer_.cancel();
   store_.shut();
   service_.shut();
+  drain_timer_.cancel();
+  if (convergence_ != nullptr) {
+    convergence_->shut();
+  }
   for (const std::shared_ptr<Peer>& peer : peers_) {
     peer->node->stop();
   }
 }
 
 bool LocalNode::is_over() const {
-  return service_.session_count() == 0 &&
+  return service_.session_count() == 0 && (convergence_ == nullptr || convergence_->is_over()) &&
          std::ranges::all_of(eras_, [](const std::unique_ptr<Era>& era) { return era->is_idle(); });
 }
 

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "call/target.h"
+#include "convergence/service/worker_service.h"
 #include "net/timer.h"
 #include "pool/pool_context.h"
 #include "ring/node/node_plan.h"
@@ -54,7 +55,9 @@ class LocalNodeHost {
   ~LocalNodeHost() = default;
 };
 
-class LocalNode final : private PeerNodeHost, private PeerServiceHost {
+class LocalNode final : private PeerNodeHost,
+                        private PeerServiceHost,
+                        private convergence::OrderedTarget {
  public:
   /// `store` is the own one. All outlive it.
   LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
@@ -69,6 +72,10 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
 
   /// Requests that come from now on find their own copy in `store`.
   void set_store(const OwnStore& store) { store_.set_store(store); }
+
+  /// With `convergence: on`, starts the node's engine on this worker, or moves it to another store.
+  /// Only the first worker calls it.
+  void run_engine(const convergence::StorePlace& store);
 
   /// Takes a request of a client, as a target does; `wanted` are levels for it alone.
   void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
@@ -85,7 +92,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   std::vector<std::string> contacts() const;
 
   /// Connections of other nodes end when what they have asked is answered.
-  void drain() { service_.drain(); }
+  void drain();
   /// Closes all connections, and fails what waits for other nodes.
   void shut();
   /// No other node is connected to this one, and no request is on its way through the ring.
@@ -140,6 +147,7 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
 
     std::shared_ptr<const NodePlan> plan;
     Peers peers;  // Beside the places of the plan; null: this node, or nobody knows where it is.
+    std::unique_ptr<convergence::EnginePath> versioned;  // Null with `convergence: off`.
     Council whole;
     Council datacenter;
   };
@@ -168,6 +176,10 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   bool take_level(call::Call& call, const redis::Request& request);
   /// Fails `call` and returns true unless NodePlan::is_member().
   bool refuse_if_not_member(call::Call& call) const;
+  template <typename Request>
+  void send_in_order(call::Call& call, const Request& request, const LevelOverride& wanted);
+  std::unique_ptr<convergence::WorkerService> make_convergence(const NodePlan& plan);
+  void drain_messages();
   Peers find_peers(const NodePlan& plan);
   std::shared_ptr<Peer> connect(const NodePlan& plan, std::uint32_t member);
   static void tune(Peer& peer, const NodePlan& plan, const RingNode& other);
@@ -175,6 +187,15 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   void report_peers(RingFigures& figures) const;
   void add_counts(const Era& era, RingCounts& counts) const;
 
+  // convergence::OrderedTarget
+  void send_in_turn(call::Call& call, const redis::Request& request,
+                    const LevelOverride& wanted) override {
+    eras_.back()->whole.coordinator.send(call, request, wanted);
+  }
+  void send_in_turn(call::Call& call, const memcache::Request& request,
+                    const LevelOverride& wanted) override {
+    eras_.back()->whole.coordinator.send(call, request, wanted);
+  }
   // PeerNodeHost
   void on_peer_changed(PeerNode& node, std::string_view reason) override;
   // PeerServiceHost
@@ -196,7 +217,9 @@ class LocalNode final : private PeerNodeHost, private PeerServiceHost {
   std::uint64_t gossip_id_ = 0;
   net::Timer arrival_timer_{net::Timer::Callback::to<&LocalNode::report_arrivals>(this)};
   DatacenterTarget datacenter_target_{*this};
+  std::unique_ptr<convergence::WorkerService> convergence_;  // Null with `convergence: off`.
   PeerService service_;
+  net::Timer drain_timer_{net::Timer::Callback::to<&LocalNode::drain_messages>(this)};
   bool is_shut_ = false;
 };
 

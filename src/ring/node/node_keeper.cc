@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "convergence/engine/engine.h"
 #include "protocol/dnode/session_key.h"
 #include "ring/node/peer_tls.h"
 #include "ring/peer/throttle.h"
@@ -68,7 +69,9 @@ base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& contex
   plan->levels = {.read = config.read_consistency,
                   .write = config.write_consistency,
                   .fails_over = config.has_read_failover};
-  if (auto made = keeper->set_places(places_of(config), *plan); !made) {
+  plan->convergence = context.convergence;
+  keeper->places_ = places_of(config);
+  if (auto made = keeper->set_places(keeper->places_, *plan); !made) {
     return std::move(made).error();
   }
   if (auto opened = keeper->open_secrets(*plan); !opened) {
@@ -424,9 +427,21 @@ void NodeKeeper::merge_seeds(const std::vector<Seed>& seeds) {
   follow_members();
 }
 
+void NodeKeeper::set_departed(const std::vector<std::uint64_t>& ids) {
+  if (ids != departed_) {
+    departed_ = ids;
+    change_places(places_);
+  }
+}
+
 void NodeKeeper::change_places(const std::vector<Place>& places) {
+  std::vector<Place> present = places;
+  places_ = present;
+  std::erase_if(present, [this](const Place& place) {
+    return !place.is_self && std::ranges::count(departed_, convergence::id_of(place.node)) != 0;
+  });
   auto plan = std::make_shared<NodePlan>(*plan_);
-  if (auto made = set_places(places, *plan); !made) {
+  if (auto made = set_places(present, *plan); !made) {
     context_.log.write(base::LogLevel::Error, "ring", "what others tell makes no ring",
                        {{"error", made.error().text()}});
     return;

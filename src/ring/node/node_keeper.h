@@ -45,6 +45,7 @@ class NodeKeeper {
     /// Has a worker send gossip to the node at `host`.
     std::function<void(std::string host, std::string payload)> gossip;
     net::TlsMonitor* tls_monitor = nullptr;
+    std::shared_ptr<convergence::Hub> convergence{};  // Null with `convergence: off`.
   };
 
   /// Reads keys and certificates, and opens the peer port for `workers`.
@@ -65,6 +66,10 @@ class NodeKeeper {
   void on_gossip(std::string_view payload);
   /// Connections stand to these hosts.
   void on_contacts(const std::vector<std::string>& hosts);
+
+  /// Leaves the nodes with these convergence ids out of the ring, even if the seeds still name
+  /// them.
+  void set_departed(const std::vector<std::uint64_t>& ids);
 
   // What operators change while the server runs.
 
@@ -157,6 +162,8 @@ class NodeKeeper {
 
   Context context_;
   std::shared_ptr<const NodePlan> plan_;
+  std::vector<Place> places_;  // As last reported, including departed nodes.
+  std::vector<std::uint64_t> departed_;
   std::vector<std::unique_ptr<Name>> names_;
   std::unique_ptr<Talk> talk_;          // Null: members are those of the file.
   std::unique_ptr<Provider> provider_;  // Null: simple_provider.

@@ -17,6 +17,10 @@
 #include "ring/replication/request_plan.h"
 #include "ring/topology/ring.h"
 
+namespace kvferry::convergence {
+class Hub;
+}
+
 namespace kvferry::dnode {
 class RingKey;
 }
@@ -72,6 +76,7 @@ struct NodePlan {
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: nothing is encrypted the old way.
   PeerTlsContexts tls{};
   PeerTuning tuning{};
+  std::shared_ptr<convergence::Hub> convergence{};  // Null with `convergence: off`.
   /// False until the seed provider has given its first valid answer, unless the file has seeds.
   bool knows_members = true;
   /// Another node holds this node's place in the ring, according to gossip or etcd.

@@ -66,7 +66,8 @@ void PeerLink::connect() {
   phase_ = Phase::Connecting;
   const PeerWire::Terms terms{.role = PeerWire::Role::Dials,
                               .ring_key = options_.ring_key.get(),
-                              .buffer_bytes = options_.buffer_bytes};
+                              .buffer_bytes = options_.buffer_bytes,
+                              .has_messages = options_.has_messages};
   MessageMeter& meter =
       options_.is_redis ? static_cast<MessageMeter&>(redis_meter_) : memcache_meter_;
   meter.restart();
@@ -198,7 +199,8 @@ std::size_t PeerLink::deliver(std::string_view bytes) {
     if (step.found == PeerWire::Found::More) {
       break;
     }
-    if (options_.is_redis && !is_version_two(step.message.front())) [[unlikely]] {
+    if (options_.is_redis && !is_message_reply() && !is_version_two(step.message.front()))
+        [[unlikely]] {
       lose("a reply is not of version 2 of the Redis protocol");
       return bytes.size();
     }
@@ -250,6 +252,9 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
 }
 
 memcache::ReplyCode PeerLink::code_of(std::string_view reply) const noexcept {
+  if (is_message_reply()) {
+    return memcache::ReplyCode::Value;
+  }
   return options_.is_redis ? call::redis_reply_code(reply[0], reply[1])
                            : memcache::find_reply_code(reply);
 }

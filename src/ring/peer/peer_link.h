@@ -66,6 +66,8 @@ struct PeerLinkOptions {
   std::uint32_t failure_limit = 0;   // Time-outs in a row that eject it; 0: none do.
   std::size_t waiting_max = 20'000;  // Requests without a reply.
   std::size_t output_bytes_max = std::size_t{64} * 1024 * 1024;  // Not yet taken by the system.
+  /// send() also takes frames of the convergence protocol. Their replies have the code Value.
+  bool has_messages = false;
 };
 
 class PeerLink;
@@ -148,6 +150,9 @@ class PeerLink final : public net::StreamHandler {
   void check_deadlines();
   void set_timeouts_in_row(std::uint32_t count);
   void wake_at(base::SteadyTime time);
+  bool is_message_reply() const noexcept {
+    return wire_->header().type == dnode::FrameType::MessageReply;
+  }
   memcache::ReplyCode code_of(std::string_view reply) const noexcept;
 
   PeerLinkHost& host_;

@@ -75,6 +75,14 @@ void PeerService::drain() {
   }
 }
 
+void PeerService::drain_plain() {
+  for (const Seat& seat : seats_) {
+    if (!seat.session->carries_messages()) {
+      seat.session->drain();
+    }
+  }
+}
+
 void PeerService::shut() {
   for (const Seat& seat : seats_) {
     seat.session->shut("this node ends");

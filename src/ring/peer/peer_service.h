@@ -42,10 +42,20 @@ class PeerServiceHost {
   ~PeerServiceHost() = default;
 };
 
-/// The targets of the two frame types.
+/// Takes the requests of the convergence protocol, as PeerSessionHost::on_peer_message() does.
+class MessageTarget {
+ public:
+  virtual void send(call::Call& call, dnode::FrameType type, std::string_view payload) = 0;
+
+ protected:
+  ~MessageTarget() = default;
+};
+
+/// The targets of the frame types.
 struct PeerTargets {
   call::Target* store = nullptr;
   call::Target* datacenter = nullptr;
+  MessageTarget* messages = nullptr;  // Needed with PeerSessionOptions::has_messages.
 };
 
 class PeerService final : public PeerSessionHost, public net::AcceptHandler {
@@ -58,6 +68,8 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
 
   /// Sessions end when what they were asked is answered.
   void drain();
+  /// The same, except for the sessions that carry messages of the convergence protocol.
+  void drain_plain();
   /// They are closed now, and are over once their calls are answered.
   void shut();
   /// For the connections that follow.
@@ -69,6 +81,9 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
 
   // PeerSessionHost
   void on_peer_request(call::Call& call, const PeerRequest& request) override;
+  void on_peer_message(call::Call& call, dnode::FrameType type, std::string_view payload) override {
+    targets_.messages->send(call, type, payload);
+  }
   void on_peer_gossip(std::string_view payload) override { host_.on_gossip(payload); }
   void on_peer_session_over(PeerSession& session, std::string_view reason) override;
 

@@ -31,7 +31,8 @@ PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool&
       wire_({.role = PeerWire::Role::Accepts,
              .ring_key = ring_key_.get(),
              .buffer_bytes = options.buffer_bytes,
-             .refuses_plain_frames = options.refuses_plain_frames},
+             .refuses_plain_frames = options.refuses_plain_frames,
+             .has_messages = options.has_messages},
             options.is_redis ? static_cast<MessageMeter&>(redis_meter_) : memcache_meter_),
       go_on_task_(net::Task::Callback::to<&PeerSession::go_on>(this)),
       over_task_(net::Task::Callback::to<&PeerSession::tell_over>(this)),
@@ -44,7 +45,7 @@ PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool&
 }
 
 PeerSession::~PeerSession() {
-  KVF_CHECK(answers_.empty());
+  KVF_CHECK(answers_.empty() && message_ids_.empty());
   stats_.sessions.sub(1);
 }
 
@@ -82,7 +83,8 @@ void PeerSession::on_data(std::string_view bytes) {
 }
 
 bool PeerSession::must_wait() const {
-  return answers_.size() >= kPeerInflightMax || stream_->output_bytes() >= kPeerOutputBytesMax;
+  return answers_.size() + message_ids_.size() >= kPeerInflightMax ||
+         stream_->output_bytes() >= kPeerOutputBytesMax;
 }
 
 /// Returns how many bytes it took from the front.
@@ -117,9 +119,33 @@ void PeerSession::take(std::string_view message) {
   if (wire_.header().type == dnode::FrameType::GossipSyn) {
     stats_.gossip.add(1);
     host_.on_peer_gossip(message);
+  } else if (dnode::is_message(wire_.header().type)) {
+    dispatch_message(message);
   } else {
     dispatch(message);
   }
+}
+
+void PeerSession::dispatch_message(std::string_view payload) {
+  call::Call& call = calls_.acquire();
+  call.sink = &message_sink_;
+  call.owner_index = message_ids_.put(wire_.header().id);
+  stats_.served.add(1);
+  host_.on_peer_message(call, wire_.header().type, payload);
+}
+
+call::Flow PeerSession::MessageSink::on_reply(call::Call& call, const call::ReplyPart& part) {
+  const std::uint64_t id = session_.message_ids_.take(call.owner_index);
+  session_.calls_.release(call);
+  if (session_.phase_ != Phase::Dead) {
+    session_.wire_.write({.id = id, .type = dnode::FrameType::MessageReply}, part.bytes,
+                         session_.loop_.blocks(), session_.stream_->output());
+    session_.stream_->mark_dirty();
+  }
+  if (!session_.is_consuming_) {
+    session_.settle();
+  }
+  return call::Flow::Continue;
 }
 
 /// Of the frame that was read last.
@@ -287,7 +313,7 @@ void PeerSession::on_closed(int error) {
 /// Sees whether it is time to go.
 void PeerSession::settle() {
   write_ready();
-  if (!answers_.empty()) {
+  if (!answers_.empty() || !message_ids_.empty()) {
     return;
   }
   if (phase_ == Phase::Ending) {

@@ -27,6 +27,7 @@
 #include "base/byte_chain.h"
 #include "base/carry_buffer.h"
 #include "base/clock.h"
+#include "base/slots.h"
 #include "call/call.h"
 #include "net/loop.h"
 #include "net/stream.h"
@@ -60,6 +61,10 @@ class PeerSessionHost {
  public:
   /// Takes `call` over until its last reply part, which may come before this returns.
   virtual void on_peer_request(call::Call& call, const PeerRequest& request) = 0;
+  /// Takes a request of the convergence protocol, and answers `call` in one part, which must not be
+  /// empty. It is called only with PeerSessionOptions::has_messages.
+  virtual void on_peer_message(call::Call& /*call*/, dnode::FrameType /*type*/,
+                               std::string_view /*payload*/) {}
   /// `payload` is for dnode::parse_gossip().
   virtual void on_peer_gossip(std::string_view payload) = 0;
   /// It has ended, and is to be destroyed now or later. `reason` is for the log; empty: the peer
@@ -75,6 +80,7 @@ struct PeerSessionOptions {
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: encrypted frames end the connection.
   std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
   bool refuses_plain_frames = false;                      // They end the connection.
+  bool has_messages = false;                              // The node has `convergence: on`.
 };
 
 class PeerSession final : public net::StreamHandler, public call::ReplySink {
@@ -89,6 +95,8 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
 
   /// Reads no more requests, and ends when those that came are answered.
   void drain();
+  /// Whether the peer has sent a request of the convergence protocol.
+  bool carries_messages() const noexcept { return message_ids_.end() != 0; }
   /// Closes now. It is over once its calls are answered.
   void shut(std::string_view reason);
 
@@ -114,11 +122,22 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
     base::ByteChain reply{};
   };
 
+  /// Sends the replies to messages as soon as they come, in any order.
+  class MessageSink final : public call::ReplySink {
+   public:
+    explicit MessageSink(PeerSession& session) : session_(session) {}
+    call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+
+   private:
+    PeerSession& session_;
+  };
+
   std::size_t consume(std::string_view bytes);
   bool must_wait() const;
   void take(std::string_view message);
   Answer& add_answer();
   void dispatch(std::string_view message);
+  void dispatch_message(std::string_view payload);
   void refuse_message();
   void end(std::string_view reason);
   void write_ready();
@@ -141,8 +160,10 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   PeerWire wire_;
   base::CarryBuffer carry_;
   SlotQueue<Answer> answers_{0};
-  std::vector<call::Call*> paused_;  // Their replies wait at the store until the peer reads.
-  std::string rewritten_;            // A request that came as a line of words.
+  MessageSink message_sink_{*this};
+  base::Slots<std::uint64_t> message_ids_;  // Of the messages that have no reply yet.
+  std::vector<call::Call*> paused_;         // Their replies wait at the store until the peer reads.
+  std::string rewritten_;                   // A request that came as a line of words.
   std::string reason_;
   net::Task go_on_task_;
   net::Task over_task_;

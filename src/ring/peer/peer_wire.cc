@@ -14,6 +14,11 @@ using dnode::FrameType;
 /// Kept for the next message; more is given back.
 constexpr std::size_t kGatheredBytesKept = std::size_t{64} * 1024;
 
+/// Whether the payload is in the store's protocol, which tells where it ends.
+bool is_for_meter(FrameType type) noexcept {
+  return type != FrameType::GossipSyn && type < FrameType::FirstMessage;
+}
+
 void empty_out(std::string& bytes) {
   if (bytes.capacity() > kGatheredBytesKept) {
     std::string().swap(bytes);
@@ -42,9 +47,11 @@ base::Result<void> PeerWire::start_encrypting() {
 bool PeerWire::is_wanted(FrameType type) const noexcept {
   if (terms_.role == Role::Dials) {
     // Nodes of the C implementation take a frame without a type for a reply as well.
-    return type == FrameType::Reply || type == FrameType::Unknown;
+    return type == FrameType::Reply || type == FrameType::Unknown ||
+           (terms_.has_messages && type == FrameType::MessageReply);
   }
-  return type == FrameType::Request || type == FrameType::Forward || type == FrameType::GossipSyn;
+  return type == FrameType::Request || type == FrameType::Forward || type == FrameType::GossipSyn ||
+         (terms_.has_messages && dnode::is_message(type));
 }
 
 PeerWire::Step PeerWire::fail(std::string_view problem) noexcept {
@@ -97,7 +104,7 @@ bool PeerWire::on_header() {
     fail("it does not encrypt, and peer_auth is strict");
     return false;
   }
-  if (!header.is_encrypted && header.type != FrameType::GossipSyn) {
+  if (!header.is_encrypted && is_for_meter(header.type)) {
     // The length is not to be trusted; without one the message follows all the same.
     payload_ = Payload::Measured;
     return true;
@@ -147,7 +154,7 @@ bool PeerWire::gather(const FrameParser::Step& step) {
     fail("a payload is not encrypted as announced; do all nodes have the same mbuf_size?");
     return false;
   }
-  if (!is_last || frames_.header().type == FrameType::GossipSyn) {
+  if (!is_last || !is_for_meter(frames_.header().type)) {
     return true;
   }
   const MessageMeter::Measure found = meter_->measure(gathered_);

@@ -38,6 +38,7 @@ class PeerWire {
     const dnode::RingKey* ring_key = nullptr;  // Null: encrypted frames are not understood.
     std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
     bool refuses_plain_frames = false;                      // They end the connection.
+    bool has_messages = false;  // Frames of the convergence protocol are taken, not skipped.
   };
 
   PeerWire(const Terms& terms, MessageMeter& meter) : terms_(terms), meter_(&meter) {}

@@ -35,6 +35,7 @@ kvferry_library(ring_replication
     ring_view.h
     scan_cursors.h
     unanimity.h
+    versioned_path.h
   DEPS base memcache resp redis_commands call backend request fanout ring_topology
   TESTS
     coordinator_levels_test.cc

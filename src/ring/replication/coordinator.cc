@@ -120,6 +120,9 @@ void Coordinator::dispatch(Call& call, const Request& request, const LevelOverri
       send_home(call, request);
       return;
     case RequestPlan::Reach::AllNodes:
+      if (versioned_ != nullptr && versioned_->take_flush(call, request)) {
+        return;
+      }
       view_.list_nodes(nodes_.failures(true), replicas_);
       take_ring_call().start(call, request, {.level = Consistency::DcOne, .is_write = true},
                              replicas_);
@@ -217,6 +220,9 @@ void Coordinator::send_apart(Call& call, const Request& request, const LevelOver
 void Coordinator::send_to_site(Site site, Call& call, const Request& request,
                                const Quorum::Terms& terms) {
   const bool is_alone = choose(site, terms);
+  if (is_taken(site, call, request, terms)) {
+    return;
+  }
   if (terms.is_cursor && request.args.size() > kCursorWord) [[unlikely]] {
     send_scan(call, request, terms);
   } else if (is_alone) {
@@ -261,7 +267,9 @@ void Coordinator::send_nondeterministic(Call& call, const Request& request,
 
 void Coordinator::send(Call& call, const memcache::Request& request, const LevelOverride& wanted) {
   if (request.key_count == 0 || !request.has_complete_value) {
-    call::answer(call, kKeylessLine, memcache::ReplyCode::Error);
+    if (versioned_ == nullptr || !versioned_->take_flush(call, request)) {
+      call::answer(call, kKeylessLine, memcache::ReplyCode::Error);
+    }
     return;
   }
   if (request.key_count > 1) {
@@ -281,6 +289,9 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
                          : request.key);
   const Quorum::Terms terms = memcache_terms(request, levels_at(site).with(wanted));
   const bool is_alone = choose(site, terms);
+  if (is_taken(site, call, request, terms)) {
+    return;
+  }
   if (cas_queue_.wants(request)) [[unlikely]] {
     cas_queue_.send(call, request, terms, replicas_);
   } else if (is_alone) {

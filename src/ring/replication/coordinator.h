@@ -35,6 +35,7 @@
 #include "ring/replication/ring_nodes.h"
 #include "ring/replication/ring_view.h"
 #include "ring/replication/scan_cursors.h"
+#include "ring/replication/versioned_path.h"
 #include "ring/topology/bucket_types.h"
 
 namespace kvferry::ring {
@@ -82,6 +83,8 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
 
   /// What single clients want in the place of the levels of all; null: nothing. It outlives this.
   void set_client_levels(const ClientLevels* levels) noexcept { client_levels_ = levels; }
+  /// With a path, which outlives this, keys that have all their replicas are offered to it first.
+  void set_versioned_path(VersionedPath* path) noexcept { versioned_ = path; }
   /// For the requests that follow.
   void set_levels(const Levels& levels) noexcept { levels_ = levels; }
   const RingCounts& counts() const noexcept { return counts_; }
@@ -110,6 +113,12 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   void send_apart(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   void send_to_site(Site site, call::Call& call, const redis::Request& request,
                     const Quorum::Terms& terms);
+  template <typename AnyRequest>
+  bool is_taken(const Site& site, call::Call& call, const AnyRequest& request,
+                const Quorum::Terms& terms) {
+    return versioned_ != nullptr && site.copies_max() == 0 &&
+           versioned_->take(call, request, terms, replicas_);
+  }
   void send_home(call::Call& call, const redis::Request& request);
   /// Whom to ask at `site`, in replicas_. True: only the first one, who can be asked.
   bool choose(const Site& site, const Quorum::Terms& terms);
@@ -138,6 +147,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   RingNodes& nodes_;
   Levels levels_;
   const ClientLevels* client_levels_ = nullptr;
+  VersionedPath* versioned_ = nullptr;
   RingCounts counts_;
   BucketTypes buckets_;
   std::shared_ptr<const Ring> shadow_;

@@ -276,8 +276,15 @@ void Worker::take_over_pools(const Plan& plan) {
   });
   join_pools();
   if (const ring::NodeConfig* const node = room_->node.config()) {
-    room_->node.apply(
-        context, {.target = room_->pool_or_store(node->store_name()), .protocol = node->protocol});
+    call::Target& store = room_->pool_or_store(node->store_name());
+    const auto pool = std::ranges::find_if(
+        plan.pools, [&](const auto& one) { return one->options.name == node->store_name(); });
+    const convergence::StorePlace place =
+        pool != plan.pools.end()
+            ? convergence::StorePlace{.pool = *pool}
+            : convergence::StorePlace{.embedded = &store,
+                                      .embedded_bytes_max = setup_.store->limit_bytes()};
+    room_->node.apply(context, {.target = store, .protocol = node->protocol}, place);
   }
 }
 

@@ -16,11 +16,19 @@ void WorkerNode::join(std::shared_ptr<const ring::NodePlan> plan, int socket,
   }
 }
 
-void WorkerNode::apply(const pool::PoolContext& context, const ring::OwnStore& store) {
+void WorkerNode::apply(const pool::PoolContext& context, const ring::OwnStore& store,
+                       const convergence::StorePlace& place) {
   if (node_ != nullptr) {
     node_->set_store(store);
-    return;
+  } else {
+    start(context, store);
   }
+  if (is_speaker_) {
+    node_->run_engine(place);
+  }
+}
+
+void WorkerNode::start(const pool::PoolContext& context, const ring::OwnStore& store) {
   node_ = std::make_unique<ring::LocalNode>(static_cast<ring::LocalNodeHost&>(*this), context,
                                             plan_, store);
   if (socket_ < 0) {

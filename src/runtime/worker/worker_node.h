@@ -23,7 +23,8 @@ namespace kvferry::runtime {
 
 class WorkerNode final : private ring::LocalNodeHost {
  public:
-  /// `is_speaker`: of all workers this one tells of connections to other nodes.
+  /// `is_speaker`: of all workers this one tells of connections to other nodes, and runs the
+  /// convergence engine.
   WorkerNode(net::Loop& loop, base::Log& log, WorkerHost& control,
              const front::ClientRegistry& clients, bool is_speaker)
       : loop_(loop), log_(log), control_(control), clients_(clients), is_speaker_(is_speaker) {}
@@ -41,7 +42,8 @@ class WorkerNode final : private ring::LocalNodeHost {
   const ring::NodeConfig* config() const { return plan_ == nullptr ? nullptr : &plan_->config; }
   /// The store is there, or is another one. It lives until the next call, and while it owes
   /// replies.
-  void apply(const pool::PoolContext& context, const ring::OwnStore& store);
+  void apply(const pool::PoolContext& context, const ring::OwnStore& store,
+             const convergence::StorePlace& place);
 
   /// The ring as a target whose requests have `levels`. It lives as long as this. Scripts ask for
   /// it before apply(); nothing may be sent to it until then.
@@ -71,6 +73,8 @@ class WorkerNode final : private ring::LocalNodeHost {
     WorkerNode& owner_;
     ring::LevelOverride levels_;
   };
+
+  void start(const pool::PoolContext& context, const ring::OwnStore& store);
 
   // ring::LocalNodeHost
   void on_ring_link(const ring::PeerPlace& peer, std::string_view reason) override;

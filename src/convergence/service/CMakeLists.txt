@@ -1,0 +1,32 @@
+kvferry_library(convergence_service
+  SOURCES
+    engine_path.cc
+    engine_port.cc
+    engine_runner.cc
+    hub.cc
+    loop_environment.cc
+    memcache_operation.cc
+    message_link.cc
+    peer_gate.cc
+    peer_network.cc
+    redis_operation.cc
+    request_order.cc
+    suspendable_store.cc
+    worker_service.cc
+  HEADERS
+    engine_path.h
+    engine_port.h
+    engine_runner.h
+    hello.h
+    hub.h
+    loop_environment.h
+    memcache_operation.h
+    message_link.h
+    peer_gate.h
+    peer_network.h
+    redis_operation.h
+    request_order.h
+    suspendable_store.h
+    worker_service.h
+  DEPS base net memcache resp redis_commands dnode call backend request fanout pool ring_topology ring_replication ring_peer
+    convergence_model convergence_hints convergence_engine convergence_stores)

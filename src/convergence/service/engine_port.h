@@ -1,0 +1,68 @@
+// EnginePort: one worker's way to the engine, for its clients' operations and its peers' messages.
+//
+// The first worker calls the engine directly. Any other one collects its jobs until the end of the
+// event-loop iteration, and receives their results in the same way.
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "base/slots.h"
+#include "call/call.h"
+#include "convergence/service/hub.h"
+#include "net/loop.h"
+#include "ring/peer/peer_service.h"
+
+namespace kvferry::convergence {
+
+class EnginePort final : public ring::MessageTarget {
+ public:
+  EnginePort(Hub& hub, net::Loop& loop, bool is_redis);
+  /// No call may be outstanding.
+  ~EnginePort();
+
+  /// The first worker sets its own engine, which must live until shut().
+  void set_engine(Engine* engine) noexcept { engine_ = engine; }
+  /// Answers `call` with the store's reply, or with the ring's error.
+  void execute(call::Call& call, Operation operation);
+  void send(call::Call& call, dnode::FrameType type, std::string_view payload) override;
+
+  /// Fails the outstanding calls, and all later ones.
+  void shut();
+  bool is_idle() const noexcept { return waiting_.empty(); }
+
+ private:
+  struct Waiting {
+    call::Call* call = nullptr;
+    std::optional<Operation::Kind> kind{};  // Not set for a peer's message.
+  };
+  struct Job {
+    std::uint32_t slot = 0;
+    std::optional<MessageType> message{};  // If set, the operation's command is its payload.
+    Operation operation{};
+  };
+  class Return;
+
+  void enqueue(Job job);
+  void flush();
+  void finish(std::uint32_t slot, OperationResult::Outcome outcome, std::string_view reply);
+  void answer_client(call::Call& call, Operation::Kind kind, OperationResult::Outcome outcome,
+                     std::string_view reply) const;
+
+  Hub& hub_;
+  net::Loop& loop_;
+  Engine* engine_ = nullptr;
+  base::Slots<Waiting> waiting_;
+  std::vector<Job> outbox_;
+  std::shared_ptr<Return> return_;
+  net::Task flush_task_{net::Task::Callback::to<&EnginePort::flush>(this)};
+  bool is_redis_;
+  bool is_shut_ = false;
+};
+
+}  // namespace kvferry::convergence

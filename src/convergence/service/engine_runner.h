@@ -1,0 +1,61 @@
+// EngineRunner: owns the node's engine together with its real store, network and clock.
+//
+// Threads: the first worker.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "convergence/engine/engine.h"
+#include "convergence/service/hub.h"
+#include "convergence/service/loop_environment.h"
+#include "convergence/service/peer_network.h"
+#include "convergence/service/suspendable_store.h"
+#include "convergence/stores/node_store.h"
+
+namespace kvferry::convergence {
+
+/// What the engine takes from the node's present plan.
+struct EnginePlan {
+  RingDescription ring{};
+  std::vector<PeerAddress> peers{};
+  std::uint32_t timeout_factor = 1;
+  std::string suspended_because{};  // Not empty while the node must not use its store.
+};
+
+/// What stays the same while the engine runs, and the first StorePlace.
+struct EngineSetup {
+  Settings settings{};
+  bool is_redis = true;
+  StorePlace store{};
+};
+
+class EngineRunner final : private EngineHost {
+ public:
+  /// All references outlive the runner.
+  EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, ring::PeerStats& stats,
+               const EngineSetup& setup, const EnginePlan& plan);
+  ~EngineRunner();
+
+  Engine& engine() noexcept { return engine_; }
+  Environment& environment() noexcept { return environment_; }
+  void follow(const EnginePlan& plan);
+  void relocate(const StorePlace& place) { store_->relocate(place); }
+  /// Tells the peers that the node stops, and calls Hub::set_drained() when they know.
+  void drain();
+
+ private:
+  void on_routing(const Routing& routing) override { hub_.publish(routing); }
+  void check_drained();
+
+  Hub& hub_;
+  LoopEnvironment environment_;
+  std::unique_ptr<NodeStore> store_;
+  SuspendableStore suspendable_;
+  PeerNetwork network_;
+  Engine engine_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,42 @@
+#include "convergence/service/loop_environment.h"
+
+#include <chrono>
+#include <utility>
+
+namespace kvferry::convergence {
+
+std::int64_t LoopEnvironment::unix_ms() const {
+  return std::chrono::floor<base::Millis>(std::chrono::system_clock::now().time_since_epoch())
+      .count();
+}
+
+void LoopEnvironment::after(base::Millis delay, base::Callback<void()> task) {
+  if (delay.count() <= 0) {
+    immediate_.push_back(std::move(task));
+    loop_.defer(task_);
+    return;
+  }
+  // Most delays are equal, so most tasks belong at the end.
+  const auto added = delayed_.emplace_hint(delayed_.end(), loop_.now() + delay, std::move(task));
+  if (added == delayed_.begin()) {
+    loop_.timers().arm(timer_, added->first);
+  }
+}
+
+void LoopEnvironment::run_immediate() {
+  for (base::Callback<void()>& task : std::exchange(immediate_, {})) {
+    task();
+  }
+}
+
+void LoopEnvironment::run_due() {
+  while (!delayed_.empty() && delayed_.begin()->first <= loop_.now()) {
+    auto due = delayed_.extract(delayed_.begin());
+    due.mapped()();
+  }
+  if (!delayed_.empty()) {
+    loop_.timers().arm(timer_, delayed_.begin()->first);
+  }
+}
+
+}  // namespace kvferry::convergence

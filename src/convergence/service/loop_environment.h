@@ -1,0 +1,44 @@
+// LoopEnvironment: the engine's Environment on an event loop.
+//
+// Threads: that of the loop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <random>
+#include <vector>
+
+#include "convergence/model/environment.h"
+#include "net/loop.h"
+#include "net/timer.h"
+
+namespace kvferry::convergence {
+
+class LoopEnvironment final : public Environment {
+ public:
+  LoopEnvironment(net::Loop& loop, base::Log& log)
+      : loop_(loop), log_(log), random_(std::random_device()()) {}
+
+  base::SteadyTime now() const override { return loop_.now(); }
+  std::int64_t unix_ms() const override;
+  std::uint64_t random() override { return random_(); }
+  void after(base::Millis delay, base::Callback<void()> task) override;
+  void log(base::LogLevel level, std::string_view message,
+           std::initializer_list<base::LogField> fields) override {
+    log_.write(level, "convergence", message, fields);
+  }
+
+ private:
+  void run_immediate();
+  void run_due();
+
+  net::Loop& loop_;
+  base::Log& log_;
+  std::mt19937_64 random_;
+  std::vector<base::Callback<void()>> immediate_;
+  std::multimap<base::SteadyTime, base::Callback<void()>> delayed_;
+  net::Task task_{net::Task::Callback::to<&LoopEnvironment::run_immediate>(this)};
+  net::Timer timer_{net::Timer::Callback::to<&LoopEnvironment::run_due>(this)};
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,79 @@
+#include "convergence/service/memcache_operation.h"
+
+#include <array>
+#include <fmt/format.h>
+#include <string_view>
+
+#include "backend/request_bytes.h"
+#include "protocol/memcache/base64.h"
+#include "protocol/memcache/storage_args.h"
+#include "protocol/memcache/token_walker.h"
+
+namespace kvferry::convergence {
+namespace {
+
+using memcache::Command;
+
+/// memcached reads a larger exptime as a Unix time.
+constexpr std::int32_t kRelativeExptimeMax = 30 * 24 * 60 * 60;
+
+/// Whether the words from number `first` on are at most "0" and "noreply".
+bool has_no_delay(const memcache::Request& request, std::size_t first) {
+  const std::string_view line = request.line_text();
+  const std::size_t end = first + (memcache::token_at(line, first) == "0" ? 1 : 0);
+  return memcache::token_at(line, end + (request.noreply ? 1 : 0)).empty();
+}
+
+}  // namespace
+
+bool is_overwrite(const memcache::Request& request) {
+  if (request.command == Command::Delete) {
+    return has_no_delay(request, 2);
+  }
+  return request.command == Command::Set && !memcache::has_surplus_words(request) &&
+         memcache::parse_storage_args(request).error == memcache::ArgsError::None;
+}
+
+bool returns_cas(const memcache::Request& request) {
+  if (request.command != Command::Mg) {
+    return request.command == Command::Gets;
+  }
+  memcache::TokenWalker words(request.line_text());
+  words.next();
+  words.next();
+  std::string_view flag = words.next_short();
+  while (!flag.empty() && flag.front() != 'c') {
+    flag = words.next_short();
+  }
+  return !flag.empty();
+}
+
+bool is_flush(const memcache::Request& request) {
+  return request.command == Command::FlushAll && has_no_delay(request, 1);
+}
+
+std::string plain_key(const memcache::Request& request) {
+  if (!request.base64_key) {
+    return std::string(request.key);
+  }
+  std::array<char, memcache::kDecodedKeyBytesMax> plain{};
+  return std::string(memcache::decode_base64_key(request.key, plain).value_or(request.key));
+}
+
+std::string store_command(const memcache::Request& request, std::int64_t unix_ms) {
+  if (request.command == Command::Set && is_overwrite(request)) {
+    const memcache::StorageArgs args = memcache::parse_storage_args(request);
+    if (args.exptime > 0 && args.exptime <= kRelativeExptimeMax) {
+      return fmt::format("set {} {} {} {}\r\n{}\r\n", request.key, args.client_flags,
+                         (unix_ms / 1000) + args.exptime, request.value.size(), request.value);
+    }
+  }
+  std::string scratch;
+  if (backend::must_unmute(request)) {
+    return std::string(backend::unmute(request, scratch));
+  }
+  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the value lies behind the line
+  return {request.line.data(), request.size_bytes};
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,58 @@
+#include "convergence/service/peer_gate.h"
+
+#include <algorithm>
+
+#include "convergence/service/hello.h"
+#include "convergence/service/memcache_operation.h"
+#include "convergence/service/redis_operation.h"
+#include "protocol/memcache/effect.h"
+#include "protocol/redis_commands/effect.h"
+#include "ring/replication/failure.h"
+
+namespace kvferry::convergence {
+namespace {
+
+void refuse_plain_write(call::Call& call, bool is_redis) {
+  ring::fail_call(
+      call,
+      "Peer: this ring versions its writes; set convergence: on in the file of the node "
+      "that was asked",
+      call::not_sent(call::FailureKind::Rejected), is_redis);
+}
+
+}  // namespace
+
+bool PeerGate::is_versioned(std::string_view key) const {
+  const ring::BucketType* const bucket = buckets_.find(key);
+  return bucket == nullptr || bucket->copies_max == 0;
+}
+
+void PeerGate::send(call::Call& call, const redis::Request& request) {
+  if (request.bytes == kRedisHello) {
+    call::answer(call, kRedisWelcome, memcache::ReplyCode::Ok);
+    return;
+  }
+  note_scripts(request, hub_.scripts());
+  if (routing_.phase == Phase::Enforced && redis::changes_data(request) &&
+      (is_flush(request) ||
+       std::ranges::any_of(distinct_keys(request, places_),
+                           [this](const std::string& key) { return is_versioned(key); }))) {
+    refuse_plain_write(call, true);
+    return;
+  }
+  target_.send(call, request);
+}
+
+void PeerGate::send(call::Call& call, const memcache::Request& request) {
+  if (request.line == kMemcacheHello) {
+    call::answer(call, kMemcacheWelcome, memcache::ReplyCode::Number);
+  } else if (routing_.phase == Phase::Enforced &&
+             memcache::effect_of(request) != base::Effect::Read &&
+             is_versioned(plain_key(request))) {
+    refuse_plain_write(call, false);
+  } else {
+    target_.send(call, request);
+  }
+}
+
+}  // namespace kvferry::convergence

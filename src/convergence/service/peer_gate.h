@@ -1,0 +1,35 @@
+// PeerGate: stands before a target of the peers' plain requests. It answers the greeting, and
+// refuses writes without a version once every member has switched to versions.
+//
+// Threads: one worker.
+#pragma once
+
+#include <string_view>
+
+#include "call/target.h"
+#include "convergence/engine/engine.h"
+#include "convergence/service/hub.h"
+#include "protocol/redis_commands/key_places.h"
+
+namespace kvferry::convergence {
+
+class PeerGate final : public call::Target {
+ public:
+  /// All references outlive the gate, and show the worker's present values.
+  PeerGate(Hub& hub, const Routing& routing, const ring::BucketTypes& buckets, call::Target& target)
+      : hub_(hub), routing_(routing), buckets_(buckets), target_(target) {}
+
+  void send(call::Call& call, const redis::Request& request) override;
+  void send(call::Call& call, const memcache::Request& request) override;
+
+ private:
+  bool is_versioned(std::string_view key) const;
+
+  Hub& hub_;
+  const Routing& routing_;
+  const ring::BucketTypes& buckets_;
+  call::Target& target_;
+  redis::KeyPlaces places_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,133 @@
+#include "convergence/service/redis_operation.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string_view>
+
+#include "protocol/resp/integer.h"
+#include "protocol/resp/request_writer.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// No store rejects a time up to this one, even in seconds added to the present.
+constexpr std::int64_t kSafeExpirySeconds = 2'000'000'000;
+constexpr std::int64_t kMsPerSecond = 1'000;
+
+/// A SET with an expiry time, in any of its spellings.
+struct TimedSet {
+  std::string_view value;
+  std::int64_t ms = 0;
+  bool is_relative = true;
+};
+
+std::optional<TimedSet> timed_set_of(const redis::Request& request) {
+  const std::string_view name = request.command.name;
+  const auto args = request.args;
+  TimedSet set;
+  std::string_view time;
+  bool is_seconds = name == "setex";
+  if ((name == "setex" || name == "psetex") && args.size() == 4) {
+    time = args[2];
+    set.value = args[3];
+  } else if (name == "set" && args.size() == 5) {
+    const auto is = [&](std::string_view word) { return resp::is_word(args[3], word); };
+    is_seconds = is("ex") || is("exat");
+    set.is_relative = is("ex") || is("px");
+    set.value = args[2];
+    time = is_seconds || is("px") || is("pxat") ? args[4] : std::string_view();
+  }
+  const std::int64_t unit = is_seconds ? kMsPerSecond : 1;
+  if (!resp::read_integer(time, set.ms) || set.ms <= 0 ||
+      set.ms > kSafeExpirySeconds * (kMsPerSecond / unit)) {
+    return std::nullopt;
+  }
+  set.ms *= unit;
+  return set;
+}
+
+}  // namespace
+
+bool is_overwrite(const redis::Request& request) {
+  const std::string_view name = request.command.name;
+  switch (request.args.size()) {
+    case 2:
+      return name == "del" || name == "unlink";
+    case 3:
+      return name == "set" || name == "mset";
+    default:
+      return timed_set_of(request).has_value();
+  }
+}
+
+std::string overwrite_command(const redis::Request& request, std::int64_t unix_ms) {
+  const std::optional<TimedSet> set =
+      request.args.size() > 3 ? timed_set_of(request) : std::nullopt;
+  if (!set || !set->is_relative) {
+    return std::string(request.bytes);
+  }
+  const std::string at = std::to_string(unix_ms + set->ms);
+  const std::array<std::string_view, 5> words = {"SET", request.args[1], set->value, "PXAT", at};
+  std::string bytes;
+  bytes.reserve(request.bytes.size() + (2 * at.size()));
+  resp::append_request(words, bytes);
+  return bytes;
+}
+
+bool is_flush(const redis::Request& request) {
+  const auto args = request.args;
+  return (request.command.name == "flushall" || request.command.name == "flushdb") &&
+         (args.size() == 1 || (args.size() == 2 && (resp::is_word(args[1], "async") ||
+                                                    resp::is_word(args[1], "sync"))));
+}
+
+std::vector<std::string> distinct_keys(const redis::Request& request, redis::KeyPlaces& places) {
+  std::vector<std::string> keys;
+  const std::size_t sole_key = request.command.sole_key;
+  if (sole_key != 0 && sole_key < request.args.size()) {
+    keys.emplace_back(request.args[sole_key]);
+  } else if (redis::find_keys(request.command, request.args, places) == redis::KeyOutcome::Found) {
+    keys.reserve(places.size());
+    for (const redis::KeyPlace& place : places.all()) {
+      keys.emplace_back(request.args[place.index]);
+    }
+    std::ranges::sort(keys);
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  }
+  return keys;
+}
+
+void note_scripts(const redis::Request& request, pool::ScriptCache& scripts) {
+  const std::string_view name = request.command.name;
+  if (name == "script|flush") {
+    scripts.clear();
+  } else if ((name == "eval" || name == "eval_ro" || name == "script|load") &&
+             request.args.size() > 2) {
+    const std::string_view body = request.args[name == "script|load" ? 2 : 1];
+    scripts.put(pool::ScriptDigest::of(body), body);
+  }
+}
+
+std::string self_contained_command(const redis::Request& request, pool::ScriptCache& scripts) {
+  const std::string_view name = request.command.name;
+  if (request.command.key_rule != redis::KeyRule::Script) {
+    return std::string(request.bytes);
+  }
+  note_scripts(request, scripts);
+  const auto digest =
+      name.starts_with("evalsha") ? pool::ScriptDigest::parse(request.args[1]) : std::nullopt;
+  const auto body = digest ? scripts.find(*digest) : nullptr;
+  if (body == nullptr) {
+    return std::string(request.bytes);
+  }
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  words[0] = name == "evalsha" ? "EVAL" : "EVAL_RO";
+  words[1] = *body;
+  std::string bytes;
+  resp::append_request(words, bytes);
+  return bytes;
+}
+
+}  // namespace kvferry::convergence

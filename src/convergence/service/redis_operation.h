@@ -1,0 +1,36 @@
+// Turns a Redis request into the engine's Operation.
+//
+// Threads: pure functions, apart from the script cache.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "convergence/engine/operation.h"
+#include "pool/redis/script_cache.h"
+#include "protocol/redis_commands/key_places.h"
+#include "protocol/redis_commands/request.h"
+
+namespace kvferry::convergence {
+
+/// Whether the request sets or deletes one key whatever its value is, with valid arguments. A
+/// malformed one is an update, so that the store reports the error.
+bool is_overwrite(const redis::Request& request);
+
+/// Returns the bytes of an overwrite, with a relative expiry time made absolute.
+std::string overwrite_command(const redis::Request& request, std::int64_t unix_ms);
+
+/// Whether the request is FLUSHALL or FLUSHDB, with valid arguments.
+bool is_flush(const redis::Request& request);
+
+/// Returns the keys of the request, each once. `places` is scratch space.
+std::vector<std::string> distinct_keys(const redis::Request& request, redis::KeyPlaces& places);
+
+/// Keeps `scripts` up to date with EVAL, SCRIPT LOAD and SCRIPT FLUSH.
+void note_scripts(const redis::Request& request, pool::ScriptCache& scripts);
+/// Returns the bytes of the request, with EVALSHA made EVAL if the script is known, because a
+/// replica's store may have lost it.
+std::string self_contained_command(const redis::Request& request, pool::ScriptCache& scripts);
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,275 @@
+#include "convergence/service/request_order.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "call/relay.h"
+#include "convergence/model/version.h"
+#include "convergence/service/memcache_operation.h"
+#include "convergence/service/redis_operation.h"
+#include "protocol/memcache/effect.h"
+#include "protocol/memcache/token_walker.h"
+#include "protocol/redis_commands/effect.h"
+#include "request/redis_ask.h"
+#include "request/route_request.h"
+
+namespace kvferry::convergence {
+namespace {
+
+void keep_in(request::RouteRequest& kept, const redis::Request& request) {
+  kept.borrow(request::RedisAsk(request));
+  kept.keep();
+}
+
+void keep_in(request::RouteRequest& kept, const memcache::Request& request) {
+  kept.borrow(request);
+  kept.keep();
+}
+
+}  // namespace
+
+/// One request that is being ordered.
+class RequestOrder::Entry final : public call::Relay {
+ public:
+  explicit Entry(RequestOrder& order) : order_(order) {}
+
+  template <typename Request>
+  void run(const Request& request) {
+    call::Call& child = order_.calls_.acquire_child(*parent, *this);
+    child.command = parent->command;
+    child.reply_kind = parent->reply_kind;
+    child.redis_command = parent->redis_command;
+    child.is_wide = parent->is_wide;
+    child_ = &child;
+    order_.target_.send_in_turn(child, request, ring::LevelOverride(wanted));
+  }
+
+  void run_kept() {
+    // The reply may come, and this entry may be reused, while the request is still being read.
+    const std::unique_ptr<request::RouteRequest> request = std::move(kept);
+    if (const request::RouteCommand* const command = request->redis()) {
+      // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
+      run(*command->ask().request);
+    } else {
+      run(request->wire());
+    }
+  }
+
+  call::Flow on_reply(call::Call& child, const call::ReplyPart& part) override {
+    call::Call& call = *parent;
+    call.answerer = child.answerer;
+    call.is_half_done = child.is_half_done;
+    if (!part.is_last) {
+      call.source = child.source == nullptr ? nullptr : this;
+      return call.sink->on_reply(call, part);
+    }
+    RequestOrder& order = order_;
+    order.calls_.release(child);
+    order.leave(*this);
+    call.sink->on_reply(call, part);
+    order.run_ready();
+    return call::Flow::Continue;
+  }
+  void on_blocked(call::Call& /*child*/) override { parent->sink->on_blocked(*parent); }
+
+  call::Call* parent = nullptr;
+  ring::LevelOverride wanted;
+  std::vector<std::uint64_t> queues;
+  std::size_t blockers = 0;
+  std::unique_ptr<request::RouteRequest> kept;
+
+ private:
+  RequestOrder& order_;
+};
+
+RequestOrder::RequestOrder(call::CallPool& calls, OrderedTarget& target)
+    : calls_(calls), target_(target) {}
+
+RequestOrder::~RequestOrder() {
+  KVF_CHECK(is_idle());
+}
+
+void RequestOrder::open() {
+  is_open_ = true;
+  for (Entry* const entry : std::exchange(behind_gate_, {})) {
+    unblock(*entry);
+  }
+  run_ready();
+}
+
+/// A call can be intercepted only once, so one that a route has intercepted needs an entry.
+bool RequestOrder::count_plain_read(call::Call& call) {
+  Counts& counts = counts_of(call);
+  if (counts.entries != 0 || !is_open_ || call.outer_sink != nullptr) {
+    return false;
+  }
+  ++counts.plain_reads;
+  call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  return true;
+}
+
+call::Flow RequestOrder::on_reply(call::Call& call, const call::ReplyPart& part) {
+  if (!part.is_last) {
+    return call.outer_sink->on_reply(call, part);
+  }
+  Counts& counts = counts_of(call);
+  call.sink = std::exchange(call.outer_sink, nullptr);
+  if (--counts.plain_reads != 0 || counts.entries == 0) {
+    return call.sink->on_reply(call, part);
+  }
+  if (auto waiting = behind_plain_reads_.extract(&counts)) {
+    for (Entry* const entry : waiting.mapped()) {
+      unblock(*entry);
+    }
+  }
+  call.sink->on_reply(call, part);
+  run_ready();
+  return call::Flow::Continue;
+}
+
+void RequestOrder::send(call::Call& call, const redis::Request& request,
+                        const ring::LevelOverride& wanted) {
+  const bool is_read =
+      redis::is_always_read(request.command) || redis::effect_of(request) == base::Effect::Read;
+  if (is_read && count_plain_read(call)) {
+    target_.send_in_turn(call, request, wanted);
+    return;
+  }
+  Entry& entry = begin_entry(call, wanted);
+  const std::size_t sole_key = request.command.sole_key;
+  if (sole_key != 0 && sole_key < request.args.size()) {
+    entry.queues.push_back(hash_bytes(request.args[sole_key], call.origin.lane));
+  } else if (redis::find_keys(request.command, request.args, places_) == redis::KeyOutcome::Found) {
+    for (const redis::KeyPlace& place : places_.all()) {
+      entry.queues.push_back(hash_bytes(request.args[place.index], call.origin.lane));
+    }
+  }
+  const bool is_update =
+      entry.queues.size() == 1 && redis::changes_data(request) && !is_overwrite(request);
+  const Mode write_mode = is_update ? Mode::Update : Mode::Exclusive;
+  admit(entry, is_read ? Mode::Read : write_mode, request);
+}
+
+void RequestOrder::send(call::Call& call, const memcache::Request& request,
+                        const ring::LevelOverride& wanted) {
+  const bool is_read = memcache::effect_of(request) == base::Effect::Read;
+  if (is_read && count_plain_read(call)) {
+    target_.send_in_turn(call, request, wanted);
+    return;
+  }
+  Entry& entry = begin_entry(call, wanted);
+  if (request.base64_key) {
+    entry.queues.push_back(hash_bytes(plain_key(request), call.origin.lane));
+  } else if (request.key_count != 0) {
+    memcache::KeyWalker keys(request.keys);
+    for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
+      entry.queues.push_back(hash_bytes(key, call.origin.lane));
+    }
+  }
+  const Mode write_mode = is_overwrite(request) ? Mode::Exclusive : Mode::Update;
+  admit(entry, is_read ? Mode::Read : write_mode, request);
+}
+
+RequestOrder::Entry& RequestOrder::begin_entry(call::Call& call,
+                                               const ring::LevelOverride& wanted) {
+  if (free_.empty()) {
+    free_.push_back(entries_.emplace_back(std::make_unique<Entry>(*this)).get());
+  }
+  Entry& entry = *free_.back();
+  free_.pop_back();
+  entry.parent = &call;
+  entry.wanted = wanted;
+  entry.queues.clear();
+  return entry;
+}
+
+template <typename Request>
+void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
+  std::vector<std::uint64_t>& queues = entry.queues;
+  std::ranges::sort(queues);
+  queues.erase(std::unique(queues.begin(), queues.end()), queues.end());
+  for (const std::uint64_t queue : queues) {
+    join(entry, queue, mode);
+  }
+  // The client's own queue has its number. All requests with keys share it.
+  const std::uint64_t client = entry.parent->origin.lane;
+  join(entry, client, queues.empty() ? Mode::Exclusive : Mode::Update);
+  queues.push_back(client);
+
+  Counts& counts = counts_of(*entry.parent);
+  ++counts.entries;
+  if (mode != Mode::Read && counts.plain_reads != 0) {
+    ++entry.blockers;
+    behind_plain_reads_[&counts].push_back(&entry);
+  }
+  if (!is_open_) {
+    ++entry.blockers;
+    behind_gate_.push_back(&entry);
+  }
+  if (entry.blockers == 0 && ready_.empty()) {
+    entry.run(request);
+    return;
+  }
+  entry.kept = std::make_unique<request::RouteRequest>();
+  keep_in(*entry.kept, request);
+  if (entry.blockers == 0) {
+    ready_.push_back(&entry);  // It must not overtake an update that is about to run.
+  }
+}
+
+void RequestOrder::join(Entry& entry, std::uint64_t queue, Mode mode) {
+  Queue& joined = queues_[queue];
+  if (joined.running == 0 ||
+      (joined.mode == mode && mode != Mode::Exclusive && joined.waiting.empty())) {
+    joined.mode = mode;
+    ++joined.running;
+  } else {
+    joined.waiting.emplace_back(&entry, mode);
+    ++entry.blockers;
+  }
+}
+
+void RequestOrder::leave(Entry& entry) {
+  --counts_of(*entry.parent).entries;
+  for (const std::uint64_t number : entry.queues) {
+    const auto found = queues_.find(number);
+    Queue& queue = found->second;
+    if (--queue.running != 0) {
+      continue;
+    }
+    if (queue.waiting.empty()) {
+      queues_.erase(found);
+      continue;
+    }
+    queue.mode = queue.waiting.front().second;
+    do {
+      ++queue.running;
+      unblock(*queue.waiting.front().first);
+      queue.waiting.pop_front();
+    } while (queue.mode != Mode::Exclusive && !queue.waiting.empty() &&
+             queue.waiting.front().second == queue.mode);
+  }
+  free_.push_back(&entry);
+}
+
+void RequestOrder::unblock(Entry& entry) {
+  if (--entry.blockers == 0) {
+    ready_.push_back(&entry);
+  }
+}
+
+/// Requests that fail at once release further ones, which must not nest on the stack.
+void RequestOrder::run_ready() {
+  if (std::exchange(is_running_ready_, true)) {
+    return;
+  }
+  while (!ready_.empty()) {
+    Entry* const entry = ready_.front();
+    ready_.pop_front();
+    entry->run_kept();
+  }
+  is_running_ready_ = false;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,101 @@
+// RequestOrder: makes the pipelined requests of one client take effect in their order, although
+// reads, overwrites and updates travel on different paths.
+//
+// A request waits for the client's earlier ones that share a key with it, unless both are reads or
+// both are single-key updates. A request without a key waits for all of them. Reads of a client
+// that has no write in flight are only counted, which keeps reads at DC_ONE cheap.
+//
+// Threads: one worker.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <list>
+#include <memory>
+#include <memory_resource>
+#include <unordered_map>
+#include <vector>
+
+#include "call/call.h"
+#include "protocol/redis_commands/key_places.h"
+#include "protocol/redis_commands/request.h"
+#include "ring/topology/consistency.h"
+
+namespace kvferry::convergence {
+
+/// Receives the requests whose turn has come.
+class OrderedTarget {
+ public:
+  virtual void send_in_turn(call::Call& call, const redis::Request& request,
+                            const ring::LevelOverride& wanted) = 0;
+  virtual void send_in_turn(call::Call& call, const memcache::Request& request,
+                            const ring::LevelOverride& wanted) = 0;
+
+ protected:
+  ~OrderedTarget() = default;
+};
+
+class RequestOrder final : private call::ReplySink {
+ public:
+  /// Holds every request until open().
+  RequestOrder(call::CallPool& calls, OrderedTarget& target);
+  /// No request may be outstanding.
+  ~RequestOrder();
+
+  void open();
+  /// `request` must be complete.
+  void send(call::Call& call, const redis::Request& request, const ring::LevelOverride& wanted);
+  void send(call::Call& call, const memcache::Request& request, const ring::LevelOverride& wanted);
+  bool is_idle() const noexcept { return queues_.empty(); }
+
+ private:
+  /// Requests of the same mode run together, except for Exclusive.
+  enum class Mode : std::uint8_t { Read, Update, Exclusive };
+  class Entry;
+
+  /// The requests of one client for one key, or for all its keys.
+  struct Queue {
+    Mode mode = Mode::Read;
+    std::size_t running = 0;
+    std::list<std::pair<Entry*, Mode>> waiting{};
+  };
+  /// Clients share these counters by their number. That only makes a request wait needlessly.
+  struct Counts {
+    std::uint32_t plain_reads = 0;
+    std::uint32_t entries = 0;
+  };
+  static constexpr std::size_t kCountSlots = 2048;
+
+  Counts& counts_of(const call::Call& call) { return counts_[call.origin.lane % kCountSlots]; }
+  bool count_plain_read(call::Call& call);
+  Entry& begin_entry(call::Call& call, const ring::LevelOverride& wanted);
+  template <typename Request>
+  void admit(Entry& entry, Mode mode, const Request& request);
+  void join(Entry& entry, std::uint64_t queue, Mode mode);
+  void leave(Entry& entry);
+  void unblock(Entry& entry);
+  void run_ready();
+
+  // The replies of plain reads.
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void prefetch(const call::Call& call) const override { call.outer_sink->prefetch(call); }
+  void on_blocked(call::Call& call) override { call.outer_sink->on_blocked(call); }
+
+  call::CallPool& calls_;
+  OrderedTarget& target_;
+  std::pmr::unsynchronized_pool_resource memory_;
+  std::pmr::unordered_map<std::uint64_t, Queue> queues_{&memory_};
+  std::array<Counts, kCountSlots> counts_{};
+  std::unordered_map<const Counts*, std::vector<Entry*>> behind_plain_reads_;
+  std::vector<Entry*> behind_gate_;
+  std::deque<Entry*> ready_;
+  std::vector<std::unique_ptr<Entry>> entries_;
+  std::vector<Entry*> free_;
+  redis::KeyPlaces places_;
+  bool is_open_ = false;
+  bool is_running_ready_ = false;
+};
+
+}  // namespace kvferry::convergence

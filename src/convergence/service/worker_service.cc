@@ -1,0 +1,73 @@
+#include "convergence/service/worker_service.h"
+
+#include <utility>
+
+namespace kvferry::convergence {
+
+WorkerService::WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& context,
+                             bool is_redis, const Targets& targets)
+    : hub_(std::move(hub)),
+      context_(context),
+      clients_(targets.clients),
+      port_(*hub_, context.loop, is_redis),
+      order_(context.calls, targets.clients),
+      store_gate_(*hub_, routing_, buckets_, targets.store),
+      datacenter_gate_(*hub_, routing_, buckets_, targets.datacenter),
+      handle_(std::make_shared<WorkerService*>(this)) {
+  hub_->subscribe([mailbox = context.loop.mailbox(), handle = handle_](const Routing& routing) {
+    mailbox->post([handle, routing] {
+      if (*handle != nullptr) {
+        (*handle)->on_routing(routing);
+      }
+    });
+  });
+}
+
+WorkerService::~WorkerService() {
+  *handle_ = nullptr;
+}
+
+void WorkerService::start_engine(ring::PeerStats& stats, const EngineSetup& setup,
+                                 const EnginePlan& plan) {
+  runner_ =
+      std::make_unique<EngineRunner>(*hub_, context_.loop, context_.calls, stats, setup, plan);
+  port_.set_engine(&runner_->engine());
+}
+
+void WorkerService::on_routing(Routing routing) {
+  routing_ = std::move(routing);
+  if (routing_.phase != Phase::Starting) {
+    order_.open();
+  }
+}
+
+std::unique_ptr<EnginePath> WorkerService::make_path(const ring::Ring& ring) {
+  return std::make_unique<EnginePath>(*hub_, port_, context_.calls, routing_, ring);
+}
+
+void WorkerService::drain() {
+  if (runner_ != nullptr) {
+    runner_->drain();
+  }
+}
+
+bool WorkerService::is_over() const {
+  const bool is_needed = *handle_ != nullptr && runner_ != nullptr && !hub_->is_last_worker();
+  return port_.is_idle() && order_.is_idle() && !is_needed;
+}
+
+void WorkerService::shut() {
+  if (std::exchange(*handle_, nullptr) == nullptr) {
+    return;
+  }
+  runner_.reset();
+  // Requests that are still held must fail, and not take the unversioned path.
+  if (routing_.phase == Phase::Starting) {
+    routing_.phase = Phase::Switched;
+  }
+  port_.shut();
+  order_.open();
+  hub_->on_worker_stopped();
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,76 @@
+// WorkerService: everything that `convergence: on` adds to a ring node on one worker.
+//
+// Threads: one worker.
+#pragma once
+
+#include <memory>
+
+#include "convergence/service/engine_path.h"
+#include "convergence/service/engine_port.h"
+#include "convergence/service/engine_runner.h"
+#include "convergence/service/hub.h"
+#include "convergence/service/peer_gate.h"
+#include "convergence/service/request_order.h"
+#include "pool/pool_context.h"
+
+namespace kvferry::convergence {
+
+class WorkerService {
+ public:
+  /// The plain paths of the node. All outlive the service.
+  struct Targets {
+    OrderedTarget& clients;
+    call::Target& store;
+    call::Target& datacenter;
+  };
+
+  WorkerService(std::shared_ptr<Hub> hub, const pool::PoolContext& context, bool is_redis,
+                const Targets& targets);
+  ~WorkerService();
+
+  /// The first worker calls it once, before any request.
+  void start_engine(ring::PeerStats& stats, const EngineSetup& setup, const EnginePlan& plan);
+  /// Returns null on the other workers, and after shut().
+  EngineRunner* runner() const noexcept { return runner_.get(); }
+  void set_buckets(ring::BucketTypes buckets) { buckets_ = std::move(buckets); }
+
+  /// Passes a client's request to Targets::clients when its turn has come.
+  template <typename Request>
+  void send(call::Call& call, const Request& request, const ring::LevelOverride& wanted) {
+    // A plain request must still wait for ordered ones from before the ring fell back to them.
+    if (routing_.phase == Phase::Waiting && order_.is_idle()) {
+      clients_.send_in_turn(call, request, wanted);
+    } else {
+      order_.send(call, request, wanted);
+    }
+  }
+  /// Returns the path for a Coordinator of `ring`. It must not outlive the service.
+  std::unique_ptr<EnginePath> make_path(const ring::Ring& ring);
+  ring::PeerTargets peer_targets() { return {&store_gate_, &datacenter_gate_, &port_}; }
+
+  /// Starts the node's drain. The peers' connections may be closed once is_drained().
+  void drain();
+  bool is_drained() const noexcept { return hub_->is_drained(); }
+  /// Whether shut() would cut nothing off, on this worker or, for the first one, on any other.
+  bool is_over() const;
+  /// Stops the engine, and fails all requests.
+  void shut();
+
+ private:
+  void on_routing(Routing routing);
+
+  std::shared_ptr<Hub> hub_;
+  pool::PoolContext context_;
+  OrderedTarget& clients_;
+  Routing routing_;
+  ring::BucketTypes buckets_;
+  EnginePort port_;
+  RequestOrder order_;
+  PeerGate store_gate_;
+  PeerGate datacenter_gate_;
+  std::unique_ptr<EngineRunner> runner_;
+  /// Null once the service is shut. Mailbox messages reach the service through it.
+  std::shared_ptr<WorkerService*> handle_;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,112 @@
+#include "ring/node/peer_options.h"
+
+#include <algorithm>
+#include <string>
+
+#include "convergence/model/codec.h"
+
+namespace kvferry::ring {
+namespace {
+
+/// Nodes of a ring are often started together: whoever comes first tries again soon.
+constexpr base::Millis kBackoffMin{100};
+
+/// Whether what is sent to a node of `place` has to be encrypted the way of the C implementation.
+bool is_secured(const NodeConfig& config, const RingNode& other) {
+  const bool is_same_dc = other.datacenter == config.datacenter;
+  switch (config.secure) {
+    case SecureOption::None:
+      return false;
+    case SecureOption::Rack:
+      return !is_same_dc || other.rack != config.rack;
+    case SecureOption::Datacenter:
+      return !is_same_dc;
+    case SecureOption::All:
+      return true;
+  }
+  return true;
+}
+
+/// Covers what decides whether a key has a version, and who orders its updates.
+std::uint64_t hash_of(const BucketTypes& buckets) {
+  std::string rules;
+  for (const BucketType& type : buckets.all()) {
+    if (type.copies_max != 0 || !type.ordering_datacenter.empty()) {
+      rules += convergence::encode(type.name) + convergence::encode(type.ordering_datacenter) +
+               convergence::encode(type.copies_max != 0) +
+               convergence::encode(&type == buckets.default_type());
+    }
+  }
+  return convergence::hash_bytes(rules);
+}
+
+std::string suspension_of(const NodePlan& plan) {
+  if (plan.has_lost_token) {
+    return "another node has taken this node's token";
+  }
+  // A node that does not know the members yet is JOINING, and the engine waits for them itself.
+  if (plan.state == NodeState::Normal || !plan.knows_members) {
+    return {};
+  }
+  return "the node's state is " + std::string(dnode::name_of(plan.state)) +
+         "; /state/normal puts it back into service";
+}
+
+}  // namespace
+
+PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc) {
+  const PeerTimes usual = default_peer_times(config.timeout, is_same_dc);
+  return {.read = config.peer_read_timeout.value_or(usual.read),
+          .write = config.peer_write_timeout.value_or(usual.write)};
+}
+
+PeerLinkOptions link_options_of(const NodePlan& plan, std::uint32_t member) {
+  const PeerPlace& place = plan.places[member];
+  const NodeConfig& config = plan.config;
+  const RingNode& other = plan.whole.ring->nodes()[member];
+  const bool is_same_dc = other.datacenter == config.datacenter;
+  return {.address = place.address,
+          .host = place.host,
+          .is_same_dc = is_same_dc,
+          .is_redis = config.protocol == StoreProtocol::Redis,
+          .tls = plan.tls.towards(other.datacenter),
+          .ring_key = is_secured(config, other) ? plan.ring_key : nullptr,
+          .buffer_bytes = config.buffer_bytes,
+          .confirm_max = default_peer_times(config.timeout, is_same_dc).read,
+          .backoff_min = kBackoffMin};
+}
+
+convergence::Settings engine_settings_of(const NodeConfig& config) {
+  convergence::Settings settings{.options = config.convergence,
+                                 .local_timeout = peer_times_of(config, true).read,
+                                 .remote_timeout = peer_times_of(config, false).read};
+  settings.repair_timeout = std::max(settings.repair_timeout, settings.remote_timeout);
+  settings.purge_delay =
+      settings.repair_timeout +
+      std::max(settings.repair_timeout, settings.remote_timeout * kPeerTimeoutFactorMax);
+  return settings;
+}
+
+convergence::EnginePlan engine_plan_of(const NodePlan& plan) {
+  const BucketTypes buckets(plan.config.bucket_types, plan.config.default_bucket_type);
+  convergence::EnginePlan engine{.ring = {.ring = plan.whole.ring,
+                                          .self = plan.whole.self,
+                                          .buckets = buckets,
+                                          .buckets_hash = hash_of(buckets),
+                                          .is_known = plan.knows_members},
+                                 .timeout_factor = plan.tuning.timeout_factor,
+                                 .suspended_because = suspension_of(plan)};
+  for (std::uint32_t member = 0; member < plan.places.size(); ++member) {
+    const PeerPlace& place = plan.places[member];
+    const auto resets = plan.tuning.resets.find(place.host);
+    if (member != plan.whole.self) {
+      engine.peers.push_back({.id = convergence::id_of(plan.whole.ring->nodes()[member]),
+                              .link = link_options_of(plan, member),
+                              .is_held_down = place.is_held_down || plan.has_lost_token,
+                              .resets = resets == plan.tuning.resets.end() ? 0 : resets->second});
+    }
+  }
+  return engine;
+}
+
+}  // namespace kvferry::ring
