@@ -36,13 +36,16 @@ class PoolStore final : public NodeStore {
   }
 
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
-    if (admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
       group_->inspect(keys, detail, std::move(done));
     }
   }
   void read(std::span<const std::string> keys, std::string_view command,
             Done<Inspection> done) override {
-    if (!admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
       return;
     }
     if (const std::optional<std::size_t> index = group_->common_server(keys)) {
@@ -54,7 +57,8 @@ class PoolStore final : public NodeStore {
     }
   }
   void write(const Write& write, Done<Written> done) override {
-    if (!admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
       return;
     }
     if (const std::optional<std::size_t> index = group_->common_server(write.keys)) {
@@ -71,31 +75,41 @@ class PoolStore final : public NodeStore {
   }
 
   void load(const std::string& key, std::string_view format, Done<Loaded> done) override {
-    if (admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
       const std::size_t index = group_->layout().server_of(key);
       group_->server(index).load(key, format, group_->in_turn(index, std::move(done)));
     }
   }
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override {
-    if (admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
       const std::size_t index = group_->layout().server_of(key);
       group_->server(index).install(key, item, group_->in_turn(index, std::move(done)));
     }
   }
   void erase(const std::string& key, Done<StoreOutcome> done) override {
-    if (admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
       const std::size_t index = group_->layout().server_of(key);
       group_->server(index).erase(key, group_->in_turn(index, std::move(done)));
     }
   }
 
   void list(std::uint32_t segment, Done<Listing> done) override {
-    if (admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
       group_->list(segment, std::move(done));
     }
   }
   void scan(const std::string& cursor, Done<ScanPage> done) override {
-    if (admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
+    } else {
       group_->scan(cursor, std::move(done));
     }
   }
@@ -135,13 +149,9 @@ class PoolStore final : public NodeStore {
                                      : "SERVER_ERROR the keys are on different servers\r\n";
   }
 
-  /// Returns whether the store is open. Otherwise it takes `done`, and fails it later.
   template <typename Result>
-  bool admit(Done<Result>& done) {
-    if (!is_open_) [[unlikely]] {
-      answer_later(Result{StoreOutcome::Failed}, std::move(done));
-    }
-    return is_open_;
+  void fail_later(Done<Result> done) {
+    answer_later(Result{StoreOutcome::Failed}, std::move(done));
   }
 
   template <typename Result>
@@ -261,7 +271,8 @@ class PoolStore final : public NodeStore {
   }
 
   void store(std::string_view state, bool wipes, Done<StoreOutcome> done) {
-    if (!admit(done)) {
+    if (!is_open_) {
+      fail_later(std::move(done));
       return;
     }
     wipes_ += wipes ? 1U : 0U;

@@ -256,12 +256,7 @@ void RedisIdentity::save(std::string_view state, Store::Done<StoreOutcome> done)
 void RedisIdentity::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
   ++link_.wipes;
   flushes_ += kFlushesPerWipe;
-  store("wipe", state, [this, finish = std::move(done)](StoreOutcome outcome) mutable {
-    if (outcome != StoreOutcome::Done) {
-      run_id_.clear();
-    }
-    finish(StoreOutcome{outcome});
-  });
+  store("wipe", state, std::move(done));
 }
 
 void RedisIdentity::store(std::string_view mode, std::string_view state,
@@ -273,11 +268,16 @@ void RedisIdentity::store(std::string_view mode, std::string_view state,
                                             .state = std::string(state)});
   send_state(mode, value);
   link_.session.expect(
-      1, {}, [this, written = std::move(value), finish = std::move(done)](Replies replies) mutable {
+      1, {},
+      [this, is_wipe = mode == "wipe", written = std::move(value),
+       finish = std::move(done)](Replies replies) mutable {
         if (link_.accept(replies) && replies.next() != ":1\r\n") {
           link_.session.close(
               "the server has lost the key kvf:state; flush only through the ring, and avoid the "
               "allkeys-* eviction policies");
+        }
+        if (is_wipe && !link_.session.is_open()) {
+          run_id_.clear();
         }
         confirmed_value_ = std::move(written);
         finish(link_.session.is_open() ? StoreOutcome::Done : StoreOutcome::Failed);

@@ -25,16 +25,17 @@ inline constexpr std::string_view kNullBulk = "$-1\r\n";
 class Decimal {
  public:
   template <typename Integer>
-  explicit Decimal(Integer number) noexcept
-      : size_(static_cast<std::size_t>(
-            std::to_chars(digits_.data(), digits_.data() + digits_.size(), number).ptr -
-            digits_.data())) {}
+  explicit Decimal(Integer number) noexcept {
+    char* const begin = digits_.data();
+    size_ =
+        static_cast<std::size_t>(std::to_chars(begin, begin + digits_.size(), number).ptr - begin);
+  }
 
   std::string_view text() const noexcept { return {digits_.data(), size_}; }
 
  private:
   std::array<char, 20> digits_{};
-  std::size_t size_;
+  std::size_t size_ = 0;
 };
 
 void append_array_header(std::string& out, std::size_t count);

@@ -1,6 +1,7 @@
 #include "convergence/stores/server_group.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "convergence/stores/resp_text.h"
@@ -95,13 +96,11 @@ void ServerGroup::list(std::uint32_t segment, Done<Listing> done) {
   const Gathering<Listing> whole =
       gather(servers_.size(), Listing{.outcome = StoreOutcome::Done}, std::move(done));
   for (std::size_t index = 0; index < servers_.size(); ++index) {
-    servers_[index]->list(segment, [this, index, whole](Listing part) {
+    servers_[index]->list(segment, [this, index, whole](const Listing& part) {
       whole.result->outcome = std::max(whole.result->outcome, part.outcome);
-      for (Record& record : part.records) {
-        if (layout_.server_of(record.key) == index) {
-          whole.result->records.push_back(std::move(record));
-        }
-      }
+      std::ranges::copy_if(
+          part.records, std::back_inserter(whole.result->records),
+          [&](const Record& record) { return layout_.server_of(record.key) == index; });
       order_.on_arrival(index, whole.operation);
     });
   }
