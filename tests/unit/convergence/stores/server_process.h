@@ -74,7 +74,9 @@ class ServerProcess {
     KVF_CHECK(pid_ >= 0);
     if (pid_ == 0) {
       prctl(PR_SET_PDEATHSIG, SIGKILL);
-      dup2(::open("/dev/null", O_WRONLY), STDOUT_FILENO);
+      const int discard = ::open("/dev/null", O_WRONLY);
+      KVF_CHECK(discard >= 0);
+      dup2(discard, STDOUT_FILENO);
       execvp(argv[0], argv.data());
       _exit(1);
     }
@@ -98,6 +100,7 @@ class ServerProcess {
     const net::Address target = address();
     while (true) {
       const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+      KVF_CHECK(fd >= 0);
       if (connect(fd, target.get(), target.size()) == 0) {
         return fd;
       }
