@@ -78,4 +78,14 @@ kvferry_library(convergence_engine
     requests/tally.h
     roster.h
     validation.h
-  DEPS base ring_topology convergence_model convergence_hints)
+  DEPS base ring_topology convergence_model convergence_hints
+  TESTS
+    join_test.cc
+    key_locks_test.cc
+    layout_test.cc
+    node_clock_test.cc
+    repair/retry_timer_test.cc
+    requests/recent_keys_test.cc
+    requests/tally_test.cc
+    roster_test.cc
+    validation_test.cc)

@@ -33,6 +33,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   } else {
     state_.epoch = epoch_;
     state_.horizon = epoch_;
+    state_.outgoing = opening_.has_records ? state_.outgoing : PlaceSet();
   }
   has_loaded_ = true;
   if (!is_intact) {
@@ -149,7 +150,10 @@ void LocalState::lose_data(std::string_view reason) {
 
 void LocalState::follow_layout(const Layout& layout, const PlaceSet& missed) {
   NodeState& state = edit();
-  state.outgoing.add(state.owned);
+  // Discovery may take several steps to name the ring, and a new node has nothing to hand over.
+  if (state.phase >= Phase::Switched || opening_.has_records) {
+    state.outgoing.add(state.owned);
+  }
   state.owned = layout.owned();
   state.outgoing = state.outgoing.without(state.owned);
   state.complete = state.complete.intersection(state.owned).without(missed);

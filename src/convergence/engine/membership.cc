@@ -207,7 +207,9 @@ void Membership::absorb(NodeId sender, Status status) {
     enter(status.state.phase);
   }
   if (status.state.phase >= Phase::Switched && !status.state.roster.empty()) {
+    const bool had_left = node_.roster.has_left();
     apply(node_.roster.merge(status.state.roster));
+    is_departure_known_ = is_departure_known_ || (!had_left && node_.roster.has_left());
   }
   if (status.roster_hash != node_.roster.hash() &&
       !(last && last->roster_hash == status.roster_hash)) {
@@ -260,11 +262,26 @@ void Membership::step() {
     node_.clock.check(std::move(bases));
   }
   step_phase();
+  step_departure();
   const bool has_no_hope =
       !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
   const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
   if (is_overdue || (is_settled && has_no_hope)) {
     enter(Phase::Waiting);
+  }
+}
+
+/// A node that stopped before the others knew would stay their member, and hold back every purge.
+void Membership::step_departure() {
+  const auto knows = [this](NodeId id) {
+    const Status* const status = node_.peers.status(id);
+    return status != nullptr && status->roster_hash == node_.roster.hash();
+  };
+  if (!node_.roster.has_left()) {
+    is_departure_known_ = false;
+  } else if (!is_departure_known_ && std::ranges::all_of(node_.roster.others(), knows)) {
+    is_departure_known_ = true;
+    node_.log(base::LogLevel::Notice, "this node has left the ring, and can be stopped");
   }
 }
 

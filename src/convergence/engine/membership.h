@@ -39,6 +39,8 @@ class Membership {
   void drain();
   bool is_stopping() const noexcept { return is_stopping_; }
   bool has_announced_drain() const;
+  /// Whether the other members know that this node has left, so that it may be stopped.
+  bool is_departure_known() const noexcept { return is_departure_known_; }
   /// Whether this node has ever passed requests to its store without versions.
   bool has_waited() const noexcept { return has_waited_; }
   /// Explains why the ring does not use versions yet, or is empty.
@@ -52,6 +54,7 @@ class Membership {
   void apply(const base::Result<Roster::Change>& change);
   void check_own_incarnation();
 
+  void step_departure();
   void step_phase();
   bool are_all_peers_in(Phase phase) const;
   bool has_link_in(LinkState link) const;
@@ -65,6 +68,7 @@ class Membership {
   bool has_announced_switch_ = false;
   bool has_checked_clock_ = false;
   bool is_stopping_ = false;
+  bool is_departure_known_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -99,6 +99,7 @@ void Node::step() {
 }
 
 void Node::tick() {
+  clock.tick();
   membership.exchange_all();
   replica.tick();
   submitter.tick();

@@ -3,16 +3,26 @@
 #include <algorithm>
 #include <cstdlib>
 #include <string>
+#include <utility>
 
 namespace kvferry::convergence {
 
 NodeClock::NodeClock(Environment& environment)
     : environment_(environment),
       stamps_(static_cast<std::uint32_t>(environment.random()) | 1U),
-      base_ms_(base_of(environment.unix_ms())) {}
+      base_ms_(base_of(environment.unix_ms())),
+      ticked_at_ms_(steady_ms()) {}
 
 std::int64_t NodeClock::steady_ms() const {
   return std::chrono::floor<base::Millis>(environment_.now().time_since_epoch()).count();
+}
+
+/// Stamps never go back, so after a clock has been far ahead they would stand still until the true
+/// time reached them, and the horizon with them. At half speed, the true time still catches up.
+void NodeClock::tick() {
+  const std::int64_t elapsed_ms = steady_ms() - std::exchange(ticked_at_ms_, steady_ms());
+  observe(Stamp::at(ticked_stamp_.unix_ms() + (elapsed_ms / 2)));
+  ticked_stamp_ = next();
 }
 
 void NodeClock::check(std::vector<std::int64_t> bases_ms) {

@@ -1,7 +1,7 @@
 // NodeClock: the node's time of day, checked against its peers, and the stamps that follow it.
 //
-// A wrong clock cannot lose a write, but it shifts expiry times, and a stamp from the future delays
-// the purging of tombstones. So the node follows the median of all clocks when its own is far off.
+// A wrong clock cannot lose a write, but it shifts expiry times. So the node follows the median of
+// all clocks when its own is far off.
 //
 // Threads: one.
 #pragma once
@@ -29,6 +29,8 @@ class NodeClock {
   /// Compares the machine's clock with the base_of() of the peers' clocks. Before the first call,
   /// stamps do not follow the wall clock.
   void check(std::vector<std::int64_t> bases_ms);
+  /// Keeps stamps that are ahead of the wall clock moving. It runs once a second.
+  void tick();
   /// What check() adds to the machine's clock.
   std::int64_t correction_ms() const noexcept { return correction_ms_; }
 
@@ -39,6 +41,8 @@ class NodeClock {
   HybridClock stamps_;
   std::int64_t base_ms_;
   std::int64_t correction_ms_ = 0;
+  std::int64_t ticked_at_ms_;  // By the steady clock.
+  Stamp ticked_stamp_;
   bool is_checked_ = false;
 };
 

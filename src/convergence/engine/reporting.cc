@@ -83,6 +83,9 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (condition == Condition::Left) {
     return {};
   }
+  if (node.roster.has_left()) {
+    return "the keys are handed over, but some member has not yet learned that this node has left";
+  }
   return node.handover.obstacle().empty() ? ordering_obstacle(node) : node.handover.obstacle();
 }
 
@@ -101,7 +104,8 @@ Condition condition_of(const Node& node) {
     return Condition::Waiting;
   }
   if (standing != Standing::Member) {
-    return standing == Standing::Left ? Condition::Left : Condition::Leaving;
+    const bool has_left = standing == Standing::Left && node.membership.is_departure_known();
+    return has_left ? Condition::Left : Condition::Leaving;
   }
   if (state.complete != state.owned) {
     return Condition::Recovering;

@@ -1,5 +1,6 @@
 #include "convergence/engine/roster.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -96,6 +97,22 @@ base::Result<Roster::Change> Roster::replace(Members members) {
     }
   }
   return Change{.is_changed = is_changed};
+}
+
+bool Roster::has_lost_rack() const {
+  const std::string& datacenter = own().entry.datacenter;
+  const auto has_member = [&](const std::string& rack) {
+    return std::ranges::any_of(members_, [&](const auto& member) {
+      const RosterEntry& entry = member.second.entry;
+      return entry.standing == Standing::Member && entry.datacenter == datacenter &&
+             entry.rack == rack;
+    });
+  };
+  return std::ranges::any_of(members_, [&](const auto& member) {
+    const RosterEntry& entry = member.second.entry;
+    return entry.standing != Standing::Member && entry.datacenter == datacenter &&
+           !has_member(entry.rack);
+  });
 }
 
 const Roster::Member* Roster::find(NodeId id) const {

@@ -37,6 +37,11 @@ void AntiEntropy::step() {
   if (is_in_round_ || node_.state.get().phase < Phase::Enforced || !node_.records.is_valid()) {
     return;
   }
+  if (std::ranges::all_of(node_.layout().partners(), [this](NodeId id) {
+        return !node_.peers.at(id).is_local || !schedules_[id].synced.is_zero();
+      })) {
+    compared_ring_hash_ = ring_hash_;
+  }
   finish_pass();
   advance_synced();
   advance_horizon();
@@ -133,6 +138,10 @@ void AntiEntropy::advance_horizon() {
   if (horizon > state.horizon) {
     node_.state.edit().horizon = horizon;
   }
+}
+
+bool AntiEntropy::has_compared_datacenter() const {
+  return compared_ring_hash_ == node_.layout().hash();
 }
 
 Progress AntiEntropy::progress() const {

@@ -24,6 +24,9 @@ class AntiEntropy {
   /// Starts a pass over all partners that are up, which progress() follows.
   void request_pass();
 
+  /// Whether this node has completed a round with each partner of its datacenter in this ring.
+  bool has_compared_datacenter() const;
+
   Progress progress() const;
   /// When the last complete round with `peer` began; the node's start if there was none.
   base::SteadyTime synced_at(NodeId peer) const;
@@ -46,6 +49,7 @@ class AntiEntropy {
   base::SteadyTime started_at_;
   std::map<NodeId, Schedule> schedules_;
   std::uint64_t ring_hash_ = 0;
+  std::uint64_t compared_ring_hash_ = 0;  // See has_compared_datacenter().
   std::uint64_t generation_ = 0;
   Progress round_;
   std::uint64_t passes_ = 0;

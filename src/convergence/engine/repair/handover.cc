@@ -20,12 +20,12 @@ void Handover::step() {
       RosterEntry entry = node_.roster.own().entry;
       entry.standing = Standing::Left;
       KVF_CHECK(node_.membership.amend(entry));
-      node_.log(base::LogLevel::Notice, "this node has left the ring, and can be stopped");
     }
     return;
   }
-  if (node_.state.get().phase == Phase::Enforced && are_owners_ready() &&
-      retry_.is_due(node_.environment.now())) {
+  // Only adoption finds the keys that have no record yet.
+  if (node_.state.get().has_adopted && node_.state.get().phase == Phase::Enforced &&
+      are_owners_ready() && retry_.is_due(node_.environment.now())) {
     is_running_ = true;
     generation_ = node_.state.generation();
     ring_hash_ = node_.layout().hash();

@@ -46,12 +46,14 @@ class RecoveryPlanner {
     const std::uint32_t needed = racks - Demand().votes_needed(racks) + 1;
     const auto local = std::span(range.owners).subspan(1, racks - 1);
     sources_.clear();
+    // Just after a rack was removed, a write may be on less than a majority of the remaining ones,
+    // so complete replicas beyond the needed number are used too.
     for (const Owner& owner : local) {
-      if (is_complete(owner.id) && sources_.size() < needed) {
+      if (is_complete(owner.id)) {
         sources_.push_back(owner.id);
       }
     }
-    if (sources_.size() == needed) {
+    if (sources_.size() >= needed) {
       return true;
     }
     const bool has_local = add_local_holders(range, sources_.empty());
@@ -70,7 +72,11 @@ class RecoveryPlanner {
       const bool is_holder = range.find(id) != nullptr ||
                              (last != nullptr && (last->state.outgoing.overlaps(missing_) ||
                                                   last->state.owned.overlaps(missing_)));
-      if (usable(id) == nullptr && (is_holder || needs_all)) {
+      // A round finds only keys with a version, which a previous owner may still be giving them.
+      const bool is_adopting = needs_all && last != nullptr && !last->state.has_adopted &&
+                               last->state.complete == last->state.owned &&
+                               last->state.outgoing.overlaps(missing_);
+      if ((usable(id) == nullptr && (is_holder || needs_all)) || is_adopting) {
         has_all = false;
         plan_.obstacle = "recovery needs " + node_.name(id);
       } else if (is_holder) {

@@ -7,8 +7,45 @@
 #include <utility>
 
 #include "convergence/engine/node.h"
+#include "convergence/engine/requests/locked_operation.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// Gives a key that the node no longer owns a version below every write, so that the handover finds
+/// it. No leader can adopt the key, because its owners may not have it.
+class OutgoingAdoption final : public LockedOperation {
+ public:
+  OutgoingAdoption(Node& node, std::string key, StepDone done)
+      : LockedOperation(node), key_(std::move(key)), done_(std::move(done)) {}
+
+  void run() { start({&key_, 1}, Detail::WithExpiry, Admission::None); }
+
+ private:
+  void proceed() override {
+    const auto finish = [this, self = shared_from_this()](StoreOutcome outcome) {
+      unlock();
+      done_(outcome == StoreOutcome::Done);
+    };
+    if (!states_.front().version.is_zero() || !states_.front().is_present()) {
+      finish(StoreOutcome::Done);
+    } else if (!node_.state.get().horizon.is_zero()) {
+      // Every live key had a version before the horizon moved, so this one is stale.
+      node_.replica.erase(key_, {}, finish);
+    } else {
+      const Version lowest{.stamp = {.origin = node_.clock.next().origin}};
+      node_.replica.write({.keys = keys_, .version = lowest, .before = states_},
+                          [finish](Written&& written) { finish(written.outcome); });
+    }
+  }
+
+  void abstain() override { done_(false); }
+
+  std::string key_;
+  StepDone done_;
+};
+
+}  // namespace
 
 Scrubber::Scrubber(Node& node)
     : node_(node), due_(node.environment.now() + node.settings.options.scrub_interval) {}
@@ -49,7 +86,9 @@ void Scrubber::scan_next() {
     }
     page_ = std::move(page.keys);
     std::erase_if(page_, [this](const std::string& key) {
-      return !node_.replica.owns(key) || !node_.is_versioned(key);
+      const bool is_held = node_.replica.owns(key) ||
+                           node_.state.get().outgoing.contains(node_.layout().place_of(key));
+      return !is_held || !node_.is_versioned(key);
     });
     cursor_ = std::move(page.cursor);
     is_last_page_ = cursor_.empty();
@@ -87,15 +126,21 @@ void Scrubber::check_next() {
 void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
                        StepDone done) {
   const auto suspects = std::make_shared<std::set<std::string>>();
-  const auto compared = Join::start([this, suspects, done = std::move(done)](bool) mutable {
+  const auto compared = Join::start([this, suspects, done = std::move(done)](bool is_done) mutable {
     const auto reconciled = Join::start(std::move(done));
     for (const std::string& key : *suspects) {
       reconcile(key, reconciled->branch());
     }
-    reconciled->close();
+    reconciled->close(is_done);
   });
   std::map<NodeId, std::pair<Inspect, std::vector<KeyState>>> questions;
   for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (!node_.replica.owns(keys[i])) {
+      if (own[i].version.is_zero()) {
+        std::make_shared<OutgoingAdoption>(node_, keys[i], compared->branch())->run();
+      }
+      continue;
+    }
     if (own[i].version.is_zero()) {
       node_.counters.adopted_keys +=
           own[i].is_present() && suspects->insert(keys[i]).second ? 1U : 0U;

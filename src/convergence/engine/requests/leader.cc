@@ -14,8 +14,11 @@ void Leader::submit(Submit request, Respond<SubmitReply> respond) {
     respond(nullptr);
     return;
   }
-  const Demand demand =
+  Demand demand =
       demand_of(node_.layout(), request.level, range->local_datacenter(), home->datacenter);
+  // A majority that included a former rack may have no replica in common with half of the others.
+  demand.takes_half = demand.takes_half && (node_.anti_entropy.has_compared_datacenter() ||
+                                            !node_.roster.has_lost_rack());
   const auto open = open_.find(request.keys.front());
   if (open != open_.end() && open->second->can_take(request, demand)) {
     open->second->take(std::move(request), std::move(respond));
