@@ -50,7 +50,7 @@ std::string_view first_line_after(std::string_view text, std::string_view prefix
 
 }  // namespace
 
-ConsoleClient::ConsoleClient(const config::Endpoint& address) : address_(address) {}
+ConsoleClient::ConsoleClient(config::Endpoint address) : address_(std::move(address)) {}
 
 base::Result<std::unique_ptr<ConsoleClient>> ConsoleClient::open(const config::Endpoint& address) {
   std::unique_ptr<ConsoleClient> client(new ConsoleClient(address));

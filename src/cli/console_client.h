@@ -32,7 +32,7 @@ class ConsoleClient {
   base::Result<void> send(const convergence::OperatorCommand& command);
 
  private:
-  explicit ConsoleClient(const config::Endpoint& address);
+  explicit ConsoleClient(config::Endpoint address);
   /// Sends a POST if there is a body, and otherwise a GET.
   base::Result<std::string> exchange(const std::string& path, std::string_view body);
 

@@ -29,10 +29,8 @@ std::string age_cell(const std::optional<double>& seconds) {
 
 std::string clock_cell(double offset_seconds) {
   const std::string amount = duration_text(std::abs(offset_seconds));
-  if (amount == duration_text(0)) {
-    return amount;
-  }
-  return (offset_seconds < 0 ? "-" : "+") + amount;
+  const char* const sign = offset_seconds < 0 ? "-" : "+";
+  return (amount == duration_text(0) ? "" : sign) + amount;
 }
 
 StatusRow row_of(const convergence::MemberReport& member) {

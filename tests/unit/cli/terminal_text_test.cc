@@ -1,6 +1,7 @@
 #include "cli/terminal_text.h"
 
 #include <cstdio>
+#include <memory>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -11,10 +12,10 @@ namespace {
 template <typename Script>
 std::string output_of(std::optional<std::size_t> columns, Script script) {
   std::string bytes(1024, '\0');
-  std::FILE* const file = fmemopen(bytes.data(), bytes.size(), "w");
-  ProgressLine line(file, columns);
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(
+      fmemopen(bytes.data(), bytes.size(), "w"), &std::fclose);
+  ProgressLine line(file.get(), columns);
   script(line);
-  EXPECT_EQ(std::fclose(file), 0);
   return bytes.substr(0, bytes.find('\0'));
 }
 
