@@ -32,6 +32,22 @@ bool has_finished_a_run(const convergence::Progress& before, const convergence::
   return now.runs > before.runs && !now.is_running;
 }
 
+bool is_out_of_reach(const convergence::MemberReport& member) {
+  return member.condition == Condition::Down || member.condition == Condition::Off;
+}
+
+/// Explains why a repair that has ended may have left keys behind; empty if it has not.
+std::string repair_gap(const Report& report) {
+  for (const convergence::MemberReport& member : report.members) {
+    const bool shares_keys = member.synced_age_seconds.has_value();
+    if (shares_keys && (is_out_of_reach(member) || member.condition == Condition::StoreDown)) {
+      return fmt::format("{} is {} and was not compared; repair again when it is back", member.name,
+                         name_of(member.condition));
+    }
+  }
+  return report.unrepairable_keys == 0 ? "" : "some keys cannot be copied; see the node's log";
+}
+
 }  // namespace
 
 JobTracker::JobTracker(OperatorCommand command, Report before)
@@ -51,6 +67,9 @@ JobTracker::Step JobTracker::observe(const Report& report, base::SteadyTime now)
             .text = fmt::format("{} is {} and is not working on the command; see its log for a "
                                 "restart or another command, then try again",
                                 report.name, name_of(report.condition))};
+  }
+  if (finding.activity == Activity::Incomplete) {
+    return {.state = State::Failed, .text = std::move(finding.text)};
   }
   if (finding.activity != Activity::Done) {
     return {.text = std::move(finding.text)};
@@ -82,7 +101,10 @@ JobTracker::Finding JobTracker::examine(const Report& report) const {
 JobTracker::Finding JobTracker::examine_repair(const Report& report) const {
   const std::uint64_t copied = keys_copied_since(before_, report);
   if (has_finished_a_run(before_.repair, report.repair)) {
-    return {Activity::Done, fmt::format("finished; keys copied to {}: {}", report.name, copied)};
+    const std::string result = fmt::format("keys copied to {}: {}", report.name, copied);
+    const std::string gap = repair_gap(report);
+    return gap.empty() ? Finding{Activity::Done, "finished; " + result}
+                       : Finding{Activity::Incomplete, result + ", but " + gap};
   }
   if (!report.repair.is_running) {
     return {Activity::Idle, "waiting to start"};
@@ -141,7 +163,7 @@ JobTracker::Finding JobTracker::examine_recovery(const Report& report) const {
 JobTracker::Finding JobTracker::examine_removal(const Report& report) const {
   for (const convergence::MemberReport& member : report.members) {
     const bool is_removed = member.name == command_.node || member.address == command_.node;
-    if (is_removed && member.condition != Condition::Left) {
+    if (is_removed && is_out_of_reach(member)) {
       return {Activity::Idle, fmt::format("{} is still a member", member.name)};
     }
   }

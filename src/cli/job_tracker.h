@@ -34,7 +34,7 @@ class JobTracker {
   Step observe(const convergence::Report& report, base::SteadyTime now);
 
  private:
-  enum class Activity : std::uint8_t { Working, Idle, Done };
+  enum class Activity : std::uint8_t { Working, Idle, Done, Incomplete };
   struct Finding {
     Activity activity = Activity::Working;
     std::string text{};

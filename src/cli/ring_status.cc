@@ -72,12 +72,15 @@ std::string member_table(const convergence::Report& report) {
 
 std::string running_jobs_text(const convergence::Report& report) {
   std::string text;
-  for (const auto& [name, job] :
-       {std::pair{"recovery", &report.recovery}, std::pair{"handover", &report.handover},
-        std::pair{"repair", &report.repair}}) {
-    if (job->is_running) {
-      text += fmt::format("{}: {}\n", name, segments_text(*job));
-    }
+  // A node that waits for the ring or its store has a recovery ahead, but has not begun it.
+  if (report.recovery.is_running && report.condition == Condition::Recovering) {
+    text += fmt::format("recovery: {}\n", segments_text(report.recovery));
+  }
+  if (report.handover.is_running) {
+    text += fmt::format("handover: {}\n", segments_text(report.handover));
+  }
+  if (report.repair.is_running) {
+    text += fmt::format("repair: {}\n", segments_text(report.repair));
   }
   if (report.scrub.is_running) {
     text += fmt::format("{}: {}\n", report.condition == Condition::Adopting ? "adoption" : "scrub",
@@ -96,7 +99,7 @@ bool is_healthy(const convergence::Report& report) {
 
 std::string status_text(const convergence::Report& report) {
   std::string text = member_table(report);
-  text += fmt::format("\n{} (*) is {}; the ring is {}.\n", printable(report.name),
+  text += fmt::format("\n{} (*) is in state {}; the ring is {}.\n", printable(report.name),
                       name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
   text += running_jobs_text(report);
   if (report.unrepairable_keys != 0) {

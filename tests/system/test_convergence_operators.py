@@ -18,9 +18,13 @@ import pytest
 
 from support.kvferry import ROOT, program
 from support.ports import free_port
+from support.process import wait_for
+from support.redis import request
 from support.ring import Ring
 
 SECONDS = 120
+KEYS = 200
+CONVERGING = {"convergence": "on", "read_consistency": "DC_QUORUM", "write_consistency": "DC_QUORUM"}
 SERVING = json.loads((ROOT / "fuzz/corpus/convergence_report/on").read_text())
 SERVING.update({job: {"running": False, "done": 0, "total": 0, "runs": 0} for job in ("repair", "recovery", "scrub", "handover")})
 
@@ -36,9 +40,9 @@ def address_of(node) -> str:
 
 def post(node, path: str, **headers):
     """Returns the status and the body."""
-    request = urllib.request.Request("http://" + address_of(node) + path, method="POST", headers=headers)
+    posted = urllib.request.Request("http://" + address_of(node) + path, method="POST", headers=headers)
     try:
-        with urllib.request.urlopen(request, timeout=SECONDS) as response:
+        with urllib.request.urlopen(posted, timeout=SECONDS) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
@@ -191,3 +195,94 @@ def test_a_node_without_convergence_names_the_key_that_turns_it_on(tmp_path, io)
         for verb in ("status", "repair"):
             done = ring_command(verb, address_of(node))
             assert done.returncode == 3 and "convergence: on" in done.stderr
+
+
+def succeed(*words) -> str:
+    done = ring_command(*words)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def wait_healthy(ring):
+    for node in ring.nodes:
+        if node.server:
+            wait_for(lambda: ring_command("status", address_of(node)).returncode == 0, SECONDS, "the ring is healthy")
+
+
+def wait_state(node, member: str, state: str):
+    def states():
+        return {one["name"]: one["state"] for one in json.loads(node.console("/convergence"))["members"]}
+    wait_for(lambda: states()[member] == state, SECONDS, "%s is %s" % (member, state))
+
+
+def fill(ring):
+    wait_healthy(ring)
+    ring.nodes[0].client().ask(b"".join(request("SET", "key:%d" % n, "v") for n in range(KEYS)), b"+OK\r\n" * KEYS)
+
+
+def kill(node):
+    node.server.process.kill()
+    node.server = None
+
+
+def size_of(node) -> int:
+    return node.store.client().value("DBSIZE")
+
+
+def test_an_operator_watches_repairs_and_scrubs_a_ring(tmp_path, io):
+    with Ring(tmp_path, io, {"dc1/a": 1, "dc1/b": 1, "dc1/c": 1}, **CONVERGING) as ring:
+        first, _, last = ring.nodes
+        fill(ring)
+        assert "repair: finished" in succeed("repair", address_of(last))
+        assert size_of(last) == KEYS
+        last.store.client().value("SET", "key:0", "changed directly")
+        assert "keys that differed: 1," in succeed("scrub", address_of(last))
+        wait_for(lambda: last.store.client().value("GET", "key:0") == b"v", SECONDS, "the scrub has mended the key")
+
+        metrics = last.metrics()
+        assert metrics['kvferry_ring_convergence_state{state="serving"}'] == 1 and metrics["kvferry_ring_records"] == KEYS
+        assert 'kvferry_ring_synced_age_seconds{peer="dc1/a/0"}' in metrics
+        assert last.console("/read_repairs/disable") == "Read Repairs: DISABLED\r\n"
+        wait_for(lambda: not json.loads(last.console("/convergence"))["read_repairs"], SECONDS, "read repair is off")
+        assert last.console("/read_repairs/enable") == "Read Repairs: ENABLED\r\n"
+
+        assert post(first, "/convergence/leave", Origin="http://" + address_of(first))[0] == 403
+        assert post(first, "/convergence/force") == (409, "this node is not recovering\n")
+        assert "use `leave`" in ring_command("remove", address_of(first), "dc1/c/0").stderr
+        kill(last)
+        wait_state(first, "dc1/c/0", "down")
+        assert ring_command("status", address_of(first)).returncode == 1
+        done = ring_command("repair", address_of(first))
+        assert done.returncode == 1 and "dc1/c/0 is down and was not compared" in done.stderr
+
+
+def test_an_operator_takes_a_node_out_and_back_and_removes_it_when_it_is_dead(tmp_path, io):
+    with Ring(tmp_path, io, {"dc1/a": 2, "dc1/b": 1, "dc1/c": 1}, **CONVERGING) as ring:
+        stays, goes = ring.nodes[:2]
+        name = "dc1/a/%d" % goes.token
+        fill(ring)
+        assert name + " has left the ring" in succeed("leave", address_of(goes))
+        assert (size_of(stays), size_of(goes)) == (KEYS, 0)
+        assert goes.client().value("GET", "key:0") == b"v"
+
+        assert name + " is serving" in succeed("join", address_of(goes))
+        wait_for(lambda: 0 < size_of(goes) == KEYS - size_of(stays), SECONDS, "each key is on one node of the rack")
+
+        kill(goes)
+        wait_state(stays, name, "down")
+        assert name + " is no longer a member" in succeed("remove", address_of(stays), name)
+        assert size_of(stays) == KEYS
+        wait_healthy(ring)
+
+
+def test_an_operator_forces_a_recovery_that_lacks_a_replica(tmp_path, io):
+    with Ring(tmp_path, io, {"dc1/a": 1, "dc1/b": 1, "dc1/c": 1}, **CONVERGING) as ring:
+        first, emptied, dead = ring.nodes
+        fill(ring)
+        succeed("repair", address_of(first))
+        kill(dead)
+        emptied.store.restart()
+        wait_for(lambda: "blocked: recovery needs dc1/c/0" in ring_command("status", address_of(emptied)).stdout, SECONDS,
+                 "the status names the missing replica")
+        succeed("force", address_of(emptied))
+        assert size_of(emptied) == KEYS

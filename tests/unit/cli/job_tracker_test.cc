@@ -45,6 +45,18 @@ TEST_F(JobTrackerTest, ARepairEndsWithARunAfterTheCommand) {
   EXPECT_EQ(text_, "finished; keys copied to dc1/a/0: 7");
 }
 
+TEST_F(JobTrackerTest, ARepairThatSkippedAReplicaIsNoSuccess) {
+  report_.members[1].synced_age_seconds = 60;
+  JobTracker tracker = start(Kind::Repair);
+  report_.repair.runs = 1;
+  EXPECT_EQ(state_after(tracker), State::Failed);
+  EXPECT_THAT(text_, HasSubstr("dc1/a/9 is down and was not compared"));
+  report_.members[1].condition = Condition::Serving;
+  report_.unrepairable_keys = 1;
+  EXPECT_EQ(state_after(tracker), State::Failed);
+  EXPECT_THAT(text_, HasSubstr("cannot be copied"));
+}
+
 TEST_F(JobTrackerTest, AScrubReportsWhatItFound) {
   report_.counters.content_mismatches = 5;
   JobTracker tracker = start(Kind::Scrub);

@@ -26,7 +26,7 @@ TEST(RingStatus, ListsTheMembersAndThenWhatBlocksTheNode) {
             "dc1/b/0    10.0.0.2:8101  serving      7.2 s     4.5 s      102        -  -0.1 s\n"
             "dc1/c/0    -              down             -         -        -  2.0 KiB       -\n"
             "\n"
-            "dc1/a/0 (*) is recovering; the ring is not healthy.\n"
+            "dc1/a/0 (*) is in state recovering; the ring is not healthy.\n"
             "recovery: 25 % (25 of 100 segments)\n"
             "unrepairable keys: 104; see the node's log, then raise repair_value_max or run equal "
             "server versions\n"
@@ -49,6 +49,12 @@ TEST(RingStatus, IsHealthyOnlyIfNothingNeedsAttention) {
   stuck.unrepairable_keys = 1;
   EXPECT_FALSE(is_healthy(stuck));
   EXPECT_FALSE(is_healthy({}));
+}
+
+TEST(RingStatus, ShowsNoRecoveryBeforeItCanBegin) {
+  Report report = ring::make_report_sample();
+  report.condition = Condition::Waiting;
+  EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("recovery:")));
 }
 
 TEST(RingStatus, EscapesTheNodesText) {
