@@ -7,6 +7,7 @@ dyn_o_mite:
   listen: 127.0.0.1:8102
   dyn_listen: 127.0.0.1:8101
   stats_listen: 127.0.0.1:22222
+  convergence: on
   servers:
   - 127.0.0.1:6379:1
   dyn_seed_provider: etcd_provider

@@ -1,4 +1,4 @@
-# A node of a ring, as Netflix Dynomite has it: rack a of datacenter dc1. Start one server for each of a1.yml, a2.yml and b1.yml.
+# A node in Netflix Dynomite's format, with convergence added: rack a of datacenter dc1. Start one server for each of a1.yml, a2.yml and b1.yml.
 dyn_o_mite:
   datacenter: dc1
   rack: a
@@ -6,6 +6,7 @@ dyn_o_mite:
   listen: 127.0.0.2:8102
   dyn_listen: 127.0.0.2:8101
   stats_listen: 127.0.0.2:22222
+  convergence: on
   data_store: 0
   read_consistency: DC_ONE
   write_consistency: DC_ONE

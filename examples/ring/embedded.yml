@@ -7,6 +7,7 @@ dyn_o_mite:
   listen: 127.0.0.1:8202
   dyn_listen: 127.0.0.1:8201
   stats_listen: 127.0.0.1:8203
+  convergence: on
   dyn_seeds:
   - 127.0.0.1:8301:b:dc1:0
   store: memory

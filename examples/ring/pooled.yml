@@ -6,6 +6,7 @@ dyn_o_mite:
   listen: 127.0.0.1:8302
   dyn_listen: 127.0.0.1:8301
   stats_listen: 127.0.0.1:8303
+  convergence: on
   dyn_seeds:
   - 127.0.0.1:8201:a:dc1:0
   store: shards

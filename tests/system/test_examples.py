@@ -1,5 +1,7 @@
 """Every file in examples/ is accepted by the program; test_lua_examples.py says what those in Lua do."""
 
+import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -7,16 +9,21 @@ import pytest
 
 from support import kvferry as kvferry_support
 from support.certificates import Authority
+from support.ports import free_port
+from support.process import is_listening
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 RING = EXAMPLES / "ring"  # Nodes of a ring; test_ring_command.py and test_ring_lua.py read them.
 FILES = sorted(file for file in EXAMPLES.rglob("*.yml") if file.parent != RING)
 SCRIPTS = sorted(file for file in EXAMPLES.rglob("*.lua") if file.parent != RING)
+PROGRAMS = sorted(file for file in EXAMPLES.rglob("*") if file.is_file() and not file.suffix)
+DEMO_PORTS = 12
 START_ARGUMENTS = {"migrate_by_time.lua": "switch_1:done_2"}
 
 
 def test_there_are_examples():
     assert FILES and SCRIPTS
+    assert PROGRAMS == [RING / "demo"]  # Each program needs a test of its own below.
 
 
 @pytest.fixture(name="certificates", scope="module")
@@ -39,3 +46,40 @@ def test_the_program_accepts_the_script(scripted, file):
     # Nothing listens on the ports that it names: a backend that is down does not keep a configuration from starting.
     server = scripted(file.read_text(), proxy_arg=START_ARGUMENTS.get(file.name, ""))
     assert any(name.startswith("funcs_") for name in server.stats("proxyfuncs"))
+
+
+@pytest.mark.parametrize("file", sorted([*RING.glob("*.yml"), EXAMPLES / "ring-etcd.yml"]), ids=lambda file: file.name)
+def test_each_ring_node_converges_and_draws_no_warning(file):
+    assert "\n  convergence: on\n" in file.read_text()
+    done = subprocess.run([kvferry_support.program(), "check", file], capture_output=True, text=True, timeout=60,
+                          cwd=EXAMPLES.parent)
+    assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
+
+
+@pytest.fixture(name="demo")
+def fixture_demo(tmp_path):
+    """Starts the ring demo on free ports, and checks afterwards that it has left no node and no file behind."""
+    ports = []
+    while len(ports) < DEMO_PORTS:
+        port = free_port()
+        ports = ports + [port] if ports and port == ports[-1] + 1 else [port]
+    environment = {**os.environ, "KVFERRY_BINARY": str(kvferry_support.program()), "TMPDIR": str(tmp_path)}
+    with subprocess.Popen([RING / "demo", str(ports[0])], env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True) as child:
+        yield child
+        child.terminate()
+    assert not any(map(is_listening, ports)) and not list(tmp_path.iterdir())
+
+
+def test_the_ring_demo_heals_a_node(demo):
+    output, _ = demo.communicate(timeout=600)
+    assert demo.returncode == 0, output
+    assert " down " in output
+    last = [line.partition(": ")[2] for line in output.splitlines() if line.startswith("store of node")][-3:]
+    assert len(set(last)) == 1 and last[0].startswith("3000 old values, 2000 new values, visits = 200,"), output
+
+
+def test_the_ring_demo_cleans_up_when_it_is_stopped(demo):
+    assert any("healthy" in line for line in demo.stdout)
+    demo.send_signal(signal.SIGTERM)
+    assert demo.wait(timeout=60) == 128 + signal.SIGTERM

@@ -108,9 +108,15 @@ def test_the_lua_example_stores_and_reads():
 
 def test_the_ring_example_answers_what_it_says():
     client = document_block(README, "ring-client")
-    nodes = start(document_block(README, "ring"), "ring", 6311, 6312, 8202, 8302)
+    nodes = start(document_block(README, "ring"), "ring", 8502, 8512, 8522)
     output = run_script(nodes + once_connected(client))
     assert output.replace("\r\n", "\n") == documented_answer(client)
+
+
+def test_the_ring_of_the_guide_serves_once_its_commands_have_ended():
+    commands = document_block(ROOT / "docs" / "cluster.md", "guide-start")
+    output = run_script("set -e\n" + commands + document_block(README, "ring-client"))
+    assert "the ring is healthy" in output and "paid" in output
 
 
 def test_the_store_example_stores_and_reads():

@@ -37,13 +37,15 @@ def test_the_examples_make_a_ring_with_levels_by_client(kvferry, redis_server, r
         text = (ROOT / "examples/ring" / name).read_text().replace("file: examples", "file: %s/examples" % ROOT)
         kvferry(re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda port: str(ports[port[0]]), text))
     client = redis_wire(ports["8204"])
-    wait_for(lambda: client.value("SET", "order/1", "v") == b"OK", 20, "the nodes are connected")
+    for console in ("8203", "8303"):
+        subprocess.run([program(), "ring", "join", "127.0.0.1:%d" % ports[console]], check=True, timeout=60)
+    assert client.value("SET", "order/1", "v") == b"OK"
     assert redis_wire(ports["8302"]).value("KEYS", "*") == [b"order/1"]
     for shard in ("6311", "6312"):
         redis_wire(ports[shard]).value("SET", "k", "in one rack")
     assert client.value("GET", "k") is None
     client.value("CLIENT", "SETNAME", "billing")
-    assert "Failed to achieve Quorum" in str(client.value("GET", "k"))
+    assert client.value("GET", "k") == b"in one rack"
 
 
 def test_levels_of_scripts_change_with_a_reload_and_no_request_is_lost(tmp_path, io, redis_wire):

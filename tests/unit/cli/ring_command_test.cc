@@ -1,5 +1,5 @@
 // What `kvferry ring` and `kvferry explain` print about the nodes of examples/ring, as
-// docs/cluster.md shows it.
+// docs/cluster-reference.md shows it.
 #include "cli/ring_command.h"
 
 #include <cstdio>
@@ -55,7 +55,7 @@ class RingCommandTest : public ::testing::Test {
 };
 
 std::string document() {
-  return config::read_text_file(kRoot + "docs/cluster.md", std::size_t{1} << 20).value();
+  return config::read_text_file(kRoot + "docs/cluster-reference.md", std::size_t{1} << 20).value();
 }
 
 TEST_F(RingCommandTest, DrawsTheRingAsDocumented) {
