@@ -33,6 +33,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   } else {
     state_.epoch = epoch_;
     state_.horizon = epoch_;
+    state_.synced = {};
     state_.outgoing = opening_.has_records ? state_.outgoing : PlaceSet();
   }
   has_loaded_ = true;
@@ -141,7 +142,8 @@ void LocalState::lose_data(std::string_view reason) {
   NodeState& state = edit();
   state.incarnation = node_.clock.next();
   state.complete = {};
-  state.synced = {};
+  // A snapshot keeps its `synced`, which tells its age when no replica is complete.
+  state.synced = state.is_solo ? Stamp{} : state.synced;
   state.has_adopted = false;
   state.is_solo = false;
   node_.peers.learn({node_.self(), state.incarnation});
@@ -188,7 +190,16 @@ void LocalState::review_epoch(const Status& peer) {
   }
 }
 
+bool LocalState::must_repeat_flush(const Status& peer) const {
+  return was_told_to_flush_ && state_.complete.empty() && peer.state.epoch < epoch_ &&
+         !node_.peers.has_voter_in(epoch_);
+}
+
 void LocalState::flush(const Stamp& epoch, Done done) {
+  if (epoch < epoch_) {
+    done(false);
+    return;
+  }
   if (epoch > epoch_) {
     knows_store_epoch_ = true;
     enter_epoch(epoch);

@@ -66,6 +66,9 @@ class LocalState final : public StoreListener {
   /// Enters `epoch`, unless the ring is in a later one. `done` tells whether the store was emptied.
   void flush(const Stamp& epoch, Done done);
 
+  /// Whether the peer has missed a flush that it would not take from this node's status.
+  bool must_repeat_flush(const Status& peer) const;
+
   /// The replica votes for no stamp up to this one, because it may have forgotten promises.
   const Stamp& floor() const noexcept { return floor_; }
   void raise_floor(const Stamp& stamp);

@@ -225,6 +225,9 @@ void Membership::absorb(NodeId sender, Status status) {
   peer.status = std::move(status);
   check_own_incarnation();
   node_.state.review(*peer.status);
+  if (node_.state.must_repeat_flush(*peer.status)) {
+    node_.messenger.call(sender, Flush{.epoch = node_.state.epoch()}, [](const FlushReply*) {});
+  }
 }
 
 void Membership::check_own_incarnation() {

@@ -74,6 +74,9 @@ bool Messenger::open_reply(NodeId peer, MessageType type, std::string_view& payl
 }
 
 bool Messenger::accepts_epoch(MessageType type, const Envelope& envelope) {
+  if (type == MessageType::Flush) {
+    node_.clock.observe(envelope.epoch);
+  }
   if (envelope.epoch == node_.state.epoch() || type == MessageType::Status ||
       type == MessageType::Flush) {
     return true;

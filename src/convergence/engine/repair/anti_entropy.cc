@@ -70,8 +70,11 @@ void AntiEntropy::start_round(NodeId peer) {
   Schedule& schedule = schedules_[peer];
   schedule.due = began + node_.settings.options.repair_interval;
   node_.wake_after(node_.settings.options.repair_interval);
-  run_round(node_, peer,
-            {.places = node_.layout().owned(), .looks_twice = true, .progress = &round_},
+  RoundOptions options;
+  options.places = node_.layout().owned();
+  options.looks_twice = true;
+  options.progress = &round_;
+  run_round(node_, peer, std::move(options),
             [this, &schedule, began, stamp = node_.clock.next(),
              was_requested = schedule.is_requested](bool is_complete) {
               is_in_round_ = false;

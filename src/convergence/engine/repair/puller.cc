@@ -132,9 +132,9 @@ class Pull : public std::enable_shared_from_this<Pull> {
 
   bool is_purged_at_source(const std::string& key, const KeyState& local,
                            const Fetched& fetched) const {
-    const bool source_has_nothing = fetched.is_complete && fetched.item.version.is_zero() &&
-                                    fetched.outcome != Fetched::Outcome::TooLarge &&
-                                    !fetched.item.is_present();
+    const bool source_has_nothing =
+        (fetched.is_complete || trusts_any_source(key)) && fetched.item.version.is_zero() &&
+        fetched.outcome != Fetched::Outcome::TooLarge && !fetched.item.is_present();
     return options_.rights != nullptr && source_has_nothing && !reply_.horizon.is_zero() &&
            local.version.stamp <= reply_.horizon &&
            (local.is_present() || !local.version.is_zero()) &&
@@ -157,14 +157,17 @@ class Pull : public std::enable_shared_from_this<Pull> {
   /// A version below the horizon may be one whose tombstone was purged, unless its source has kept
   /// up with the ring.
   bool is_trusted(const Record& wanted, const Fetched& fetched) {
-    if (node_.replica.is_above_horizon(fetched.item.version.stamp) || options_.trusts_wanted ||
-        (options_.rights != nullptr &&
-         options_.rights->trusts.contains(node_.layout().place_of(wanted.key)))) {
+    if (node_.replica.is_above_horizon(fetched.item.version.stamp) || options_.trusts_wanted) {
       return true;
     }
     const bool is_behind = reply_.synced < node_.state.get().horizon;
     result_.is_settled = result_.is_settled && !(fetched.is_complete && is_behind);
-    return fetched.is_complete && !is_behind;
+    return (fetched.is_complete || trusts_any_source(wanted.key)) && !is_behind;
+  }
+
+  bool trusts_any_source(const std::string& key) const {
+    return options_.rights != nullptr &&
+           options_.rights->trusts.contains(node_.layout().place_of(key));
   }
 
   void install(std::size_t at, const Version& before, Store::Done<StoreOutcome> done) {

@@ -29,7 +29,8 @@ struct RecoveryRights {
   /// Here a local key below the source's horizon is erased if the source has nothing for it,
   /// because its tombstone may have been purged.
   PlaceSet erases{};
-  /// Here no replica is complete, so versions below the horizon are taken from any source.
+  /// Here no replica is complete, so any source counts as one whose store is not older than the
+  /// horizon.
   PlaceSet trusts{};
 };
 

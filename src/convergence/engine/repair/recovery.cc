@@ -37,7 +37,7 @@ void Recovery::begin(RecoveryPlan plan) {
   }
   const NodeState& state = node_.state.get();
   // A store that was restored together with its sources must not stay ahead of their horizon.
-  const bool starts_afresh = state.complete.empty() && plan.trusts.empty();
+  const bool starts_afresh = state.complete.empty();
   node_.state.edit().horizon = starts_afresh ? plan.horizon : std::max(state.horizon, plan.horizon);
   run_ = std::make_shared<Run>(Run{.plan = std::move(plan),
                                    .began = node_.clock.next(),
@@ -77,19 +77,20 @@ void Recovery::run_step(const RunPtr& run) {
     fail();
     return;
   }
-  run_round(node_, step.source,
-            {.pull = {.cause = RepairCause::Recovery, .rights = run->rights[run->step]},
-             .places = step.places,
-             .uses_digests = source->state.owned.contains(step.places),
-             .progress = &round_},
-            [this, run](bool is_complete) {
-              if (is_complete || run->is_forced) {
-                ++run->step;
-                run_step(run);
-              } else {
-                fail();
-              }
-            });
+  RoundOptions options;
+  options.pull.cause = RepairCause::Recovery;
+  options.pull.rights = run->rights[run->step];
+  options.places = step.places;
+  options.uses_digests = source->state.owned.contains(step.places);
+  options.progress = &round_;
+  run_round(node_, step.source, std::move(options), [this, run](bool is_complete) {
+    if (is_complete || run->is_forced) {
+      ++run->step;
+      run_step(run);
+    } else {
+      fail();
+    }
+  });
 }
 
 bool Recovery::may_have_unversioned_keys() const {

@@ -8,6 +8,11 @@
 namespace kvferry::convergence {
 namespace {
 
+/// A recovery takes its sources' horizon before it has their keys, so that horizon does not count.
+Stamp attained_horizon(const NodeState& state) {
+  return state.synced >= state.horizon ? state.horizon : state.epoch;
+}
+
 class RecoveryPlanner {
  public:
   RecoveryPlanner(const Node& node, bool is_forced) : node_(node), is_forced_(is_forced) {}
@@ -16,7 +21,7 @@ class RecoveryPlanner {
     for (const Range& range : node_.layout().ranges()) {
       missing_ = range.is_own ? range.places.without(node_.state.get().complete) : PlaceSet();
       if (!missing_.empty() && (choose_sources(range) || is_forced_)) {
-        add_steps();
+        add_steps(range);
       }
     }
     std::ranges::stable_partition(plan_.steps, &RecoveryPlan::Step::erases);
@@ -100,13 +105,32 @@ class RecoveryPlanner {
     return source != remote.end() || remote.empty();
   }
 
-  void add_steps() {
-    bool has_complete_source = false;
+  /// Without a complete source, the owner whose store is the most recent knows what was purged.
+  /// Returns 0 unless this node's store is older than that owner's horizon.
+  NodeId find_newest_owner(const Range& range) {
+    NodeId newest = 0;
+    Stamp highest = node_.state.get().synced;
+    for (const NodeId source : sources_) {
+      const Stamp horizon = attained_horizon(usable(source)->state);
+      plan_.horizon = std::max(plan_.horizon, horizon);
+      if (horizon > highest && range.find(source) != nullptr) {
+        highest = horizon;
+        newest = source;
+      }
+    }
+    plan_.horizon = std::max(plan_.horizon, attained_horizon(node_.state.get()));
+    return newest;
+  }
+
+  void add_steps(const Range& range) {
+    const auto first_complete =
+        std::ranges::find_if(sources_, [this](NodeId source) { return is_complete(source); });
+    const bool has_complete_source = first_complete != sources_.end();
+    const NodeId judge = has_complete_source ? *first_complete : find_newest_owner(range);
     for (const NodeId source : sources_) {
       const NodeState& state = usable(source)->state;
       const bool is_whole = is_complete(source);
-      step_of(source, is_whole && !has_complete_source).places.add(missing_);
-      has_complete_source = has_complete_source || is_whole;
+      step_of(source, source == judge).places.add(missing_);
       plan_.floor = std::max(plan_.floor, state.ceiling);
       plan_.horizon = is_whole ? std::max(plan_.horizon, state.horizon) : plan_.horizon;
       plan_.have_sources_adopted = plan_.have_sources_adopted && state.has_adopted;

@@ -22,7 +22,7 @@ struct RecoveryPlan {
     NodeId source = 0;
     Stamp incarnation{};
     PlaceSet places{};
-    /// The source is the first complete one for these places, so it decides what was purged.
+    /// The source decides what was purged at these places. It is the first complete one, if any is.
     bool erases = false;
   };
 
@@ -31,7 +31,7 @@ struct RecoveryPlan {
   PlaceSet places{};  // All that the plan recovers.
   PlaceSet trusts{};  // The part for which no source is complete.
   Stamp floor{};      // The sources have promised nothing higher.
-  Stamp horizon{};    // The highest among the complete sources.
+  Stamp horizon{};    // The highest among the complete sources, or else among all stores.
   bool have_sources_adopted = true;
   std::string obstacle{};  // Why some missing range is not in the plan.
 };

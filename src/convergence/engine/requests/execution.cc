@@ -10,19 +10,28 @@
 namespace kvferry::convergence {
 namespace {
 
+/// A pull may replace the content of a key without changing its version, above all version 0.
+bool is_as_expected(const KeyState& found, const KeyState& expected) {
+  const bool needs_digest = found.is_present() && (expected.digest != 0 || found.version.is_zero());
+  return found.version == expected.version &&
+         (!needs_digest || (expected.digest != 0 && found.digest == expected.digest));
+}
+
 class ExecuteOperation final : public LockedOperation {
  public:
   ExecuteOperation(Node& node, const Execution& execution, base::Callback<void(Executed&&)> done)
       : LockedOperation(node), execution_(execution), done_(std::move(done)) {}
 
-  void run() { start(execution_.keys, Detail::WithExpiry, Admission::Pulled); }
+  void run() {
+    const bool has_digest = std::ranges::any_of(
+        execution_.expected, [](const KeyState& state) { return state.digest != 0; });
+    start(execution_.keys, has_digest ? Detail::WithDigest : Detail::WithExpiry, Admission::Pulled);
+  }
 
  private:
   void proceed() override {
     const Vote own = vote(node_.replica.permits_ballot(execution_.version.stamp, bound()));
-    const bool is_expected = std::ranges::equal(states_, execution_.expected, {},
-                                                &KeyState::version, &KeyState::version);
-    if (!own.is_granted() || !is_expected) {
+    if (!own.is_granted() || !std::ranges::equal(states_, execution_.expected, is_as_expected)) {
       unlock();
       done_({.vote = own});
       return;

@@ -17,7 +17,7 @@ struct Node;
 /// The spans stay valid until the execution has ended.
 struct Execution {
   std::span<const std::string> keys{};
-  std::span<const KeyState> expected{};  // Only the versions count.
+  std::span<const KeyState> expected{};  // Only the versions and digests count.
   Version version{};
   std::span<const std::string> commands{};
   bool is_overwrite = false;

@@ -79,6 +79,11 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
       done_({});
       return;
     }
+    for (std::size_t owner = 0; request_.wants_digests && owner < states_.size(); ++owner) {
+      if (!states_[owner].empty()) {
+        result_.promisers.push_back(range_.owners[owner].id);
+      }
+    }
     std::map<NodeId, std::vector<std::size_t>> by_source;
     for (std::size_t key = 0; key < request_.keys.size(); ++key) {
       const bool may_pull = node_.settings.has(Safeguard::PullAfterPrepare);

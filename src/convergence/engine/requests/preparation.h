@@ -18,6 +18,7 @@ struct Prepared {
   std::vector<KeyState> base{};
   /// Whether some key has no version, or has different content at its highest version.
   bool needs_version = false;
+  std::vector<NodeId> promisers{};  // Only set if the request has asked for digests.
 };
 
 /// `range` stays valid until `done` has run, which may be before this returns.
