@@ -29,3 +29,5 @@ if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KVFERRY_SANITIZE)
   target_link_libraries(sim_test PRIVATE sim_optimized)
   target_link_options(sim_test PRIVATE LINKER:--allow-multiple-definition)
 endif()
+
+add_subdirectory(convergence)

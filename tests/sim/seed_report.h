@@ -4,6 +4,7 @@
 // Threads:   one, and one report at a time.
 #pragma once
 
+#include <cerrno>
 #include <csignal>
 #include <cstdint>
 #include <fcntl.h>
@@ -19,8 +20,9 @@ class SeedReport {
  public:
   /// For as long as `seed` runs in the tests called `suite`. Failures are added to `file`.
   SeedReport(std::uint64_t seed, const std::string& suite, std::filesystem::path file)
-      : line_(std::to_string(seed) + " is a failing seed; again with: KVFERRY_SIM_SEED=" +
-              std::to_string(seed) + " sim_test --gtest_filter='" + suite + ".*'\n"),
+      : line_(std::to_string(seed) +
+              " is a failing seed; again with: KVFERRY_SIM_SEED=" + std::to_string(seed) + " " +
+              program_invocation_short_name + " --gtest_filter='" + suite + ".*'\n"),
         file_(std::move(file)) {
     current() = this;
     struct sigaction action{};

@@ -1,0 +1,181 @@
+#include "tests/sim/convergence/cluster.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace kvferry::convergence::sim {
+namespace {
+
+std::shared_ptr<const ring::Ring> make_ring(std::vector<ring::RingNode> nodes) {
+  return ring::Ring::make({.hash_tag = "{}"}, std::move(nodes)).value();
+}
+
+}  // namespace
+
+Settings fast_settings() {
+  using base::Millis;
+  Settings settings;
+  settings.options.is_on = true;
+  settings.options.repair_interval = Millis(400);
+  settings.options.sweep_interval = Millis(400);
+  settings.local_timeout = Millis(200);
+  settings.remote_timeout = Millis(250);
+  settings.repair_timeout = Millis(300);
+  settings.status_interval = Millis(250);
+  settings.retry_window = Millis(150);
+  settings.own_rack_grace = Millis(10);
+  settings.switch_delay = Millis(20);
+  settings.horizon_lag = Millis(400);
+  settings.purge_delay = Millis(600);
+  settings.segment_bits = 4;
+  return settings;
+}
+
+Cluster::Cluster(Run& run, Layout layout) : run_(run), layout_(std::move(layout)), fabric_(run) {
+  for (std::size_t datacenter = 0; datacenter < layout_.datacenters.size(); ++datacenter) {
+    const std::vector<std::size_t>& racks = layout_.datacenters[datacenter];
+    for (std::size_t rack = 0; rack < racks.size(); ++rack) {
+      for (std::size_t node = 0; node < racks[rack]; ++node) {
+        add_machine(datacenter, "r" + std::to_string(rack));
+      }
+    }
+  }
+}
+
+std::vector<Machine*> Cluster::members() {
+  std::vector<Machine*> members;
+  for (Machine& machine : machines_) {
+    if (!machine.is_retired) {
+      members.push_back(&machine);
+    }
+  }
+  return members;
+}
+
+Machine& Cluster::any_member() {
+  const std::vector<Machine*> all = members();
+  return *all[run_.below(all.size())];
+}
+
+std::size_t Cluster::rack_count(std::size_t datacenter) {
+  std::set<std::string_view> racks;
+  for (const Machine* const machine : members()) {
+    if (machine->address.datacenter == datacenter) {
+      racks.insert(machine->node.rack);
+    }
+  }
+  return racks.size();
+}
+
+std::vector<Machine*> Cluster::owners_of(const std::string& key) {
+  const std::vector<Machine*> all = members();
+  std::vector<ring::RingNode> nodes;
+  for (const Machine* const machine : all) {
+    nodes.push_back(machine->node);
+  }
+  const auto ring = make_ring(std::move(nodes));
+  std::vector<Machine*> owners;
+  for (const std::uint32_t owner : ring->owners(ring->group_of(key))) {
+    owners.push_back(all[owner]);
+  }
+  return owners;
+}
+
+Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack) {
+  constexpr std::size_t kStoreClockErrorMaxMs = 60;
+  Machine& machine = machines_.emplace_back();
+  machine.address = {.machine = machines_.size() - 1, .datacenter = datacenter};
+  machine.node = {.datacenter = "dc" + std::to_string(datacenter),
+                  .rack = rack,
+                  .tokens = {{.magnitude = static_cast<std::uint32_t>(run_.world().random())}},
+                  .name = machine.address.name()};
+  machine.id = id_of(machine.node);
+  machine.server.name = machine.node.name;
+  machine.server.reorders = layout_.stores_reorder;
+  machine.server.clock_offset_ms = static_cast<std::int64_t>(run_.below(kStoreClockErrorMaxMs));
+  if (run_.is_traced()) {
+    run_.trace(machine.node.name + " is " + machine.node.datacenter + "/" + rack + "/" +
+               std::to_string(machine.node.tokens.front().magnitude));
+  }
+  return machine;
+}
+
+RingDescription Cluster::describe_ring(const Machine& self, const Machine* omitted) const {
+  RingDescription description;
+  std::vector<ring::RingNode> nodes;
+  for (const Machine& machine : machines_) {
+    if (&machine == &self) {
+      description.self = static_cast<std::uint32_t>(nodes.size());
+    }
+    if (&machine == &self || (machine.is_listed && &machine != omitted)) {
+      nodes.push_back(machine.node);
+    }
+  }
+  description.ring = make_ring(std::move(nodes));
+  return description;
+}
+
+void Cluster::start(Machine& machine) {
+  if (machine.process != nullptr || machine.is_retired) {
+    return;
+  }
+  run_.trace(machine.node.name + " STARTS");
+  processes_.push_back(std::make_unique<Process>(run_, fabric_, machine, ledger_, layout_.settings,
+                                                 describe_ring(machine, nullptr)));
+  machine.process = processes_.back().get();
+}
+
+void Cluster::kill(Machine& machine, bool notifies_peers) {
+  if (machine.process == nullptr) {
+    return;
+  }
+  run_.trace(machine.node.name + " is KILLED");
+  std::exchange(machine.process, nullptr)->kill(notifies_peers);
+  if (!layout_.keeps_records) {
+    StoreImage& image = machine.server.image;
+    image = {.entries = std::move(image.entries)};
+    std::erase_if(image.entries, [](const auto& entry) { return !entry.second.is_present(); });
+    for (auto& [key, entry] : image.entries) {
+      entry.version = {};
+    }
+  }
+}
+
+void Cluster::restart_store(Machine& machine, StoreImage image) {
+  if (machine.process != nullptr) {
+    machine.process->store().disconnect();
+  }
+  run_.trace("the store of " + machine.node.name + " RESTARTS");
+  machine.server.image = std::move(image);
+  machine.server.image.is_intact = false;
+}
+
+void Cluster::announce(Machine& machine, const Machine* omitted) {
+  if (machine.process != nullptr) {
+    run_.trace(machine.node.name + " DISCOVERS a ring" +
+               (omitted != nullptr ? " without " + omitted->node.name : ""));
+    machine.process->set_ring(describe_ring(machine, omitted));
+  }
+}
+
+bool Cluster::may_lose_data(const Machine& machine) {
+  has_adopted_ = has_adopted_ || std::ranges::all_of(members(), [](const Machine* member) {
+                   return member->saved_state().value_or(NodeState()).has_adopted;
+                 });
+  const std::size_t datacenter = machine.address.datacenter;
+  std::set<std::string_view> affected_racks = {machine.node.rack};
+  for (const Machine& other : machines_) {
+    // Recovery does not copy keys without a version, so a loss lasts until adoption has ended.
+    const bool is_affected = &other == changing_member || (other.has_lost_data && !has_adopted_) ||
+                             (!other.is_retired && !other.is_whole());
+    if (other.address.datacenter == datacenter && is_affected) {
+      affected_racks.insert(other.node.rack);
+    }
+  }
+  // Of two racks, both have every acknowledged write.
+  const std::size_t racks = rack_count(datacenter);
+  return affected_racks.size() <= (racks == 2 ? 1 : (racks - 1) / 2);
+}
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,67 @@
+// Cluster: the machines of one run, their network, and what discovery reports about them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/sim/convergence/machine.h"
+
+namespace kvferry::convergence::sim {
+
+/// Settings whose times are short enough for many rounds and purges in a few simulated seconds.
+Settings fast_settings();
+
+struct Layout {
+  /// For each datacenter and rack, the number of nodes.
+  std::vector<std::vector<std::size_t>> datacenters{{1, 1, 1}};
+  Settings settings = fast_settings();
+  /// Records and the node's state survive a restart of the node, as they do in Redis.
+  bool keeps_records = true;
+  bool stores_reorder = false;
+};
+
+class Cluster {
+ public:
+  /// Creates the machines without starting them.
+  Cluster(Run& run, Layout layout);
+
+  const Layout& layout() const noexcept { return layout_; }
+  Fabric& fabric() noexcept { return fabric_; }
+  Machine& machine(std::size_t index) { return machines_.at(index); }
+  /// The machines that have not been retired.
+  std::vector<Machine*> members();
+  Machine& any_member();
+  std::size_t rack_count(std::size_t datacenter);
+  /// The members that should have `key`.
+  std::vector<Machine*> owners_of(const std::string& key);
+
+  Machine& add_machine(std::size_t datacenter, const std::string& rack);
+  void start(Machine& machine);
+  void kill(Machine& machine, bool notifies_peers = true);
+  /// Restarts the store server with `image`.
+  void restart_store(Machine& machine, StoreImage image);
+  /// Lets discovery update a node's ring. It wrongly leaves out `omitted`, unless that is null.
+  void announce(Machine& machine, const Machine* omitted = nullptr);
+
+  /// Whether the promises still hold if this machine's store loses data now.
+  bool may_lose_data(const Machine& machine);
+  /// Set while a node joins, leaves or is removed.
+  const Machine* changing_member = nullptr;
+
+ private:
+  RingDescription describe_ring(const Machine& self, const Machine* omitted) const;
+
+  Run& run_;
+  Layout layout_;
+  Fabric fabric_;
+  VersionLedger ledger_;
+  bool has_adopted_ = false;
+  std::deque<Machine> machines_;
+  std::vector<std::unique_ptr<Process>> processes_;
+};
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,143 @@
+// Runs the real engine in simulated rings, and shows that the checks notice each missing safeguard.
+#include <array>
+#include <cstdint>
+#include <iostream>
+#include <ostream>
+#include <string>
+#include <string_view>
+
+#include <gtest/gtest.h>
+
+#include "tests/sim/convergence/random_run.h"
+#include "tests/sim/convergence/scenarios.h"
+#include "tests/sim/seed_runs.h"
+
+namespace kvferry::convergence::sim::convergence_sim_test {
+namespace {
+
+/// Each of these happens many times in any few hundred seeds.
+constexpr std::array kRequiredEvents = {
+    "direct overwrites",
+    "flushes done",
+    "keys adopted",
+    "keys repaired by a handover",
+    "keys repaired by a hint",
+    "keys repaired by anti-entropy",
+    "keys repaired by recovery",
+    "keys repaired for a read",
+    "keys repaired for a write",
+    "nodes joined",
+    "nodes left",
+    "nodes removed",
+    "nodes replaced",
+    "nodes restarted with records",
+    "nodes restarted without records",
+    "overwrites through a leader",
+    "overwrites unknown",
+    "racks added",
+    "reads done",
+    "requests rejected by a full store",
+    "requests with several keys",
+    "rings of two datacenters",
+    "rings with an incapable member",
+    "snapshots older than a purge",
+    "store writes with a lost reply",
+    "stores restarted empty",
+    "stores restarted from a snapshot",
+    "tombstones purged",
+    "traps sprung",
+    "updates done",
+    "updates not executed",
+    "updates unknown",
+};
+constexpr std::uint64_t kSeedsForAllEvents = 400;
+
+class ConvergenceSim : public ::testing::TestWithParam<std::uint64_t> {};
+
+TEST_P(ConvergenceSim, KeepsThePromisesUnderFaults) {
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(
+      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_random(seed, statistics), ""); });
+  std::cout << passed << " seeds have passed, with these events:\n";
+  for (const auto& [event, count] : statistics) {
+    std::cout << "  " << event << ": " << count << "\n";
+  }
+  if (passed >= kSeedsForAllEvents) {
+    for (const std::string_view event : kRequiredEvents) {
+      EXPECT_GT(statistics[event], 0U) << event;
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
+                         ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
+
+TEST(ConvergenceSimSeed, DeterminesTheRun) {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    Statistics first;
+    Statistics second;
+    EXPECT_EQ(run_random(seed, first), run_random(seed, second));
+    EXPECT_EQ(first, second) << "seed " << seed;
+  }
+}
+
+struct Removal {
+  std::string_view name;
+  Safeguard safeguard;
+  /// Any change to the engine or the simulation changes what a seed does. The search then goes on
+  /// from here, and prints the seed to record.
+  std::uint64_t failing_seed = 1;
+  std::string (*scenario)(std::uint64_t, Safeguard) = nullptr;  // Null means random runs.
+
+  std::string run(std::uint64_t seed, Safeguard removed) const {
+    Statistics statistics;
+    return scenario != nullptr ? scenario(seed, removed) : run_random(seed, statistics, removed);
+  }
+  friend std::ostream& operator<<(std::ostream& out, const Removal& removal) {
+    return out << removal.name;
+  }
+};
+
+constexpr std::array<Removal, 12> kRemovals = {{
+    {"PullAfterPrepare", Safeguard::PullAfterPrepare},
+    {"VoteBound", Safeguard::VoteBound},
+    {"Floor", Safeguard::Floor, 962},
+    {"EqualViews", Safeguard::EqualViews, 33},
+    {"Horizon", Safeguard::Horizon, 116},
+    {"NoVoteInRecovery", Safeguard::NoVoteInRecovery},
+    {"EraseInRecovery", Safeguard::EraseInRecovery},
+    {"ReexecutionLimit", Safeguard::ReexecutionLimit},
+    {"BallotAboveAbandoned", Safeguard::BallotAboveAbandoned, 1, run_abandoned_stamp},
+    {"BallotAboveHorizon", Safeguard::BallotAboveHorizon, 1, run_ballot_at_horizon},
+    {"VersionCheckAfterPull", Safeguard::VersionCheckAfterPull, 1, run_source_loses_data},
+    {"PurgeDelay", Safeguard::PurgeDelay, 1, run_read_across_purge},
+}};
+static_assert(kRemovals.size() == static_cast<std::size_t>(Safeguard::PurgeDelay));
+
+class ConvergenceSafeguard : public ::testing::TestWithParam<Removal> {};
+
+TEST_P(ConvergenceSafeguard, SomeSeedFailsOnlyWithoutIt) {
+  const Removal& removal = GetParam();
+  const std::uint64_t end = removal.failing_seed + (removal.scenario != nullptr ? 100 : 10'000);
+  for (std::uint64_t seed = removal.failing_seed; seed < end; ++seed) {
+    if (const std::string violation = removal.run(seed, removal.safeguard); !violation.empty()) {
+      std::cout << "without it, seed " << seed << " fails: " << violation << "\n";
+      EXPECT_EQ(removal.run(seed, Safeguard::None), "") << "seed " << seed;
+      return;
+    }
+  }
+  ADD_FAILURE() << "no seed fails without the safeguard";
+}
+
+INSTANTIATE_TEST_SUITE_P(Each, ConvergenceSafeguard, ::testing::ValuesIn(kRemovals));
+
+TEST(ConvergenceScenario, EachKeepsThePromisesWithAnyTiming) {
+  for (const Removal& removal : kRemovals) {
+    for (std::uint64_t seed = 1; removal.scenario != nullptr && seed <= 20; ++seed) {
+      EXPECT_EQ(removal.run(seed, Safeguard::None), "") << removal << ", seed " << seed;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::sim::convergence_sim_test

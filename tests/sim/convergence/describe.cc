@@ -1,0 +1,143 @@
+#include "tests/sim/convergence/describe.h"
+
+#include <algorithm>
+#include <array>
+#include <fmt/format.h>
+
+#include "convergence/model/codec.h"
+#include "convergence/model/messages.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+class Printer {
+ public:
+  template <Scalar T>
+  void put(T value) {
+    // The last digits are enough to tell hashes apart.
+    constexpr std::int64_t kShownEnd = 1'000'000'000;
+    text_ += std::to_string(static_cast<std::int64_t>(value) % kShownEnd);
+  }
+  void put(const Stamp& stamp) {
+    text_ += stamp.is_zero() ? "0"
+                             : fmt::format("{}.{}@{:x}", stamp.unix_ms(), stamp.time & 0xffffU,
+                                           stamp.origin & 0xfffU);
+  }
+  void put(const Version& version) {
+    put(version.stamp);
+    text_ += "#" + std::to_string(version.count);
+  }
+  void put(const std::string& bytes) {
+    Command command;
+    if (std::ranges::all_of(bytes, [](char byte) { return byte >= ' ' && byte <= '~'; })) {
+      text_ += "'" + bytes + "'";
+    } else if (decode(bytes, command)) {
+      text_ += "<" + describe(command) + ">";
+    } else {
+      text_ += "<bytes>";
+    }
+  }
+  template <typename T>
+  void put(const std::vector<T>& elements) {
+    text_ += '[';
+    for (const T& element : elements) {
+      put_next(element);
+    }
+    text_ += ']';
+  }
+  template <Composite T>
+  void put(const T& value) {
+    text_ += '(';
+    std::apply([this](const auto&... field) { (this->put_next(field), ...); }, T::fields(value));
+    text_ += ')';
+  }
+
+  const std::string& text() const noexcept { return text_; }
+
+ private:
+  template <typename T>
+  void put_next(const T& value) {
+    if (!text_.ends_with('[') && !text_.ends_with('(')) {
+      text_ += ' ';
+    }
+    put(value);
+  }
+
+  std::string text_;
+};
+
+template <typename T>
+std::string printed(const T& value) {
+  Printer printer;
+  printer.put(value);
+  return printer.text();
+}
+
+template <typename Message>
+std::string printed_body(std::string_view body) {
+  Message message;
+  return decode(body, message) ? printed(message) : " refused";
+}
+
+template <typename Request>
+std::string printed_message(const std::string& name, bool is_reply, std::string_view body) {
+  return is_reply ? name + "Reply" + printed_body<typename Request::Reply>(body)
+                  : name + printed_body<Request>(body);
+}
+
+}  // namespace
+
+std::string describe(const Version& version) {
+  return printed(version);
+}
+
+std::string describe(const Elements& elements) {
+  return printed(elements);
+}
+
+std::string describe(const Command& command) {
+  constexpr std::array kNames = {"get", "set", "delete", "append", "append-random"};
+  std::string text = kNames.at(static_cast<std::size_t>(command.kind) % kNames.size());
+  for (const std::string& key : command.keys) {
+    text += " " + key;
+  }
+  text += " " + std::to_string(command.element);
+  return command.expiry > 0 ? text + " until " + std::to_string(command.expiry) : text;
+}
+
+std::string describe_message(MessageType type, bool is_reply, std::string_view payload) {
+  Decoder decoder(payload);
+  Envelope envelope;
+  const std::string_view body = decoder.get(envelope) ? decoder.rest() : "";
+  switch (type) {
+    case MessageType::Status:
+      return printed_message<Status>("Status", is_reply, body);
+    case MessageType::Put:
+      return printed_message<Put>("Put", is_reply, body);
+    case MessageType::Read:
+      return printed_message<Read>("Read", is_reply, body);
+    case MessageType::Submit:
+      return printed_message<Submit>("Submit", is_reply, body);
+    case MessageType::Prepare:
+      return printed_message<Prepare>("Prepare", is_reply, body);
+    case MessageType::Accept:
+      return printed_message<Accept>("Accept", is_reply, body);
+    case MessageType::Fetch:
+      return printed_message<Fetch>("Fetch", is_reply, body);
+    case MessageType::Hint:
+      return printed_message<Hint>("Hint", is_reply, body);
+    case MessageType::Purge:
+      return printed_message<Purge>("Purge", is_reply, body);
+    case MessageType::Digests:
+      return printed_message<Digests>("Digests", is_reply, body);
+    case MessageType::List:
+      return printed_message<List>("List", is_reply, body);
+    case MessageType::Inspect:
+      return printed_message<Inspect>("Inspect", is_reply, body);
+    case MessageType::Flush:
+      return printed_message<Flush>("Flush", is_reply, body);
+  }
+  return "an unknown message";
+}
+
+}  // namespace kvferry::convergence::sim

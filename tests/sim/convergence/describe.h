@@ -1,0 +1,19 @@
+// Text forms of messages and values, for traces and for reports of violations.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "convergence/model/environment.h"
+#include "convergence/model/version.h"
+#include "tests/sim/convergence/commands.h"
+
+namespace kvferry::convergence::sim {
+
+std::string describe(const Version& version);
+std::string describe(const Elements& elements);
+std::string describe(const Command& command);
+/// Lists the fields in the order of messages.h.
+std::string describe_message(MessageType type, bool is_reply, std::string_view payload);
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,154 @@
+// Fabric and FakeNetwork: the wires between machines, and one process's connections over them.
+//
+// Connections behave like TCP. A partition holds their messages back until it ends, and a peer may
+// still receive a request long after the sender has closed the connection.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <list>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "convergence/engine/engine.h"
+#include "convergence/model/environment.h"
+#include "tests/sim/convergence/event_loop.h"
+#include "tests/sim/convergence/run.h"
+
+namespace kvferry::convergence::sim {
+
+class FakeNetwork;
+
+struct Address {
+  std::size_t machine = 0;
+  std::size_t datacenter = 0;
+
+  std::string name() const { return "n" + std::to_string(machine); }
+};
+
+/// A message that is about to be sent. A hook may change its payload and its fate.
+struct Transmission {
+  std::size_t from = 0;
+  std::size_t to = 0;
+  MessageType type = MessageType::Status;
+  bool is_reply = false;
+  std::string payload{};
+  std::string_view request{};  // What a reply answers.
+  base::Micros delay{};
+  bool breaks_connection = false;
+};
+
+class Fabric {
+ public:
+  enum class Barrier : std::uint8_t {
+    Packets,      // Nothing travels in this direction, which stalls the connections of both ends.
+    Connections,  // Connections in this direction are refused, and the opposite ones work.
+  };
+
+  explicit Fabric(Run& run) noexcept : run_(run) {}
+
+  void block(Barrier barrier, std::size_t from, std::size_t to);
+  void unblock(Barrier barrier, std::size_t from, std::size_t to);
+  /// Sets the chances that a message is very late, and that its connection breaks.
+  void set_noise(double late_chance, double break_chance) noexcept;
+  void add_hook(std::function<void(Transmission&)> hook) { hooks_.push_back(std::move(hook)); }
+
+ private:
+  friend class FakeNetwork;
+
+  /// One direction of one channel.
+  struct Stream {
+    std::size_t from = 0;
+    std::size_t to = 0;
+    std::list<EventLoop::Task> in_flight{};
+    std::size_t arrived = 0;  // How many of `in_flight` have had their delay.
+    base::SteadyTime last_arrival{};
+  };
+  struct Connection {
+    FakeNetwork* client = nullptr;
+    FakeNetwork* server = nullptr;
+    NodeId server_id = 0;
+    bool is_open = true;
+    std::array<Stream, 2> requests{};  // By Channel.
+    std::array<Stream, 2> replies{};
+  };
+
+  bool is_blocked(Barrier barrier, std::size_t from, std::size_t to) const;
+  Connection& connect(FakeNetwork& client, FakeNetwork& server, NodeId server_id);
+  /// Decides the message's delay and fate.
+  void route(Transmission& message, bool is_remote);
+  void carry(Stream& stream, base::Micros delay, EventLoop::Task deliver);
+  void drain(Stream& stream);
+
+  Run& run_;
+  std::map<NodeId, FakeNetwork*> listeners_;
+  std::deque<Connection> connections_;
+  std::multiset<std::tuple<Barrier, std::size_t, std::size_t>> barriers_;
+  std::vector<std::function<void(Transmission&)>> hooks_;
+  double late_chance_ = 0;
+  double break_chance_ = 0;
+};
+
+class FakeNetwork final : public Network {
+ public:
+  FakeNetwork(Run& run, Fabric& fabric, EventLoop& loop, const Address& address, NodeId id);
+
+  /// Accepts connections. Without an engine, the node runs with `convergence: off`.
+  void listen(Engine* engine);
+  /// Connects to these nodes, and to no others.
+  void set_peers(const std::vector<NodeId>& peers);
+  /// Ends the process. After a power failure, peers get no notice until their requests time out.
+  void shut_down(bool notifies_peers);
+  /// Whether the engine has answered every request that arrived before `time`.
+  bool has_answered_until(base::SteadyTime time) const;
+
+  bool send(NodeId peer, MessageType type, std::string_view payload, base::Millis timeout,
+            ReplyHandler& on_reply) override;
+  void reset(NodeId peer) override;
+  void reconnect_now(NodeId peer) override;
+
+ private:
+  friend class Fabric;
+  using Connection = Fabric::Connection;
+
+  struct Link {
+    LinkState reported = LinkState::Untried;
+    Connection* connection = nullptr;
+    bool is_wanted = true;
+    std::uint64_t attempt = 0;  // Only the latest planned attempt to connect takes place.
+  };
+  struct Outstanding {
+    const Connection* connection = nullptr;
+    base::SteadyTime deadline{};
+    ReplyHandler on_reply{};
+  };
+
+  void connect_after(NodeId peer, base::Micros delay);
+  void connect(NodeId peer);
+  void report(NodeId peer, LinkState state);
+  /// Closes a connection of which this is the client.
+  void close(Connection& connection);
+  void on_closed(const Connection& connection);
+  void serve(Connection& connection, std::uint64_t id, MessageType type, std::string request);
+  void respond(Connection& connection, std::uint64_t id, Transmission reply);
+  void finish(std::uint64_t id, std::optional<std::string_view> payload);
+
+  Run& run_;
+  Fabric& fabric_;
+  EventLoop& loop_;
+  Address address_;
+  NodeId id_;
+  Engine* engine_ = nullptr;
+  std::map<NodeId, Link> links_;
+  std::map<std::uint64_t, Outstanding> outstanding_;
+  std::map<std::uint64_t, base::SteadyTime> unanswered_;  // Arrival times of peers' requests.
+  std::uint64_t next_id_ = 0;
+};
+
+}  // namespace kvferry::convergence::sim

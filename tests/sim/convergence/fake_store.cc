@@ -1,0 +1,411 @@
+#include "tests/sim/convergence/fake_store.h"
+
+#include <algorithm>
+#include <type_traits>
+#include <utility>
+
+#include "convergence/model/codec.h"
+#include "tests/sim/convergence/describe.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+constexpr base::Micros kStoreLatencyMax{600};
+constexpr base::Millis kStoreStallMax{120};
+constexpr base::Millis kReopenDelayMax{150};
+constexpr std::size_t kScanPageKeys = 3;
+
+KeyState state_of(const Entry& entry, Detail detail) {
+  KeyState state{.version = entry.version};
+  if (detail >= Detail::WithExpiry) {
+    state.expiry = entry.expiry;
+  }
+  if (detail == Detail::WithDigest && entry.is_present()) {
+    state.digest = hash_bytes(encode(entry.content)) | 1U;
+  }
+  return state;
+}
+
+std::vector<std::string> copy_of(std::span<const std::string> texts) {
+  return {texts.begin(), texts.end()};
+}
+
+}  // namespace
+
+Entry StoreServer::find(const std::string& key, std::int64_t unix_ms) const {
+  const auto found = image.entries.find(key);
+  if (found == image.entries.end()) {
+    return {};
+  }
+  const Entry& entry = found->second;
+  const bool has_expired = entry.expiry >= 0 && entry.expiry <= unix_ms + clock_offset_ms;
+  return has_expired ? Entry{.version = entry.version} : entry;
+}
+
+template <typename Result, typename Action>
+struct FakeStore::TypedCall final : Call {
+  TypedCall(Done<Result> handler, Action work)
+      : done(std::move(handler)), action(std::move(work)) {}
+
+  void execute() override { result = action(); }
+  void complete(bool has_failed) override {
+    if constexpr (std::is_same_v<Result, StoreOutcome>) {
+      done(has_failed ? StoreOutcome::Failed : StoreOutcome{result});
+    } else {
+      done(has_failed ? Result{} : std::move(result));
+    }
+  }
+
+  Done<Result> done;
+  Action action;
+  Result result{};
+};
+
+struct FakeStore::OwnedWrite {
+  std::vector<std::string> keys;
+  Version version;
+  std::vector<std::string> commands;
+  bool is_overwrite = false;
+  std::vector<KeyState> before;
+  std::vector<Expiry> set_expiry;
+};
+
+FakeStore::FakeStore(Run& run, EventLoop& loop, StoreServer& server, StoreObserver& observer,
+                     unsigned segment_bits)
+    : run_(run), loop_(loop), server_(server), observer_(observer), segment_bits_(segment_bits) {}
+
+template <typename Result, typename Action>
+void FakeStore::submit(Stripes stripes, std::span<const std::string> changed_keys,
+                       Done<Result> done, Action action) {
+  auto call = std::make_unique<TypedCall<Result, Action>>(std::move(done), std::move(action));
+  call->stripes = stripes;
+  call->changed_keys = copy_of(changed_keys);
+  enqueue(std::move(call));
+}
+
+void FakeStore::enqueue(std::unique_ptr<Call> call) {
+  for (const std::string& key : call->changed_keys) {
+    if (!changing_keys_.insert(key).second) {
+      run_.fail(server_.name + " has two outstanding changes of " + key);
+    }
+  }
+  const bool is_wipe = call->stripes == kAllStripes;
+  const std::uint64_t id = next_id_++;
+  calls_.emplace(id, std::move(call));
+  if (connection_ == Connection::Closed) {
+    loop_.after({}, [this, id] { complete(id, true); });
+    return;
+  }
+  base::SteadyTime time = run_.now() + latency();
+  if (!server_.reorders || is_wipe) {
+    time = std::max(time, last_execution_);
+  }
+  last_execution_ = std::max(last_execution_, time);
+  run_.world().after(std::chrono::ceil<base::Micros>(time - run_.now()),
+                     [this, id] { execute(id); });
+}
+
+void FakeStore::execute(std::uint64_t id) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end() || connection_ != Connection::Open) {
+    return;
+  }
+  Call& call = *found->second;
+  call.execute();
+  call.is_executed = true;
+  base::SteadyTime time = run_.now() + latency();
+  for (unsigned stripe = 0; stripe < kStripeCount; ++stripe) {
+    if ((call.stripes >> stripe & 1) != 0) {
+      time = std::max(time, last_completion_.at(stripe));
+    }
+  }
+  for (unsigned stripe = 0; stripe < kStripeCount; ++stripe) {
+    if ((call.stripes >> stripe & 1) != 0) {
+      last_completion_.at(stripe) = time;
+    }
+  }
+  loop_.after(std::chrono::ceil<base::Micros>(time - run_.now()),
+              [this, id] { complete(id, false); });
+}
+
+void FakeStore::complete(std::uint64_t id, bool has_failed) {
+  const auto node = calls_.extract(id);
+  if (node.empty()) {
+    return;
+  }
+  for (const std::string& key : node.mapped()->changed_keys) {
+    changing_keys_.erase(key);
+  }
+  node.mapped()->complete(has_failed);
+}
+
+void FakeStore::fail_outstanding() {
+  for (const std::uint64_t end = next_id_; !calls_.empty() && calls_.begin()->first < end;) {
+    complete(calls_.begin()->first, true);
+  }
+}
+
+void FakeStore::disconnect() {
+  if (connection_ != Connection::Open) {
+    return;
+  }
+  connection_ = Connection::Broken;
+  for (const auto& [id, call] : calls_) {
+    if (!call->is_executed) {
+      if (run_.chance(0.5)) {
+        call->execute();
+      }
+    } else if (!call->changed_keys.empty()) {
+      run_.count("store writes with a lost reply");
+    }
+  }
+  loop_.after(latency(), [this] {
+    connection_ = Connection::Closed;
+    listener_->on_store_closed("the connection was lost");
+    fail_outstanding();
+    loop_.after(run_.chance(0.5) ? latency() : run_.up_to(kReopenDelayMax),
+                [this] { try_to_open(); });
+  });
+}
+
+void FakeStore::abandon() {
+  calls_.clear();
+}
+
+void FakeStore::open(StoreListener& listener) {
+  listener_ = &listener;
+  loop_.after(latency(), [this] { try_to_open(); });
+}
+
+void FakeStore::try_to_open() {
+  if (!server_.is_up || !calls_.empty()) {
+    listener_->on_store_closed("the connection was refused");
+    loop_.after(run_.up_to(kReopenDelayMax), [this] { try_to_open(); });
+    return;
+  }
+  connection_ = Connection::Open;
+  const StoreImage& image = server_.image;
+  StoreOpening opening{.state = image.state, .is_intact = image.is_intact, .format = "sim"};
+  opening.has_records = std::ranges::any_of(
+      image.entries, [](const auto& entry) { return !entry.second.version.is_zero(); });
+  opening.has_data = std::ranges::any_of(
+      image.entries, [](const auto& entry) { return entry.second.is_present(); });
+  run_.trace(server_.name + (image.is_intact ? " opens its store" : " opens a changed store"));
+  listener_->on_store_opened(std::move(opening));
+}
+
+base::Micros FakeStore::latency() {
+  return run_.up_to(run_.chance(server_.stall_chance) ? kStoreStallMax : kStoreLatencyMax);
+}
+
+FakeStore::Stripes FakeStore::stripes_of(std::span<const std::string> keys) const {
+  unsigned stripes = 0;
+  for (const std::string& key : keys) {
+    stripes |= 1U << segment_of(key, segment_bits_) % kStripeCount;
+  }
+  return static_cast<Stripes>(stripes);
+}
+
+void FakeStore::replace(const std::string& key, const Entry& entry) {
+  if (run_.is_traced()) {
+    run_.trace(server_.name + " STORES " + key + " " + describe(entry.version) + " " +
+               describe(entry.content.elements) + " " + std::to_string(entry.expiry));
+  }
+  observer_.on_change(key, find(key), entry);
+  if (entry == Entry{}) {
+    server_.image.entries.erase(key);
+  } else {
+    server_.image.entries[key] = entry;
+  }
+}
+
+void FakeStore::inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) {
+  submit(stripes_of(keys), {}, std::move(done), [this, keys = copy_of(keys), detail] {
+    Inspection inspection{.outcome = StoreOutcome::Done};
+    for (const std::string& key : keys) {
+      inspection.keys.push_back(state_of(find(key), detail));
+    }
+    return inspection;
+  });
+}
+
+void FakeStore::read(std::span<const std::string> keys, std::string_view /*command*/,
+                     Done<Inspection> done) {
+  submit(stripes_of(keys), {}, std::move(done), [this, keys = copy_of(keys)] {
+    Inspection inspection{.outcome = StoreOutcome::Done};
+    std::vector<Content> contents;
+    for (const std::string& key : keys) {
+      const Entry entry = find(key);
+      inspection.keys.push_back(
+          {.version = entry.version, .expiry = entry.is_present() ? kPersistent : kAbsent});
+      contents.push_back(entry.content);
+    }
+    inspection.reply = encode(contents);
+    return inspection;
+  });
+}
+
+void FakeStore::write(const Write& write, Done<Written> done) {
+  const std::size_t count = write.keys.size();
+  KVF_CHECK(count > 0 && (!write.is_overwrite || write.commands.size() == 1));
+  KVF_CHECK(write.before.size() == count);
+  KVF_CHECK(write.set_expiry.empty() || write.set_expiry.size() == count);
+  OwnedWrite owned{.keys = copy_of(write.keys),
+                   .version = write.version,
+                   .commands = copy_of(write.commands),
+                   .is_overwrite = write.is_overwrite,
+                   .before = {write.before.begin(), write.before.end()},
+                   .set_expiry = {write.set_expiry.begin(), write.set_expiry.end()}};
+  submit(stripes_of(write.keys), write.keys, std::move(done),
+         [this, owned = std::move(owned)] { return apply(owned); });
+}
+
+Written FakeStore::apply(const OwnedWrite& write) {
+  Written written{.outcome = StoreOutcome::Done};
+  std::map<std::string, Entry> entries;
+  for (std::size_t i = 0; i < write.keys.size(); ++i) {
+    const Entry& entry = entries[write.keys[i]] = find(write.keys[i]);
+    if (entry.version != write.before[i].version) {
+      run_.fail(server_.name + " writes " + write.keys[i] + " with an outdated Write::before");
+    }
+    if (!write.is_overwrite) {
+      written.was_present.push_back(entry.is_present());
+    }
+  }
+  for (std::size_t i = 0; i < write.commands.size(); ++i) {
+    Command command;
+    if (!decode(write.commands[i], command) ||
+        (server_.is_full && command.kind != Command::Kind::Delete)) {
+      return {.outcome = StoreOutcome::Rejected,
+              .replies = {std::string(kErrorReply)},
+              .rejected_command = i};
+    }
+    written.replies.push_back(run_command(command, entries));
+  }
+  for (std::size_t i = 0; i < write.keys.size(); ++i) {
+    Entry& entry = entries[write.keys[i]];
+    entry.version = write.version;
+    if (write.set_expiry.empty() && !write.is_overwrite) {
+      written.expiry.push_back(entry.expiry);
+    } else if (!write.set_expiry.empty() && entry.is_present() && write.set_expiry[i] != kAbsent) {
+      entry.expiry = write.set_expiry[i];
+    }
+    replace(write.keys[i], entry);
+  }
+  return written;
+}
+
+std::string FakeStore::run_command(const Command& command, std::map<std::string, Entry>& entries) {
+  const bool is_overwrite =
+      command.kind == Command::Kind::Set || command.kind == Command::Kind::Delete;
+  const std::uint32_t salt = command.kind == Command::Kind::AppendRandom
+                                 ? static_cast<std::uint32_t>(run_.world().random()) | 1U
+                                 : command.salt;
+  std::vector<Content> contents;
+  for (const std::string& key : command.keys) {
+    if (!entries.contains(key)) {
+      run_.fail(server_.name + " runs a command on " + key + ", which Write::keys lacks");
+    }
+    Entry& entry = entries[key];
+    if (is_overwrite) {
+      entry = {};
+    }
+    if (command.kind != Command::Kind::Delete) {
+      entry.content.elements.push_back(command.element);
+      entry.content.salt = salt != 0 ? salt : entry.content.salt;
+      entry.expiry = command.expiry != Command::kKeepExpiry ? command.expiry
+                                                            : std::max(entry.expiry, kPersistent);
+    }
+    contents.push_back(entry.content);
+  }
+  return is_overwrite ? std::string(kOkReply) : encode(contents);
+}
+
+std::optional<std::string> FakeStore::replay_form(std::string_view command,
+                                                  std::string_view reply) const {
+  Command replayed;
+  std::vector<Content> contents;
+  if (!decode(command, replayed) || replayed.kind != Command::Kind::AppendRandom ||
+      !decode(reply, contents) || contents.empty()) {
+    return std::nullopt;
+  }
+  replayed.kind = Command::Kind::Append;
+  replayed.salt = contents.front().salt;
+  return encode(replayed);
+}
+
+void FakeStore::load(const std::string& key, std::string_view /*format*/, Done<Loaded> done) {
+  submit(stripes_of({&key, 1}), {}, std::move(done), [this, key] {
+    const Entry entry = find(key);
+    Item item{.version = entry.version, .expiry = entry.expiry};
+    if (entry.is_present()) {
+      item.value.bytes = encode(entry.content);
+    }
+    return Loaded{.outcome = StoreOutcome::Done, .item = std::move(item)};
+  });
+}
+
+void FakeStore::install(const std::string& key, const Item& item, Done<StoreOutcome> done) {
+  submit(stripes_of({&key, 1}), {&key, 1}, std::move(done), [this, key, item] {
+    Entry entry{.version = item.version, .expiry = item.expiry};
+    if (item.is_present() && (server_.is_full || !decode(item.value.bytes, entry.content))) {
+      return StoreOutcome::Rejected;
+    }
+    replace(key, entry);
+    return StoreOutcome::Done;
+  });
+}
+
+void FakeStore::erase(const std::string& key, Done<StoreOutcome> done) {
+  install(key, {}, std::move(done));
+}
+
+void FakeStore::list(std::uint32_t segment, Done<Listing> done) {
+  KVF_CHECK(segment >> segment_bits_ == 0);
+  submit(static_cast<Stripes>(1U << segment % kStripeCount), {}, std::move(done), [this, segment] {
+    Listing listing{.outcome = StoreOutcome::Done};
+    for (const auto& [key, entry] : server_.image.entries) {
+      if (!entry.version.is_zero() && segment_of(key, segment_bits_) == segment) {
+        listing.records.push_back({key, entry.version});
+      }
+    }
+    return listing;
+  });
+}
+
+void FakeStore::scan(const std::string& cursor, Done<ScanPage> done) {
+  submit(0, {}, std::move(done), [this, cursor] {
+    ScanPage page{.outcome = StoreOutcome::Done};
+    const auto& entries = server_.image.entries;
+    // A page begins with the last key of the page before it, as pages may repeat keys.
+    auto next = entries.lower_bound(cursor);
+    for (std::size_t taken = 0; next != entries.end() && taken < kScanPageKeys; ++next, ++taken) {
+      page.cursor = next->first;
+      if (find(next->first).is_present()) {
+        page.keys.push_back(next->first);
+      }
+    }
+    if (next == entries.end()) {
+      page.cursor.clear();
+    }
+    return page;
+  });
+}
+
+void FakeStore::save(std::string_view state, Done<StoreOutcome> done) {
+  submit(0, {}, std::move(done), [this, state = std::string(state)] {
+    server_.image.state = state;
+    server_.image.is_intact = true;
+    return StoreOutcome::Done;
+  });
+}
+
+void FakeStore::wipe(std::string_view state, Done<StoreOutcome> done) {
+  submit(kAllStripes, {}, std::move(done), [this, state = std::string(state)] {
+    run_.trace(server_.name + " WIPES its store");
+    server_.image = {.state = state, .is_intact = true};
+    return StoreOutcome::Done;
+  });
+}
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,139 @@
+// StoreServer and FakeStore: a machine's data, and one process's connection to it.
+//
+// FakeStore gives only the guarantees of convergence/model/store.h. It may execute calls in another
+// order than it received them, and it reports a caller that breaks the rules of that header.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "convergence/model/store.h"
+#include "tests/sim/convergence/commands.h"
+#include "tests/sim/convergence/event_loop.h"
+#include "tests/sim/convergence/run.h"
+
+namespace kvferry::convergence::sim {
+
+struct Entry {
+  Version version{};
+  Expiry expiry = kAbsent;
+  Content content{};
+
+  bool is_present() const noexcept { return expiry != kAbsent; }
+  friend bool operator==(const Entry&, const Entry&) = default;
+};
+
+/// Everything that a snapshot contains.
+struct StoreImage {
+  std::map<std::string, Entry> entries{};
+  std::string state{};
+  bool is_intact = false;
+};
+
+struct StoreServer {
+  std::string name{};
+  StoreImage image{};
+  std::int64_t clock_offset_ms = 0;
+  bool is_up = true;
+  bool is_full = false;
+  bool reorders = false;
+  double stall_chance = 0;  // Of each call, and again of its reply.
+
+  /// Returns the entry as a client would see it at the true time `unix_ms`.
+  Entry find(const std::string& key, std::int64_t unix_ms) const;
+};
+
+class StoreObserver {
+ public:
+  /// The store is about to replace `before` with `after`.
+  virtual void on_change(const std::string& key, const Entry& before, const Entry& after) = 0;
+
+ protected:
+  ~StoreObserver() = default;
+};
+
+class FakeStore final : public Store {
+ public:
+  FakeStore(Run& run, EventLoop& loop, StoreServer& server, StoreObserver& observer,
+            unsigned segment_bits);
+
+  /// Breaks the connection. Each call in flight either takes effect now or never does.
+  void disconnect();
+  /// Drops the outstanding callbacks, after the process has died.
+  void abandon();
+
+  void open(StoreListener& listener) override;
+  void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override;
+  void read(std::span<const std::string> keys, std::string_view command,
+            Done<Inspection> done) override;
+  void write(const Write& write, Done<Written> done) override;
+  std::optional<std::string> replay_form(std::string_view command,
+                                         std::string_view reply) const override;
+  void load(const std::string& key, std::string_view format, Done<Loaded> done) override;
+  void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override;
+  void erase(const std::string& key, Done<StoreOutcome> done) override;
+  void list(std::uint32_t segment, Done<Listing> done) override;
+  void scan(const std::string& cursor, Done<ScanPage> done) override;
+  void save(std::string_view state, Done<StoreOutcome> done) override;
+  void wipe(std::string_view state, Done<StoreOutcome> done) override;
+
+ private:
+  /// Callbacks run in the order of execution if their calls share a stripe of segments.
+  using Stripes = std::uint16_t;
+  static constexpr unsigned kStripeCount = 16;
+  static constexpr Stripes kAllStripes = 0xffff;
+
+  enum class Connection : std::uint8_t {
+    Closed,
+    Open,
+    Broken,  // The process has not noticed yet.
+  };
+
+  struct Call {
+    virtual ~Call() = default;
+    virtual void execute() = 0;
+    virtual void complete(bool has_failed) = 0;
+
+    Stripes stripes = 0;
+    std::vector<std::string> changed_keys;
+    bool is_executed = false;
+  };
+  template <typename Result, typename Action>
+  struct TypedCall;
+  struct OwnedWrite;
+
+  template <typename Result, typename Action>
+  void submit(Stripes stripes, std::span<const std::string> changed_keys, Done<Result> done,
+              Action action);
+  void enqueue(std::unique_ptr<Call> call);
+  void execute(std::uint64_t id);
+  void complete(std::uint64_t id, bool has_failed);
+  void fail_outstanding();
+  void try_to_open();
+
+  base::Micros latency();
+  Stripes stripes_of(std::span<const std::string> keys) const;
+  Entry find(const std::string& key) const { return server_.find(key, run_.unix_ms()); }
+  void replace(const std::string& key, const Entry& entry);
+  Written apply(const OwnedWrite& write);
+  std::string run_command(const Command& command, std::map<std::string, Entry>& entries);
+
+  Run& run_;
+  EventLoop& loop_;
+  StoreServer& server_;
+  StoreObserver& observer_;
+  unsigned segment_bits_;
+  StoreListener* listener_ = nullptr;
+  Connection connection_ = Connection::Closed;
+  std::map<std::uint64_t, std::unique_ptr<Call>> calls_;
+  std::uint64_t next_id_ = 0;
+  std::set<std::string> changing_keys_;
+  base::SteadyTime last_execution_;
+  std::array<base::SteadyTime, kStripeCount> last_completion_{};
+};
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,143 @@
+#include "tests/sim/convergence/machine.h"
+
+#include <array>
+
+#include "convergence/hints/open_hints.h"
+#include "tests/sim/convergence/describe.h"
+
+namespace kvferry::convergence::sim {
+
+Engine* Machine::engine() const {
+  return process != nullptr && process->loop().is_running() ? process->engine() : nullptr;
+}
+
+std::optional<NodeState> Machine::saved_state() const {
+  if (!server.image.is_intact) {
+    return std::nullopt;
+  }
+  base::Result<NodeState> state = parse_node_state(server.image.state);
+  return state ? std::optional(std::move(state).value()) : std::nullopt;
+}
+
+bool Machine::is_whole() const {
+  const std::optional<NodeState> state = saved_state();
+  return state && !state->complete.empty() && state->complete.contains(state->owned);
+}
+
+Process::Process(Run& run, Fabric& fabric, Machine& machine, VersionLedger& ledger,
+                 const Settings& settings, const RingDescription& ring)
+    : run_(run),
+      machine_(machine),
+      ledger_(ledger),
+      ring_(ring.ring),
+      loop_(run.world()),
+      network_(run, fabric, loop_, machine.address, machine.id),
+      store_(run, loop_, machine.server, *this, settings.segment_bits),
+      hints_(make_memory_hints(settings.options)) {
+  if (machine.is_capable) {
+    engine_ = std::make_unique<Engine>(Surroundings{*this, *this, network_, store_, *hints_},
+                                       settings, ring);
+    connect_to(ring);
+  }
+  network_.listen(engine_.get());
+}
+
+Process::~Process() = default;
+
+void Process::set_ring(const RingDescription& ring) {
+  loop_.after({}, [this, ring] {
+    if (engine_ != nullptr) {
+      engine_->set_ring(ring);
+      connect_to(ring);
+    }
+  });
+}
+
+void Process::connect_to(const RingDescription& ring) {
+  std::vector<NodeId> peers;
+  for (const ring::RingNode& node : ring.ring->nodes()) {
+    if (node.name != machine_.node.name) {
+      peers.push_back(id_of(node));
+    }
+  }
+  network_.set_peers(peers);
+}
+
+void Process::kill(bool notifies_peers) {
+  store_.disconnect();
+  if (engine_ != nullptr) {
+    add_statistics(engine_->report());
+  }
+  engine_.reset();
+  loop_.stop();
+  store_.abandon();
+  network_.shut_down(notifies_peers);
+}
+
+void Process::add_statistics(const Report& report) {
+  constexpr std::array<std::string_view, kRepairCauseNames.size()> kRepairs = {
+      "keys repaired for a write",     "keys repaired for a read",  "keys repaired by a hint",
+      "keys repaired by anti-entropy", "keys repaired by recovery", "keys repaired by a scrub",
+      "keys repaired by a handover"};
+  const Counters& counters = report.counters;
+  for (std::size_t cause = 0; cause < kRepairs.size(); ++cause) {
+    run_.count(kRepairs.at(cause), counters.repaired_keys.at(cause));
+  }
+  run_.count("direct overwrites", counters.direct_overwrites);
+  run_.count("overwrites through a leader", counters.leader_overwrites);
+  run_.count("prepares", counters.prepares);
+  run_.count("tombstones purged", counters.purged);
+  run_.count("keys adopted", counters.adopted_keys);
+  run_.count("store resets noticed", counters.store_resets);
+  run_.count("content mismatches", counters.content_mismatches);
+  if (counters.malformed_messages > 0) {
+    run_.fail(machine_.node.name + " has received a message that it takes for malformed");
+  }
+}
+
+void Process::on_routing(const Routing& routing) {
+  if (routing.phase < routing_.phase) {
+    run_.fail("the phase of " + machine_.node.name + " has decreased");
+  }
+  routing_ = routing;
+}
+
+void Process::after(base::Millis delay, base::Callback<void()> task) {
+  loop_.after(delay, std::move(task));
+}
+
+void Process::log(base::LogLevel /*level*/, std::string_view message,
+                  std::initializer_list<base::LogField> fields) {
+  if (run_.is_traced()) {
+    std::string line = machine_.node.name + " LOGS " + std::string(message);
+    for (const base::LogField& field : fields) {
+      line += " " + std::string(field.key) + "=" + std::string(field.value);
+    }
+    run_.trace(line);
+  }
+}
+
+bool Process::votes_for(const std::string& key) const {
+  const std::optional<NodeState> state = machine_.saved_state();
+  return state && state->complete.contains(ring_->place_of(key)) &&
+         engine_->report().condition == Condition::Serving;
+}
+
+void Process::on_change(const std::string& key, const Entry& before, const Entry& after) {
+  const bool is_purge = !before.is_present() && after == Entry{};
+  if (after.version < before.version && !is_purge && votes_for(key)) {
+    run_.fail(machine_.node.name + " lowers the version of " + key + " from " +
+              describe(before.version) + " to " + describe(after.version));
+  }
+  if (after.version.is_zero() || is_volatile(key)) {
+    return;
+  }
+  const Content& first = ledger_.try_emplace({key, after.version}, after.content).first->second;
+  if (first != after.content) {
+    run_.fail("version " + describe(after.version) + " of " + key + " is " +
+              describe(after.content.elements) + " on " + machine_.node.name + ", and was " +
+              describe(first.elements) + " before");
+  }
+}
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,89 @@
+// Machine and Process: a simulated host with its store, and one run of kvferry on it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "convergence/engine/engine.h"
+#include "tests/sim/convergence/event_loop.h"
+#include "tests/sim/convergence/fake_network.h"
+#include "tests/sim/convergence/fake_store.h"
+#include "tests/sim/convergence/run.h"
+
+namespace kvferry::convergence::sim {
+
+class Process;
+
+/// The content that any store has had for each key and version.
+using VersionLedger = std::map<std::pair<std::string, Version>, Content>;
+
+struct Machine {
+  Address address{};
+  ring::RingNode node{};
+  NodeId id = 0;
+  StoreServer server{};
+  std::optional<StoreImage> snapshot{};
+  std::int64_t clock_offset_ms = 0;
+  bool is_capable = true;  // Its configuration has `convergence: on`.
+  bool is_listed = true;   // Discovery reports it.
+  bool has_lost_data = false;
+  bool is_retired = false;  // It has been shut down for good.
+  Process* process = nullptr;
+
+  /// Null unless a process with convergence runs and is not frozen.
+  Engine* engine() const;
+  /// What the store holds about the node, if the store has lost nothing since.
+  std::optional<NodeState> saved_state() const;
+  /// Whether the store has all data of the node's ranges.
+  bool is_whole() const;
+};
+
+/// Lifetime: the world refers to a process even after kill().
+class Process final : private EngineHost, private Environment, private StoreObserver {
+ public:
+  Process(Run& run, Fabric& fabric, Machine& machine, VersionLedger& ledger,
+          const Settings& settings, const RingDescription& ring);
+  ~Process();
+
+  void set_ring(const RingDescription& ring);
+  /// Also adds the engine's counters to the statistics.
+  void kill(bool notifies_peers);
+
+  Engine* engine() const noexcept { return engine_.get(); }
+  const Routing& routing() const noexcept { return routing_; }
+  EventLoop& loop() noexcept { return loop_; }
+  FakeStore& store() noexcept { return store_; }
+  const FakeNetwork& network() const noexcept { return network_; }
+
+ private:
+  void on_routing(const Routing& routing) override;
+  base::SteadyTime now() const override { return run_.now(); }
+  std::int64_t unix_ms() const override { return run_.unix_ms() + machine_.clock_offset_ms; }
+  std::uint64_t random() override { return run_.world().random(); }
+  void after(base::Millis delay, base::Callback<void()> task) override;
+  void log(base::LogLevel level, std::string_view message,
+           std::initializer_list<base::LogField> fields) override;
+  void on_change(const std::string& key, const Entry& before, const Entry& after) override;
+
+  void connect_to(const RingDescription& ring);
+  bool votes_for(const std::string& key) const;
+  void add_statistics(const Report& report);
+
+  Run& run_;
+  Machine& machine_;
+  VersionLedger& ledger_;
+  std::shared_ptr<const ring::Ring> ring_;
+  EventLoop loop_;
+  FakeNetwork network_;
+  FakeStore store_;
+  std::unique_ptr<HintQueues> hints_;
+  Routing routing_;
+  std::unique_ptr<Engine> engine_;
+};
+
+}  // namespace kvferry::convergence::sim

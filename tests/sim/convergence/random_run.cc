@@ -1,0 +1,303 @@
+#include "tests/sim/convergence/random_run.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/convergence/simulation.h"
+#include "tests/sim/convergence/traps.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+using base::Millis;
+using ring::Consistency;
+
+constexpr Millis kDuelLength{800};
+
+Layout random_layout(Run& run, Safeguard removed) {
+  Layout layout;
+  Settings& settings = layout.settings;
+  if (run.chance(0.15)) {
+    layout.datacenters = {std::vector<std::size_t>(run.one_of<std::size_t>({1, 2, 3, 3}), 1),
+                          std::vector<std::size_t>(run.one_of<std::size_t>({1, 1, 2, 3}), 1)};
+    settings.options.ordering_datacenter = run.chance(0.6) ? "dc0" : ring::kLocalOrdering;
+    run.count("rings of two datacenters");
+  } else {
+    const auto racks = run.one_of<std::size_t>({1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
+    layout.datacenters = {std::vector<std::size_t>(racks, 1)};
+  }
+  if (run.chance(0.2)) {
+    for (std::size_t& nodes : layout.datacenters.front()) {
+      nodes += run.below(2);
+    }
+  }
+  layout.keeps_records = run.chance(0.75);
+  layout.stores_reorder = run.chance(0.5);
+  settings.options.has_hints = run.chance(0.5);
+  settings.options.repairs_reads = run.chance(0.5);
+  settings.segment_bits = run.chance(0.03) ? 8 : 4;
+  settings.removed_for_test = removed;
+  return layout;
+}
+
+/// Keys with the same tag have the same owners, so one request may name them together.
+std::vector<std::string> random_keys(Run& run) {
+  std::vector<std::string> keys;
+  for (auto tags = run.one_of<std::size_t>({1, 1, 2, 4}); tags > 0; --tags) {
+    const std::string tag = "{" + std::to_string(run.below(1000) * 10 + tags) + "}";
+    keys.push_back(tag + "a");
+    if (run.chance(0.5)) {
+      keys.push_back(tag + (run.chance(0.4) ? kVolatileMark : 'b'));
+    }
+  }
+  return keys;
+}
+
+class RandomRun {
+ public:
+  RandomRun(Run& run, Layout layout, const std::vector<std::string>& keys)
+      : run_(run),
+        simulation_(run, std::move(layout), keys),
+        cluster_(simulation_.cluster()),
+        traps_(run, cluster_, simulation_.faults()) {}
+
+  void play() {
+    if (run_.chance(0.25)) {
+      add_existing_data();
+    }
+    start_nodes();
+    for (auto periods = run_.one_of({1, 1, 1, 2}); periods > 0 && !run_.has_failed(); --periods) {
+      choose_mixture();
+      if (run_.chance(0.08)) {
+        stage_rival_leaders();
+      } else if (run_.chance(0.08)) {
+        stage_lost_votes();
+      } else if (run_.chance(0.1)) {
+        stage_resurrection();
+      } else {
+        disturb(Millis(run_.one_of({600, 600, 1'500, 1'500, 4'000})), run_.one_of({4, 10, 20}));
+      }
+      simulation_.settle();
+      if (run_.chance(0.2)) {
+        simulation_.await_purge();
+      }
+    }
+    simulation_.probe();
+    simulation_.stop_all();
+  }
+
+ private:
+  void add_existing_data() {
+    History& history = simulation_.history();
+    for (const std::string& key : simulation_.clients().keys()) {
+      const bool differs = run_.chance(0.5);
+      const std::vector<Elements> choices = {{history.new_element()}, {history.new_element()}, {}};
+      std::vector<Elements> baselines;
+      for (Machine* const owner : cluster_.owners_of(key)) {
+        const Elements& value = baselines.emplace_back(choices[differs ? run_.below(3) : 0]);
+        if (!value.empty()) {
+          owner->server.image.entries[key] = {.expiry = kPersistent, .content = {value}};
+        }
+      }
+      history.restart(key, std::move(baselines));
+    }
+  }
+
+  void start_nodes() {
+    for (Machine* const machine : cluster_.members()) {
+      machine->clock_offset_ms = static_cast<std::int64_t>(run_.below(30));
+    }
+    Machine& late = cluster_.any_member();
+    late.is_capable = run_.chance(0.9);
+    simulation_.start_all();
+    if (!late.is_capable) {
+      run_.count("rings with an incapable member");
+      run_.world().run_for(Millis(600));
+      for (const Machine* const machine : cluster_.members()) {
+        if (machine->process->routing().phase > Phase::Waiting) {
+          run_.fail(machine->node.name + " has switched before all members could");
+        }
+      }
+      cluster_.kill(late);
+      late.is_capable = true;
+      cluster_.start(late);
+    }
+    if (run_.chance(0.7)) {
+      simulation_.await_serving();
+    }
+  }
+
+  void choose_mixture() {
+    using Kind = Command::Kind;
+    kinds_ = {Kind::Get, Kind::Append};
+    for (const Kind kind : {Kind::Get, Kind::Set, Kind::Set, Kind::Delete, Kind::Delete,
+                            Kind::Append, Kind::Append, Kind::AppendRandom}) {
+      if (run_.chance(0.5)) {
+        kinds_.push_back(kind);
+      }
+    }
+    levels_ = {Consistency::DcQuorum};
+    for (const Consistency level :
+         {Consistency::DcOne, Consistency::DcSafeQuorum, Consistency::DcEachSafeQuorum}) {
+      if (run_.chance(0.35)) {
+        levels_.push_back(level);
+      }
+    }
+    flush_chance_ = run_.chance(0.1) ? 0.04 : 0;
+    trap_chance_ = run_.one_of({0.0, 0.2, 0.5});
+    key_count_ = simulation_.clients().keys().size();
+    faults_.clear();
+    for (auto count = run_.one_of({1, 2, 3, 4, 6, 10}); count > 0; --count) {
+      faults_.push_back(static_cast<Fault>(run_.below(kFaultCount)));
+    }
+  }
+
+  /// Lets two leaders compete for one key, while replicas restart just after a promise.
+  void stage_rival_leaders() {
+    const std::vector<Machine*> members = cluster_.members();
+    const std::size_t one = run_.below(members.size());
+    simulation_.faults().cut(*members[one], *members[(one + 1) % members.size()], kDuelLength);
+    duel({.fault = Fault::NodeRestart, .type = MessageType::Prepare, .is_reply = true},
+         {Command::Kind::Append});
+  }
+
+  /// Makes replicas lose a write for which they have voted, while it travels to the others.
+  void stage_lost_votes() {
+    duel({.fault = Fault::StoreRestartEmpty, .type = MessageType::Accept, .hold_max = Millis(190)},
+         {Command::Kind::Append, Command::Kind::Get, Command::Kind::Get});
+  }
+
+  /// Springs the same trap again and again, in dense traffic on one key.
+  void duel(const Trap& trap, std::vector<Command::Kind> kinds) {
+    kinds_ = std::move(kinds);
+    key_count_ = 1;
+    end_ = run_.now() + kDuelLength;
+    for (int count = 0; count < 8; ++count) {
+      run_.world().after(run_.up_to(kDuelLength), [this, trap] { traps_.arm(trap, end_); });
+    }
+    for (int count = 0; count < 80; ++count) {
+      run_.world().after(run_.up_to(kDuelLength), [this] { send_request(); });
+    }
+    run_.world().run_until(end_ + kTimeToLiveMax);
+  }
+
+  /// Restarts stores from snapshots whose keys have since been deleted and purged.
+  void stage_resurrection() {
+    Clients& clients = simulation_.clients();
+    for (const Command::Kind kind : {Command::Kind::Set, Command::Kind::Delete}) {
+      simulation_.await_serving();
+      for (Machine* const machine : cluster_.members()) {
+        simulation_.faults().take_snapshot(*machine);
+      }
+      for (const std::string& key : clients.keys()) {
+        clients.send(cluster_.any_member(), {.kind = kind, .keys = {key}}, Consistency::DcQuorum);
+      }
+      run_.world().run_for(Millis(100));
+    }
+    simulation_.await_purge();
+    simulation_.settle();
+    run_.count("snapshots older than a purge");
+    faults_.resize(1);
+    faults_.insert(faults_.end(), {Fault::StoreRestartFromSnapshot, Fault::StoreRestartFromSnapshot,
+                                   Fault::CutLink});
+    disturb(Millis(1'500), 2);
+  }
+
+  /// Runs bursts of requests, and faults, for `length`. All faults have ended afterwards.
+  void disturb(base::Micros length, int bursts) {
+    end_ = run_.now() + length;
+    const double late_chance = run_.one_of({0.0, 0.0, 0.03, 0.2});
+    cluster_.fabric().set_noise(late_chance, run_.one_of({0.0, 0.0, 0.01, 0.05}));
+    const double stall_chance = run_.one_of({0.0, 0.0, 0.02, 0.1});
+    for (Machine* const machine : cluster_.members()) {
+      machine->server.stall_chance = stall_chance;
+      if (!machine->snapshot) {
+        run_.world().after(run_.up_to(length),
+                           [this, machine] { simulation_.faults().take_snapshot(*machine); });
+      }
+    }
+    for (; bursts > 0; --bursts) {
+      const base::Micros start = run_.up_to(length * 9 / 10);
+      for (std::size_t count = 1 + run_.below(6); count > 0; --count) {
+        run_.world().after(start + run_.up_to(Millis(run_.chance(0.7) ? 4 : 40)),
+                           [this] { send_request(); });
+      }
+      if (run_.chance(trap_chance_)) {
+        run_.world().after(start, [this] { traps_.arm(random_trap(run_, any_fault()), end_); });
+      } else if (run_.chance(0.2)) {
+        run_.world().after(start + run_.up_to(Millis(6)), [this] { inject_fault(); });
+      }
+    }
+    for (std::size_t count = run_.below(6); count > 0; --count) {
+      run_.world().after(run_.up_to(length), [this] { inject_fault(); });
+    }
+    run_.world().run_until(end_);
+    cluster_.fabric().set_noise(0, 0);
+    for (Machine* const machine : cluster_.members()) {
+      machine->server.stall_chance = 0;
+    }
+    // Late messages arrive, and volatile keys expire.
+    run_.world().run_for(kTimeToLiveMax);
+  }
+
+  Fault any_fault() { return faults_[run_.below(faults_.size())]; }
+
+  void inject_fault() {
+    const auto left = std::chrono::floor<base::Micros>(end_ - run_.now());
+    const base::Micros duration = run_.up_to(Millis(run_.one_of({10, 100, 500, 3'000})));
+    const Fault fault = any_fault();
+    simulation_.faults().inject(fault, cluster_.any_member(), std::min(duration, left));
+  }
+
+  void send_request() {
+    Clients& clients = simulation_.clients();
+    if (run_.chance(flush_chance_)) {
+      clients.flush(cluster_.any_member());
+      return;
+    }
+    const std::string& key = clients.keys()[run_.below(key_count_)];
+    Command command{.kind = kinds_[run_.below(kinds_.size())], .keys = {key}};
+    const bool is_overwrite =
+        command.kind == Command::Kind::Set || command.kind == Command::Kind::Delete;
+    if (!is_overwrite && run_.chance(0.3)) {
+      for (const std::string& other : clients.keys()) {
+        if (other != key && other.starts_with(key.substr(0, key.size() - 1))) {
+          command.keys.push_back(other);
+          run_.count("requests with several keys");
+        }
+      }
+    }
+    if (command.keys.size() == 1 && run_.chance(0.4)) {
+      const Millis life =
+          is_volatile(key) ? Millis(run_.below(kTimeToLiveMax.count())) : std::chrono::hours(24);
+      command.expiry = run_.chance(0.2) ? kPersistent : run_.unix_ms() + life.count();
+    }
+    const Consistency level = levels_[run_.below(levels_.size())];
+    clients.send(cluster_.any_member(), std::move(command), level);
+  }
+
+  Run& run_;
+  Simulation simulation_;
+  Cluster& cluster_;
+  Traps traps_;
+  std::vector<Command::Kind> kinds_;
+  std::vector<Consistency> levels_;
+  std::vector<Fault> faults_;
+  std::size_t key_count_ = 0;  // Requests use only so many of the keys.
+  double flush_chance_ = 0;
+  double trap_chance_ = 0;
+  base::SteadyTime end_;
+};
+
+}  // namespace
+
+std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
+  Run run(seed, statistics);
+  Layout layout = random_layout(run, removed);
+  const std::vector<std::string> keys = random_keys(run);
+  RandomRun(run, std::move(layout), keys).play();
+  return run.violation();
+}
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,19 @@
+// A run in which the seed chooses the ring, the workload and the faults.
+//
+// Each seed enables only some kinds of request and of fault, because a few kinds that repeat reach
+// rare states more often than an even mixture of all.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "convergence/model/settings.h"
+#include "tests/sim/convergence/run.h"
+
+namespace kvferry::convergence::sim {
+
+/// Returns the first violation of an invariant, or an empty string.
+std::string run_random(std::uint64_t seed, Statistics& statistics,
+                       Safeguard removed = Safeguard::None);
+
+}  // namespace kvferry::convergence::sim

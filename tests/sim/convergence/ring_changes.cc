@@ -1,0 +1,124 @@
+#include "tests/sim/convergence/ring_changes.h"
+
+#include <algorithm>
+#include <string>
+#include <tuple>
+
+namespace kvferry::convergence::sim {
+namespace {
+
+constexpr base::Millis kOperatorPollInterval{150};
+constexpr base::Millis kDiscoveryDelayMax{300};
+
+}  // namespace
+
+void RingChanges::begin(Kind kind, Machine& machine) {
+  const std::vector<Machine*> members = cluster_.members();
+  const std::size_t datacenter = machine.address.datacenter;
+  const bool is_alone = std::ranges::none_of(members, [&](const Machine* other) {
+    return other != &machine && other->address.datacenter == datacenter;
+  });
+  if (cluster_.changing_member != nullptr || !std::ranges::all_of(members, &Machine::is_whole) ||
+      (kind == Kind::Leave && is_alone) ||
+      (kind == Kind::Remove && !cluster_.may_lose_data(machine))) {
+    return;
+  }
+  kind_ = kind;
+  subject_ = &machine;
+  if (kind == Kind::Join || kind == Kind::NewRack) {
+    const std::string new_rack = "new" + std::to_string(run_.below(1000));
+    subject_ = &cluster_.add_machine(datacenter, kind == Kind::Join ? machine.node.rack : new_rack);
+    cluster_.start(*subject_);
+    announce_soon();
+  } else if (kind == Kind::Remove) {
+    retire();
+  }
+  cluster_.changing_member = subject_;
+  run_.trace("OPERATOR begins change " + std::to_string(static_cast<int>(kind)) + " of " +
+             subject_->node.name);
+  poll();
+}
+
+void RingChanges::poll() {
+  if (!advance()) {
+    run_.world().after(kOperatorPollInterval, [this] { poll(); });
+    return;
+  }
+  run_.trace("OPERATOR has finished");
+  constexpr std::array<std::string_view, 4> kNames = {"nodes joined", "racks added", "nodes left",
+                                                      "nodes removed"};
+  run_.count(kNames.at(static_cast<std::size_t>(kind_)));
+  cluster_.changing_member = nullptr;
+  if (subject_->is_retired && subject_->is_listed) {
+    subject_->is_listed = false;
+    announce_soon();
+  }
+}
+
+bool RingChanges::advance() {
+  if (kind_ == Kind::Leave && !subject_->is_retired) {
+    Engine* const engine = subject_->engine();
+    if (engine != nullptr && engine->report().condition == Condition::Left) {
+      retire();
+    } else if (engine != nullptr && engine->report().condition != Condition::Leaving) {
+      std::ignore = engine->command({.kind = OperatorCommand::Kind::Leave});
+    }
+    return false;
+  }
+  const std::vector<Machine*> members = cluster_.members();
+  const auto knows = [this](const Machine* member) { return knows_of_change(*member); };
+  if (kind_ == Kind::Remove && std::ranges::none_of(members, knows)) {
+    if (Engine* const engine = cluster_.any_member().engine()) {
+      const ring::RingNode& node = subject_->node;
+      std::ignore = engine->command({.kind = OperatorCommand::Kind::Remove,
+                                     .node = node.datacenter + "/" + node.rack + "/" +
+                                             std::to_string(node.tokens.front().magnitude)});
+    }
+  }
+  if (!std::ranges::all_of(members, knows)) {
+    unknown_at_ = run_.now();
+    return false;
+  }
+  return std::ranges::all_of(members, [&](const Machine* member) {
+    return member->is_whole() && member->saved_state()->outgoing.empty() &&
+           (kind_ != Kind::Remove || has_synced(*member));
+  });
+}
+
+/// A removal loses a store's data, and is not over until the others have made up for that.
+bool RingChanges::has_synced(const Machine& member) const {
+  const std::chrono::duration<double> known_for = run_.now() - unknown_at_ - kOperatorPollInterval;
+  return member.engine() != nullptr &&
+         std::ranges::all_of(member.engine()->report().members, [&](const MemberReport& peer) {
+           return !peer.synced_age_seconds || *peer.synced_age_seconds <= known_for.count();
+         });
+}
+
+bool RingChanges::knows_of_change(const Machine& member) const {
+  const std::optional<NodeState> state = member.saved_state();
+  const auto is_subject = [this](const RosterEntry& entry) {
+    return entry.rack == subject_->node.rack && entry.standing != Standing::Left &&
+           static_cast<std::uint32_t>(entry.tokens.front()) ==
+               subject_->node.tokens.front().magnitude;
+  };
+  return state && std::ranges::any_of(state->roster, is_subject) != subject_->is_retired;
+}
+
+void RingChanges::retire() {
+  cluster_.kill(*subject_, run_.chance(0.5));
+  subject_->is_retired = true;
+  subject_->has_lost_data = kind_ == Kind::Remove;
+  if (run_.chance(0.5)) {
+    subject_->is_listed = false;
+    announce_soon();
+  }
+}
+
+void RingChanges::announce_soon() {
+  for (Machine* const member : cluster_.members()) {
+    run_.world().after(run_.up_to(kDiscoveryDelayMax),
+                       [this, member] { cluster_.announce(*member); });
+  }
+}
+
+}  // namespace kvferry::convergence::sim

@@ -1,0 +1,154 @@
+// Rare sequences of faults, as scripts, because a seed does something else after every change.
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "convergence/model/codec.h"
+#include "convergence/model/messages.h"
+#include "tests/sim/convergence/stage.h"
+
+namespace kvferry::convergence::sim::scripted_faults_test {
+namespace {
+
+using base::Millis;
+using Kind = Command::Kind;
+
+class ConvergenceScript : public ::testing::TestWithParam<std::uint64_t> {};
+
+bool announces_departure(const Transmission& message) {
+  Decoder decoder(message.payload);
+  Envelope envelope;
+  Status status;
+  return message.type == MessageType::Status && decoder.get(envelope) && decoder.get(status) &&
+         std::ranges::count(status.state.roster, Standing::Left, &RosterEntry::standing) != 0;
+}
+
+TEST_P(ConvergenceScript, ANodeHasLeftOnlyWhenTheOthersKnow) {
+  Stage stage(GetParam());
+  stage.hook = [](Transmission& message) {
+    message.breaks_connection = announces_departure(message);
+  };
+  stage.simulation.faults().inject(Fault::Leave, *stage.second, {});
+  stage.run.world().run_for(Millis(1'000));
+  EXPECT_FALSE(stage.second->is_retired);
+  EXPECT_EQ(stage.finish(), "");
+  EXPECT_TRUE(stage.second->is_retired);
+}
+
+TEST_P(ConvergenceScript, TombstonesArePurgedAfterAllClocksWereAhead) {
+  Stage stage(GetParam());
+  for (const std::int64_t offset_ms : {3'600'000, 0}) {
+    for (Machine* const machine : stage.simulation.cluster().members()) {
+      machine->clock_offset_ms = offset_ms;
+    }
+    stage.run.world().run_for(Millis(1'000));
+  }
+  stage.complete(*stage.second, Kind::Delete);
+  stage.simulation.await_purge();
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
+  Stage stage(GetParam());
+  Machine& stale = *stage.third;
+  stage.hook = [&](Transmission& message) {
+    message.breaks_connection =
+        message.to == stale.address.machine &&
+        (message.type == MessageType::Put || message.type == MessageType::List);
+  };
+  stage.complete(*stage.leader, Kind::Set);
+  stage.simulation.faults().inject(Fault::Remove, *stage.second, {});
+  stage.simulation.await("the removal", [&] { return !stale.process->routing().departed.empty(); });
+  stage.simulation.faults().inject(Fault::Isolation, stale, Millis(1'000));
+  stage.run.world().run_for(Millis(600));
+  stage.complete(stale, Kind::Append, Command::kKeepExpiry, ring::Consistency::DcOne);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, AnOldSnapshotRevivesNothingWhenAllStoresRestartTogether) {
+  Stage stage(GetParam());
+  const StoreImage old = stage.second->server.image;
+  stage.complete(*stage.leader, Kind::Delete);
+  stage.simulation.await_purge();
+  for (Machine* const machine : stage.simulation.cluster().members()) {
+    stage.simulation.cluster().restart_store(*machine,
+                                             machine == stage.second ? old : machine->server.image);
+  }
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, ABackupThatIsRestoredOnAllStoresIsKept) {
+  Stage stage(GetParam());
+  const std::vector<Machine*> members = stage.simulation.cluster().members();
+  const Entry saved = stage.leader->server.find(stage.key, stage.run.unix_ms());
+  for (Machine* const machine : members) {
+    stage.simulation.faults().take_snapshot(*machine);
+  }
+  stage.complete(*stage.leader, Kind::Delete);
+  stage.simulation.await_purge();
+  for (Machine* const machine : members) {
+    stage.simulation.cluster().restart_store(*machine, *machine->snapshot);
+  }
+  stage.simulation.history().restart(stage.key, {saved.content.elements});
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, AFlushThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
+  Stage stage(GetParam());
+  stage.hook = [](Transmission& message) {
+    message.breaks_connection = message.type == MessageType::Flush;
+    message.delay += Millis(message.type == MessageType::Digests ? 200 : 0);
+  };
+  stage.simulation.cluster().restart_store(*stage.second, {});
+  stage.run.world().run_for(Millis(170));
+  stage.simulation.clients().flush(*stage.second);
+  stage.run.world().run_for(Millis(300));
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(ConvergenceScript, AFlushRemovesTheWritesOfAnEpochThatItsCoordinatorHasNotSeen) {
+  Stage stage(GetParam());
+  stage.hook = [&](Transmission& message) {
+    message.delay += Millis(message.to == stage.third->address.machine ? 60 : 0);
+  };
+  stage.leader->clock_offset_ms = 900;
+  stage.simulation.cluster().announce(
+      *stage.leader);  // Wakes the node, which then reads its clock.
+  stage.run.world().run_for(Millis(1));
+  stage.simulation.clients().flush(*stage.leader);
+  stage.run.world().run_for(Millis(20));
+  stage.complete(*stage.leader, Kind::Set);
+  const Clients::Request* const flush = stage.simulation.clients().flush(*stage.third);
+  EXPECT_EQ(stage.finish(), "");
+  EXPECT_TRUE(flush->has_succeeded());
+}
+
+TEST_P(ConvergenceScript, ANodeThatJoinsDuringAdoptionReceivesTheKeysWithoutAVersion) {
+  std::vector<std::string> keys;
+  while (keys.size() < 20) {
+    keys.push_back(std::to_string(keys.size()));
+  }
+  Statistics statistics;
+  sim::Run run(GetParam(), statistics);
+  Simulation simulation(run, {.datacenters = {std::vector<std::size_t>{1}}}, keys);
+  Machine& first = simulation.cluster().machine(0);
+  for (const std::string& key : keys) {
+    const Elements value = {simulation.history().new_element()};
+    first.server.image.entries[key] = {.expiry = kPersistent, .content = {value}};
+    simulation.history().restart(key, {value});
+  }
+  simulation.start_all();
+  simulation.await("the first recovery", [&] { return first.is_whole(); }, Millis(1));
+  simulation.faults().inject(Fault::Join, first, {});
+  simulation.settle();
+  EXPECT_EQ(run.violation(), "");
+  EXPECT_EQ(statistics["nodes joined"], 1U);
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ConvergenceScript, ::testing::Values(1U, 2U, 3U));
+
+}  // namespace
+}  // namespace kvferry::convergence::sim::scripted_faults_test

@@ -1,0 +1,207 @@
+#include "tests/sim/convergence/simulation.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "convergence/model/codec.h"
+#include "convergence/model/messages.h"
+#include "tests/sim/convergence/describe.h"
+
+namespace kvferry::convergence::sim {
+namespace {
+
+constexpr base::Seconds kAwaitMax{30};
+constexpr int kRoundsToAgree = 3;
+
+bool is_granted_vote(const Transmission& reply) {
+  const bool begins_with_vote = reply.type == MessageType::Put || reply.type == MessageType::Read ||
+                                reply.type == MessageType::Prepare ||
+                                reply.type == MessageType::Accept;
+  Decoder decoder(reply.payload);
+  Envelope envelope;
+  Vote vote;
+  return begins_with_vote && decoder.get(envelope) && decoder.get(vote) && vote.is_granted();
+}
+
+}  // namespace
+
+Simulation::Simulation(Run& run, Layout layout, const std::vector<std::string>& keys)
+    : run_(run),
+      cluster_(run, std::move(layout)),
+      clients_(run, cluster_, history_, keys),
+      faults_(run, cluster_) {
+  for (const std::string& key : keys) {
+    history_.restart(key, {Elements{}});
+  }
+  cluster_.fabric().add_hook([this](const Transmission& message) { check_vote(message); });
+}
+
+/// In a ring of one range with three or more racks, a node that is recovering may vote for no key.
+void Simulation::check_vote(const Transmission& message) {
+  if (!message.is_reply || !is_granted_vote(message)) {
+    return;
+  }
+  const Machine& voter = cluster_.machine(message.from);
+  if (std::ranges::count(voter.process->routing().incomplete, voter.id) == 0) {
+    return;
+  }
+  const Report report = voter.engine()->report();
+  const std::size_t racks = cluster_.rack_count(voter.address.datacenter);
+  if (report.condition == Condition::Recovering && cluster_.changing_member == nullptr &&
+      racks >= 3 && racks == cluster_.members().size() && racks == report.members.size()) {
+    run_.fail(voter.node.name + " votes while it is recovering");
+  }
+}
+
+void Simulation::start_all() {
+  for (Machine* const machine : cluster_.members()) {
+    cluster_.start(*machine);
+  }
+}
+
+void Simulation::stop_all() {
+  for (Machine* const machine : cluster_.members()) {
+    cluster_.kill(*machine);
+  }
+}
+
+bool Simulation::await(const std::string& what, const std::function<bool()>& is_reached,
+                       base::Millis step) {
+  const base::SteadyTime deadline = run_.now() + kAwaitMax;
+  while (!run_.has_failed() && !is_reached()) {
+    if (run_.now() >= deadline) {
+      std::string violation = what + " never happens";
+      for (const Machine* const machine : cluster_.members()) {
+        if (const Engine* const engine = machine->engine()) {
+          const Report report = engine->report();
+          violation += "; " + machine->node.name + " is " + std::string(name_of(report.condition)) +
+                       " " + report.blocked_by;
+        }
+      }
+      run_.fail(violation);
+    }
+    run_.world().run_for(step);
+  }
+  return !run_.has_failed();
+}
+
+bool Simulation::await_serving() {
+  const auto serves = [](const Machine* machine) {
+    if (machine->engine() == nullptr || !machine->is_whole()) {
+      return false;
+    }
+    const Report report = machine->engine()->report();
+    return report.condition == Condition::Serving &&
+           std::ranges::all_of(report.members, [](const MemberReport& member) {
+             return member.condition == Condition::Serving || member.condition == Condition::Left;
+           });
+  };
+  return await("service by all nodes", [&] {
+    return cluster_.changing_member == nullptr && std::ranges::all_of(cluster_.members(), serves);
+  });
+}
+
+void Simulation::settle() {
+  const base::SteadyTime begin = run_.now();
+  run_.trace("SETTLING");
+  await("an answer to each request", [&] {
+    return clients_.find_unanswered() == nullptr &&
+           std::ranges::all_of(cluster_.members(), [&](const Machine* machine) {
+             return machine->process == nullptr ||
+                    machine->process->network().has_answered_until(begin);
+           });
+  });
+  if (!await_serving()) {
+    return;
+  }
+  run_.trace("SERVING");
+  run_.world().run_for(kRoundsToAgree * cluster_.layout().settings.options.repair_interval);
+  if (const std::string disagreement = find_disagreement(); !disagreement.empty()) {
+    run_.fail("after three rounds, " + disagreement);
+  }
+
+  std::vector<Elements> values;
+  for (const std::string& key : clients_.keys()) {
+    values.push_back(
+        cluster_.owners_of(key).front()->server.find(key, run_.unix_ms()).content.elements);
+    const History::Moment now = history_.tick();
+    history_.observe(key, {.observer = "the final state",
+                           .value = values.back(),
+                           .scope = kEverywhere,
+                           .began = now,
+                           .ended = now});
+  }
+  if (const std::string violation = history_.check(); !violation.empty()) {
+    run_.fail(violation);
+  }
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    history_.restart(clients_.keys()[i], {values[i]});
+  }
+}
+
+std::string Simulation::find_disagreement() {
+  for (const std::string& key : clients_.keys()) {
+    const std::vector<Machine*> owners = cluster_.owners_of(key);
+    std::optional<Entry> expected;
+    for (const Machine* const machine : cluster_.members()) {
+      const Entry entry = machine->server.find(key, run_.unix_ms());
+      const auto fact = [&] {
+        return machine->node.name + " has " + key + " as " + describe(entry.content.elements) +
+               " with version " + describe(entry.version);
+      };
+      if (std::ranges::find(owners, machine) == owners.end()) {
+        // A node that has lost its records cannot tell which ranges it was handing over.
+        const bool is_forgotten = entry.version.is_zero() && !cluster_.layout().keeps_records;
+        if (entry != Entry{} && !is_forgotten) {
+          return fact() + ", and does not own it";
+        }
+        continue;
+      }
+      if (entry.is_present() && entry.version.is_zero()) {
+        return fact();
+      }
+      // One replica may have purged a tombstone that another still has.
+      if (expected && entry != *expected && (entry.is_present() || expected->is_present())) {
+        return fact() + ", and another replica has " + describe(expected->content.elements) +
+               " with version " + describe(expected->version);
+      }
+      expected = entry;
+    }
+  }
+  return {};
+}
+
+void Simulation::probe() {
+  using Kind = Command::Kind;
+  for (const Kind kind : {Kind::Append, Kind::Get, Kind::Set, Kind::Get, Kind::Delete}) {
+    const std::string& key = clients_.keys()[run_.below(clients_.keys().size())];
+    const Command command{.kind = kind, .keys = {key}};
+    const auto level =
+        run_.one_of({ring::Consistency::DcQuorum, ring::Consistency::DcEachSafeQuorum});
+    const Clients::Request* const request = clients_.send(cluster_.any_member(), command, level);
+    const bool has_ended =
+        request != nullptr &&
+        await(
+            "an answer in a healthy ring", [request] { return request->outcome.has_value(); },
+            base::Millis(10));
+    if (!has_ended || !request->has_succeeded()) {
+      run_.fail("the request <" + describe(command) + "> fails in a healthy ring");
+    }
+  }
+  if (const std::string violation = history_.check(); !violation.empty()) {
+    run_.fail(violation);
+  }
+}
+
+void Simulation::await_purge() {
+  await("the purge of all tombstones", [this] {
+    return std::ranges::all_of(cluster_.members(), [this](const Machine* machine) {
+      return std::ranges::all_of(machine->server.image.entries, [&](const auto& entry) {
+        return entry.second.version.is_zero() ||
+               machine->server.find(entry.first, run_.unix_ms()).is_present();
+      });
+    });
+  });
+}
+
+}  // namespace kvferry::convergence::sim
