@@ -30,6 +30,7 @@ class Callback<R(Args...)> {
     if constexpr (sizeof(F) <= kCallbackBytesInline && alignof(F) <= alignof(void*)) {
       emplace(std::move(function));
     } else {
+      // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): reset() destroys the closure
       emplace([boxed = std::make_unique<F>(std::move(function))](Args... args) -> R {
         return (*boxed)(std::forward<Args>(args)...);
       });
@@ -39,7 +40,8 @@ class Callback<R(Args...)> {
   Callback(Callback&& other) noexcept { take(other); }
   Callback& operator=(Callback&& other) noexcept {
     if (this != &other) {
-      reset();
+      // The old closure may own `other`, so it is destroyed last.
+      const Callback old(std::move(*this));
       take(other);
     }
     return *this;

@@ -146,7 +146,7 @@ void LocalState::lose_data(std::string_view reason) {
   state.synced = state.is_solo ? Stamp{} : state.synced;
   state.has_adopted = false;
   state.is_solo = false;
-  node_.peers.learn({node_.self(), state.incarnation});
+  node_.peers.learn({node_.self(), state.incarnation, opening_.is_volatile});
   node_.announce();
 }
 

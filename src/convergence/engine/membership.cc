@@ -76,7 +76,7 @@ void Membership::apply(const base::Result<Roster::Change>& change) {
   }
   node_.state.follow_layout(node_.layout(), change->missed);
   if (std::exchange(followed_, node_.roster.layout()) != node_.roster.layout()) {
-    node_.records.rebuild(!node_.records.is_certainly_empty());
+    node_.records.follow_layout();
   }
   node_.announce();
 }
@@ -240,7 +240,7 @@ void Membership::check_own_incarnation() {
                               ? ""
                               : "another store has taken this node's place in the meantime");
   }
-  node_.peers.learn({node_.self(), own});
+  node_.peers.learn({node_.self(), own, node_.state.opening().is_volatile});
 }
 
 void Membership::review_peers() {
@@ -320,8 +320,10 @@ bool Membership::are_all_peers_in(Phase phase) const {
 }
 
 bool Membership::has_link_in(LinkState link) const {
-  return std::ranges::any_of(node_.roster.others(),
-                             [&](NodeId id) { return node_.peers.at(id).link == link; });
+  return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
+    const LinkState state = node_.peers.at(id).link;
+    return (state == LinkState::Refused ? LinkState::Down : state) == link;
+  });
 }
 
 void Membership::enter(Phase phase) {

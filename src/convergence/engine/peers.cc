@@ -76,6 +76,13 @@ bool Peers::is_settling() const {
   });
 }
 
+bool Peers::has_lost_records(NodeId id) const {
+  const Peer* const peer = find(id);
+  const auto known = incarnations_.find(id);
+  return peer != nullptr && peer->link == LinkState::Refused && known != incarnations_.end() &&
+         known->second.is_volatile;
+}
+
 bool Peers::has_voter_in(const Stamp& epoch) const {
   return std::ranges::any_of(peers_, [&](const auto& entry) {
     const std::optional<Status>& last = entry.second.status;
@@ -87,7 +94,7 @@ bool Peers::learn(const Incarnation& incarnation) {
   if (incarnation.stamp <= this->incarnation(incarnation.node)) {
     return false;
   }
-  incarnations_[incarnation.node] = incarnation.stamp;
+  incarnations_[incarnation.node] = incarnation;
   node_.clock.observe(incarnation.stamp);
   views_.clear();
   return true;
@@ -95,14 +102,14 @@ bool Peers::learn(const Incarnation& incarnation) {
 
 Stamp Peers::incarnation(NodeId id) const {
   const auto known = incarnations_.find(id);
-  return known == incarnations_.end() ? Stamp{} : known->second;
+  return known == incarnations_.end() ? Stamp{} : known->second.stamp;
 }
 
 std::vector<Incarnation> Peers::incarnations() const {
   std::vector<Incarnation> all;
   all.reserve(incarnations_.size());
-  for (const auto& [id, stamp] : incarnations_) {
-    all.push_back({id, stamp});
+  for (const auto& [id, known] : incarnations_) {
+    all.push_back(known);
   }
   return all;
 }

@@ -50,6 +50,9 @@ class Peers {
   bool can_reach(const Range& range, const Demand& demand) const;
   /// Whether the first contact with some member is still in progress.
   bool is_settling() const;
+  /// Whether the node's process has ended and taken its records along, so that it has nothing that
+  /// a recovery could wait for.
+  bool has_lost_records(NodeId id) const;
   bool has_voter_in(const Stamp& epoch) const;
 
   /// Returns whether the incarnation is news.
@@ -64,7 +67,7 @@ class Peers {
 
   Node& node_;
   std::map<NodeId, Peer> peers_;
-  std::map<NodeId, Stamp> incarnations_;
+  std::map<NodeId, Incarnation> incarnations_;
   std::vector<View> views_;  // By range; 0 if not yet computed.
   std::uint64_t views_ring_hash_ = 0;
 };

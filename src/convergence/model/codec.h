@@ -79,6 +79,7 @@ class Decoder {
     if constexpr (std::is_same_v<T, bool>) {
       value = rest_.front() != 0;
     } else {
+      // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the size was checked above
       std::memcpy(&value, rest_.data(), sizeof(value));
     }
     rest_.remove_prefix(sizeof(value));

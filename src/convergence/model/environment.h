@@ -58,6 +58,7 @@ constexpr Channel channel_of(MessageType type) noexcept {
 
 enum class LinkState : std::uint8_t {
   Untried,    // The first connection attempt has not ended yet.
+  Refused,    // The peer's machine refuses connections, so the node does not run.
   Down,       // At least one channel is not connected.
   Incapable,  // The peer answers, but does not have convergence on.
   Up,

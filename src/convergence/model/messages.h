@@ -37,8 +37,9 @@ struct Envelope {
 struct Incarnation {
   NodeId node = 0;
   Stamp stamp{};
+  bool is_volatile = false;  // See StoreOpening.
 
-  static auto fields(auto& self) { return std::tie(self.node, self.stamp); }
+  static auto fields(auto& self) { return std::tie(self.node, self.stamp, self.is_volatile); }
 };
 
 /// Request and reply alike. Nodes exchange it once a second and whenever something changes.

@@ -33,10 +33,13 @@ void MessageLink::set_state(LinkState state) {
 
 void MessageLink::on_peer_lost(ring::PeerLink& /*link*/, std::string_view /*reason*/) {
   hello_timer_.cancel();
-  set_state(LinkState::Down);
+  set_state(link_.is_refused() ? LinkState::Refused : LinkState::Down);
 }
 
 void MessageLink::greet() {
+  if (state_ == LinkState::Refused) {
+    set_state(LinkState::Down);
+  }
   call::Call& call = calls_.acquire();
   call.sink = this;
   const ring::PeerLinkOptions& options = link_.options();

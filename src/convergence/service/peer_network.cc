@@ -4,6 +4,15 @@
 #include <utility>
 
 namespace kvferry::convergence {
+namespace {
+
+/// A peer is only as reachable as its worse link, but one that has a link does run.
+LinkState combined(LinkState first, LinkState second) {
+  const LinkState worse = std::min(first, second);
+  return worse == LinkState::Refused && first != second ? LinkState::Down : worse;
+}
+
+}  // namespace
 
 PeerNetwork::PeerNetwork(net::Loop& loop, call::CallPool& calls, ring::PeerStats& stats,
                          OnLink on_link)
@@ -65,7 +74,7 @@ void PeerNetwork::stop(Connections& peer) {
 }
 
 void PeerNetwork::report(Connections& peer) {
-  const LinkState state = std::min(peer.links.front()->state(), peer.links.back()->state());
+  const LinkState state = combined(peer.links.front()->state(), peer.links.back()->state());
   if (std::exchange(peer.reported, state) != state) {
     on_link_(peer.address.id, state);
   }

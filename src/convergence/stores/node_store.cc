@@ -248,6 +248,7 @@ class PoolStore final : public NodeStore {
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
       merged.evicts = merged.evicts || opening.evicts;
+      merged.is_volatile = opening.is_volatile;
       if (opening.format != merged.format) {
         merged.format = "mixed";  // It equals the format of no server.
       }

@@ -418,6 +418,7 @@ StoreOpening TableStore::finish_opening(bool has_data, std::string_view format) 
           .has_records = table_.bytes() != 0,
           .has_data = has_data,
           .evicts = true,
+          .is_volatile = true,
           .format = std::string(format)};
 }
 

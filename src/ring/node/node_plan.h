@@ -58,6 +58,8 @@ struct PeerTlsContexts {
   }
 };
 
+inline constexpr std::uint32_t kTimeoutFactorMax = 10;
+
 /// What operators have said of the connections to other nodes.
 struct PeerTuning {
   std::uint32_t timeout_factor = 1;

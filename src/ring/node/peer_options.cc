@@ -83,7 +83,7 @@ convergence::Settings engine_settings_of(const NodeConfig& config) {
   settings.repair_timeout = std::max(settings.repair_timeout, settings.remote_timeout);
   settings.purge_delay =
       settings.repair_timeout +
-      std::max(settings.repair_timeout, settings.remote_timeout * kPeerTimeoutFactorMax);
+      std::max(settings.repair_timeout, settings.remote_timeout * kTimeoutFactorMax);
   return settings;
 }
 

@@ -12,9 +12,6 @@
 
 namespace kvferry::ring {
 
-/// The upper limit of PeerTuning::timeout_factor.
-inline constexpr std::uint32_t kPeerTimeoutFactorMax = 10;
-
 PeerTimes peer_times_of(const NodeConfig& config, bool is_same_dc);
 /// `member` is an index of NodePlan::places.
 PeerLinkOptions link_options_of(const NodePlan& plan, std::uint32_t member);

@@ -16,8 +16,6 @@ namespace {
 using http::Request;
 using http::Response;
 
-constexpr std::uint32_t kTimeoutFactorMax = 10;
-
 /// Ours for each of Dynomite's levels; those beyond are Debug too.
 constexpr std::array kDynomiteLogLevels = {
     base::LogLevel::Error,   base::LogLevel::Error,  base::LogLevel::Error, base::LogLevel::Error,

@@ -116,6 +116,8 @@ class PeerLink final : public net::StreamHandler {
   bool gossip(std::uint64_t id, std::string_view payload);
 
   bool is_up() const noexcept { return phase_ == Phase::Up; }
+  /// Whether the last connection attempt was refused by the peer's machine.
+  bool is_refused() const noexcept { return is_refused_; }
   bool is_ejected() const noexcept {
     return options_.failure_limit != 0 && timeouts_in_row_ >= options_.failure_limit;
   }
@@ -177,6 +179,7 @@ class PeerLink final : public net::StreamHandler {
   std::uint64_t resyncs_ = 0;  // Of the connection, as far as counted.
   std::uint32_t timeouts_in_row_ = 0;
   Phase phase_ = Phase::Rests;
+  bool is_refused_ = false;
   bool is_delivering_ = false;
   bool is_cut_ = false;  // The connection was closed while it was delivering.
 };

@@ -11,6 +11,9 @@
 namespace kvferry::convergence {
 namespace {
 
+/// Recovery waits for a rebuild, so it lists several groups of segments at once.
+constexpr std::uint32_t kRebuildLanes = 4;
+
 std::uint64_t record_hash(std::uint64_t key_hash, const Version& version) {
   const auto packed = pack_version(version);
   return version.is_zero() ? 0 : hash_bytes({packed.data(), packed.size()}, key_hash);
@@ -26,6 +29,15 @@ bool RecordIndex::is_valid() const noexcept {
 }
 
 void RecordIndex::rebuild(bool may_have_records) {
+  are_counts_exact_ = !may_have_records;
+  if (are_counts_exact_) {
+    std::ranges::fill(counts_, 0);
+    count_ = 0;
+  }
+  follow_layout();
+}
+
+void RecordIndex::follow_layout() {
   layout_ = node_.roster.layout();
   digests_.clear();
   for (const NodeId partner : layout_->partners()) {
@@ -38,11 +50,8 @@ void RecordIndex::rebuild(bool may_have_records) {
     }
   }
   ++rebuild_;
-  is_built_ = !may_have_records;
-  if (is_built_) {
-    std::ranges::fill(counts_, 0);
-    count_ = 0;
-  } else if (node_.state.is_ready()) {
+  is_built_ = are_counts_exact_ && count_ == 0;
+  if (!is_built_ && node_.state.is_ready()) {
     rebuild_from(0, rebuild_);
   }
 }
@@ -50,14 +59,20 @@ void RecordIndex::rebuild(bool may_have_records) {
 void RecordIndex::rebuild_from(std::uint32_t first, std::uint64_t rebuild) {
   if (first >= segment_count()) {
     is_built_ = true;
+    are_counts_exact_ = true;
     node_.wake();
     return;
   }
-  list_from(first, [this, first, rebuild](const std::vector<Record>* records) {
-    if (records != nullptr && rebuild == rebuild_) {
-      rebuild_from(first + kSegmentsPerStep, rebuild);
+  const std::uint32_t end = std::min(first + (kRebuildLanes * kSegmentsPerStep), segment_count());
+  const auto join = Join::start([this, end, rebuild](bool is_listed) {
+    if (is_listed && rebuild == rebuild_) {
+      rebuild_from(end, rebuild);
     }
   });
+  for (std::uint32_t lane = first; lane < end; lane += kSegmentsPerStep) {
+    list_from(lane, [step = join->branch()](const auto* records) { step(records != nullptr); });
+  }
+  join->close();
 }
 
 void RecordIndex::toggle(std::uint32_t segment, const std::string& key, std::uint64_t hash) {
@@ -86,6 +101,9 @@ void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
     done(is_listed ? all.get() : nullptr);
   });
   for (const std::uint16_t segment : segments) {
+    if (are_counts_exact_ && counts_[segment] == 0 && node_.state.is_ready()) {
+      continue;
+    }
     const auto overlay = overlays_.emplace(segment, std::vector<Record>());
     node_.store.list(segment, [this, overlay, all, step = join->branch()](Listing&& listing) {
       const bool is_listed = listing.outcome == StoreOutcome::Done;

@@ -32,8 +32,10 @@ class RecordIndex {
 
   explicit RecordIndex(Node& node);
 
-  /// Recomputes all digests for the present layout, in the background unless there is no record.
+  /// Reads all records of a store that has just opened, in the background.
   void rebuild(bool may_have_records);
+  /// Recomputes the digests for a new layout, in the background unless there is no record.
+  void follow_layout();
   bool is_valid() const noexcept;
   bool is_certainly_empty() const noexcept { return is_valid() && count_ == 0; }
   std::uint64_t count() const noexcept {
@@ -72,6 +74,7 @@ class RecordIndex {
   Overlays overlays_;
   std::uint64_t rebuild_ = 0;  // Identifies the latest rebuild.
   bool is_built_ = false;
+  bool are_counts_exact_ = false;  // Empty segments need not be listed.
 };
 
 }  // namespace kvferry::convergence
