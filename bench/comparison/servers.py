@@ -137,7 +137,7 @@ class Field:
         for number, handler in before.items():
             signal.signal(number, handler)
 
-    def _start(self, name, argv, core, port) -> Server:
+    def start(self, name, argv, core, port) -> Server:
         server = Server(name, argv, core, self.folder / (name + ".log"), port)
         self.servers.append(server)
         return server
@@ -147,21 +147,21 @@ class Field:
         for number in (1, 2):
             port = free_port()
             argv = ["memcached", "-l", "127.0.0.1", "-p", port, "-U", "0", "-t", "1", "-m", megabytes, "-c", "4096", *user, *more]
-            self.backends.append(self._start("memcached%d" % number, argv, self.options.load_core, port))
+            self.backends.append(self.start("memcached%d" % number, argv, self.options.load_core, port))
 
     def start_proxies(self, more_keys=""):
         """Nutcracker where it is installed, and kvferry with each engine asked for."""
         if self.options.nutcracker and shutil.which("nutcracker"):
             port = free_port()
             argv = ["nutcracker", "-c", self._pool_file("nutcracker", port, "", more_keys), "-a", "127.0.0.1", "-s", free_port(), "-v", "4"]
-            self.proxies.append(self._start("nutcracker", argv, self.options.proxy_core, port))
+            self.proxies.append(self.start("nutcracker", argv, self.options.proxy_core, port))
         elif self.options.nutcracker:
             print("nutcracker is not installed; kvferry is measured alone", file=sys.stderr)
         for engine in self.options.io.split(","):
             name, port = "kvferry-" + engine, free_port()
             file = self._pool_file(name, port, "kvferry:\n  workers: 1\n", more_keys)
             argv = [self.options.binary, "-c", file, "--io", engine]
-            self.proxies.append(self._start(name, argv, self.options.proxy_core, port))
+            self.proxies.append(self.start(name, argv, self.options.proxy_core, port))
 
     def start_scripts(self, names):
         """Routes of Lua over the same backends, each a kvferry of its own with the first engine asked for."""
@@ -174,29 +174,29 @@ class Field:
             port = free_port()
             argv = [self.options.binary, "memcached", "-l", "127.0.0.1:%d" % port, "-U", "0", "-t", "1", *user,
                     "-o", "io=%s,proxy_config=%s%s" % (self.options.io.split(",")[0], library, file)]
-            self.proxies.append(self._start("route-" + name, argv, self.options.proxy_core, port))
+            self.proxies.append(self.start("route-" + name, argv, self.options.proxy_core, port))
 
     def start_stores(self, megabytes):
         """memcached, and kvferry in its place with each engine asked for: one thread and the same memory."""
         user = ["-u", "root"] if os.geteuid() == 0 else []
         common = ["-U", "0", "-t", "1", "-m", megabytes, "-c", "4096", *user]
         port = free_port()
-        self.proxies.append(self._start("memcached", ["memcached", "-l", "127.0.0.1", "-p", port, *common], self.options.proxy_core, port))
+        self.proxies.append(self.start("memcached", ["memcached", "-l", "127.0.0.1", "-p", port, *common], self.options.proxy_core, port))
         for engine in self.options.io.split(","):
             port = free_port()
             argv = [self.options.binary, "memcached", "-l", "127.0.0.1:%d" % port, "-o", "io=" + engine, *common]
-            self.proxies.append(self._start("kvferry-" + engine, argv, self.options.proxy_core, port))
+            self.proxies.append(self.start("kvferry-" + engine, argv, self.options.proxy_core, port))
 
     def start_redis(self, name, core) -> Server:
         port = free_port()
-        return self._start(name, ["redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
+        return self.start(name, ["redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
                                   "--dir", self.folder], core, port)
 
     def start_kvferry(self, name, engine, text) -> Server:
         """One that is no proxy of memcached: `text` has %d in the place of its port."""
         file, port = self.folder / (name + ".yml"), free_port()
         file.write_text(text % port)
-        return self._start(name, [self.options.binary, "-c", file, "--io", engine], self.options.proxy_core, port)
+        return self.start(name, [self.options.binary, "-c", file, "--io", engine], self.options.proxy_core, port)
 
     def _pool_file(self, name, port, head, more_keys) -> Path:
         file = self.folder / (name + ".yml")

@@ -44,4 +44,5 @@ kvferry_library(base
     memory_budget_test.cc
     result_test.cc
     slab_pool_test.cc
+    slots_test.cc
     vocabulary_test.cc)

@@ -29,4 +29,9 @@ kvferry_library(convergence_service
     suspendable_store.h
     worker_service.h
   DEPS base net memcache resp redis_commands dnode call backend request fanout pool ring_topology ring_replication ring_peer
-    convergence_model convergence_hints convergence_engine convergence_stores)
+    convergence_model convergence_hints convergence_engine convergence_stores
+  TESTS
+    memcache_operation_test.cc
+    message_link_test.cc
+    redis_operation_test.cc
+    request_order_test.cc)
