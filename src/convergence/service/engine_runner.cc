@@ -1,5 +1,7 @@
 #include "convergence/service/engine_runner.h"
 
+#include <utility>
+
 namespace kvferry::convergence {
 namespace {
 
@@ -38,6 +40,7 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
 
 EngineRunner::~EngineRunner() {
   hub_.set_runner(nullptr, nullptr);
+  hub_.set_drained();
 }
 
 void EngineRunner::follow(const EnginePlan& plan) {
@@ -47,6 +50,9 @@ void EngineRunner::follow(const EnginePlan& plan) {
 }
 
 void EngineRunner::drain() {
+  if (std::exchange(is_draining_, true)) {
+    return;
+  }
   engine_.drain();
   environment_.after(kDrainTimeMax, [this] { hub_.set_drained(); });
   check_drained();

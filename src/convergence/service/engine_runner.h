@@ -56,6 +56,7 @@ class EngineRunner final : private EngineHost {
   SuspendableStore suspendable_;
   PeerNetwork network_;
   Engine engine_;
+  bool is_draining_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -46,9 +46,12 @@ std::unique_ptr<EnginePath> WorkerService::make_path(const ring::Ring& ring) {
 }
 
 void WorkerService::drain() {
-  if (runner_ != nullptr) {
-    runner_->drain();
-  }
+  // With scripts, the first worker drains only after the others have ended.
+  hub_->post([](EngineRunner* runner) {
+    if (runner != nullptr) {
+      runner->drain();
+    }
+  });
 }
 
 bool WorkerService::is_over() const {

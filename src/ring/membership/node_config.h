@@ -1,7 +1,7 @@
 // NodeConfig: what the file of one node says of it and of the ring, with all defaults filled in.
 //
-// Keys and defaults are those of Netflix Dynomite's files; docs/cluster.md tells where what is made
-// of them differs. The configuration room reads it (config/ring/dynomite_reader.h).
+// Keys and defaults are those of Netflix Dynomite's files; docs/cluster-reference.md tells where
+// what is made of them differs. The configuration room reads it (config/ring/dynomite_reader.h).
 //
 // Units:     times in milliseconds unless their type says more, sizes in bytes.
 // Threads:   plain value, not changed once it is read.

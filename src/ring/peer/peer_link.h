@@ -16,7 +16,7 @@
 // or the connection is made anew: reads should go elsewhere at once. Writes still should go here,
 // since a node that was only slow then has them all.
 //
-// Source:    protocol/dnode; docs/cluster.md.
+// Source:    protocol/dnode; docs/cluster-wire.md.
 // Lifetime:  calls are pointed to until they are answered. The host outlives it, and does not
 //            destroy it from within a callback.
 // Threads:   one worker.

@@ -10,7 +10,7 @@
 // A request that cannot be read is answered with an error, and ends the connection. Whoever
 // encrypts is answered encrypted.
 //
-// Source:    protocol/dnode; docs/cluster.md.
+// Source:    protocol/dnode; docs/cluster-wire.md.
 // Lifetime:  calls are the session's own; it lives until the last of them is answered, even when
 //            the peer is gone.
 // Threads:   one worker.
