@@ -8,6 +8,7 @@
 #include "convergence/service/redis_operation.h"
 #include "fanout/redis_parts.h"
 #include "ring/replication/failure.h"
+#include "ring/replication/memcache_plan.h"
 #include "ring/replication/nondeterministic.h"
 
 namespace kvferry::convergence {
@@ -63,11 +64,12 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
   if (!needs_engine(terms, replicas)) {
     return false;
   }
-  if (terms.is_nondeterministic && replicas.size() > 1) {
-    if (const std::string_view refusal = ring::divergence_refusal(request); !refusal.empty()) {
-      ring::reject_redis(call, refusal);
-      return true;
-    }
+  const bool may_diverge = terms.is_nondeterministic && replicas.size() > 1;
+  const std::string_view refusal =
+      may_diverge ? ring::divergence_refusal(request) : refusal_of(request);
+  if (!refusal.empty()) {
+    ring::reject_redis(call, refusal);
+    return true;
   }
   std::vector<std::string> keys = distinct_keys(request, places_);
   const auto stride = static_cast<std::size_t>(request.command.key_step);
@@ -102,13 +104,19 @@ void EnginePath::execute(call::Call& call, const redis::Request& request,
 
 bool EnginePath::take(call::Call& call, const memcache::Request& request,
                       const ring::Quorum::Terms& terms, std::span<const ring::Replica> replicas) {
-  if (!needs_engine(terms, replicas) && !(is_versioned() && returns_cas(request))) {
+  // A pool places a base64 key by its text, and the engine by the key itself.
+  const bool is_special = is_versioned() && (returns_cas(request) || request.base64_key);
+  if (!is_special && !needs_engine(terms, replicas)) {
     return false;
+  }
+  if (const std::string_view refusal = refusal_of(request); !refusal.empty()) {
+    ring::fail_call(call, refusal, call::not_sent(call::FailureKind::Rejected), false);
+    return true;
   }
   Operation operation{.level = terms.level,
                       .keys = {plain_key(request)},
                       .command = store_command(request, unix_ms()),
-                      .runs_alone = request.command == memcache::Command::Cas};
+                      .runs_alone = ring::counts_on_cas(request)};
   if (terms.is_write) {
     operation.kind = is_overwrite(request) ? Operation::Kind::Overwrite : Operation::Kind::Update;
   }

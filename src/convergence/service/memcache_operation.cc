@@ -24,28 +24,49 @@ bool has_no_delay(const memcache::Request& request, std::size_t first) {
   return memcache::token_at(line, end + (request.noreply ? 1 : 0)).empty();
 }
 
+/// Returns the word after the arguments of a storage command, if it is the only one. memcached
+/// ignores it unless it is "noreply", and routes rely on that when they spoil that word.
+std::string_view trailing_word(const memcache::Request& request) {
+  const std::size_t end = request.command == Command::Cas ? 6 : 5;
+  const std::string_view line = request.line_text();
+  return memcache::is_storage(request.command) && memcache::token_at(line, end + 1).empty()
+             ? memcache::token_at(line, end)
+             : std::string_view();
+}
+
+bool has_meta_flag(const memcache::Request& request, char letter) {
+  memcache::TokenWalker words(request.line_text());
+  words.next();
+  words.next();
+  std::string_view flag = words.next_short();
+  while (!flag.empty() && flag.front() != letter) {
+    flag = words.next_short();
+  }
+  return !flag.empty();
+}
+
 }  // namespace
 
 bool is_overwrite(const memcache::Request& request) {
   if (request.command == Command::Delete) {
     return has_no_delay(request, 2);
   }
-  return request.command == Command::Set && !memcache::has_surplus_words(request) &&
+  return request.command == Command::Set &&
+         (!memcache::has_surplus_words(request) || !trailing_word(request).empty()) &&
          memcache::parse_storage_args(request).error == memcache::ArgsError::None;
 }
 
 bool returns_cas(const memcache::Request& request) {
-  if (request.command != Command::Mg) {
-    return request.command == Command::Gets;
+  return request.command == Command::Gets ||
+         (request.command == Command::Mg && has_meta_flag(request, 'c'));
+}
+
+std::string_view refusal_of(const memcache::Request& request) {
+  // The node's own reads of a stale item would win the lease that is meant for a client.
+  if (memcache::is_meta(request.command) && has_meta_flag(request, 'I')) {
+    return "kvferry: a ring with convergence cannot mark items as stale; delete without the flag I";
   }
-  memcache::TokenWalker words(request.line_text());
-  words.next();
-  words.next();
-  std::string_view flag = words.next_short();
-  while (!flag.empty() && flag.front() != 'c') {
-    flag = words.next_short();
-  }
-  return !flag.empty();
+  return {};
 }
 
 bool is_flush(const memcache::Request& request) {
@@ -67,6 +88,10 @@ std::string store_command(const memcache::Request& request, std::int64_t unix_ms
       return fmt::format("set {} {} {} {}\r\n{}\r\n", request.key, args.client_flags,
                          (unix_ms / 1000) + args.exptime, request.value.size(), request.value);
     }
+  }
+  if (const std::string_view word = trailing_word(request); !word.empty()) {
+    const auto length = static_cast<std::size_t>(word.data() - request.line.data()) - 1;
+    return fmt::format("{}\r\n{}\r\n", request.line.substr(0, length), request.value);
   }
   std::string scratch;
   if (backend::must_unmute(request)) {

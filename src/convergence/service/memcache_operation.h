@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "protocol/memcache/request.h"
 
@@ -14,6 +15,8 @@ namespace kvferry::convergence {
 bool is_overwrite(const memcache::Request& request);
 /// Whether the reply has a CAS value, which only the engine knows.
 bool returns_cas(const memcache::Request& request);
+/// Returns the error text for a request that versions cannot serve, and nothing otherwise.
+std::string_view refusal_of(const memcache::Request& request);
 /// Whether the request is `flush_all` without a delay.
 bool is_flush(const memcache::Request& request);
 

@@ -76,6 +76,24 @@ std::string overwrite_command(const redis::Request& request, std::int64_t unix_m
   return bytes;
 }
 
+std::string_view refusal_of(const redis::Request& request) {
+  const std::string_view name = request.command.name;
+  const auto is_db = [](std::string_view word) { return resp::is_word(word, "db"); };
+  // Even DB 0 would name another database in a pool with a db_base.
+  if (name == "move" || (name == "copy" && request.args.size() > 3 &&
+                         std::ranges::any_of(request.args.subspan(3), is_db))) {
+    return "ERR kvferry: a ring has database 0 alone; use RENAME, or COPY without DB";
+  }
+  if (request.command.key_rule == redis::KeyRule::Sort) {
+    const redis::SortPatterns patterns = redis::find_sort_patterns(request.args);
+    if (patterns.has_by || patterns.has_get) {
+      return "ERR kvferry: a ring with convergence cannot order the keys that BY and GET patterns "
+             "read; sort without them";
+    }
+  }
+  return {};
+}
+
 bool is_flush(const redis::Request& request) {
   const auto args = request.args;
   return (request.command.name == "flushall" || request.command.name == "flushdb") &&

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "convergence/engine/operation.h"
@@ -20,6 +21,10 @@ bool is_overwrite(const redis::Request& request);
 
 /// Returns the bytes of an overwrite, with a relative expiry time made absolute.
 std::string overwrite_command(const redis::Request& request, std::int64_t unix_ms);
+
+/// Returns the error for a request that reaches beyond its declared keys or its database, and
+/// nothing otherwise.
+std::string_view refusal_of(const redis::Request& request);
 
 /// Whether the request is FLUSHALL or FLUSHDB, with valid arguments.
 bool is_flush(const redis::Request& request);

@@ -277,10 +277,6 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
     fanout::SplitGet::start(calls_, call, request, part);
     return;
   }
-  if (request.command != memcache::Command::Cas && counts_on_cas(request)) {
-    call::fail(call, kCasLine, call::not_sent(call::FailureKind::Rejected));
-    return;
-  }
   // Both forms of a key name one item.
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): written before it is read
   std::array<char, memcache::kDecodedKeyBytesMax> plain;
@@ -292,7 +288,9 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
   if (is_taken(site, call, request, terms)) {
     return;
   }
-  if (cas_queue_.wants(request)) [[unlikely]] {
+  if (request.command != memcache::Command::Cas && counts_on_cas(request)) {
+    call::fail(call, kCasLine, call::not_sent(call::FailureKind::Rejected));
+  } else if (cas_queue_.wants(request)) [[unlikely]] {
     cas_queue_.send(call, request, terms, replicas_);
   } else if (is_alone) {
     nodes_.target(replicas_.front().node, false).send(call, request);

@@ -38,6 +38,17 @@ TEST(MemcacheOperation, AlwaysAsksTheStoreForAReply) {
   EXPECT_FALSE(parsed(store_command(parsed("mg k v q\r\n"), 0)).quiet);
 }
 
+TEST(MemcacheOperation, DropsTheNoreplyThatARouteHasSpoiled) {
+  EXPECT_TRUE(is_overwrite(parsed("set k 0 0 1 noreplY\r\nv\r\n")));
+  EXPECT_EQ(store_command(parsed("set k 0 0 1 noreplY\r\nv\r\n"), 0), "set k 0 0 1\r\nv\r\n");
+  EXPECT_EQ(store_command(parsed("cas k 0 0 1 9 noreplY\r\nv\r\n"), 0), "cas k 0 0 1 9\r\nv\r\n");
+}
+
+TEST(MemcacheOperation, RefusesToMarkAnItemAsStale) {
+  EXPECT_NE(refusal_of(parsed("md k I T30\r\n")), "");
+  EXPECT_EQ(refusal_of(parsed("md I T30\r\n")), "");
+}
+
 TEST(MemcacheOperation, FindsTheReadsThatReturnACasValue) {
   EXPECT_TRUE(returns_cas(parsed("gets k\r\n")));
   EXPECT_TRUE(returns_cas(parsed("mg k v c\r\n")));

@@ -51,6 +51,15 @@ TEST(RedisOperation, NamesEachKeyOnce) {
   EXPECT_EQ(distinct_keys(request.request(), places), (std::vector<std::string>{"a", "b", "c"}));
 }
 
+TEST(RedisOperation, RefusesWhatReachesBeyondItsKeysOrItsDatabase) {
+  for (const char* const text : {"MOVE k 15", "COPY a b db 15 REPLACE", "SORT l BY w* STORE d"}) {
+    EXPECT_NE(refusal_of(RingRequest(read_words(text)).request()), "") << text;
+  }
+  for (const char* const text : {"COPY db db REPLACE", "SORT l BY nosort GET # STORE d", "GET k"}) {
+    EXPECT_EQ(refusal_of(RingRequest(read_words(text)).request()), "") << text;
+  }
+}
+
 TEST(RedisOperation, TakesOnlyAWellFormedFlush) {
   EXPECT_TRUE(is_flush(RingRequest(read_words("FLUSHALL")).request()));
   EXPECT_TRUE(is_flush(RingRequest(read_words("flushdb Async")).request()));
