@@ -169,6 +169,7 @@ Status Membership::compose(NodeId receiver) {
                 .condition = condition_of(node_),
                 .is_store_ready = local.is_ready(),
                 .is_stopping = is_stopping_,
+                .is_full = node_.replica.is_full(),
                 .records = node_.records.count(),
                 .state = local.get(),
                 .incarnations = node_.peers.incarnations()};

@@ -99,11 +99,25 @@ void Replica::note_change(const std::string& key, const Version& before, const V
   }
 }
 
+bool Replica::is_full() const {
+  return node_.environment.now() < full_until_;
+}
+
+void Replica::note_full() {
+  if (!is_full()) {
+    node_.announce();
+  }
+  full_until_ = node_.environment.now() + kFullTime;
+}
+
 void Replica::write(const Write& write, Store::Done<Written> done) {
   node_.store.write(write, [this, keys = write.keys, before = write.before, version = write.version,
                             done = std::move(done)](Written&& written) mutable {
     for (std::size_t i = 0; written.outcome == StoreOutcome::Done && i < keys.size(); ++i) {
       note_change(keys[i], before[i].version, version);
+    }
+    if (written.is_full) {
+      note_full();
     }
     done(std::move(written));
   });
@@ -117,6 +131,8 @@ void Replica::install(const std::string& key, const Version& before, const Item&
                        done = std::move(done)](StoreOutcome outcome) mutable {
                         if (outcome == StoreOutcome::Done) {
                           note_change(key, before, after);
+                        } else if (outcome == StoreOutcome::Rejected) {
+                          note_full();
                         }
                         done(StoreOutcome{outcome});
                       });

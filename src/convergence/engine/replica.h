@@ -25,6 +25,8 @@ struct Node;
 /// A promise that no write has followed is folded into the floor after this time.
 inline constexpr base::Millis kPromiseAgeMax{10'000};
 
+inline constexpr base::Millis kFullTime{5'000};
+
 /// On what grounds a replica takes part in an operation.
 enum class Admission : std::uint8_t {
   None,        // It does not own the keys, or has no store.
@@ -69,17 +71,21 @@ class Replica {
                 StepDone done);
   void erase(const std::string& key, const Version& before, Store::Done<StoreOutcome> done);
 
+  /// Whether the store has lacked memory within kFullTime, so that another replica should lead.
+  bool is_full() const;
   void on_wiped() { suspects_.clear(); }
   /// Forgets old promises and tries to repair suspect keys. It runs once a second.
   void tick();
 
  private:
+  void note_full();
   void note_change(const std::string& key, const Version& before, const Version& after);
 
   Node& node_;
   KeyLocks locks_;
   std::unordered_map<std::string, Stamp> promises_;  // Only those above the key's version.
   std::unordered_set<std::string> suspects_;
+  base::SteadyTime full_until_{};
   bool is_repairing_suspects_ = false;
 };
 

@@ -55,6 +55,7 @@ struct Status {
   Condition condition = Condition::Starting;
   bool is_store_ready = false;
   bool is_stopping = false;
+  bool is_full = false;  // Its store has recently rejected a write for lack of memory.
   std::uint64_t records = 0;
   /// The roster is left out if the receiver's last status had the same roster_hash. The ceiling is
   /// the highest ballot that the sender may have promised.
@@ -63,8 +64,8 @@ struct Status {
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
-                    self.condition, self.is_store_ready, self.is_stopping, self.records, self.state,
-                    self.incarnations);
+                    self.condition, self.is_store_ready, self.is_stopping, self.is_full,
+                    self.records, self.state, self.incarnations);
   }
 };
 

@@ -99,6 +99,7 @@ struct Written {
   /// One for each command. With Rejected, only the error for the command `rejected_command`.
   std::vector<std::string> replies{};
   std::size_t rejected_command = 0;
+  bool is_full = false;  // The store has rejected the write for lack of memory.
   /// Unless is_overwrite: whether each key was present when the commands began. A store may copy
   /// this from Write::before for a key that had no expiry time there.
   std::vector<bool> was_present{};

@@ -5,6 +5,12 @@
 #include "convergence/stores/resp_text.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// The replies of a batch are buffered together, and a client's values may be large.
+constexpr std::size_t kReadsPerBatchMax = 64;
+
+}  // namespace
 
 void RedisReads::inspect(std::span<const std::string> keys, bool with_expiry,
                          Store::Done<Inspection> done) {
@@ -21,6 +27,9 @@ void RedisReads::inspect(std::span<const std::string> keys, bool with_expiry,
 
 void RedisReads::read(std::span<const std::string> keys, std::string_view command,
                       Store::Done<Inspection> done) {
+  if (batch_->reads.size() >= kReadsPerBatchMax) {
+    flush();
+  }
   value_commands_ += command;
   if (keys.size() == 1 && has_command_name(command, "get")) {
     add(Kind::Get, keys, 1).on_inspected = std::move(done);

@@ -292,7 +292,9 @@ void RedisWrites::on_refused(Batch& batch, Replies replies) {
   if (is_full && change.is_removal && (change.wipes == link_.wipes || change.version.is_zero())) {
     force_removal(batch.extract(change));
   } else if (is_full || (is_of_command && change.kind != Kind::Install)) {
-    change.finish(rejected_write(error, is_of_command ? position - first_command : 0));
+    Written written = rejected_write(error, is_of_command ? position - first_command : 0);
+    written.is_full = is_full;
+    change.finish(std::move(written));
   } else {
     link_.close_for(error);
     change.finish({});

@@ -196,6 +196,7 @@ void TableStore::write(const Write& write, Done<Written> done) {
   if (!reserved) {
     if (refusal.replies.empty()) {
       refusal.replies.emplace_back(dialect_.error_of(Refusal::TableFull));
+      refusal.is_full = true;
     }
     answer_later(std::move(refusal), std::move(done));
     return;

@@ -20,7 +20,7 @@ void Recovery::step() {
     obstacle_.clear();
     return;
   }
-  if (is_running() || !node_.records.is_valid() || node_.state.get().phase < Phase::Enforced ||
+  if (is_running() || !node_.state.is_ready() || node_.state.get().phase < Phase::Enforced ||
       !retry_.is_due(node_.environment.now())) {
     return;
   }
@@ -48,6 +48,7 @@ void Recovery::begin(RecoveryPlan plan) {
     run_->rights.push_back(std::make_shared<const RecoveryRights>(RecoveryRights{
         .erases = step.erases ? step.places : PlaceSet(), .trusts = run_->plan.trusts}));
   }
+  last_run_ = run_;
   run_step(RunPtr(run_));
 }
 
@@ -126,16 +127,16 @@ void Recovery::scan_from(const RunPtr& run, const std::string& cursor) {
 void Recovery::pull_before_use(std::span<const std::string> keys, StepDone done) {
   const auto is_covered = [&](const std::string& key) {
     return node_.replica.is_complete(key) ||
-           run_->plan.places.contains(node_.layout().place_of(key));
+           last_run_->plan.places.contains(node_.layout().place_of(key));
   };
-  if (!is_running() || !is_valid(*run_) ||
+  if (last_run_ == nullptr || !is_valid(*last_run_) ||
       node_.layout().rack_count(node_.layout().range_of(keys.front()).local_datacenter()) >
           kPullBeforeUseRacksMax ||
       !std::ranges::all_of(keys, is_covered)) {
     done(false);
     return;
   }
-  pull_keys(run_, {keys.begin(), keys.end()}, false, std::move(done));
+  pull_keys(last_run_, {keys.begin(), keys.end()}, false, std::move(done));
 }
 
 void Recovery::pull_keys(const RunPtr& run, std::vector<std::string> keys, bool only_unversioned,

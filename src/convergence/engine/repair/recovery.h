@@ -67,6 +67,7 @@ class Recovery {
 
   Node& node_;
   RunPtr run_;
+  RunPtr last_run_;  // Its plan serves pull_before_use() between a failed run and the next.
   Progress round_;
   RetryTimer retry_;
   std::string obstacle_;

@@ -183,7 +183,13 @@ void Batch::on_executed(Executed executed, bool runs_commands) {
 /// The client of a command that the store refuses gets that error, and the others run without it.
 void Batch::drop_rejected(Written written) {
   const std::size_t at = written.rejected_command;
-  if (executed_as_ || at >= commands_.size() || written.replies.empty()) {
+  const auto has_room = [this](const Owner& owner) {
+    const Status* const status = node_.peers.in_step(owner.id);
+    return owner.datacenter == range_->local_datacenter() && status != nullptr && !status->is_full;
+  };
+  // A full store's error is the answer only if no other leader could do better.
+  const bool should_yield = written.is_full && std::ranges::any_of(range_->owners, has_room);
+  if (executed_as_ || at >= commands_.size() || written.replies.empty() || should_yield) {
     finish(executed_as_ ? SubmitReply::Outcome::Unknown : SubmitReply::Outcome::NotExecuted);
     return;
   }

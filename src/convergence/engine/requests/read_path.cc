@@ -45,9 +45,10 @@ class NearestRead final : public ClientRequest {
     }
     // A recovering replica's miss may be false, so it is returned only if waiting cannot help.
     const bool may_improve = !has_hit_ && (!is_anyone_down_ || node_.peers.is_settling());
-    if (!may_improve || !retry()) {
-      const Outcome outcome = last_resort_.empty() ? Outcome::NotExecuted : Outcome::Done;
-      answer(outcome, std::move(last_resort_));
+    if (!may_improve && !last_resort_.empty()) {
+      answer(Outcome::Done, std::move(last_resort_));
+    } else if (!may_improve || !retry()) {
+      answer(Outcome::NotExecuted);
     }
   }
 
