@@ -17,6 +17,12 @@
 namespace kvferry::convergence {
 namespace {
 
+/// Each listener numbers its own sessions, so the descriptor tells those of different ones apart.
+std::uint64_t client_number(const call::Call& call) {
+  constexpr unsigned kDescriptorShift = 40;
+  return call.origin.lane ^ (static_cast<std::uint64_t>(call.origin.client_fd) << kDescriptorShift);
+}
+
 void keep_in(request::RouteRequest& kept, const redis::Request& request) {
   kept.borrow(request::RedisAsk(request));
   kept.keep();
@@ -48,6 +54,7 @@ class RequestOrder::Entry final : public call::Relay {
   void run_kept() {
     // The reply may come, and this entry may be reused, while the request is still being read.
     const std::unique_ptr<request::RouteRequest> request = std::move(kept);
+    order_.on_sent(*this);
     if (const request::RouteCommand* const command = request->redis()) {
       // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
       run(*command->ask().request);
@@ -76,7 +83,10 @@ class RequestOrder::Entry final : public call::Relay {
   call::Call* parent = nullptr;
   ring::LevelOverride wanted;
   std::vector<std::uint64_t> queues;
+  Client* client = nullptr;
   std::size_t blockers = 0;
+  std::list<Entry*>::iterator place_in_unsent;
+  bool awaits_earlier = false;  // One of the blockers is that it is not the first unsent entry.
   std::unique_ptr<request::RouteRequest> kept;
 
  private:
@@ -98,13 +108,29 @@ void RequestOrder::open() {
   run_ready();
 }
 
+RequestOrder::Client& RequestOrder::client_of(const call::Call& call) {
+  const std::uint64_t number = client_number(call);
+  if (last_client_ != nullptr && number == last_number_) {
+    return *last_client_;
+  }
+  if (clients_.size() >= clients_kept_) {
+    std::erase_if(clients_, [](const auto& one) {
+      return one.second.plain_reads == 0 && one.second.entries == 0;
+    });
+    clients_kept_ = std::max(kClientsKeptMin, 2 * clients_.size());
+  }
+  last_number_ = number;
+  last_client_ = &clients_[number];
+  return *last_client_;
+}
+
 /// A call can be intercepted only once, so one that a route has intercepted needs an entry.
 bool RequestOrder::count_plain_read(call::Call& call) {
-  Counts& counts = counts_of(call);
-  if (counts.entries != 0 || !is_open_ || call.outer_sink != nullptr) {
+  Client& client = client_of(call);
+  if (client.entries != 0 || !is_open_ || call.outer_sink != nullptr) {
     return false;
   }
-  ++counts.plain_reads;
+  ++client.plain_reads;
   call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
   return true;
 }
@@ -113,15 +139,13 @@ call::Flow RequestOrder::on_reply(call::Call& call, const call::ReplyPart& part)
   if (!part.is_last) {
     return call.outer_sink->on_reply(call, part);
   }
-  Counts& counts = counts_of(call);
+  Client& client = client_of(call);
   call.sink = std::exchange(call.outer_sink, nullptr);
-  if (--counts.plain_reads != 0 || counts.entries == 0) {
+  if (--client.plain_reads != 0 || client.entries == 0) {
     return call.sink->on_reply(call, part);
   }
-  if (auto waiting = behind_plain_reads_.extract(&counts)) {
-    for (Entry* const entry : waiting.mapped()) {
-      unblock(*entry);
-    }
+  for (Entry* const entry : std::exchange(client.behind_plain_reads, {})) {
+    unblock(*entry);
   }
   call.sink->on_reply(call, part);
   run_ready();
@@ -139,10 +163,10 @@ void RequestOrder::send(call::Call& call, const redis::Request& request,
   Entry& entry = begin_entry(call, wanted);
   const std::size_t sole_key = request.command.sole_key;
   if (sole_key != 0 && sole_key < request.args.size()) {
-    entry.queues.push_back(hash_bytes(request.args[sole_key], call.origin.lane));
+    entry.queues.push_back(hash_bytes(request.args[sole_key], client_number(call)));
   } else if (redis::find_keys(request.command, request.args, places_) == redis::KeyOutcome::Found) {
     for (const redis::KeyPlace& place : places_.all()) {
-      entry.queues.push_back(hash_bytes(request.args[place.index], call.origin.lane));
+      entry.queues.push_back(hash_bytes(request.args[place.index], client_number(call)));
     }
   }
   const bool is_update =
@@ -160,11 +184,11 @@ void RequestOrder::send(call::Call& call, const memcache::Request& request,
   }
   Entry& entry = begin_entry(call, wanted);
   if (request.base64_key) {
-    entry.queues.push_back(hash_bytes(plain_key(request), call.origin.lane));
+    entry.queues.push_back(hash_bytes(plain_key(request), client_number(call)));
   } else if (request.key_count != 0) {
     memcache::KeyWalker keys(request.keys);
     for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
-      entry.queues.push_back(hash_bytes(key, call.origin.lane));
+      entry.queues.push_back(hash_bytes(key, client_number(call)));
     }
   }
   const Mode write_mode = is_overwrite(request) ? Mode::Exclusive : Mode::Update;
@@ -193,15 +217,18 @@ void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
     join(entry, queue, mode);
   }
   // The client's own queue has its number. All requests with keys share it.
-  const std::uint64_t client = entry.parent->origin.lane;
-  join(entry, client, queues.empty() ? Mode::Exclusive : Mode::Update);
-  queues.push_back(client);
+  const std::uint64_t number = client_number(*entry.parent);
+  join(entry, number, queues.empty() ? Mode::Exclusive : Mode::Update);
+  queues.push_back(number);
 
-  Counts& counts = counts_of(*entry.parent);
-  ++counts.entries;
-  if (mode != Mode::Read && counts.plain_reads != 0) {
+  Client& client = client_of(*entry.parent);
+  entry.client = &client;
+  entry.awaits_earlier = mode == Mode::Read && !client.unsent.empty();
+  entry.blockers += entry.awaits_earlier ? 1U : 0U;
+  ++client.entries;
+  if (mode != Mode::Read && client.plain_reads != 0) {
     ++entry.blockers;
-    behind_plain_reads_[&counts].push_back(&entry);
+    client.behind_plain_reads.push_back(&entry);
   }
   if (!is_open_) {
     ++entry.blockers;
@@ -211,6 +238,7 @@ void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
     entry.run(request);
     return;
   }
+  entry.place_in_unsent = client.unsent.insert(client.unsent.end(), &entry);
   entry.kept = std::make_unique<request::RouteRequest>();
   keep_in(*entry.kept, request);
   if (entry.blockers == 0) {
@@ -230,8 +258,16 @@ void RequestOrder::join(Entry& entry, std::uint64_t queue, Mode mode) {
   }
 }
 
+void RequestOrder::on_sent(Entry& entry) {
+  std::list<Entry*>& unsent = entry.client->unsent;
+  unsent.erase(entry.place_in_unsent);
+  if (!unsent.empty() && std::exchange(unsent.front()->awaits_earlier, false)) {
+    unblock(*unsent.front());
+  }
+}
+
 void RequestOrder::leave(Entry& entry) {
-  --counts_of(*entry.parent).entries;
+  --entry.client->entries;
   for (const std::uint64_t number : entry.queues) {
     const auto found = queues_.find(number);
     Queue& queue = found->second;

@@ -5,10 +5,12 @@
 // both are single-key updates. A request without a key waits for all of them. Reads of a client
 // that has no write in flight are only counted, which keeps reads at DC_ONE cheap.
 //
+// A read also waits until all earlier requests have been sent. Otherwise its reply could pause the
+// store's connection before its turn, with an earlier read queued behind it.
+//
 // Threads: one worker.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -61,19 +63,22 @@ class RequestOrder final : private call::ReplySink {
     std::size_t running = 0;
     std::list<std::pair<Entry*, Mode>> waiting{};
   };
-  /// Clients share these counters by their number. That only makes a request wait needlessly.
-  struct Counts {
+  struct Client {
     std::uint32_t plain_reads = 0;
     std::uint32_t entries = 0;
+    std::list<Entry*> unsent{};  // In their order.
+    std::vector<Entry*> behind_plain_reads{};
   };
-  static constexpr std::size_t kCountSlots = 2048;
+  /// Idle clients are forgotten when there are this many, or twice as many as were left last time.
+  static constexpr std::size_t kClientsKeptMin = 1024;
 
-  Counts& counts_of(const call::Call& call) { return counts_[call.origin.lane % kCountSlots]; }
+  Client& client_of(const call::Call& call);
   bool count_plain_read(call::Call& call);
   Entry& begin_entry(call::Call& call, const ring::LevelOverride& wanted);
   template <typename Request>
   void admit(Entry& entry, Mode mode, const Request& request);
   void join(Entry& entry, std::uint64_t queue, Mode mode);
+  void on_sent(Entry& entry);
   void leave(Entry& entry);
   void unblock(Entry& entry);
   void run_ready();
@@ -87,8 +92,11 @@ class RequestOrder final : private call::ReplySink {
   OrderedTarget& target_;
   std::pmr::unsynchronized_pool_resource memory_;
   std::pmr::unordered_map<std::uint64_t, Queue> queues_{&memory_};
-  std::array<Counts, kCountSlots> counts_{};
-  std::unordered_map<const Counts*, std::vector<Entry*>> behind_plain_reads_;
+  std::unordered_map<std::uint64_t, Client> clients_;
+  std::size_t clients_kept_ = kClientsKeptMin;
+  // A client's requests and replies come in runs.
+  std::uint64_t last_number_ = 0;
+  Client* last_client_ = nullptr;
   std::vector<Entry*> behind_gate_;
   std::deque<Entry*> ready_;
   std::vector<std::unique_ptr<Entry>> entries_;

@@ -120,6 +120,27 @@ TEST_F(RequestOrderTest, LetsNoWriteOvertakeAPlainRead) {
   EXPECT_EQ(running(), Texts{"DEL a"});
 }
 
+TEST_F(RequestOrderTest, LetsNoReadOvertakeARequestThatWaits) {
+  order_.open();
+  for (const char* const text : {"SET a 1", "GET a", "GET big", "SET c 1"}) {
+    send(text);
+  }
+  EXPECT_EQ(running(), (Texts{"SET a 1", "SET c 1"}));
+  finish("SET a 1");
+  EXPECT_EQ(running(), (Texts{"SET c 1", "GET a", "GET big"}));
+}
+
+TEST_F(RequestOrderTest, LetsNoSlowReaderHoldUpAnotherClient) {
+  order_.open();
+  send("GET slow", 1);
+  for (std::uint64_t client = 2; client < 5'000; ++client) {
+    send("DEL a", client);
+    finish("DEL a");
+  }
+  send("DEL slow", 1);
+  EXPECT_EQ(running(), Texts{"GET slow"});
+}
+
 TEST_F(RequestOrderTest, RunsARequestWithoutKeysAlone) {
   order_.open();
   for (const char* const text : {"SET a 1", "FLUSHALL", "SET b 1", "KEYS *"}) {
