@@ -21,7 +21,7 @@ PATIENCE_SECONDS = 60
 POLL_SECONDS = 0.04
 READ_PAUSE_SECONDS = 0.005
 # With the long timeout, a busy machine causes no errors. Tests that freeze a process set a shorter one.
-DEFAULT_KEYS = {"convergence": "on", "repair_interval": "200ms", "sweep_interval": "2s", "timeout": 20000,
+DEFAULT_KEYS = {"convergence": "on", "repair_interval": "200ms", "timeout": 20000,
                 "read_consistency": "DC_QUORUM", "write_consistency": "DC_QUORUM"}
 STORES = {"redis": (RedisServer, 0), "memcached": (Memcached, 1),
           "embedded-redis": (EmbeddedStore, 0), "embedded-memcached": (EmbeddedStore, 1)}
@@ -100,7 +100,7 @@ class Strings:
         return self.wire.value("TTL", key) if self._is_redis else int(self._line(b"mg %s t\r\n" % key.encode())[4:])
 
     def flush(self) -> bool:
-        return self.wire.value("FLUSHALL") == b"OK" if self._is_redis else self._line(b"flush_all\r\n") == b"OK"
+        return self.wire.value("FLUSHALL") == b"OK"
 
     def __enter__(self):
         return self
@@ -120,14 +120,17 @@ class Reader(threading.Thread):
         self._stopping = threading.Event()
 
     def run(self):
+        is_last = False
         for key, value in itertools.cycle(self._expected.items()):
             reply = self._client.get(key)
             if reply == value:
                 self._correct += 1
             else:
                 (self.errors if isinstance(reply, ReplyError) else self._wrong).append((key, reply))
-            if self._stopping.wait(READ_PAUSE_SECONDS):
+            # A short context may have seen only errors, so one more read follows its end.
+            if is_last:
                 return
+            is_last = self._stopping.wait(READ_PAUSE_SECONDS)
 
     def __enter__(self):
         self.start()
@@ -178,6 +181,11 @@ class ConvergingRing(Ring):
         assert server.process.is_alive(), server.log()[-3000:]
         server.process.kill()
         server.check_log()
+
+    def take_down(self, node):
+        """Kills the node and waits until the others know, so that no later request is lost on the way to it."""
+        self.kill(node)
+        self.wait_state(node, "down", seen_by=self.running())
 
     def terminate(self, node):
         server, node.server = node.server, None
@@ -238,7 +246,7 @@ class ConvergingRing(Ring):
             report = self.report(node)
         except OSError as error:
             return "%s: %s\n%s" % (name_of(node), error, node.server.log()[-1500:])
-        return "%s: %s %r %s" % (name_of(node), report["state"], report["blocked_by"], self.states_seen_by(node))
+        return "%s: %s %r %s" % (name_of(node), report.get("state"), report.get("blocked_by"), self.states_seen_by(node))
 
     def states_seen_by(self, node) -> dict:
         return {member["name"]: member["state"] for member in self.report(node).get("members", [])}
@@ -255,11 +263,13 @@ class ConvergingRing(Ring):
         self.wait(lambda: all(wanted.items() <= self.states_seen_by(node).items() for node in nodes), "all nodes are serving")
         return self
 
-    def wait_workers_connected(self):
-        """Waits for the links that carry unversioned requests and reads at DC_ONE."""
+    def wait_connected(self, others=None):
+        """Includes the links of the workers, which carry unversioned requests and reads at DC_ONE."""
         nodes = self.running()
-        links = 'kvferry_ring_connections{kind="peer_links"}'
-        self.wait(lambda: all(node.metrics()[links] >= WORKERS * (len(nodes) - 1) for node in nodes), "all workers are connected")
+        for node in nodes:
+            per_peer = WORKERS + ("convergence: on" in node.server.file.read_text())
+            links = per_peer * (len(nodes) - 1 if others is None else others)
+            self.wait(lambda: node.figures()["peer_connections"] == links, "%s has all its links" % name_of(node))
 
     def empty_store(self, node):
         """Restarts the node's store without its data, and returns when the node has noticed."""
@@ -276,11 +286,11 @@ class ConvergingRing(Ring):
         with self.inside(node):
             return contents_of(node.store)
 
-    def version_db_size(self, node) -> int:
-        """Counts the keys in `version_db` of the node's Redis server."""
+    def version_db_keys(self, node) -> list:
+        """Lists the keys in `version_db` of the node's Redis server."""
         with node.store.client() as store:
             assert store.value("SELECT", 15) == b"OK"
-            return store.value("DBSIZE")
+            return store.value("KEYS", "*")
 
     def wait_equal(self, nodes=None) -> dict:
         """Waits until all racks hold the same data, each key on one of its Redis servers, and returns that data."""
