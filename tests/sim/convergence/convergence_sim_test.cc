@@ -102,7 +102,7 @@ constexpr std::array<Removal, 12> kRemovals = {{
     {"PullAfterPrepare", Safeguard::PullAfterPrepare},
     {"VoteBound", Safeguard::VoteBound},
     {"Floor", Safeguard::Floor, 962},
-    {"EqualViews", Safeguard::EqualViews, 33},
+    {"EqualViews", Safeguard::EqualViews, 65},
     {"Horizon", Safeguard::Horizon, 116},
     {"NoVoteInRecovery", Safeguard::NoVoteInRecovery},
     {"EraseInRecovery", Safeguard::EraseInRecovery},

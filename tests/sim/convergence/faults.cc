@@ -72,8 +72,11 @@ void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
       break;
     }
     case Fault::DiscoveryGap:
-      cluster_.announce(machine, &other);
-      at_end([this, &machine] { cluster_.announce(machine); });
+      // A node that has not met the ring yet depends on discovery, and could form its own.
+      if (process != nullptr && process->routing().phase == Phase::Enforced) {
+        cluster_.announce(machine, &other);
+        at_end([this, &machine] { cluster_.announce(machine); });
+      }
       break;
     case Fault::Scrub:
       if (Engine* const engine = machine.engine()) {

@@ -148,6 +148,30 @@ TEST_P(ConvergenceScript, ANodeThatJoinsDuringAdoptionReceivesTheKeysWithoutAVer
   EXPECT_EQ(statistics["nodes joined"], 1U);
 }
 
+TEST_P(ConvergenceScript, AReadOfSeveralKeysFindsOneWithoutAVersionOnAnyVoter) {
+  const std::vector<std::string> keys = {"{0}new", "{0}old"};
+  Statistics statistics;
+  sim::Run run(GetParam(), statistics);
+  Simulation simulation(run, {.datacenters = {{1, 1}}}, keys);
+  simulation.start_all();
+  simulation.await_serving();
+  // Each replica has one of the keys, as it may before adoption has ended.
+  Machine& reader = simulation.cluster().machine(0);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const Elements value = {simulation.history().new_element()};
+    simulation.cluster().machine(i).server.image.entries[keys[i]] = {
+        .version = {.stamp = Stamp::at(i == 0 ? run.unix_ms() : 0)},
+        .expiry = kPersistent,
+        .content = {value}};
+    simulation.history().restart(keys[i], {value});
+  }
+  const Clients::Request* const read =
+      simulation.clients().send(reader, {.keys = keys}, ring::Consistency::DcQuorum);
+  simulation.settle();
+  EXPECT_EQ(run.violation(), "");
+  EXPECT_TRUE(read->has_succeeded());
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, ConvergenceScript, ::testing::Values(1U, 2U, 3U));
 
 }  // namespace

@@ -6,6 +6,19 @@
 #include "convergence/engine/requests/batch.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// Whether every half of the racks has all the data that the promises cover.
+bool is_half_safe(const Node& node) {
+  // The horizon moves once adoption has ended. Until then, a replica that has recovered may lack
+  // keys without a version.
+  const bool has_adopted = !node.state.get().horizon.is_zero();
+  // A majority that included a former rack may have no replica in common with half of the others.
+  return has_adopted &&
+         (node.anti_entropy.has_compared_datacenter() || !node.roster.has_lost_rack());
+}
+
+}  // namespace
 
 void Leader::submit(Submit request, Respond<SubmitReply> respond) {
   const Range* const range = node_.layout().common_range(request.keys);
@@ -16,9 +29,7 @@ void Leader::submit(Submit request, Respond<SubmitReply> respond) {
   }
   Demand demand =
       demand_of(node_.layout(), request.level, range->local_datacenter(), home->datacenter);
-  // A majority that included a former rack may have no replica in common with half of the others.
-  demand.takes_half = demand.takes_half && (node_.anti_entropy.has_compared_datacenter() ||
-                                            !node_.roster.has_lost_rack());
+  demand.takes_half = demand.takes_half && is_half_safe(node_);
   const auto open = open_.find(request.keys.front());
   if (open != open_.end() && open->second->can_take(request, demand)) {
     open->second->take(std::move(request), std::move(respond));

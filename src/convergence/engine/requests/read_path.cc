@@ -165,25 +165,33 @@ class QuorumRead final : public ClientRequest {
       return !reply.keys.empty();
     };
     const auto best = std::ranges::find_if(replies_, is_best);
-    if (best == replies_.end()) {
-      read_after_catching_up();
-    } else if (needs_adoption(*best)) {
+    if (!has_tried_adoption_ && needs_adoption()) {
       adopt();
-    } else {
+    } else if (best != replies_.end()) {
       answer(Outcome::Done, std::move(best->reply));
+    } else if (has_unversioned_key()) {
+      fail();  // A replica can catch up only with a version.
+    } else {
+      read_after_catching_up();
     }
   }
 
+  bool has_unversioned_key() const {
+    for (std::size_t key = 0; key < request_.keys.size(); ++key) {
+      if (best_state(key).version.is_zero() && best_state(key).is_present()) {
+        return true;
+      }
+    }
+    return false;
+  }
+
   /// Replicas of a key without a version may differ, and nothing tells which one is newer.
-  bool needs_adoption(const ReadReply& best) const {
-    const auto is_unversioned = [](const KeyState& state) {
-      return state.version.is_zero() && state.is_present();
-    };
-    const auto differs = [&](const ReadReply& reply) {
-      return !reply.keys.empty() && reply.reply != best.reply;
-    };
-    return !has_tried_adoption_ && std::ranges::any_of(best.keys, is_unversioned) &&
-           std::ranges::any_of(replies_, differs);
+  bool needs_adoption() const {
+    const auto is_voter = [](const ReadReply& reply) { return !reply.keys.empty(); };
+    const ReadReply& first = *std::ranges::find_if(replies_, is_voter);
+    return has_unversioned_key() && std::ranges::any_of(replies_, [&](const ReadReply& reply) {
+             return is_voter(reply) && reply.reply != first.reply;
+           });
   }
 
   void adopt() {
