@@ -96,7 +96,7 @@ std::size_t FrameParser::take_usual_header(std::string_view bytes) noexcept {
   std::uint64_t length = 0;
   const bool is_usual =
       take_literal(rest, "   $2014$ ") && take_digits(rest, kDigitsMax - 1, id) &&
-      take_literal(rest, " ") && take_digits(rest, 1, type) && take_literal(rest, " 0 1 ") &&
+      take_literal(rest, " ") && take_digits(rest, 3, type) && take_literal(rest, " 0 1 ") &&
       take_digits(rest, 1, same_dc) && take_literal(rest, " *1 d *") &&
       take_digits(rest, kLengthDigitsMax, length) && take_literal(rest, "\r\n") && length != 0;
   if (!is_usual) {

@@ -11,8 +11,8 @@ namespace kvferry::convergence {
 namespace {
 
 /// The size of values is unknown until they are read, so the keys are loaded in growing waves.
-constexpr std::size_t kFirstWaveKeys = 4;
-constexpr std::size_t kWaveGrowth = 4;
+constexpr std::size_t kFirstWaveKeys = 8;
+constexpr std::size_t kWaveGrowth = 8;
 
 class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
  public:
