@@ -191,7 +191,8 @@ void RequestOrder::send(call::Call& call, const memcache::Request& request,
       entry.queues.push_back(hash_bytes(key, client_number(call)));
     }
   }
-  const Mode write_mode = is_overwrite(request) ? Mode::Exclusive : Mode::Update;
+  const bool is_update = entry.queues.size() == 1 && !is_overwrite(request);
+  const Mode write_mode = is_update ? Mode::Update : Mode::Exclusive;
   admit(entry, is_read ? Mode::Read : write_mode, request);
 }
 
