@@ -99,6 +99,8 @@ struct ServiceOptions {
   memcache::ErrorWords words = memcache::ErrorWords::Proxy;
   /// flush_all and its like go to the target; elsewhere they are refused with ERROR.
   bool allows_admin = false;
+  /// flush_all of a client on this machine goes to the target even without allows_admin.
+  bool allows_local_flush = false;
   /// `quit` with words behind it closes, as memcached 1.6 does it; else it is an error, as
   /// memccapable wants it.
   bool quits_with_words = false;

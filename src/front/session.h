@@ -125,6 +125,7 @@ class Session final : public net::StreamHandler,
   void answer_stats(std::string_view words);
   void set_verbosity(const memcache::Request& request);
   bool administer(const memcache::Request& request);
+  bool may_flush() const;
   void start_watching(std::string_view streams);
   void pass_watched();
   void answer_with(std::string_view line, memcache::ReplyCode code);

@@ -172,7 +172,7 @@ bool Session::dispatch_packet(const memcache_binary::Request& packet) {
       answer_packet(packet);
       return true;
     case Shape::Flush:
-      if (!service_.options_.allows_admin) {
+      if (!may_flush()) {
         refuse_packet(packet, Status::UnknownCommand);
         return true;
       }

@@ -70,7 +70,7 @@ void Session::answer_locally(const memcache::Request& request) {
       }
       break;
     case memcache::Command::FlushAll:
-      if (service_.options_.allows_admin) {
+      if (may_flush()) {
         service_.target_->send(make_call(request), request);
         return;
       }
@@ -87,6 +87,11 @@ void Session::answer_locally(const memcache::Request& request) {
   if (!request.noreply || request.command == memcache::Command::Quit) {
     answer_with(kErrorLine, ReplyCode::Error);
   }
+}
+
+bool Session::may_flush() const {
+  return service_.options_.allows_admin ||
+         (service_.options_.allows_local_flush && is_local(peer_));
 }
 
 bool Session::administer(const memcache::Request& request) {

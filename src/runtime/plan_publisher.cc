@@ -69,6 +69,8 @@ void PlanPublisher::describe_backends(ListenerPlan& listener) const {
   setup_.pools.describe_redis_servers(pool, listener.service.resp);
   if (const config::PoolConfig* const store = is_ring ? setup_.model.find_pool(pool) : nullptr) {
     adjust_to_ring(*store, listener.service);
+    // Flushing the stores one by one does not empty such a ring, because they repair each other.
+    listener.service.allows_local_flush = node->convergence.is_on;
   }
 }
 
