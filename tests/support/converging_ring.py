@@ -100,7 +100,7 @@ class Strings:
         return self.wire.value("TTL", key) if self._is_redis else int(self._line(b"mg %s t\r\n" % key.encode())[4:])
 
     def flush(self) -> bool:
-        return self.wire.value("FLUSHALL") == b"OK"
+        return self.wire.value("FLUSHALL") == b"OK" if self._is_redis else self._line(b"flush_all\r\n") == b"OK"
 
     def __enter__(self):
         return self

@@ -82,7 +82,7 @@ def test_a_node_that_was_down_gets_writes_and_deletes(start_ring, kind):
         assert 0 < store.seconds_left("expiring") <= 1000 + MEMCACHED_CLOCK_LAG_SECONDS
 
 
-@pytest.mark.parametrize("kind", ["redis", "embedded-redis"])
+@pytest.mark.parametrize("kind", STORES)
 def test_a_flush_is_refused_while_a_node_is_down(start_ring, kind):
     ring = start_ring(kind=kind)
     first, _, away = ring.nodes
