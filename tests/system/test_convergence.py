@@ -10,7 +10,7 @@ import redis as redis_py
 from support.converging_ring import PATIENCE_SECONDS, ConvergingRing, contents_of, write_every_type
 from support.redis import ReplyError, request, value_of
 from support.redis_comparison import is_alike
-from support.redis_requests import CONTENTS, ROWS, WRITTEN, has_keys
+from support.redis_requests import CONTENTS, IS_RANDOM, ROWS, WRITTEN, has_keys
 from support.ring import engine_in_turn
 
 RACKS = {"dc/a": 1, "dc/b": 2, "dc/c": 1}
@@ -97,22 +97,23 @@ def test_commands_of_several_keys_change_all_replicas_alike(ring, redis_server):
 
 
 def test_every_command_with_keys_does_what_it_does_on_a_plain_server(tmp_path, redis_server):
-    """Each rack has one node here, so that any keys may be combined. Commands that a ring refuses are not compared."""
+    """Each rack has one node here, so that any keys may be combined. Refused and random commands are not compared."""
     server = redis_server()
     with ConvergingRing(tmp_path, engine_in_turn(0)) as ring, server.client() as plain, ring.client(ring.nodes[0]) as client:
         ring.wait_serving()
         compared = set()
+        names = [name for name in WRITTEN if has_keys(name) and name not in IS_RANDOM and name != "move"]
         for group in sorted({row["group"] for name, row in ROWS.items() if has_keys(name)}):
             for words in [["FLUSHALL"], *CONTENTS]:
                 assert client.command(*words) == plain.command(*words), words
-            for name in (name for name in WRITTEN if has_keys(name) and ROWS[name]["group"] == group and name != "move"):
+            for name in (name for name in names if ROWS[name]["group"] == group):
                 for words in (words for words in WRITTEN[name].requests if not (name == "copy" and b"DB" in words)):
                     reply = client.command(*words)
                     if not reply.startswith(b"-ERR kvferry: "):
                         assert is_alike(name, plain.command(*words), reply), words
                         compared.add(name)
             assert values_of(ring.wait_equal()) == values_of(contents_of(server)), group
-        assert len(compared) > 120
+        assert len(compared) > 110
 
 
 def through_every_node(ring, work) -> list:
