@@ -101,9 +101,9 @@ struct Removal {
 constexpr std::array<Removal, 12> kRemovals = {{
     {"PullAfterPrepare", Safeguard::PullAfterPrepare},
     {"VoteBound", Safeguard::VoteBound},
-    {"Floor", Safeguard::Floor, 962},
-    {"EqualViews", Safeguard::EqualViews, 65},
-    {"Horizon", Safeguard::Horizon, 116},
+    {"Floor", Safeguard::Floor, 3979},
+    {"EqualViews", Safeguard::EqualViews, 232},
+    {"Horizon", Safeguard::Horizon, 587},
     {"NoVoteInRecovery", Safeguard::NoVoteInRecovery},
     {"EraseInRecovery", Safeguard::EraseInRecovery},
     {"ReexecutionLimit", Safeguard::ReexecutionLimit},
@@ -118,7 +118,7 @@ class ConvergenceSafeguard : public ::testing::TestWithParam<Removal> {};
 
 TEST_P(ConvergenceSafeguard, SomeSeedFailsOnlyWithoutIt) {
   const Removal& removal = GetParam();
-  const std::uint64_t end = removal.failing_seed + (removal.scenario != nullptr ? 100 : 10'000);
+  const std::uint64_t end = removal.failing_seed + (removal.scenario != nullptr ? 100 : 50'000);
   for (std::uint64_t seed = removal.failing_seed; seed < end; ++seed) {
     if (const std::string violation = removal.run(seed, removal.safeguard); !violation.empty()) {
       std::cout << "without it, seed " << seed << " fails: " << violation << "\n";

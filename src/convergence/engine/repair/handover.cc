@@ -15,12 +15,12 @@ void Handover::step() {
   if (is_running_ || !node_.state.is_ready() || standing == Standing::Left) {
     return;
   }
+  if (node_.state.get().outgoing.empty() && standing == Standing::Leaving) {
+    RosterEntry entry = node_.roster.own().entry;
+    entry.standing = Standing::Left;
+    KVF_CHECK(node_.membership.amend(entry));
+  }
   if (node_.state.get().outgoing.empty()) {
-    if (standing == Standing::Leaving) {
-      RosterEntry entry = node_.roster.own().entry;
-      entry.standing = Standing::Left;
-      KVF_CHECK(node_.membership.amend(entry));
-    }
     return;
   }
   // Only adoption finds the keys that have no record yet.

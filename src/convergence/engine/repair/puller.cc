@@ -93,9 +93,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
           options_.cause == RepairCause::AntiEntropy ? Detail::VersionOnly : Detail::WithExpiry;
       node_.store.inspect(key_at(at), detail, [this, at, step](Inspection&& found) {
         decide(at, found, [this, at, step](StoreOutcome outcome) {
-          if (!options_.has_locks) {
-            node_.replica.locks().release(key_at(at));
-          }
+          unlock(at);
           step(outcome != StoreOutcome::Failed);
         });
       });
@@ -104,6 +102,12 @@ class Pull : public std::enable_shared_from_this<Pull> {
       inspect();
     } else {
       node_.replica.locks().acquire(key_at(at), std::move(inspect));
+    }
+  }
+
+  void unlock(std::size_t at) {
+    if (!options_.has_locks) {
+      node_.replica.locks().release(key_at(at));
     }
   }
 

@@ -155,17 +155,24 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
     node_.messenger.call(
         peer, question.first,
         [this, suspects, asked = question, step = compared->branch()](const InspectReply* reply) {
-          const bool is_sound = reply != nullptr && reply->keys.size() == asked.second.size();
-          for (std::size_t i = 0; is_sound && i < reply->keys.size(); ++i) {
-            if (differs(asked.second[i], reply->keys[i]) &&
-                suspects->insert(asked.first.keys[i]).second) {
-              ++node_.counters.content_mismatches;
-            }
+          if (reply != nullptr) {
+            find_mismatches(asked.first.keys, asked.second, reply->keys, *suspects);
           }
           step(true);
         });
   }
   compared->close();
+}
+
+void Scrubber::find_mismatches(const std::vector<std::string>& keys,
+                               const std::vector<KeyState>& own,
+                               const std::vector<KeyState>& theirs,
+                               std::set<std::string>& suspects) {
+  for (std::size_t i = 0; theirs.size() == own.size() && i < own.size(); ++i) {
+    if (differs(own[i], theirs[i]) && suspects.insert(keys[i]).second) {
+      ++node_.counters.content_mismatches;
+    }
+  }
 }
 
 /// A key that one side lacks may have expired or been evicted there, which is no fault.
@@ -178,11 +185,10 @@ bool Scrubber::differs(const KeyState& own, const KeyState& theirs) const {
 }
 
 void Scrubber::reconcile(const std::string& key, StepDone done) {
-  node_.submitter.submit(
-      {.kind = Operation::Kind::Update, .level = ring::Consistency::DcQuorum, .keys = {key}}, {},
-      [done = std::move(done)](OperationResult&& result) mutable {
-        done(result.outcome == OperationResult::Outcome::Done);
-      });
+  node_.submitter.submit({.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = {key}},
+                         {}, [done = std::move(done)](OperationResult&& result) mutable {
+                           done(result.outcome == OperationResult::Outcome::Done);
+                         });
 }
 
 void Scrubber::end(bool is_done) {

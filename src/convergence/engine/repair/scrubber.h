@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ class Scrubber {
   void check_next();
   void compare(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
                StepDone done);
+  void find_mismatches(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
+                       const std::vector<KeyState>& theirs, std::set<std::string>& suspects);
   bool differs(const KeyState& own, const KeyState& theirs) const;
   void reconcile(const std::string& key, StepDone done);
   void end(bool is_done);

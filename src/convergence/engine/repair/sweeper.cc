@@ -38,6 +38,18 @@ struct PurgeVotes {
   }
 };
 
+/// A store that does not evict can only have lost a key that other replicas have by accident.
+void refill(Node& node, std::map<NodeId, std::vector<Record>> by_source, StepDone done) {
+  const auto join = Join::start(std::move(done));
+  for (auto& [source, records] : by_source) {
+    if (!node.state.opening().evicts && source != node.self()) {
+      node.puller.pull(source, std::move(records), {.cause = RepairCause::Scrub},
+                       [step = join->branch()](PullResult&& /*result*/) { step(true); });
+    }
+  }
+  join->close();
+}
+
 }  // namespace
 
 Sweeper::Sweeper(Node& node)
@@ -119,15 +131,7 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
     if (!confirmed.tombstones.empty()) {
       commit_later(range, std::move(confirmed));
     }
-    // A store that does not evict can only have lost the key by accident.
-    const auto refills = Join::start(std::move(done));
-    for (auto& [source, records] : votes->with_data) {
-      if (!node_.state.opening().evicts && source != node_.self()) {
-        node_.puller.pull(source, std::move(records), {.cause = RepairCause::Scrub},
-                          [step = refills->branch()](PullResult&& /*result*/) { step(true); });
-      }
-    }
-    refills->close();
+    refill(node_, std::move(votes->with_data), std::move(done));
   });
   for (const Owner& owner : range.owners) {
     node_.messenger.call(owner.id, votes->purge,

@@ -123,8 +123,7 @@ void Batch::on_prepared(Prepared prepared) {
   if (!executed_as_) {
     if (!replies_.empty() || prepared.needs_version) {
       execute(true);
-    } else if (base_.front().version.is_zero() &&
-               std::ranges::count(prepared.promisers, clients_.front().home) == 0) {
+    } else if (std::ranges::count(prepared.promisers, clients_.front().home) == 0) {
       try_again();  // The replica that asks for the adoption may be the only one with the key.
     } else {
       finish(SubmitReply::Outcome::Done);

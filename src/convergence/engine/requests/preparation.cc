@@ -89,11 +89,13 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
       const bool may_pull = node_.settings.has(Safeguard::PullAfterPrepare);
       const std::size_t owner = may_pull ? best_owner(key) : 0;
       const KeyState& best = result_.base.emplace_back(states_[owner][key]);
-      const auto disagrees = [&](const std::vector<KeyState>& other) {
-        return !other.empty() && other[key].version == best.version && !is_same(other[key], best);
+      // A version that only a minority has may still be lost, so it does not adopt the others.
+      const auto needs_version = [&](const std::vector<KeyState>& other) {
+        return !other.empty() &&
+               ((other[key].version == best.version && !is_same(other[key], best)) ||
+                (other[key].version.is_zero() && other[key].is_present()));
       };
-      result_.needs_version = result_.needs_version || std::ranges::any_of(states_, disagrees) ||
-                              (best.version.is_zero() && best.is_present());
+      result_.needs_version = result_.needs_version || std::ranges::any_of(states_, needs_version);
       if (!is_same(best, states_.front()[key])) {
         by_source[range_.owners[owner].id].push_back(key);
       }

@@ -16,7 +16,7 @@ struct Prepared {
   /// The leader's state of each key, on which the batch may build; empty if the phase has failed.
   /// A digest is set where the version alone does not determine the content.
   std::vector<KeyState> base{};
-  /// Whether some key has no version, or has different content at its highest version.
+  /// Whether some replica has a key without a version, or other content at its highest version.
   bool needs_version = false;
   std::vector<NodeId> promisers{};  // Only set if the request has asked for digests.
 };

@@ -197,7 +197,7 @@ class QuorumRead final : public ClientRequest {
   void adopt() {
     has_tried_adoption_ = true;
     node_.submitter.submit(
-        {.kind = Operation::Kind::Update, .level = level_, .keys = request_.keys}, {},
+        {.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = request_.keys}, {},
         [this, self = shared_from_this()](OperationResult&& /*result*/) {
           node_.environment.after(base::Millis(0), [self] { self->run(); });
         });

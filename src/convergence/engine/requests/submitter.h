@@ -26,6 +26,10 @@ struct Node;
 inline constexpr std::size_t kBatchCommandsMax = 256;
 inline constexpr std::size_t kBatchBytesMax = std::size_t{1} << 20;
 
+/// The level of an update without a command. Its new version must not replace a write that only
+/// another datacenter has acknowledged.
+inline constexpr ring::Consistency kReconcileLevel = ring::Consistency::DcEachSafeQuorum;
+
 class Submitter {
  public:
   explicit Submitter(Node& node) : node_(node) {}
