@@ -50,7 +50,8 @@ def random_pipeline(chance, length: int) -> list:
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 def test_a_pipeline_gets_the_replies_of_a_plain_server(ring, redis_server, level):
     """KEYS describes one store, so the client asks a node that is alone in its rack."""
-    commands = random_pipeline(random.Random(level), 200)
+    # Only at DC_ONE does every acknowledgement wait for that store.
+    commands = [words for words in random_pipeline(random.Random(level), 200) if level == "DC_ONE" or words[0] != "KEYS"]
     with ring.client(ring.nodes[0], level) as client, redis_server().client() as plain:
         for each in (client, plain):
             each.send(b"".join(request(*words) for words in commands))
