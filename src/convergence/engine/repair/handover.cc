@@ -29,7 +29,8 @@ void Handover::step() {
     is_running_ = true;
     generation_ = node_.state.generation();
     ring_hash_ = node_.layout().hash();
-    hand_over_from(0);
+    // A node that restarts must not believe that it still has the keys that it has erased.
+    node_.state.save([this](bool is_saved) { is_saved ? hand_over_from(0) : end(false); });
   }
 }
 

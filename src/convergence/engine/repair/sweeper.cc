@@ -19,6 +19,19 @@ std::vector<std::string> keys_of(const std::vector<Record>& records) {
   return keys;
 }
 
+/// Deals with records that would otherwise stay for ever: a write that was in flight during a
+/// handover needs another one, and the horizon must be able to reach a stamp from a wrong clock.
+void note_leftovers(Node& node, const std::vector<Record>& records) {
+  for (const Record& record : records) {
+    node.clock.observe(record.version.stamp);
+    const std::uint64_t place = node.layout().place_of(record.key);
+    const NodeState& state = node.state.get();
+    if (!state.owned.contains(place) && !state.outgoing.contains(place)) {
+      node.state.edit().outgoing.add(node.layout().range_of(record.key).places);
+    }
+  }
+}
+
 /// What all owners together have answered for each tombstone of one proposal.
 struct PurgeVotes {
   Purge purge{};
@@ -83,6 +96,7 @@ void Sweeper::sweep_from(std::uint32_t first) {
       sweep_from(next);
       return;
     }
+    note_leftovers(node_, *records);
     const std::size_t cost = records->size() * kSweepBytesPerRecord;
     examine(std::move(*records), [this, next, cost](bool /*is_done*/) {
       node_.pace(cost, [this, next] { sweep_from(next); });
