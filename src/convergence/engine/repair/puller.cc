@@ -20,6 +20,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
         options_(std::move(options)),
         done_(std::move(done)),
         generation_(node.state.generation()),
+        incarnation_(node.peers.incarnation(source)),
         remaining_(wanted_.size()) {
     std::iota(remaining_.begin(), remaining_.end(), 0);
     result_.versions.resize(wanted_.size());
@@ -114,8 +115,11 @@ class Pull : public std::enable_shared_from_this<Pull> {
   void decide(std::size_t at, const Inspection& found, Store::Done<StoreOutcome> done) {
     const Record& wanted = wanted_[asked_[at]];
     const Fetched& fetched = reply_.items[at];
-    if (found.outcome != StoreOutcome::Done || !node_.state.is_current(generation_) ||
-        !node_.replica.owns(wanted.key)) {
+    // Without a version, only the incarnation shows that the source still has what it had.
+    const bool is_from_new_store =
+        options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
+    if (found.outcome != StoreOutcome::Done || is_from_new_store ||
+        !node_.state.is_current(generation_) || !node_.replica.owns(wanted.key)) {
       done(StoreOutcome::Failed);
       return;
     }
@@ -204,6 +208,7 @@ class Pull : public std::enable_shared_from_this<Pull> {
   PullOptions options_;
   base::Callback<void(PullResult&&)> done_;
   std::uint64_t generation_;
+  Stamp incarnation_;                  // The source's, as known when the pull began.
   std::deque<std::size_t> remaining_;  // Indexes into wanted_.
   std::vector<std::size_t> asked_;     // The same, for the items of reply_.
   FetchReply reply_;

@@ -19,7 +19,13 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
         range_(range),
         request_(std::move(request)),
         done_(std::move(done)),
-        states_(range.owners.size()) {}
+        states_(range.owners.size()) {
+    if (request_.wants_digests) {
+      for (const Owner& owner : range.owners) {
+        incarnations_[owner.id] = node.peers.incarnation(owner.id);
+      }
+    }
+  }
 
   void start(const Demand& demand, std::vector<Poll::Patience> patience) {
     std::vector<bool> is_asked(patience.size());
@@ -110,6 +116,11 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   }
 
   void pull(NodeId source, const std::vector<std::size_t>& keys, StepDone done) {
+    // The content that was chosen may have been lost with the source's store since its promise.
+    if (request_.wants_digests && incarnations_[source] != node_.peers.incarnation(source)) {
+      done(false);
+      return;
+    }
     std::vector<Record> wanted;
     wanted.reserve(keys.size());
     for (const std::size_t key : keys) {
@@ -137,6 +148,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   Prepare request_;
   base::Callback<void(Prepared&&)> done_;
   std::vector<std::vector<KeyState>> states_;  // By owner; empty for those without a promise.
+  std::map<NodeId, Stamp> incarnations_;       // At the start, if content is compared.
   Prepared result_;
 };
 
