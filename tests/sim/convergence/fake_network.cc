@@ -251,8 +251,9 @@ void FakeNetwork::serve(Connection& connection, std::uint64_t id, MessageType ty
                         std::string request) {
   const std::uint64_t ticket = next_id_++;
   unanswered_[ticket] = run_.now();
+  const std::string bytes = request;
   Engine::Responder responder = [this, &connection, id, type, ticket,
-                                 request](std::string_view payload) {
+                                 request = std::move(request)](std::string_view payload) {
     if (unanswered_.erase(ticket) == 0) {
       run_.fail(address_.name() + " answers twice: " + describe_message(type, false, request));
     }
@@ -264,7 +265,7 @@ void FakeNetwork::serve(Connection& connection, std::uint64_t id, MessageType ty
              .payload = std::string(payload),
              .request = request});
   };
-  engine_->on_request(type, request, std::move(responder));
+  engine_->on_request(type, bytes, std::move(responder));
 }
 
 void FakeNetwork::respond(Connection& connection, std::uint64_t id, Transmission reply) {

@@ -53,8 +53,7 @@ TEST(ScanCursors, AreInvalidOnceTheKeyHasAnotherOwner) {
   const std::string cursor =
       cursor_of(ScanCursors(*before, Form::Tagged).encode(page_with("6"), kReplicas, 1));
   const ScanCursors cursors(*after, Form::Tagged);
-  for (const std::string_view bad :
-       {cursor.c_str(), "6", "-1", "x", "99999999999999999999999"}) {
+  for (const std::string_view bad : {cursor.c_str(), "6", "-1", "x", "99999999999999999999999"}) {
     EXPECT_FALSE(cursors.decode(bad, kReplicas).has_value()) << bad;
   }
 }
