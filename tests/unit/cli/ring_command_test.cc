@@ -23,13 +23,16 @@ using ::testing::IsEmpty;
 const std::string kRoot = test::tests_folder() + "/../";
 
 struct FileCloser {
-  void operator()(std::FILE* file) const { std::fclose(file); }
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): the unique_ptr is the owner
+  void operator()(std::FILE* file) const { static_cast<void>(std::fclose(file)); }
 };
 using File = std::unique_ptr<std::FILE, FileCloser>;
 
 std::string read(std::FILE* file) {
   std::string text;
-  std::rewind(file);
+  if (std::fseek(file, 0, SEEK_SET) != 0) {
+    return "cannot read the output";
+  }
   for (int byte = std::fgetc(file); byte != EOF; byte = std::fgetc(file)) {
     text += static_cast<char>(byte);
   }
