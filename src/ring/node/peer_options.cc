@@ -8,7 +8,7 @@
 namespace kvferry::ring {
 namespace {
 
-/// Nodes of a ring are often started together: whoever comes first tries again soon.
+/// Nodes often start together, so the first one retries its connections after a short back-off.
 constexpr base::Millis kBackoffMin{100};
 
 /// Whether what is sent to a node of `place` has to be encrypted the way of the C implementation.
