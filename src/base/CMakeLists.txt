@@ -8,6 +8,7 @@ kvferry_library(base
     process_usage.cc
     result.cc
     slab_pool.cc
+    text_file.cc
   HEADERS
     byte_chain.h
     callback.h
@@ -31,6 +32,7 @@ kvferry_library(base
     slab_pool.h
     slots.h
     strong.h
+    text_file.h
     text_sink.h
   TESTS
     byte_chain_test.cc
@@ -45,4 +47,5 @@ kvferry_library(base
     result_test.cc
     slab_pool_test.cc
     slots_test.cc
+    text_file_test.cc
     vocabulary_test.cc)

@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "acl/rule_words.h"
+#include "base/text_file.h"
 #include "config/reader.h"
 #include "config/secret.h"
 #include "config/suggest.h"
-#include "config/text_file.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 
@@ -148,13 +148,9 @@ Problem file_problem(const std::string& path, const ListProblem& problem) {
 /// Reads a file of users; what is wrong with its lines goes to `problems`.
 base::Result<acl::UserList> read_user_file(const std::string& path,
                                            std::vector<ListProblem>& problems) {
-  base::Result<std::string> text = read_text_file(path, kUserFileBytesMax + 1);
+  base::Result<std::string> text = base::read_text_file(path, kUserFileBytesMax);
   if (!text) {
     return std::move(text).error();
-  }
-  if (text->size() > kUserFileBytesMax) {
-    return base::Error(base::ErrorCode::InvalidInput,
-                       fmt::format("'{}' is larger than a file of users may be", path));
   }
   return acl::UserList::read(*text, problems);
 }

@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "base/result.h"
+#include "base/text_file.h"
 #include "config/access_reader.h"
 #include "config/keys/key_table.h"
 #include "config/lua_reader.h"
@@ -17,7 +18,6 @@
 #include "config/secret.h"
 #include "config/source.h"
 #include "config/suggest.h"
-#include "config/text_file.h"
 #include "config/yaml_tree.h"
 
 namespace kvferry::config {
@@ -366,8 +366,7 @@ Loaded load_files(const std::vector<std::string>& paths, Loading loading) {
       loading.fail_file(path, fmt::format("no file in directory '{}' ends with .yml", path));
     }
     for (const std::string& file : expanded) {
-      // One byte more than is allowed, so that the reader can tell and refuse it.
-      base::Result<std::string> text = read_text_file(file, kFileBytesMax + 1);
+      base::Result<std::string> text = base::read_text_file(file, kFileBytesMax);
       files.push_back(file);
       if (text) {
         loading.read({file, std::move(*text)});

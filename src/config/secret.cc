@@ -6,10 +6,13 @@
 #include <string_view>
 #include <sys/stat.h>
 
-#include "config/text_file.h"
+#include "base/text_file.h"
 
 namespace kvferry::config {
 namespace {
+
+/// The limit leaves room for UTF-16 and for empty lines.
+constexpr std::size_t kSecretFileBytesMax = 8 * kSecretBytesMax;
 
 base::Result<std::string> checked(std::string text, std::string_view from) {
   if (text.empty() || text.size() > kSecretBytesMax) {
@@ -35,7 +38,7 @@ base::Result<std::string> read_secret(const Secret& secret) {
     case Secret::Kind::File:
       break;
   }
-  base::Result<std::string> text = read_text_file(secret.text, kSecretBytesMax + 2);
+  base::Result<std::string> text = base::read_text_file(secret.text, kSecretFileBytesMax);
   if (!text) {
     return std::move(text).error();
   }

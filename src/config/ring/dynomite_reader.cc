@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/text_file.h"
 #include "config/address_text.h"
 #include "config/keys/key_table.h"
 #include "config/pool_reader.h"
@@ -16,7 +17,6 @@
 #include "config/ring/seed_reader.h"
 #include "config/scalar.h"
 #include "config/source.h"
-#include "config/text_file.h"
 
 namespace kvferry::config {
 namespace {
@@ -500,7 +500,7 @@ LoadedNodes load_node_text(std::string name, std::string text) {
 LoadedNodes load_nodes(const std::vector<std::string>& paths) {
   NodesLoading loading;
   for (const std::string& path : paths) {
-    base::Result<std::string> text = read_text_file(path, kFileBytesMax + 1);
+    base::Result<std::string> text = base::read_text_file(path, kFileBytesMax);
     if (text) {
       loading.read(path, std::move(*text));
     } else {

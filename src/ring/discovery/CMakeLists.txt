@@ -15,7 +15,7 @@ kvferry_library(ring_discovery
     polled_provider.h
     provider.h
     seed_overlay.h
-  DEPS base net memcache http backend ring_membership config
+  DEPS base net memcache http backend ring_membership
   LIBS nlohmann_json::nlohmann_json
   TESTS
     claims_test.cc

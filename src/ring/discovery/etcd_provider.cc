@@ -8,7 +8,7 @@ namespace {
 
 /// Room for kClaimKeysMax keys.
 constexpr std::size_t kEtcdReplyBytesMax = std::size_t{16} << 20;
-constexpr std::size_t kPasswordBytesMax = 512;
+constexpr std::size_t kPasswordFileBytesMax = std::size_t{64} << 10;
 /// Changes within this time make one new ring.
 constexpr base::Millis kGatherTime{50};
 
@@ -67,7 +67,7 @@ void EtcdProvider::log_in() {
     renew_lease();
     return;
   }
-  const auto text = read_regular_file(options().password_file, kPasswordBytesMax);
+  const auto text = read_regular_file(options().password_file, kPasswordFileBytesMax);
   if (!text) {
     end_session(text.error());
     return;

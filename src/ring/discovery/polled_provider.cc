@@ -25,7 +25,7 @@ void PolledProvider::poll() {
 }
 
 PolledProvider::Listing PolledProvider::read_file() const {
-  const auto text = read_regular_file(options().file, kSeedTextBytesMax + 1);
+  const auto text = read_regular_file(options().file, kSeedTextBytesMax);
   if (!text) {
     return text.error();
   }

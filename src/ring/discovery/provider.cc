@@ -6,7 +6,7 @@
 #include <utility>
 #include <variant>
 
-#include "config/text_file.h"
+#include "base/text_file.h"
 #include "ring/discovery/etcd_provider.h"
 #include "ring/discovery/polled_provider.h"
 #include "ring/discovery/seed_overlay.h"
@@ -128,7 +128,7 @@ base::Result<std::string> read_regular_file(const std::string& path, std::size_t
   if (::stat(path.c_str(), &status) == 0 && !S_ISREG(status.st_mode)) {
     return base::Error(base::ErrorCode::InvalidInput, fmt::format("'{}' is no regular file", path));
   }
-  return config::read_text_file(path, bytes_max);
+  return base::read_text_file(path, bytes_max);
 }
 
 }  // namespace kvferry::ring

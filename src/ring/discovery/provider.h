@@ -98,8 +98,7 @@ class Provider {
   base::LogThrottle throttle_;
 };
 
-/// At most `bytes_max` bytes of the file at `path`. Pipes and devices, which could hold up the
-/// loop, are refused.
+/// Calls base::read_text_file(), but refuses pipes and devices, which could block the event loop.
 base::Result<std::string> read_regular_file(const std::string& path, std::size_t bytes_max);
 
 }  // namespace kvferry::ring

@@ -10,8 +10,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/text_file.h"
 #include "cli/cli_explain.h"
-#include "config/text_file.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::cli::ring_command_test {
@@ -58,7 +58,7 @@ class RingCommandTest : public ::testing::Test {
 };
 
 std::string document() {
-  return config::read_text_file(kRoot + "docs/cluster-reference.md", std::size_t{1} << 20).value();
+  return base::read_text_file(kRoot + "docs/cluster-reference.md", std::size_t{1} << 20).value();
 }
 
 TEST_F(RingCommandTest, DrawsTheRingAsDocumented) {

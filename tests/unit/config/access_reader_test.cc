@@ -6,6 +6,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/text_file.h"
 #include "config/loader.h"
 #include "config/text_file.h"
 #include "tests/support/temp_folder.h"
@@ -87,7 +88,7 @@ TEST_F(AccessReader, WritesFilesWhole) {
             std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
   std::filesystem::permissions(path, std::filesystem::perms(0640));
   ASSERT_TRUE(write_text_file(path, "two\n"));
-  EXPECT_EQ(*read_text_file(path, 100), "two\n");
+  EXPECT_EQ(*base::read_text_file(path, 100), "two\n");
   EXPECT_EQ(std::filesystem::status(path).permissions(), std::filesystem::perms(0640));
   EXPECT_FALSE(write_text_file(folder_.path() + "/none/users.acl", "x"));
   EXPECT_EQ(std::distance(std::filesystem::directory_iterator(folder_.path()),

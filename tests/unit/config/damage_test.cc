@@ -5,9 +5,9 @@
 
 #include <gtest/gtest.h>
 
+#include "base/text_file.h"
 #include "config/loader.h"
 #include "config/show.h"
-#include "config/text_file.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::config::damage_test {
@@ -17,7 +17,7 @@ constexpr int kRounds = 3000;
 
 std::string example(const char* name) {
   const std::string path = test::tests_folder() + "/../examples/" + name;
-  base::Result<std::string> text = read_text_file(path, kFileBytesMax);
+  base::Result<std::string> text = base::read_text_file(path, kFileBytesMax);
   EXPECT_TRUE(text) << path;
   return text ? *text : "";
 }

@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/text_file.h"
 #include "config/loader.h"
-#include "config/text_file.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::config::errors_test {
@@ -33,7 +33,7 @@ std::vector<std::string> case_names() {
 }
 
 std::string read(const std::filesystem::path& path) {
-  base::Result<std::string> text = read_text_file(path.string(), std::size_t{1} << 20);
+  base::Result<std::string> text = base::read_text_file(path.string(), std::size_t{1} << 20);
   return text ? std::move(*text) : "missing: " + path.string();
 }
 

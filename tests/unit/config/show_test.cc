@@ -4,10 +4,10 @@
 
 #include <gtest/gtest.h>
 
+#include "base/text_file.h"
 #include "config/document.h"
 #include "config/keys/key_table.h"
 #include "config/loader.h"
-#include "config/text_file.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::config::show_test {
@@ -159,7 +159,7 @@ TEST(Show, KeepsPasswordsOnRequest) {
 
 TEST(Document, FileEqualsTheTables) {
   const std::string path = test::tests_folder() + "/../docs/configuration.md";
-  const base::Result<std::string> text = read_text_file(path, std::size_t{1} << 20);
+  const base::Result<std::string> text = base::read_text_file(path, std::size_t{1} << 20);
   ASSERT_TRUE(text) << text.error().text();
   EXPECT_EQ(*text, configuration_document())
       << "write the output of `kvferry config keys` to docs/configuration.md";
