@@ -24,6 +24,21 @@ constexpr std::uint64_t kItemBytesMax = std::uint64_t{1} << 30;
 constexpr std::uint32_t kWorkersMax = 256;
 constexpr std::uint32_t kVerbosityMax = 3;
 constexpr std::uint32_t kNumberMax = 1U << 30;
+constexpr std::uint32_t kRequestsPerEventMax = 1U << 20;
+constexpr std::uint32_t kUnixModeMax = 07777;
+constexpr std::uint32_t kUnixPermissionBits = 0777;
+constexpr std::string_view kBlanks = " \t\r\n";
+
+/// Returns the value of the option `letter` without the blanks that memcached ignores. Debian's
+/// start script passes "-m 64" as one argument. Only numbers may also end in blanks.
+std::string_view without_blanks(char letter, std::string_view value) {
+  constexpr std::string_view kNumericOptions = "pUamctRb";
+  value.remove_prefix(std::min(value.find_first_not_of(kBlanks), value.size()));
+  if (kNumericOptions.find(letter) != std::string_view::npos) {
+    value = value.substr(0, value.find_last_not_of(kBlanks) + 1);
+  }
+  return value;
+}
 
 template <typename T>
 bool read_whole(std::string_view text, T& value, int base = 10) {
@@ -31,8 +46,11 @@ bool read_whole(std::string_view text, T& value, int base = 10) {
   return !text.empty() && code == std::errc{} && end == text.data() + text.size();
 }
 
-/// "64", "64m" and "2g" are what they say in units of `unit`, "k", "m" and "g" in their own.
+/// Reads a size such as "64", "64m" or "2GB". A number without a suffix counts in `unit`.
 std::optional<std::uint64_t> read_size(std::string_view text, std::uint64_t unit) {
+  if (text.size() > 2 && (text.back() | 0x20) == 'b' && text[text.size() - 2] > '9') {
+    text.remove_suffix(1);
+  }
   if (text.empty()) {
     return std::nullopt;
   }
@@ -79,6 +97,7 @@ class Reader {
   bool take_suboption(std::string_view name, std::string_view value);
   bool take_lua_files(std::string_view text);
   void finish();
+  void note_unused_options();
   void place_tls();
   void place_listeners();
 
@@ -94,13 +113,19 @@ class Reader {
     return refuse(std::string(name) + " must be " + std::string(allowed) + ", found '" +
                   std::string(value) + "'");
   }
+  /// memcached has no upper limits, so a number above `max` is lowered with a warning.
   bool take_number(std::string_view name, std::string_view text, std::uint32_t min,
                    std::uint32_t max, std::uint32_t& out) {
-    if (read_whole(text, out) && out >= min && out <= max) {
-      return true;
+    if (!read_whole(text, out) || out < min) {
+      return refuse_value(
+          name, "a number from " + std::to_string(min) + " to " + std::to_string(max), text);
     }
-    return refuse_value(name, "a number from " + std::to_string(min) + " to " + std::to_string(max),
-                        text);
+    if (out > max) {
+      made_.warnings.push_back(std::string(name) + " " + std::to_string(out) +
+                               " is above the limit; using " + std::to_string(max));
+      out = max;
+    }
+    return true;
   }
 
   MemcachedCommandLine line_;
@@ -108,9 +133,12 @@ class Reader {
   std::uint16_t port_ = kMemcachedPort;
   bool has_tcp_ = true;
   bool is_port_given_ = false;
+  std::uint16_t udp_port_ = 0;
+  bool has_udp_ = false;
   std::uint32_t backlog_ = 1024;
   std::string unix_path_;
   std::uint32_t unix_mode_ = 0700;
+  std::vector<std::string> tls_suboptions_;  // Those that need -Z.
   ListenMarks marks_;
 };
 
@@ -137,8 +165,10 @@ bool Reader::read_long(std::span<const std::string> arguments, std::size_t& at) 
     return refuse("unknown option '--" + std::string(name) + "'. " + memcached_options_allowed());
   }
   if (equals != std::string_view::npos) {
-    return found->takes_value ? take(*found, word.substr(equals + 1))
-                              : refuse("option '--" + std::string(name) + "' takes no value");
+    // memcached accepts and ignores a value of --verbose.
+    return found->takes_value || found->letter == 'v'
+               ? take(*found, word.substr(equals + 1))
+               : refuse("option '--" + std::string(name) + "' takes no value");
   }
   if (!found->takes_value) {
     return take(*found, {});
@@ -177,6 +207,7 @@ bool Reader::read_short(std::span<const std::string> arguments, std::size_t& at)
 }
 
 bool Reader::take(const MemcachedOption& option, std::string_view value) {
+  value = without_blanks(option.letter, value);
   switch (option.letter) {
     case 'p':
     case 'U':
@@ -231,15 +262,21 @@ bool Reader::take_listening(char letter, std::string_view value) {
       }
       return read_whole(value, port_) || refuse_value("-p", "a port", value);
     case 'U':
-      return value == "0" || refuse("UDP is not served; leave -U out, or say -U 0");
+      has_udp_ = value != "0";
+      udp_port_ = 0;  // -1 asks for any free port.
+      return value == "-1" || read_whole(value, udp_port_) || refuse_value("-U", "a port", value);
     case 's':
       unix_path_ = value;
       return !value.empty() || refuse_value("-s", "a path", value);
     case 'a':
-      return (read_whole(value, unix_mode_, 8) && unix_mode_ <= 0777) ||
-             refuse_value("-a", "an access mode in octal, up to 777", value);
+      return (read_whole(value, unix_mode_, 8) && unix_mode_ <= kUnixModeMax) ||
+             refuse_value("-a", "an access mode in octal, such as 700", value);
     case 'b':
-      return take_number("-b", value, 1, kNumberMax, backlog_);
+      if (value == "-1") {
+        backlog_ = kNumberMax;  // The kernel lowers this to its own limit.
+        return true;
+      }
+      return take_number("-b", value, 0, kNumberMax, backlog_);
     case 'B':
       made_.protocol = value == "binary"  ? config::ClientProtocol::Binary
                        : value == "ascii" ? config::ClientProtocol::Ascii
@@ -281,9 +318,8 @@ bool Reader::take_switch(char letter) {
       made_.allows_watch = false;
       return true;
     case 'S':
-      return refuse(
-          "SASL (-S) needs files of its own; say -Y FILE with lines of user:password, "
-          "which holds for binary clients (SASL PLAIN) too");
+      made_.wants_sasl = true;
+      return true;
     case 'Z':
       made_.has_tls = true;
       return true;
@@ -315,9 +351,9 @@ bool Reader::take_limit(char letter, std::string_view value) {
     case 't':
       return take_number("-t", value, 1, kWorkersMax, made_.workers);
     case 'R':
-      return take_number("-R", value, 1, kNumberMax, made_.requests_per_turn);
+      return take_number("-R", value, 1, kRequestsPerEventMax, made_.requests_per_turn);
     default:
-      if (value.size() != 1) {
+      if (value.empty()) {
         return refuse_value("-D", "one character", value);
       }
       made_.prefix_delimiter = value.front();
@@ -341,8 +377,9 @@ bool Reader::take_suboptions(std::string_view text) {
       return refuse("unknown suboption '" + std::string(name) + "' of -o. " +
                     memcached_suboptions_allowed());
     }
-    if (known->value == MemcachedSuboption::Value::Needed &&
-        (!has_value || equals + 1 == one.size())) {
+    const bool is_empty = !has_value || equals + 1 == one.size();
+    if ((known->value == MemcachedSuboption::Value::Needed && is_empty) ||
+        (known->value == MemcachedSuboption::Value::MayBeEmpty && !has_value)) {
       return refuse("-o " + std::string(name) + " needs a value");
     }
     if (!take_suboption(name, has_value ? one.substr(equals + 1) : std::string_view{})) {
@@ -377,8 +414,15 @@ bool Reader::take_suboption(std::string_view name, std::string_view value) {
     return take_number("-o idle_timeout", value, 0, kNumberMax, made_.idle_timeout_seconds);
   }
   if (name.starts_with("ssl_") || name.starts_with("no_ssl_")) {
+    const bool has_effect = name != "ssl_wbuf_size" && name != "ssl_kernel_tls";
+    (has_effect ? tls_suboptions_ : made_.ignored).push_back("-o " + std::string(name));
     const std::string_view allowed = take_tls_suboption(name, value, made_);
     return allowed.empty() || refuse_value("-o " + std::string(name), allowed, value);
+  }
+  if (name == "ext_path") {
+    made_.warnings.emplace_back(
+        "-o ext_path has no effect: there is no flash tier, so all values count against -m");
+    return true;
   }
   made_.ignored.push_back("-o " + std::string(name));
   return true;
@@ -390,6 +434,22 @@ bool Reader::take_lua_files(std::string_view text) {
   }
   made_.lua_files = config::split_script_files(text);
   return !made_.lua_files.empty() || refuse("-o proxy_config names no file");
+}
+
+/// Warns of options that are without effect because of other options, or the lack of them.
+void Reader::note_unused_options() {
+  if (has_udp_) {
+    made_.warnings.emplace_back("-U opens no port: UDP is not served, so clients must use TCP");
+  }
+  if (!made_.has_tls) {
+    for (const std::string& name : tls_suboptions_) {
+      made_.warnings.push_back(name + " has no effect without -Z: clients connect without TLS");
+    }
+  }
+  if (made_.lua_files.empty() && (made_.proxy_arg || made_.traces_lua_memory)) {
+    made_.warnings.emplace_back(
+        "-o proxy_arg and -o proxy_memprofile have no effect without -o proxy_config");
+  }
 }
 
 /// -Z is about TCP, Unix sockets stay in clear.
@@ -437,12 +497,20 @@ void Reader::place_listeners() {
   for (config::ListenerOptions& listener : listeners) {
     listener.backlog = backlog_;
     if (listener.endpoint.is_unix()) {
-      listener.endpoint.mode = unix_mode_;
+      listener.endpoint.mode = unix_mode_ & kUnixPermissionBits;
     }
   }
 }
 
 void Reader::finish() {
+  if (made_.wants_sasl && made_.protocol == config::ClientProtocol::Auto) {
+    made_.protocol = config::ClientProtocol::Binary;
+  }
+  if (made_.wants_sasl &&
+      (made_.protocol != config::ClientProtocol::Binary || !made_.lua_files.empty())) {
+    refuse("-S needs the binary protocol, which -B ascii and -o proxy_config turn off");
+    return;
+  }
   if (made_.protocol == config::ClientProtocol::Binary && !made_.lua_files.empty()) {
     refuse("-B binary and -o proxy_config do not go together");
     return;
@@ -455,9 +523,14 @@ void Reader::finish() {
     refuse("-Z needs a certificate: -o ssl_chain_cert=FILE,ssl_key=FILE");
     return;
   }
+  if (has_udp_ && !is_port_given_) {
+    port_ = udp_port_;  // memcached's TCP port follows -U.
+  }
+  note_unused_options();
   place_listeners();
   if (made_.listeners.empty()) {
-    refuse("there is nowhere to listen: -p 0 needs -s or -l with a port");
+    refuse(std::string("there is nowhere to listen: -p 0 needs -s or -l with a port") +
+           (has_udp_ ? ", because UDP (-U) is not served" : ""));
   }
 }
 

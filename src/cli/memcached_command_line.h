@@ -1,8 +1,8 @@
 // The command line of memcached 1.6, for `kvferry memcached ...` and for a link named `memcached`.
 //
-// Options that mean something here are taken over; those that only tune memcached's own machinery
-// are accepted and named in MemcachedOptions::ignored; those whose loss a user would notice (TLS,
-// SASL, UDP) are refused, as are unknown ones.
+// Every option of memcached 1.6.45 is accepted. Options that only tune memcached's internals are
+// listed in MemcachedOptions::ignored, and differences that a client could notice are described in
+// MemcachedOptions::warnings. Unknown options are refused.
 // Source:  The options follow memcached(1); docs/lua.md, "Starting", lists those for scripts.
 // Errors:  An error is a message that is ready to print.
 // Threads: pure.

@@ -7,7 +7,7 @@ std::string_view memcached_help() noexcept {
   return R"(kvferry in place of memcached 1.6
 
 -p, --port=<num>          TCP port (default: 11211; 0: no TCP)
--U, --udp-port=<num>      0 only: UDP is not served
+-U, --udp-port=<num>      UDP is not served; without -p, this sets the TCP port
 -s, --unix-socket=<file>  Unix socket to listen on, instead of TCP
 -a, --unix-mask=<mode>    access mode of the Unix socket, octal (default: 700)
 -l, --listen=<addr>       where to listen: [notls:][tag_NAME_:]host[:port], several with commas or by
@@ -34,6 +34,8 @@ std::string_view memcached_help() noexcept {
 -W, --disable-watch       refuse "watch"
 -e, --memory-file=<file>  items are written to this file at the end and read from it at the start
 -Y, --auth-file=<file>    clients say who they are; lines of user:password, for SASL PLAIN too
+-S, --enable-sasl         binary protocol only, with SASL PLAIN against the file of -Y or of the
+                          variable MEMCACHED_SASL_PWDB
 -D <char>                 delimiter of key prefixes (default ":"); turns "stats detail" on
 -Z, --enable-ssl          clients speak TLS, but at Unix sockets and -l notls:<addr>
 -o, --extended            options with commas between them:
@@ -57,7 +59,6 @@ std::string_view memcached_help() noexcept {
 Without effect, as kvferry needs no such tuning: -k -L -r -f -n -N and, of -o, the names that begin
 with hash, lru_, slab_, hot_, warm_, ext_, and maxconns_fast, track_sizes, modern and the like; each
 may have no_ in front. The log names those that were given.
-Not served, and therefore refused: -S (say -Y).
 )";
 }
 

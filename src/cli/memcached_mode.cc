@@ -86,6 +86,23 @@ void take_test_hooks(runtime::ServerOptions& server) {
   }
 }
 
+/// -S checks passwords against the file of -Y, or else against the file that memcached reads when
+/// it is built with a password database. Returns false if there is neither.
+bool find_sasl_passwords(MemcachedOptions& options) {
+  if (options.auth_file.empty()) {
+    options.auth_file = environment("MEMCACHED_SASL_PWDB");
+  }
+  return !options.auth_file.empty();
+}
+
+std::vector<std::string> warnings_of(const MemcachedOptions& options) {
+  std::vector<std::string> warnings = options.warnings;
+  for (const std::string& option : options.ignored) {
+    warnings.push_back(option + " has no effect in kvferry, and can be removed");
+  }
+  return warnings;
+}
+
 config::StoreOptions store_options_of(const MemcachedOptions& options) {
   return {.memory_bytes = options.memory_bytes,
           .item_bytes_max = options.item_bytes_max,
@@ -165,6 +182,11 @@ int run_memcached(const std::vector<std::string>& arguments) {
     return 1;
   }
   MemcachedOptions& options = line.options;
+  if (options.wants_sasl && !find_sasl_passwords(options)) {
+    return fail_start(
+        "-S needs a file with lines of user:password, because kvferry does not read Cyrus SASL's "
+        "databases; name it with -Y FILE or in the variable MEMCACHED_SASL_PWDB");
+  }
   auto listeners = resolve_listeners(options.listeners);
   if (!listeners) {
     return fail_start(listeners.error().text());
@@ -191,9 +213,7 @@ int run_memcached(const std::vector<std::string>& arguments) {
   process.server.config.model = memcached_model(options);
   process.server.preloaded_tls = std::move(tls);
   take_test_hooks(process.server);
-  for (const std::string& option : options.ignored) {
-    process.ignored_flags += (process.ignored_flags.empty() ? "" : ", ") + option;
-  }
+  process.warnings = warnings_of(options);
   return serve(std::move(process));
 }
 

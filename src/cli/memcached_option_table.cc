@@ -51,10 +51,10 @@ constexpr std::array<MemcachedOption, 40> kMemcachedOptions = {{
     {'r', "maximize-core", false},
 }};
 
-constexpr std::array<MemcachedSuboption, 59> kSuboptions = {{
+constexpr std::array<MemcachedSuboption, 62> kSuboptions = {{
     {"io", Value::Needed},
     {"proxy_config", Value::Needed},
-    {"proxy_arg", Value::Needed},
+    {"proxy_arg", Value::MayBeEmpty},
     {"proxy_uring", Value::None},
     {"proxy_memprofile", Value::None},
     {"idle_timeout", Value::Needed},
@@ -62,6 +62,7 @@ constexpr std::array<MemcachedSuboption, 59> kSuboptions = {{
     {"ext_page_size", Value::Needed},
     {"ext_wbuf_size", Value::Needed},
     {"ext_threads", Value::Needed},
+    {"ext_io_depth", Value::Needed},
     {"ext_item_size", Value::Needed},
     {"ext_item_age", Value::Needed},
     {"ext_low_ttl", Value::Needed},
@@ -105,11 +106,13 @@ constexpr std::array<MemcachedSuboption, 59> kSuboptions = {{
     {"watcher_logbuf_size", Value::Needed},
     {"worker_logbuf_size", Value::Needed},
     {"read_buf_mem_limit", Value::Needed},
-    {"resp_obj_mem_limit", Value::Needed},
+    {"resp_obj_mem_limit", Value::Optional},
     {"track_sizes", Value::Optional},
     {"inline_ascii_resp", Value::Optional},
     {"modern", Value::Optional},
     {"drop_privileges", Value::Optional},
+    {"relaxed_privileges", Value::Optional},
+    {"chunked_items", Value::Optional},
     {"sock_cookie_id", Value::Needed},
 }};
 

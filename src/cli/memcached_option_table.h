@@ -15,7 +15,7 @@ struct MemcachedOption {
 };
 
 struct MemcachedSuboption {
-  enum class Value : std::uint8_t { None, Needed, Optional };
+  enum class Value : std::uint8_t { None, Needed, MayBeEmpty, Optional };
   std::string_view name;  // May have "no_" in front when the value is optional.
   Value value;
 };

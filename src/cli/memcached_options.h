@@ -38,6 +38,7 @@ struct MemcachedOptions {
   std::string user;
   std::string pid_file;
   std::string auth_file;      // Empty: no authentication.
+  bool wants_sasl = false;    // -S
   std::string snapshot_file;  // Empty: none (-e).
 
   bool has_tls = false;  // -Z
@@ -50,7 +51,8 @@ struct MemcachedOptions {
   config::IoEngine io = config::IoEngine::Auto;
   bool traces_lua_memory = false;
 
-  std::vector<std::string> ignored;  // Options that were taken without any effect.
+  std::vector<std::string> ignored;   // Options that were taken without any effect.
+  std::vector<std::string> warnings;  // Sentences about options whose effect differs here.
 };
 
 }  // namespace kvferry::cli

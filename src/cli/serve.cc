@@ -40,6 +40,9 @@ int serve(ServeOptions options) {
         "the admin server (`kvferry: admin:` in the configuration)",
         {{"flags", options.ignored_flags}});
   }
+  for (const std::string& warning : options.warnings) {
+    server.log().write(base::LogLevel::Warning, "app", warning);
+  }
   const PidFile pid_file(options.pid_file);
   return server.run() ? 0 : 1;
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "runtime/server.h"
 
@@ -13,6 +14,7 @@ struct ServeOptions {
   runtime::ServerOptions server{};  // serve() sets clients_max, diagnostics and is_interrupted.
   std::string pid_file{};
   std::string ignored_flags{};  // Flags of other programs that have no effect, for a warning.
+  std::vector<std::string> warnings{};  // About the command line; each becomes a line of the log.
 };
 
 /// Serves until a signal or the `shutdown` command ends the server. Returns the exit status.

@@ -17,6 +17,7 @@ from support import kvferry as kvferry_support  # noqa: E402
 from support.fake_backend import FakeBackend  # noqa: E402
 from support.load import Load  # noqa: E402
 from support.memcached import Memcached  # noqa: E402
+from support.memcached_mode import MemcachedMode  # noqa: E402
 from support.redis import RedisServer, RedisWire  # noqa: E402
 from support.wire import Wire  # noqa: E402
 
@@ -125,6 +126,22 @@ def scripted(tmp_path, cleanup, io):
         folder = tmp_path / ("scripted%d" % count)
         folder.mkdir()
         server = kvferry_support.ScriptedKvferry(folder, script, io, *args, **options)
+        cleanup.add(server.stop)
+        return server
+    return start
+
+
+@pytest.fixture
+def memcached_mode(tmp_path, cleanup, io):
+    """memcached_mode(*args) starts `kvferry memcached` on the engine of the test; it must end cleanly."""
+    count = 0
+
+    def start(*args, **options):
+        nonlocal count
+        count += 1
+        folder = tmp_path / ("memcached-mode%d" % count)
+        folder.mkdir()
+        server = MemcachedMode(folder, io, *args, **options)
         cleanup.add(server.stop)
         return server
     return start

@@ -95,6 +95,8 @@ TEST(MemcachedCommandLine, PlacesListeners) {
   const std::vector<Case> cases = {
       {{"-p", "5"}, {":5"}},
       {{"-p", "-1"}, {":0"}},
+      {{"-U", "6"}, {":6"}},
+      {{"-p", "5", "-U", "6"}, {":5"}},
       {{"-l", "127.0.0.1"}, {"127.0.0.1:11211"}},
       {{"-l", "127.0.0.1", "-p", "5"}, {"127.0.0.1:5"}},
       {{"-l", "127.0.0.1:6,host:7", "-l", "[::1]:8", "-p", "5"},
@@ -146,10 +148,35 @@ TEST(MemcachedCommandLine, TakesTheLastEngine) {
 TEST(MemcachedCommandLine, NamesWhatHasNoEffect) {
   const MemcachedOptions options =
       accepted({"-kLr", "-f", "1.25", "-n48", "-o",
-                "modern,no_lru_crawler,hashpower=20,slab_automove=2,slab_reassign,ext_path=/f:1g"});
-  EXPECT_THAT(options.ignored,
-              ElementsAre("-k", "-L", "-r", "-f", "-n", "-o modern", "-o no_lru_crawler",
-                          "-o hashpower", "-o slab_automove", "-o slab_reassign", "-o ext_path"));
+                "modern,no_lru_crawler,hashpower=20,slab_automove=2,slab_reassign,ssl_kernel_tls"});
+  EXPECT_THAT(options.ignored, ElementsAre("-k", "-L", "-r", "-f", "-n", "-o modern",
+                                           "-o no_lru_crawler", "-o hashpower", "-o slab_automove",
+                                           "-o slab_reassign", "-o ssl_kernel_tls"));
+}
+
+TEST(MemcachedCommandLine, WarnsOfDifferencesThatClientsCouldNotice) {
+  const auto warnings = [](const std::vector<std::string>& words) {
+    return accepted(words).warnings;
+  };
+  EXPECT_THAT(warnings({"-U", "0"}), IsEmpty());
+  EXPECT_THAT(warnings({"-U", "11211"}), ElementsAre(HasSubstr("UDP is not served")));
+  EXPECT_THAT(warnings({"-o", "ext_path=/f:1g"}), ElementsAre(HasSubstr("no flash tier")));
+  EXPECT_THAT(warnings({"-o", "ssl_key=k"}), ElementsAre(HasSubstr("without -Z")));
+  EXPECT_THAT(warnings({"-o", "proxy_arg="}), ElementsAre(HasSubstr("without -o proxy_config")));
+  EXPECT_THAT(warnings({"-t", "256"}), IsEmpty());
+  EXPECT_THAT(warnings({"-t", "257"}), ElementsAre("-t 257 is above the limit; using 256"));
+  EXPECT_EQ(accepted({"-t", "257"}).workers, 256U);
+}
+
+TEST(MemcachedCommandLine, ReadsValuesAsLenientlyAsMemcached) {
+  const MemcachedOptions options =
+      accepted({"-m 128MB", "-p 7 \r", "-u memcache", "--verbose=1", "-D", "ab"});
+  EXPECT_EQ(options.memory_bytes, std::uint64_t{128} << 20);
+  EXPECT_THAT(places(options), ElementsAre(":7"));
+  EXPECT_EQ(options.user, "memcache");
+  EXPECT_EQ(options.verbosity, 1U);
+  EXPECT_EQ(options.prefix_delimiter, 'a');
+  EXPECT_EQ(accepted({"-s", "/s", "-a", "2770"}).listeners.at(0).endpoint.mode, 0770U);
 }
 
 TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
@@ -163,7 +190,7 @@ TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
       {{"--bogus"}, "unknown option '--bogus'. Allowed are"},
       {{"--dis"}, "'--dis' is ambiguous"},
       {{"--" + std::string("=x")}, "unknown option '--'"},
-      {{"--verbose=1"}, "takes no value"},
+      {{"--daemon=1"}, "takes no value"},
       {{"--port"}, "'--port' needs a value"},
       {{"-p"}, "'-p' needs a value"},
       {{"-o", "bogus"}, "unknown suboption 'bogus' of -o. Allowed are io proxy_config"},
@@ -176,11 +203,10 @@ TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
       {{"-p", "65536"}, "-p must be a port"},
       {{"-p", "x"}, "-p must be a port"},
       {{"-p", "0"}, "nowhere to listen"},
-      {{"-U", "11211"}, "UDP is not served"},
+      {{"-p", "0", "-U", "11211"}, "UDP (-U) is not served"},
       {{"-a", "778"}, "-a must be an access mode"},
-      {{"-a", "1000"}, "-a must be an access mode"},
+      {{"-a", "10000"}, "-a must be an access mode"},
       {{"-t", "0"}, "-t must be a number from 1 to 256"},
-      {{"-t", "257"}, "-t must be a number from 1 to 256"},
       {{"-c", "0"}, "-c must be a number"},
       {{"-m", "0"}, "-m must be megabytes"},
       {{"-m", "x"}, "-m must be megabytes"},
@@ -188,10 +214,10 @@ TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
       {{"-I", "1023"}, "-I must be a size from 1k to 1024m"},
       {{"-I", "1025m"}, "-I must be a size from 1k to 1024m"},
       {{"-m", "64", "-I", "33m"}, "at most half of -m"},
-      {{"-D", "ab"}, "-D must be one character"},
+      {{"-D", ""}, "-D must be one character"},
       {{"-B", "binary", "-o", "proxy_config=a"}, "do not go together"},
       {{"-B", "x"}, "-B must be auto"},
-      {{"-S"}, "say -Y FILE"},
+      {{"-S", "-B", "ascii"}, "-S needs the binary protocol"},
       {{"-Z"}, "-o ssl_chain_cert=FILE"},
       {{"-Z", "-o", "ssl_chain_cert=x,ssl_verify_mode=4"}, "-o ssl_verify_mode must be 0 (none)"},
       {{"-l", ""}, "-l must be"},
