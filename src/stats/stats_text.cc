@@ -176,7 +176,7 @@ bool compose_stats(const StatsSources& sources, std::string_view words, std::str
   } else if (list == "cachedump") {
     answer_cachedump(sources, words, out);
     return true;
-  } else {
+  } else if (list != "extstore") {  // Without a flash tier that list is empty, as in memcached.
     return false;
   }
   out += "END\r\n";
