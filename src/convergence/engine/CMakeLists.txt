@@ -36,6 +36,7 @@ kvferry_library(convergence_engine
     requests/submitter.cc
     requests/tally.cc
     roster.cc
+    silence_watch.cc
   HEADERS
     engine.h
     join.h
@@ -77,6 +78,7 @@ kvferry_library(convergence_engine
     requests/submitter.h
     requests/tally.h
     roster.h
+    silence_watch.h
     validation.h
   DEPS base ring_topology convergence_model convergence_hints
   TESTS

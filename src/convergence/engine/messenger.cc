@@ -42,10 +42,19 @@ void Messenger::begin_message(std::string& bytes) const {
 
 void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload,
                          Network::ReplyHandler on_reply) {
+  if (channel_of(type) == Channel::Requests) {
+    node_.silence.on_sent(peer);
+  }
   if (node_.network.send(peer, type, payload, timeout_of(peer, type), on_reply)) {
     count_bytes(type, payload.size());
   } else {
     on_reply(std::string_view());
+  }
+}
+
+void Messenger::note_end(NodeId peer, MessageType type, bool has_replied) {
+  if (channel_of(type) == Channel::Requests) {
+    node_.silence.on_ended(peer, has_replied);
   }
 }
 

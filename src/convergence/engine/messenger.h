@@ -41,6 +41,7 @@ class Messenger {
       transmit(peer, Request::kType, compose(request_bytes_, request),
                [this, peer,
                 on_reply = std::move(on_reply)](std::optional<std::string_view> payload) mutable {
+                 note_end(peer, Request::kType, payload.has_value());
                  Reply reply;
                  const bool has_reply =
                      payload && take_reply(peer, Request::kType, *payload, reply);
@@ -90,6 +91,7 @@ class Messenger {
   void begin_message(std::string& bytes) const;
   void transmit(NodeId peer, MessageType type, std::string_view payload,
                 Network::ReplyHandler on_reply);
+  void note_end(NodeId peer, MessageType type, bool has_replied);
   /// Checks the envelope, and removes it from `payload`.
   bool open_reply(NodeId peer, MessageType type, std::string_view& payload);
   bool accepts_epoch(MessageType type, const Envelope& envelope);

@@ -102,6 +102,7 @@ void Node::tick() {
   clock.tick();
   membership.exchange_all();
   replica.tick();
+  silence.tick();
   submitter.tick();
   leader.tick();
   hint_sender.tick();

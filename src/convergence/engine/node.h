@@ -28,6 +28,7 @@
 #include "convergence/engine/requests/leader.h"
 #include "convergence/engine/requests/submitter.h"
 #include "convergence/engine/roster.h"
+#include "convergence/engine/silence_watch.h"
 
 namespace kvferry::convergence {
 
@@ -73,6 +74,7 @@ struct Node {
   Roster roster;
   LocalState state;
   Peers peers{*this};
+  SilenceWatch silence{*this};
   Messenger messenger;
   Membership membership{*this};
   Replica replica{*this};

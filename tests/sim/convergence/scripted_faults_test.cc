@@ -172,6 +172,19 @@ TEST_P(ConvergenceScript, AReadOfSeveralKeysFindsOneWithoutAVersionOnAnyVoter) {
   EXPECT_TRUE(read->has_succeeded());
 }
 
+TEST_P(ConvergenceScript, AnUpdateAvoidsALeaderThatMissedTheLastQuorum) {
+  for (const Kind earlier : {Kind::Set, Command().kind}) {
+    Stage stage(GetParam());
+    stage.simulation.faults().inject(Fault::Freeze, *stage.leader, Millis(10'000));
+    stage.complete(*stage.second, earlier);
+    const Clients::Request* const update = stage.simulation.clients().send(
+        *stage.second, {.kind = Kind::Append, .keys = {stage.key}}, ring::Consistency::DcQuorum);
+    stage.run.world().run_for(Millis(11'000));
+    EXPECT_TRUE(update->has_succeeded());
+    EXPECT_EQ(stage.finish(), "");
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, ConvergenceScript, ::testing::Values(1U, 2U, 3U));
 
 }  // namespace

@@ -89,7 +89,10 @@ class Overwrite final : public ClientRequest {
       if (!tally.is_possible()) {
         fall_back(tally);
       }
-    } else if (!awaits_own_rack(tally)) {
+      return;
+    }
+    node_.silence.on_quorum(*range_, demand(*range_), tally);
+    if (!awaits_own_rack(tally)) {
       acknowledge();
     } else if (!std::exchange(is_in_grace_, true)) {
       // A client that reads at DC_ONE next should find its own write.

@@ -118,6 +118,7 @@ class QuorumRead final : public ClientRequest {
     }
     if (!is_decided_ && tally.has_quorum()) {
       is_decided_ = true;
+      node_.silence.on_quorum(*range_, demand(*range_), tally);
       decide();
     } else if (!is_decided_ && !tally.is_possible()) {
       is_decided_ = true;

@@ -102,7 +102,8 @@ class Submitter::Submission : public std::enable_shared_from_this<Submission> {
     return candidates[refusals_ / kRefusalsPerLeader % candidates.size()];
   }
 
-  void attempt() {
+  /// `proven` has just replied, so the submission does not wait for it again.
+  void attempt(std::optional<NodeId> proven = std::nullopt) {
     const Layout& layout = node_.layout();
     const Range& range = layout.range_of(request_.keys.front());
     const std::optional<std::uint32_t> datacenter = leading_datacenter(range);
@@ -113,6 +114,12 @@ class Submitter::Submission : public std::enable_shared_from_this<Submission> {
     }
     if (!leader) {
       node_.peers.is_settling() ? retry() : finish(Outcome::NotExecuted, {});
+      return;
+    }
+    if (leader != proven && node_.silence.is_overdue(*leader)) {
+      node_.silence.wait_for(*leader, [self = shared_from_this(), leader](bool has_replied) {
+        self->attempt(has_replied ? leader : std::nullopt);
+      });
       return;
     }
     request_.home = range.owners.front().id;
