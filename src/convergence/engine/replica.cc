@@ -114,7 +114,7 @@ void Replica::write(const Write& write, Store::Done<Written> done) {
   node_.store.write(write, [this, keys = write.keys, before = write.before, version = write.version,
                             done = std::move(done)](Written&& written) mutable {
     for (std::size_t i = 0; written.outcome == StoreOutcome::Done && i < keys.size(); ++i) {
-      note_change(keys[i], before[i].version, version);
+      note_change(keys[i], before.empty() ? written.previous : before[i].version, version);
     }
     if (written.is_full) {
       note_full();

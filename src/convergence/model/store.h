@@ -88,6 +88,7 @@ struct Write {
   std::span<const std::string> commands{};
   bool is_overwrite = false;
   /// What the engine saw of each key under its lock, with Detail::WithExpiry unless is_overwrite.
+  /// It is empty for an overwrite of one key whose version is known to be lower than `version`.
   std::span<const KeyState> before{};
   /// If not empty, the store gives each key this expiry after the commands, where the key is
   /// present and the value is not kAbsent. If empty and not is_overwrite, it reports the expiry.
@@ -99,6 +100,7 @@ struct Written {
   /// One for each command. With Rejected, only the error for the command `rejected_command`.
   std::vector<std::string> replies{};
   std::size_t rejected_command = 0;
+  Version previous{};    // With Done, the version that an overwrite has replaced in its first key.
   bool is_full = false;  // The store has rejected the write for lack of memory.
   /// Unless is_overwrite: whether each key was present when the commands began. A store may copy
   /// this from Write::before for a key that had no expiry time there.

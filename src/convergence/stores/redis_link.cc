@@ -59,6 +59,12 @@ void append_segment_name(std::string& out, std::uint32_t segment) {
   out.append(bytes.data(), end);
 }
 
+void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash) {
+  out += "*3\r\n$4\r\nHGET\r\n";
+  append_segment_name(out, segment_of_hash(key_hash));
+  append_bulk(out, key);
+}
+
 void append_record_change(std::string& out, std::string_view key, const Version& version) {
   out += version.is_zero() ? "*3\r\n$4\r\nHDEL\r\n" : "*4\r\n$4\r\nHSET\r\n";
   append_segment_name(out, segment_of(key));
@@ -109,6 +115,16 @@ bool RedisLink::accept(const Replies& replies) {
     return false;
   }
   return !replies.is_lost;
+}
+
+Version RedisLink::decode_reply(std::uint64_t key_hash, std::string_view reply) {
+  if (const std::optional<std::string_view> record = bulk_of(reply)) {
+    return decode_record(key_hash, *record);
+  }
+  if (reply != kNullBulk) {
+    close_for(reply);
+  }
+  return {};
 }
 
 Version RedisLink::decode_record(std::uint64_t key_hash, std::string_view record) {

@@ -26,6 +26,8 @@ constexpr std::uint32_t segment_of_hash(std::uint64_t key_hash) noexcept {
 
 /// Appends the name of the hash that holds the records of `segment`, as a bulk string.
 void append_segment_name(std::string& out, std::uint32_t segment);
+/// Appends HGET for the record of `key`, whose hash_bytes() is `key_hash`.
+void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash);
 /// Appends HSET for the record of `key`, or HDEL for the zero version.
 void append_record_change(std::string& out, std::string_view key, const Version& version);
 
@@ -50,6 +52,8 @@ struct RedisLink {
   bool accept(const Replies& replies);
   /// Decodes the record of the key whose hash_bytes() is `key_hash`. Damage closes the store.
   Version decode_record(std::uint64_t key_hash, std::string_view record);
+  /// The same for a reply to HGET. An error closes the store.
+  Version decode_reply(std::uint64_t key_hash, std::string_view reply);
 
   const StoreContext& context;
   ServerSession session;

@@ -54,9 +54,7 @@ RedisReads::Read& RedisReads::add(Kind kind, std::span<const std::string> keys,
   for (const std::string& key : keys) {
     const std::uint64_t hash = hash_bytes(key);
     batch_->key_hashes.push_back(hash);
-    record_commands_ += "*3\r\n$4\r\nHGET\r\n";
-    append_segment_name(record_commands_, segment_of_hash(hash));
-    append_bulk(record_commands_, key);
+    append_record_read(record_commands_, key, hash);
   }
   value_command_count_ += command_count;
   link_.context.loop.defer(flush_);
@@ -95,15 +93,7 @@ void RedisReads::flush() {
 void RedisReads::take_records(const Batch& batch, Replies& replies) {
   versions_.clear();
   for (const std::uint64_t hash : batch.key_hashes) {
-    const std::string_view reply = replies.next();
-    if (const std::optional<std::string_view> record = bulk_of(reply)) {
-      versions_.push_back(link_.decode_record(hash, *record));
-    } else if (reply == kNullBulk) {
-      versions_.emplace_back();
-    } else {
-      link_.close_for(reply);
-      return;
-    }
+    versions_.push_back(link_.decode_reply(hash, replies.next()));
   }
   if (!replies.all.empty()) {
     link_.accept({.all = replies.all.first(1)});

@@ -11,6 +11,8 @@ namespace {
 
 /// A transaction is sent early once it has this many bytes, so that it blocks the server briefly.
 constexpr std::size_t kTransactionBytesMax = std::size_t{128} * 1024;
+/// The server keeps all queued commands in memory, and is slower once they outgrow its CPU caches.
+constexpr std::size_t kTransactionChangesMax = 32;
 
 constexpr std::string_view kOvertakenError =
     "-TRYAGAIN kvferry: the store was flushed before the command ran\r\n";
@@ -73,7 +75,8 @@ std::unique_ptr<RedisWrites::Batch> RedisWrites::Batch::extract(Change& change) 
 
 RedisWrites::Change& RedisWrites::begin_change(Kind kind, const Version& version,
                                                std::size_t key_count) {
-  if (batch_->commands.size() >= kTransactionBytesMax) {
+  if (batch_->commands.size() >= kTransactionBytesMax ||
+      batch_->changes.size() >= kTransactionChangesMax) {
     flush();
   }
   link_.context.loop.defer(flush_);
@@ -94,6 +97,7 @@ void RedisWrites::write(const Write& write, Store::Done<Written> done) {
     const bool is_known = i < write.before.size();
     const bool is_probed = !write.is_overwrite && (!is_known || write.before[i].expiry >= 0);
     batch_->add_key(write.keys[i], is_known ? write.before[i] : KeyState{}, is_probed);
+    batch_->keys.back().awaits_record = write.is_overwrite && !is_known;
     if (is_probed) {
       append_command(out, {"EXISTS", write.keys[i]});
       ++change.probe_count;
@@ -142,8 +146,29 @@ void RedisWrites::flush() {
   }
 }
 
+std::size_t RedisWrites::ask_for_records(const Batch& batch) {
+  std::size_t count = 0;
+  for (const ChangedKey& key : batch.keys) {
+    if (key.awaits_record) {
+      append_record_read(scratch_, batch.name_of(key), hash_bytes(batch.name_of(key)));
+      ++count;
+    }
+  }
+  link_.session.send(scratch_);
+  return count;
+}
+
+void RedisWrites::take_records(Batch& batch, Replies& replies) {
+  for (ChangedKey& key : batch.keys) {
+    if (std::exchange(key.awaits_record, false)) {
+      const std::uint64_t hash = link_.corrections.empty() ? 0 : hash_bytes(batch.name_of(key));
+      key.before.version = link_.decode_reply(hash, replies.next());
+    }
+  }
+}
+
 void RedisWrites::send(std::unique_ptr<Batch> batch) {
-  std::size_t count = 4 + batch->keys.size();
+  std::size_t count = ask_for_records(*batch) + 4 + batch->keys.size();
   scratch_ = link_.select_versions;
   for (const Change& change : batch->changes) {
     count += change.reply_count();
@@ -173,7 +198,10 @@ void RedisWrites::on_replies(Batch& batch, Replies replies) {
     for (Change& change : batch.changes) {
       change.finish({});
     }
-  } else if (is_redis_error(replies.all.back())) {
+    return;
+  }
+  take_records(batch, replies);
+  if (is_redis_error(replies.all.back())) {
     on_aborted(batch, replies);
   } else {
     on_executed(batch, replies.all.back());
@@ -234,6 +262,7 @@ void RedisWrites::complete(const Batch& batch, Change& change, Replies replies) 
     return;
   }
   Written written{.outcome = StoreOutcome::Done};
+  written.previous = batch.keys_of(change).front().before.version;
   if (change.kind == Kind::Update) {
     for (const ChangedKey& key : batch.keys_of(change)) {
       written.was_present.push_back(key.is_probed ? replies.next() != ":0\r\n"

@@ -2,6 +2,8 @@
 //
 //   MULTI, SELECT data, every command, SELECT versions, HSET of every record, EXEC
 //
+// An HGET precedes the transaction for each overwrite whose previous version is unknown.
+//
 // If the server refuses the transaction, each write is sent again alone. A removal that a full
 // server still refuses then runs as a script, which may allocate memory once it has deleted.
 //
@@ -47,7 +49,8 @@ class RedisWrites {
   struct ChangedKey {
     Extent name{};
     KeyState before{};
-    bool is_probed = false;  // EXISTS precedes the commands.
+    bool is_probed = false;      // EXISTS precedes the commands.
+    bool awaits_record = false;  // HGET precedes the transaction, and its reply sets `before`.
   };
   /// One write() or install(). Its part of the data database's commands is the probes, the
   /// commands, and then the reads or changes of expiry.
@@ -87,6 +90,9 @@ class RedisWrites {
 
   Change& begin_change(Kind kind, const Version& version, std::size_t key_count);
   void send(std::unique_ptr<Batch> batch);
+  /// Sends the HGET commands that precede the transaction, and returns their number.
+  std::size_t ask_for_records(const Batch& batch);
+  void take_records(Batch& batch, Replies& replies);
   void on_replies(Batch& batch, Replies replies);
   void on_executed(Batch& batch, std::string_view reply);
   void on_aborted(Batch& batch, Replies replies);

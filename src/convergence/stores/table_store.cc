@@ -282,6 +282,7 @@ Written TableStore::apply_write(const Pending& pending, Replies replies) {
   }
   // Commands that concern CAS values have one key.
   TableEntry entry = table_.find(pending.keys.front()).value_or(TableEntry{});
+  written.previous = entry.version;
   for (std::size_t i = 0; i < pending.notes.size(); ++i) {
     const std::string_view reply = replies.next();
     if (dialect_.has_changed_item(pending.notes[i], reply)) {

@@ -248,7 +248,7 @@ void FakeStore::read(std::span<const std::string> keys, std::string_view /*comma
 void FakeStore::write(const Write& write, Done<Written> done) {
   const std::size_t count = write.keys.size();
   KVF_CHECK(count > 0 && (!write.is_overwrite || write.commands.size() == 1));
-  KVF_CHECK(write.before.size() == count);
+  KVF_CHECK(write.before.size() == count || (write.is_overwrite && count == 1));
   KVF_CHECK(write.set_expiry.empty() || write.set_expiry.size() == count);
   OwnedWrite owned{.keys = copy_of(write.keys),
                    .version = write.version,
@@ -265,7 +265,9 @@ Written FakeStore::apply(const OwnedWrite& write) {
   std::map<std::string, Entry> entries;
   for (std::size_t i = 0; i < write.keys.size(); ++i) {
     const Entry& entry = entries[write.keys[i]] = find(write.keys[i]);
-    if (entry.version != write.before[i].version) {
+    written.previous = i == 0 ? entry.version : written.previous;
+    if (write.before.empty() ? entry.version >= write.version
+                             : entry.version != write.before[i].version) {
       run_.fail(server_.name + " writes " + write.keys[i] + " with an outdated Write::before");
     }
     if (!write.is_overwrite) {

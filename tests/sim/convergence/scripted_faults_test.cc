@@ -173,7 +173,7 @@ TEST_P(ConvergenceScript, AReadOfSeveralKeysFindsOneWithoutAVersionOnAnyVoter) {
 }
 
 TEST_P(ConvergenceScript, AnUpdateAvoidsALeaderThatMissedTheLastQuorum) {
-  for (const Kind earlier : {Kind::Set, Command().kind}) {
+  for (const Kind earlier : {Kind::Set, Kind::Get}) {
     Stage stage(GetParam());
     stage.simulation.faults().inject(Fault::Freeze, *stage.leader, Millis(10'000));
     stage.complete(*stage.second, earlier);

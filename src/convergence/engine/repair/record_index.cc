@@ -81,10 +81,20 @@ void RecordIndex::toggle(std::uint32_t segment, const std::string& key, std::uin
   }
 }
 
+void RecordIndex::raise_latest(std::uint64_t key_hash, const Version& version) {
+  std::uint64_t& latest = latest_.at(key_hash % kStampGroups);
+  latest = std::max(latest, version.stamp.time);
+}
+
+bool RecordIndex::is_below(const std::string& key, const Stamp& stamp) const {
+  return is_valid() && latest_.at(hash_bytes(key) % kStampGroups) < stamp.time;
+}
+
 void RecordIndex::note(const std::string& key, const Version& before, const Version& after) {
   const std::uint64_t key_hash = hash_bytes(key);
   const auto segment = static_cast<std::uint32_t>(key_hash >> (64 - node_.settings.segment_bits));
   toggle(segment, key, record_hash(key_hash, before) ^ record_hash(key_hash, after));
+  raise_latest(key_hash, after);
   const int added = static_cast<int>(before.is_zero()) - static_cast<int>(after.is_zero());
   if (added != 0) {
     counts_[segment] += added;
@@ -137,7 +147,9 @@ void RecordIndex::finish_listing(Overlays::iterator overlay, std::vector<Record>
     digests[segment] = 0;
   }
   for (const Record& record : records) {
-    toggle(segment, record.key, record_hash(hash_bytes(record.key), record.version));
+    const std::uint64_t key_hash = hash_bytes(record.key);
+    toggle(segment, record.key, record_hash(key_hash, record.version));
+    raise_latest(key_hash, record.version);
   }
   const auto count = static_cast<std::int32_t>(records.size());
   count_ += count - std::exchange(counts_[segment], count);

@@ -6,6 +6,7 @@
 // Threads: one.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -48,6 +49,9 @@ class RecordIndex {
   /// Must be called from the callback of every store operation that has changed a record.
   void note(const std::string& key, const Version& before, const Version& after);
 
+  /// Whether the key's version is certainly below `stamp`. The caller holds the key's lock.
+  bool is_below(const std::string& key, const Stamp& stamp) const;
+
   /// `done` never runs before this returns.
   void list(std::span<const std::uint16_t> segments, Listed done);
   /// Lists up to kSegmentsPerStep segments from `first` on.
@@ -61,6 +65,10 @@ class RecordIndex {
   /// For each listing in progress, the writes that its segment has received meanwhile.
   using Overlays = std::multimap<std::uint32_t, std::vector<Record>>;
 
+  /// More groups make it rarer that a newer write of another key hides that a version is low.
+  static constexpr std::size_t kStampGroups = 2048;
+
+  void raise_latest(std::uint64_t key_hash, const Version& version);
   void rebuild_from(std::uint32_t first, std::uint64_t rebuild);
   void finish_listing(Overlays::iterator overlay, std::vector<Record>& records);
   void toggle(std::uint32_t segment, const std::string& key, std::uint64_t hash);
@@ -71,6 +79,8 @@ class RecordIndex {
   std::vector<std::vector<std::uint64_t*>> digests_by_range_;
   std::vector<std::int32_t> counts_;  // By segment. They may be negative during a rebuild.
   std::int64_t count_ = 0;
+  /// For each group of keys, a time that no record's stamp exceeds. It never goes back.
+  std::array<std::uint64_t, kStampGroups> latest_{};
   Overlays overlays_;
   std::uint64_t rebuild_ = 0;  // Identifies the latest rebuild.
   bool is_built_ = false;

@@ -21,6 +21,16 @@ class PutOperation final : public LockedOperation {
   }
 
  private:
+  /// A stamp that is known to be the key's highest saves a round trip to the store.
+  void on_locked(Detail detail) override {
+    if (is_current() && node_.records.is_below(request_.key, request_.stamp) &&
+        node_.replica.is_above_horizon(request_.stamp)) {
+      write();
+    } else {
+      inspect(detail);
+    }
+  }
+
   void proceed() override {
     const Version version{.stamp = request_.stamp};
     reply_.previous = states_.front().version;
@@ -29,9 +39,16 @@ class PutOperation final : public LockedOperation {
       finish(vote(!node_.settings.has(Safeguard::VoteBound)));
       return;
     }
-    const bool is_granted = request_.stamp > bound() || !node_.settings.has(Safeguard::VoteBound);
+    write();
+  }
+
+  Stamp key_bound() const { return node_.replica.bound(request_.key, reply_.previous); }
+
+  void write() {
+    const bool is_granted =
+        request_.stamp > key_bound() || !node_.settings.has(Safeguard::VoteBound);
     node_.replica.write({.keys = keys_,
-                         .version = version,
+                         .version = {.stamp = request_.stamp},
                          .commands = {&request_.command, 1},
                          .is_overwrite = true,
                          .before = states_},
@@ -40,7 +57,8 @@ class PutOperation final : public LockedOperation {
                           if (!written.replies.empty()) {
                             reply_.reply = std::move(written.replies.front());
                           }
-                          finish(reply_.is_stored ? vote(is_granted) : Vote{});
+                          reply_.previous = reply_.is_stored ? written.previous : reply_.previous;
+                          finish(reply_.is_stored ? vote(is_granted, key_bound()) : Vote{});
                         });
   }
 

@@ -15,7 +15,7 @@ void LockedOperation::start(std::span<const std::string> keys, Detail detail, Ad
     if (admission < least) {
       abstain();
     } else {
-      node_.replica.locks().acquire(keys_, [this, self, detail] { inspect(detail); });
+      node_.replica.locks().acquire(keys_, [this, self, detail] { on_locked(detail); });
     }
   });
 }
@@ -37,8 +37,8 @@ void LockedOperation::unlock() {
   node_.replica.locks().release(keys_);
 }
 
-Vote LockedOperation::vote(bool is_granted) const {
-  return node_.replica.vote(keys_, admission_, generation_, is_granted, bound());
+Vote LockedOperation::vote(bool is_granted, const Stamp& bound) const {
+  return node_.replica.vote(keys_, admission_, generation_, is_granted, bound);
 }
 
 Stamp LockedOperation::bound() const {

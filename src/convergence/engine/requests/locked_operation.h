@@ -26,6 +26,8 @@ class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
 
   /// `keys` belong to the operation. It abstains if its admission is lower than `least`.
   void start(std::span<const std::string> keys, Detail detail, Admission least);
+  /// Runs once the locks are held. By default it calls inspect().
+  virtual void on_locked(Detail detail) { inspect(detail); }
   /// Reads `states_` again, and then calls proceed() or abstain().
   void inspect(Detail detail);
   /// Runs with the locks held and `states_` filled. It must lead to unlock().
@@ -35,7 +37,8 @@ class LockedOperation : public std::enable_shared_from_this<LockedOperation> {
   void unlock();
 
   /// Returns the replica's vote as of now.
-  Vote vote(bool is_granted) const;
+  Vote vote(bool is_granted) const { return vote(is_granted, bound()); }
+  Vote vote(bool is_granted, const Stamp& bound) const;
   Stamp bound() const;
   bool is_current() const;
 

@@ -96,8 +96,8 @@ class Overwrite final : public ClientRequest {
       acknowledge();
     } else if (!std::exchange(is_in_grace_, true)) {
       // A client that reads at DC_ONE next should find its own write.
-      node_.environment.after(node_.settings.own_rack_grace, [this, self = shared_from_this()] {
-        if (!is_decided_) {
+      node_.environment.after(node_.settings.own_rack_grace, [this, weak = weak_from_this()] {
+        if (const auto self = weak.lock(); self != nullptr && !is_decided_) {
           acknowledge();
         }
       });

@@ -64,6 +64,25 @@ TEST_P(Contract, AnOverwriteSetsValueAndVersionAndADeleteLeavesATombstone) {
   EXPECT_THAT(node.records_beside("k"), IsEmpty());
 }
 
+TEST_P(Contract, AnOverwriteWithoutAnInspectionReportsTheVersionThatItReplaced) {
+  StoreRig node(GetParam());
+  node.start();
+  const std::vector<std::string> keys = {"k"};
+  const auto overwrite = [&](const Version& to, const std::string& command) {
+    return node.write(
+        {.keys = keys, .version = to, .commands = {&command, 1}, .is_overwrite = true});
+  };
+  EXPECT_EQ(overwrite(version(1), node.set("k", "one")).previous, Version{});
+  EXPECT_EQ(overwrite(version(2), node.set("k", "two")).previous, version(1));
+  const std::string refused =
+      GetParam().is_redis ? rig::words({"SET", "k", "new", "EX", "0"}) : "set k x 0 3\r\nnew\r\n";
+  EXPECT_EQ(overwrite(version(3), refused).outcome, kRejected);
+  const Written removal = overwrite(version(4), node.remove("k"));
+  EXPECT_EQ(removal.outcome, kDone);
+  EXPECT_EQ(removal.previous, version(2));
+  EXPECT_THAT(node.records_beside("k"), ElementsAre(Record{"k", version(4)}));
+}
+
 TEST_P(Contract, ARefusedOverwriteIsNeverVisible) {
   StoreRig node(GetParam());
   node.start();
