@@ -1,14 +1,11 @@
 // From bytes to calls: the input side of a session.
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "front/binary_refusal.h"
 #include "front/redis/resp_client.h"
 #include "front/session.h"
-#include "protocol/memcache/base64.h"
-#include "protocol/memcache/meta_flags.h"
-#include "protocol/memcache/storage_args.h"
+#include "protocol/memcache/line_check.h"
 
 namespace kvferry::front {
 
@@ -23,17 +20,6 @@ constexpr std::string_view kLateBodyLine =
 constexpr std::string_view kLateRequestLine =
     "SERVER_ERROR kvferry: the rest of the request did not come in time\r\n";
 constexpr std::string_view kNoMemoryLine = "SERVER_ERROR out of memory\r\n";
-
-/// What a server would say against the line of this meta command.
-memcache::MetaError find_meta_error(const memcache::Request& request) {
-  const memcache::MetaError error = memcache::parse_meta_flags(request).error;
-  if (error != memcache::MetaError::None || !request.base64_key) {
-    return error;
-  }
-  std::array<char, memcache::kDecodedKeyBytesMax> decoded{};
-  return memcache::decode_base64_key(request.key, decoded) ? memcache::MetaError::None
-                                                           : memcache::MetaError::BadKey;
-}
 
 }  // namespace
 
@@ -400,25 +386,7 @@ bool Session::is_sound(const memcache::Request& request) {
   if (service_.options_.words == memcache::ErrorWords::Store || !service_.options_.judges_lines) {
     return true;
   }
-  // memcached reads a line up to its first NUL byte only: it might miss the value, or see a noreply
-  // that we do not.
-  const bool has_nul = request.line.find('\0') != std::string_view::npos;
-  if (!has_nul && !memcache::has_value(request.command)) {
-    return true;
-  }
-  std::string_view line;
-  if (has_nul) {
-    line = memcache::args_error_line(memcache::ArgsError::BadLine);
-  } else if (request.command == memcache::Command::Ms) {
-    const memcache::MetaError error = find_meta_error(request);
-    line =
-        error == memcache::MetaError::None ? std::string_view{} : memcache::meta_error_line(error);
-  } else {
-    const memcache::ArgsError error = memcache::parse_storage_args(request).error;
-    const bool is_good =
-        error == memcache::ArgsError::None && !memcache::has_surplus_words(request);
-    line = is_good ? std::string_view{} : memcache::args_error_line(memcache::ArgsError::BadLine);
-  }
+  const std::string_view line = memcache::find_line_error(request);
   if (line.empty()) {
     return true;
   }

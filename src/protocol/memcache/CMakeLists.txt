@@ -5,6 +5,7 @@ kvferry_library(memcache
     command.cc
     effect.cc
     item_header.cc
+    line_check.cc
     meta_flags.cc
     reply.cc
     reply_parser.cc
@@ -18,6 +19,7 @@ kvferry_library(memcache
     command.h
     effect.h
     item_header.h
+    line_check.h
     meta_flags.h
     number.h
     reply.h
@@ -36,6 +38,7 @@ kvferry_library(memcache
     effect_test.cc
     fuzz_seeds_test.cc
     item_header_test.cc
+    line_check_test.cc
     meta_flags_test.cc
     reply_parser_test.cc
     request_parser_test.cc
