@@ -16,6 +16,7 @@ file(COPY_FILE "${routelib_source}.new" "${routelib_source}" ONLY_IF_DIFFERENT)
 kvferry_library(lua
   SOURCES
     channel_pools.cc
+    checked_pools.cc
     config_state.cc
     config_value.cc
     generator.cc
@@ -63,6 +64,7 @@ kvferry_library(lua
     box_type.h
     boxes.h
     channel_pools.h
+    checked_pools.h
     config_state.h
     config_value.h
     generator.h

@@ -1,6 +1,7 @@
 #include "lua/passed_gets.h"
 
 #include "fanout/split_get.h"
+#include "protocol/memcache/line_check.h"
 #include "protocol/memcache/token_walker.h"
 
 namespace kvferry::lua {
@@ -12,7 +13,7 @@ PassedGets::PassedGets(net::Loop& loop, call::CallPool& calls, ScriptStats& stat
 
 bool PassedGets::start(call::Call& call, const memcache::Request& request, Hookable& hook) {
   const auto head_bytes = static_cast<std::size_t>(request.keys.data() - request.line.data());
-  if (head_bytes > fanout::SplitGet::kHeadBytesMax) {
+  if (head_bytes > fanout::SplitGet::kHeadBytesMax || !memcache::find_line_error(request).empty()) {
     return false;
   }
   gets_.begin(request);

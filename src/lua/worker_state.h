@@ -21,6 +21,7 @@
 #include "call/target.h"
 #include "lua/bindings/constants.h"
 #include "lua/bindings/redis_objects.h"
+#include "lua/checked_pools.h"
 #include "lua/config_value.h"
 #include "lua/generator.h"
 #include "lua/globals.h"
@@ -299,6 +300,7 @@ class WorkerState final : private ConfigObjects {
 
   Setup setup_;
   LocalTarget local_;
+  CheckedPools checked_pools_;
   TicketBook tickets_;  // Slots give theirs back while the state is closed.
   Vm vm_;
   SavedGlobals globals_;

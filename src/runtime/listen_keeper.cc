@@ -135,7 +135,7 @@ void imitate_memcached(const config::MemcachedCompat& memcached, bool has_script
     return;
   }
   options.words = memcache::ErrorWords::Proxy;
-  // Scripts receive whole requests, and the backends validate the command lines.
+  // Scripts receive whole requests and may repair their lines, so the pools check the lines.
   options.parser.value_bytes_max = memcache::kValueBytesMax;
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
   options.parser.close_on_long_line = false;

@@ -350,6 +350,9 @@ void WorkerState::take_ring_levels(lua_State* lua, int index, int options,
   const auto* const box = static_cast<const PoolBox*>(luaL_testudata(lua, index, kPoolType));
   if (box != nullptr && box->ring != nullptr) {
     child.target = setup_.pools.find_ring(read_ring_levels(lua, options, box->ring->levels));
+    if (child.serves_memcache()) {
+      child.target = checked_pools_.checked(*child.target);
+    }
   } else if (read_ring_levels(lua, options, {}) != ring::LevelOverride()) {
     raise(lua, "read and write are options for handles of a ring only");
   }
@@ -394,7 +397,10 @@ void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
     case NamedPool::Kind::Store:
     case NamedPool::Kind::None:
       child = local_child();
-      break;
+      return;
+  }
+  if (!is_redis) {
+    child.target = checked_pools_.checked(*child.target);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "placement/placement.h"
+#include "protocol/memcache/line_check.h"
 
 namespace kvferry::pool {
 
@@ -52,6 +53,11 @@ McpServer* McpPool::select(std::string_view key) {
 }
 
 void McpPool::send(call::Call& call, const memcache::Request& request) {
+  if (const std::string_view error = memcache::find_line_error(request); !error.empty())
+      [[unlikely]] {
+    call::answer(call, error, memcache::ReplyCode::ClientError);
+    return;
+  }
   McpServer* const server = select(request.key);
   if (server == nullptr || !request.has_complete_value) {
     answer_mcp_failure(call, call::not_sent(server == nullptr ? call::FailureKind::Down

@@ -34,7 +34,8 @@ class McpPool final : public call::Target {
   ~McpPool() override;
 
   /// A request whose value has not come whole is answered with the failure line: routes that a
-  /// script decides collect requests first.
+  /// script decides collect requests first. A line that is unsafe to send is answered with the
+  /// error of memcache::find_line_error().
   void send(call::Call& call, const memcache::Request& request) override;
 
   /// The server of `key`; null when there is none.
