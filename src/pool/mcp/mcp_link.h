@@ -144,7 +144,8 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   void continue_delivery();
   void after_delivery();
   /// What is wrong with the connection although this last part of a reply is good.
-  std::optional<McpFailure> failure_behind(memcache::ReplyCode code, std::string_view rest) const;
+  std::optional<McpFailure> failure_behind(const call::Call& call, memcache::ReplyCode code,
+                                           std::string_view rest) const;
   void fail(McpFailure failure, std::string_view unread) { report(give_up(failure, unread)); }
   /// Closes the connection and decides what comes next. Nobody has been told when it returns.
   Broken give_up(McpFailure failure, std::string_view unread);

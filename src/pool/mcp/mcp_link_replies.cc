@@ -38,6 +38,14 @@ McpFailure failure_of(AnyReplyError error) {
   return McpFailure::Parsing;
 }
 
+/// Whether an ERROR or CLIENT_ERROR in reply to `command` leaves the order of replies in doubt. The
+/// server may read a value as commands, and a get has no argument that a server could refuse. Any
+/// other request is one line with one reply, so its error concerns only the client that sent it.
+bool may_be_out_of_step(memcache::Command command) {
+  return memcache::has_value(command) || !memcache::has_key(command) ||
+         command == memcache::Command::Get || command == memcache::Command::Gets;
+}
+
 /// Fetches what the calls behind `call` will need, while that is being answered: of each first the
 /// call, then its sink, then what the sink knows.
 void prefetch_behind(const Call& call) {
@@ -139,8 +147,10 @@ std::uint32_t McpLink::gather_row(const Call& call, std::string_view bytes,
   return replies;
 }
 
-std::optional<McpFailure> McpLink::failure_behind(ReplyCode code, std::string_view rest) const {
-  if (code == ReplyCode::Error || code == ReplyCode::ClientError) {
+std::optional<McpFailure> McpLink::failure_behind(const Call& call, ReplyCode code,
+                                                  std::string_view rest) const {
+  if ((code == ReplyCode::Error || code == ReplyCode::ClientError) &&
+      may_be_out_of_step(call.command)) {
     return McpFailure::InvalidProtocol;
   }
   if (answerable_ == 0 && !rest.empty()) {
@@ -162,7 +172,7 @@ bool McpLink::hand_over(Call& call, const memcache::ReplyChunk& chunk, std::uint
     return pass_on(call, part);
   }
   finish_replies(call, replies);
-  const auto failure = failure_behind(chunk.code, rest);
+  const auto failure = failure_behind(call, chunk.code, rest);
   if (!failure && !is_last) {
     return pass_on(call, part);
   }

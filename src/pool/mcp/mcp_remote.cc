@@ -74,6 +74,7 @@ void McpRemote::forward(Call& call, std::string_view bytes) {
   outbox_.push_back(McpRemoteRequest{.id = id,
                                      .bytes = std::string(bytes),
                                      .reply_count = call.reply_count,
+                                     .command = call.command,
                                      .is_wide = call.is_wide});
   setup_.loop.defer(flush_task_);
 }
@@ -132,6 +133,7 @@ void McpFarEnd::send(const std::vector<McpRemoteRequest>& requests) {
     call.origin.started = setup_.loop.now();
     call.owner_index = slot;
     call.reply_count = request.reply_count;
+    call.command = request.command;
     call.is_wide = request.is_wide;
     if (setup_.backend != nullptr) {
       setup_.backend->forward(call, request.bytes);

@@ -33,8 +33,10 @@ class McpRemote;
 struct McpRemoteRequest {
   std::uint64_t id = 0;
   std::string bytes;
-  std::uint32_t reply_count = 1;  // As in the call ...
-  bool is_wide = false;           // ... too.
+  // The remaining fields are those of the call.
+  std::uint32_t reply_count = 1;
+  memcache::Command command{};
+  bool is_wide = false;
 };
 /// ... and its reply on the way back.
 struct McpRemoteReply {
