@@ -51,6 +51,9 @@ McpBackend::McpBackend(McpContext context, std::shared_ptr<const McpBackendOptio
   for (std::uint32_t i = 0; i < options_->connections; ++i) {
     links_.push_back(std::make_unique<McpLink>(*this, context_.loop));
   }
+  if (links_.size() > 1) {
+    last_calls_.resize(kLaneGroups);
+  }
 }
 
 McpBackend::~McpBackend() {
@@ -64,39 +67,46 @@ void McpBackend::forward(Call& call, std::string_view bytes) {
         call, call::not_sent(is_shut_ ? call::FailureKind::Draining : call::FailureKind::Down));
     return;
   }
-  if (!batch_task_.is_queued() || batch_link_->is_bad()) {
+  if (!batch_task_.is_queued() || links_[batch_link_]->is_bad()) {
     begin_batch();
   }
-  if (batch_link_->is_bad()) {
+  LastCall* const last =
+      last_calls_.empty() ? nullptr : &last_calls_[call.origin.lane % kLaneGroups];
+  const std::size_t index =
+      last != nullptr && links_[last->link]->is_due(last->replies_asked) ? last->link : batch_link_;
+  McpLink& link = *links_[index];
+  if (link.is_bad()) {
     answer_mcp_failure(call, call::not_sent(call::FailureKind::Down));
-  } else if (is_batch_refused_) {
+  } else if (is_too_deep_[index]) {
     context_.stats->failed_depth.add(call.reply_count);
     answer_mcp_failure(call, call::not_sent(call::FailureKind::Overload));
   } else {
-    batch_link_->forward(call, bytes);
+    link.forward(call, bytes);
+    if (last != nullptr) {
+      *last = {.replies_asked = link.replies_asked(), .link = index};
+    }
   }
 }
 
 void McpBackend::begin_batch() {
   batch_link_ = choose_link();
-  is_batch_refused_ = options_->depth_limit != 0 && batch_link_->inflight() > options_->depth_limit;
+  if (options_->depth_limit != 0) {
+    for (std::size_t i = 0; i < links_.size(); ++i) {
+      is_too_deep_[i] = links_[i]->inflight() > options_->depth_limit;
+    }
+  }
   context_.loop.defer(batch_task_);
 }
 
-McpLink* McpBackend::choose_link() const {
-  McpLink* best = nullptr;
-  for (const auto& link : links_) {
-    if (link->is_bad()) {
-      continue;
-    }
-    if (best == nullptr || link->inflight() < best->inflight()) {
-      best = link.get();
-    }
-    if (best->inflight() == 0) {
-      break;
+std::size_t McpBackend::choose_link() const {
+  std::size_t best = 0;
+  for (std::size_t i = 1; i < links_.size(); ++i) {
+    const McpLink& link = *links_[i];
+    if (!link.is_bad() && (links_[best]->is_bad() || link.inflight() < links_[best]->inflight())) {
+      best = i;
     }
   }
-  return best == nullptr ? links_.front().get() : best;
+  return best;
 }
 
 void McpBackend::ask_address() {

@@ -5,11 +5,16 @@
 // else the least loaded that is well. The depth limit looks at a batch when it begins, so a batch
 // may overshoot it. When all connections are bad, calls fail at once.
 //
+// A client that still waits for a reply on one connection sends its next calls there too, whatever
+// the batch uses. The server therefore runs the requests of each client in order.
+//
 // Source:    docs/lua.md, "Backends".
 // Lifetime:  shared by the pools that name it; see McpBackends.
 // Threads:   one worker.
 #pragma once
 
+#include <bitset>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string_view>
@@ -58,8 +63,15 @@ class McpBackend final : public McpServer, public McpLinkHost {
   void on_link_retired() override;
 
  private:
+  /// Clients whose lanes are equal modulo this number share a LastCall, and so a connection.
+  static constexpr std::size_t kLaneGroups = 256;
+  struct LastCall {
+    std::uint64_t replies_asked = 0;  // By its link, this call included.
+    std::size_t link = 0;
+  };
+
   void begin_batch();
-  McpLink* choose_link() const;
+  std::size_t choose_link() const;
   void on_batch_over() {}
 
   McpContext context_;
@@ -73,8 +85,9 @@ class McpBackend final : public McpServer, public McpLinkHost {
   bool is_asked_ = false;  // The name is being looked up.
   // The batch is open while the task is queued.
   net::Task batch_task_;
-  McpLink* batch_link_ = nullptr;
-  bool is_batch_refused_ = false;
+  std::size_t batch_link_ = 0;
+  std::bitset<kMcpConnectionsMax> is_too_deep_;  // By link, when the batch began.
+  std::vector<LastCall> last_calls_;  // By lane group. Empty if there is only one connection.
   bool is_shut_ = false;
   DrainedCallback on_drained_;
 };

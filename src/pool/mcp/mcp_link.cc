@@ -79,6 +79,7 @@ void McpLink::forward(Call& call, std::string_view bytes) {
   }
   calls_.push_back(call);
   inflight_ += call.reply_count;
+  replies_asked_ += call.reply_count;
 }
 
 // ---- connecting

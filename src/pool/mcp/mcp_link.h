@@ -91,6 +91,10 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   bool is_bad() const { return health_.is_bad() || is_retired_; }
   /// Queues `call` and sends its bytes as soon as the connection is ready. Not while is_bad().
   void forward(call::Call& call, std::string_view bytes);
+  /// Counts the replies that calls have asked for since the link was made.
+  std::uint64_t replies_asked() const { return replies_asked_; }
+  /// Whether any of the first `count` of those replies is still due.
+  bool is_due(std::uint64_t count) const { return count > replies_asked_ - inflight_; }
 
   /// The name was looked up; host.address() tells with what success.
   void on_address();
@@ -167,6 +171,7 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   net::Task resume_task_;
   McpHealth health_;
   base::SteadyTime quiet_since_{};  // Since when nothing has come although answers are due.
+  std::uint64_t replies_asked_ = 0;
   std::uint32_t inflight_ = 0;
   std::uint32_t answerable_ = 0;  // So many replies were due at the last read.
   std::uint32_t begun_ = 0;       // Replies that the front call has had.
