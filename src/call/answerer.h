@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <list>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -38,12 +39,14 @@ class Answerers {
  public:
   /// The one that equals `wanted`.
   const Answerer& keep(Answerer wanted) {
-    const auto found = std::find(kept_.begin(), kept_.end(), wanted);
-    return found != kept_.end() ? *found : kept_.emplace_back(std::move(wanted));
+    std::list<Answerer>& alike = kept_[{wanted.place, wanted.label}];
+    const auto found = std::find(alike.begin(), alike.end(), wanted);
+    return found != alike.end() ? *found : alike.emplace_back(std::move(wanted));
   }
 
  private:
-  std::list<Answerer> kept_;
+  /// By place and label. The answerers in one list differ in their logging.
+  std::map<std::pair<std::string, std::string>, std::list<Answerer>> kept_;
 };
 
 }  // namespace kvferry::call

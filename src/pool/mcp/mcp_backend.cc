@@ -10,17 +10,12 @@ namespace kvferry::pool {
 
 using call::Call;
 
-namespace {
-
-/// 0 when `text` is no port.
-std::uint16_t port_of(const std::string& text) {
+std::uint16_t mcp_port_of(const McpBackendOptions& options) {
   std::uint16_t port = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, port);
+  const char* const end = options.port.data() + options.port.size();
+  const auto [stop, error] = std::from_chars(options.port.data(), end, port);
   return error == std::errc{} && stop == end ? port : std::uint16_t{0};
 }
-
-}  // namespace
 
 void answer_mcp_failure(Call& call, call::Failure failure) {
   call.sink->on_reply(call, call::ReplyPart{.bytes = kMcpFailureLine,
@@ -36,7 +31,7 @@ McpBackend::McpBackend(McpContext context, std::shared_ptr<const McpBackendOptio
     : context_(std::move(context)),
       options_(std::move(options)),
       answerer_(answerer),
-      port_(port_of(options_->port)),
+      port_(mcp_port_of(*options_)),
       batch_task_(net::Task::Callback::to<&McpBackend::on_batch_over>(this)) {
   context_.stats->backends.add(1);
   if (options_->is_down) {

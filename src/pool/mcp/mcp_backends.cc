@@ -35,7 +35,7 @@ std::shared_ptr<McpServer> McpBackends::acquire(
     return server;
   }
   std::unique_ptr<McpServer> made = make(prefix, options, is_process_wide);
-  live_.push_back(made.get());
+  live_[place_of(*made)].insert(made.get());
   std::shared_ptr<McpServer> shared(made.release(), [this](McpServer* server) { release(server); });
   known = shared;
   return shared;
@@ -58,8 +58,16 @@ std::unique_ptr<McpServer> McpBackends::make(
   return std::make_unique<McpBackend>(context_, options, answerer);
 }
 
+McpBackends::Place McpBackends::place_of(const McpServer& server) {
+  return {server.options().host, mcp_port_of(server.options())};
+}
+
 void McpBackends::release(McpServer* server) {
-  std::erase(live_, server);
+  const auto place = live_.find(place_of(*server));
+  place->second.erase(server);
+  if (place->second.empty()) {
+    live_.erase(place);
+  }
   aside_.emplace_back(server);
   server->retire(McpServer::DrainedCallback::to<&McpBackends::on_drained>(this));
   context_.loop.defer(reap_task_);
@@ -75,9 +83,13 @@ void McpBackends::reap() {
 
 void McpBackends::on_resolved(const std::string& host, std::uint16_t port,
                               const net::Address& address) {
+  const auto place = live_.find({host, port});
+  if (place == live_.end()) {
+    return;
+  }
   // What this brings about may answer calls, and scripts may drop or make pools then: those go on
   // in `aside_` at worst.
-  const std::vector<McpServer*> servers = live_;
+  const std::vector<McpServer*> servers(place->second.begin(), place->second.end());
   for (McpServer* server : servers) {
     server->on_resolved(host, port, address);
   }
@@ -89,7 +101,10 @@ void McpBackends::shut() {
   }
   // Somebody may wait for what no client does any more. Servers that are dropped meanwhile go on in
   // `aside_`.
-  const std::vector<McpServer*> held = live_;
+  std::vector<McpServer*> held;
+  for (const auto& [place, servers] : live_) {
+    held.insert(held.end(), servers.begin(), servers.end());
+  }
   for (McpServer* const server : held) {
     server->shut();
   }

@@ -17,8 +17,10 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "call/answerer.h"
@@ -64,7 +66,9 @@ class McpBackends {
 
  private:
   using Key = std::tuple<bool, std::string, std::string>;  // Process-wide, prefix, label.
+  using Place = std::pair<std::string, std::uint16_t>;     // Host and port.
 
+  static Place place_of(const McpServer& server);
   std::unique_ptr<McpServer> make(const std::string& prefix,
                                   const std::shared_ptr<const McpBackendOptions>& options,
                                   bool is_process_wide);
@@ -75,7 +79,7 @@ class McpBackends {
   McpContext context_;
   std::shared_ptr<McpDoor> door_;  // To this worker.
   std::map<Key, std::weak_ptr<McpServer>> known_;
-  std::vector<McpServer*> live_;                   // Held by some pool.
+  std::map<Place, std::set<McpServer*>> live_;     // Held by some pool. No set is empty.
   std::vector<std::unique_ptr<McpServer>> aside_;  // Held by none.
   std::map<std::uint64_t, std::unique_ptr<McpFarEnd>> far_ends_;
   call::Answerers answerers_;

@@ -38,6 +38,9 @@ class McpServer {
   std::uint32_t get_part_ = 0;  // The part of the get that is being placed, plus one; 0: none.
 };
 
+/// Returns 0 if the options have no valid port.
+std::uint16_t mcp_port_of(const McpBackendOptions& options);
+
 /// Answers `call` as a failed backend does.
 void answer_mcp_failure(call::Call& call, call::Failure failure);
 

@@ -6,7 +6,10 @@ std::shared_ptr<McpLabelStats> McpStats::add_label(std::string label) {
   auto stats = std::make_shared<McpLabelStats>();
   stats->label = std::move(label);
   const std::lock_guard lock(mutex_);
-  std::erase_if(labels_, [](const auto& known) { return known.expired(); });
+  if (labels_.size() >= prune_at_) {
+    std::erase_if(labels_, [](const auto& known) { return known.expired(); });
+    prune_at_ = 2 * labels_.size();
+  }
   labels_.push_back(stats);
   return stats;
 }

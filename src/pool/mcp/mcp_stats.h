@@ -4,6 +4,7 @@
 // Threads:   written by one worker. Counters and bad_links() are read from any thread.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -39,6 +40,7 @@ class McpStats {
   mutable std::mutex mutex_;  // Taken when backends come and when statistics are read; never for a
                               // request.
   std::vector<std::weak_ptr<McpLabelStats>> labels_;
+  std::size_t prune_at_ = 0;  // Expired labels are removed whenever the list has doubled.
 };
 
 }  // namespace kvferry::pool

@@ -163,11 +163,15 @@ bool ScriptWorker::has_reply_room() {
 }
 
 void ScriptWorker::resolve(const std::string& host, std::uint16_t port) {
+  if (!resolving_.emplace(host, port).second) {
+    return;  // The answer goes to every backend with this host and port.
+  }
   setup_.shared.resolve(
       host, port,
       [this, host, port, mailbox = setup_.loop.mailbox(), alive = is_alive_](const auto& address) {
         mailbox->post([this, host, port, address, alive] {
           if (*alive) {
+            resolving_.erase({host, port});
             backends_->on_resolved(host, port, address);
           }
         });

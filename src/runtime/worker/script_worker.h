@@ -8,8 +8,10 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/log.h"
@@ -143,6 +145,7 @@ class ScriptWorker final : private lua::PoolMaker,
   Setup setup_;
   ScriptFigures& figures_;
   std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);  // For answers about names.
+  std::set<std::pair<std::string, std::uint16_t>> resolving_;      // Hosts and ports.
   std::unique_ptr<pool::McpBackends> backends_;
   std::unique_ptr<lua::WorkerState> state_;
   std::map<std::string, base::SteadyTime, std::less<>> tracebacks_;  // Text to when it was logged.
