@@ -151,8 +151,8 @@ base::Result<void> WorkerState::call_protected(int arguments, std::string_view w
 void WorkerState::commit() {
   hooks_.apply(staged_, staged_redis_);
   hooks_.set_channels(std::exchange(staged_channels_, {}));
-  drop(channel_refs_);
-  channel_refs_.swap(staged_channel_refs_);
+  drop(pool_refs_);
+  pool_refs_.swap(staged_pool_refs_);
   hooks_.set_limits(next_limits_);
   vm_.set_limits(next_vm_limits_);
   lua_gc(main(), LUA_GCINC, static_cast<int>(next_gc_ratio_ * 100), 0, 0);
@@ -196,7 +196,12 @@ void WorkerState::stage(lua_State* lua, StagedRedisHook hook) {
 
 void WorkerState::stage_channels(lua_State* lua, std::string_view beginning, call::Target& pool) {
   staged_channels_.put(beginning, pool);
-  staged_channel_refs_.push_back(luaL_ref(lua, LUA_REGISTRYINDEX));
+  staged_pool_refs_.push_back(luaL_ref(lua, LUA_REGISTRYINDEX));
+}
+
+void WorkerState::stage_pool() {
+  lua_pushvalue(main(), -1);
+  staged_pool_refs_.push_back(luaL_ref(main(), LUA_REGISTRYINDEX));
 }
 
 void WorkerState::drop(std::vector<int>& refs) {
@@ -208,7 +213,7 @@ void WorkerState::drop(std::vector<int>& refs) {
 
 void WorkerState::drop_staged() {
   drop(staged_refs_);
-  drop(staged_channel_refs_);
+  drop(staged_pool_refs_);
   staged_channels_ = {};
   staged_.clear();
   staged_redis_.clear();

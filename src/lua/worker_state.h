@@ -289,6 +289,8 @@ class WorkerState final : private ConfigObjects {
   void push_named_pool(const ConfigValue::Named& pool) override;
   void push_limiter(const ConfigValue::Limiter& limiter) override;
 
+  /// Keeps the pool at the top of the stack alive for as long as its load is in force.
+  void stage_pool();
   void define_api();
   base::Result<void> run_files(const ScriptLoad& load);
   base::Result<void> run_routes(const ScriptLoad& load);
@@ -319,8 +321,9 @@ class WorkerState final : private ConfigObjects {
   std::vector<StagedRedisHook> staged_redis_;
   std::vector<int> staged_refs_;
   ChannelPools staged_channels_;
-  std::vector<int> staged_channel_refs_;
-  std::vector<int> channel_refs_;  // Of the pools that are in force.
+  // A load keeps its pools open until the next load, even if no route uses them.
+  std::vector<int> staged_pool_refs_;
+  std::vector<int> pool_refs_;
   int objects_ref_ = LUA_NOREF;
   lua_State* current_ = nullptr;
   ScriptSlot* current_slot_ = nullptr;

@@ -370,12 +370,14 @@ void WorkerState::push_pool(const ConfigValue::Pool& pool) {
   PoolBox& box = push_pool_box(main());
   box.child.target = target.get();
   box.owned = std::move(target);
+  stage_pool();
 }
 
 void WorkerState::push_redis_pool(const ConfigValue::RedisPool& pool) {
   PoolBox& box = push_pool_box(main());
   box.child = {.target = &setup_.pools.find_pool(pool->name), .protocols = route::Protocols::Redis};
   box.redis = pool;
+  stage_pool();
 }
 
 void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
@@ -402,6 +404,7 @@ void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
   if (!is_redis) {
     child.target = checked_pools_.checked(*child.target);
   }
+  stage_pool();
 }
 
 void WorkerState::push_limiter(const ConfigValue::Limiter& limiter) {
