@@ -1,11 +1,14 @@
 #include "lua/hooks.h"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include "fanout/redis_parts.h"
 #include "fanout/split_get.h"
 #include "protocol/redis_commands/command_table.h"
 #include "request/redis_answers.h"
+#include "request/route_command.h"
 
 namespace kvferry::lua {
 
@@ -20,6 +23,34 @@ constexpr std::string_view kRedisOutOfMemory = "OVERLOAD kvferry: buffer memory 
 constexpr std::string_view kRedisActiveLimit = "OVERLOAD kvferry: active request limit reached";
 constexpr std::string_view kNoExecRoute =
     "ERR kvferry: no route for transactions: nothing is attached to EXEC";
+constexpr std::string_view kNoFlushRoute =
+    "ERR kvferry: no route for this command, and the embedded store has only some of the keys; "
+    "attach it with mcp.attach, or flush the servers";
+
+/// Clients expect these to reach every server that holds their keys.
+constexpr std::array kWholeCacheCommands = {Command::FlushAll, Command::Verbosity,
+                                            Command::CacheMemlimit, Command::LruCrawler};
+
+bool is_redis_flush(const redis::Command& command) {
+  return command.name == "flushall" || command.name == "flushdb";
+}
+
+/// Whether `ask` is FLUSHALL or FLUSHDB, or a transaction that contains one.
+bool has_redis_flush(const request::RedisAsk& ask) {
+  if (!ask.is_block()) {
+    return is_redis_flush(ask.command());
+  }
+  request::RouteCommand whole;
+  whole.borrow(ask);
+  request::RouteCommand queued;
+  for (std::size_t i = 0; i < whole.queued().size(); ++i) {
+    whole.show_queued(i, queued);
+    if (is_redis_flush(queued.command())) {
+      return true;
+    }
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -32,7 +63,11 @@ class Hooks::TagTarget final : public route::RoutingTarget {
   void send(Call& call, const memcache::Request& request) override {
     Hookable* hook = table_[static_cast<std::size_t>(request.command)];
     if (hook == nullptr) {
-      hooks_.local_.send(call, request);
+      if (refused_[static_cast<std::size_t>(request.command)]) [[unlikely]] {
+        call::answer(call, "ERROR\r\n", memcache::ReplyCode::Error);
+      } else {
+        hooks_.local_.send(call, request);
+      }
       return;
     }
     if (request.key_count > 1) [[unlikely]] {
@@ -55,7 +90,8 @@ class Hooks::TagTarget final : public route::RoutingTarget {
   void serve(Call& call, const request::RedisAsk& ask) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
-  void set_table(const Table& table) { table_ = table; }
+  void set_table(const Table& table);
+  const std::bitset<memcache::kCommandCount>& refused() const { return refused_; }
   const Table& table() const { return table_; }
   RedisHooks& redis_hooks() { return redis_hooks_; }
 
@@ -64,8 +100,22 @@ class Hooks::TagTarget final : public route::RoutingTarget {
 
   Hooks& hooks_;
   Table table_{};
+  std::bitset<memcache::kCommandCount> refused_;  // These have no hook in `table_`.
   RedisHooks redis_hooks_;
 };
+
+void Hooks::TagTarget::set_table(const Table& table) {
+  table_ = table;
+  refused_.reset();
+  if (!hooks_.has_pools_ ||
+      std::ranges::all_of(table, [](const Hookable* hook) { return hook == nullptr; })) {
+    return;
+  }
+  for (const Command command : kWholeCacheCommands) {
+    table_[static_cast<std::size_t>(command)] = nullptr;
+    refused_.set(static_cast<std::size_t>(command));
+  }
+}
 
 void Hooks::TagTarget::serve(Call& call, const request::RedisAsk& ask) {
   if (call::Target* const pool = hooks_.channel_pool_of(ask)) [[unlikely]] {
@@ -75,7 +125,11 @@ void Hooks::TagTarget::serve(Call& call, const request::RedisAsk& ask) {
   }
   const RedisHook hook = redis_hooks_.find(ask);
   if (hook.target == nullptr) {
-    ask.send(call, hooks_.local_);
+    if (hooks_.has_pools_ && !redis_hooks_.is_empty() && has_redis_flush(ask)) [[unlikely]] {
+      request::refuse_redis(call, kNoFlushRoute);
+    } else {
+      ask.send(call, hooks_.local_);
+    }
     return;
   }
   if (ask.is_block() && !hook.target->is_native() && redis_hooks_.find_exec().target == nullptr) {
@@ -182,6 +236,10 @@ std::bitset<memcache::kCommandCount> Hooks::keyless(const std::string& tag) {
         table[static_cast<std::size_t>(command)] != nullptr;
   }
   return commands;
+}
+
+std::bitset<memcache::kCommandCount> Hooks::refused(const std::string& tag) {
+  return find_target(tag).refused();
 }
 
 void Hooks::apply(const std::vector<StagedHook>& staged,

@@ -2,6 +2,9 @@
 //
 //   hook of (command, tag)  else  hook of (command, no tag)  else  the local server
 //
+// Once scripts have pools, the local server holds only some of the keys. A listener with hooks then
+// refuses flush_all and similar commands, because their success would mislead the client.
+//
 // For clients of Redis see redis_hooks.h.
 //
 // Threads: one worker.
@@ -63,6 +66,13 @@ class Hooks {
   /// Commands without a key that listeners with `tag` are to send to their target.
   std::bitset<memcache::kCommandCount> keyless(const std::string& tag);
 
+  /// Commands without a key that the target of `tag` refuses, and that a session must therefore
+  /// not run itself.
+  std::bitset<memcache::kCommandCount> refused(const std::string& tag);
+  /// Records that scripts have pools. Hooks outlive their load, so this is never undone. It takes
+  /// effect with the next apply().
+  void note_pools() { has_pools_ = true; }
+
   /// The hooks of Redis commands that are in force for listeners with `tag`.
   const RedisHooks& redis_hooks(const std::string& tag);
 
@@ -100,6 +110,7 @@ class Hooks {
   std::map<std::string, Table> tables_;  // As attached, by tag.
   std::map<std::string, RedisAttachments> redis_attached_;
   ChannelPools channels_;
+  bool has_pools_ = false;
   std::map<std::string, std::unique_ptr<TagTarget>> targets_;
 };
 

@@ -149,6 +149,9 @@ base::Result<void> WorkerState::call_protected(int arguments, std::string_view w
 }
 
 void WorkerState::commit() {
+  if (!staged_pool_refs_.empty()) {
+    hooks_.note_pools();
+  }
   hooks_.apply(staged_, staged_redis_);
   hooks_.set_channels(std::exchange(staged_channels_, {}));
   drop(pool_refs_);

@@ -56,6 +56,9 @@ ScriptWorker::~ScriptWorker() {
 
 void ScriptWorker::describe_hooks(const std::string& tag, front::ServiceOptions& options) {
   options.hooked = hooks().keyless(tag);
+  if (options.allows_admin) {
+    options.hooked |= hooks().refused(tag);
+  }
   const lua::RedisHooks& redis = hooks().redis_hooks(tag);
   options.resp.is_served = !redis.is_empty() || hooks().has_channels();
   options.resp.streams_values = false;  // Scripts see requests whole.
