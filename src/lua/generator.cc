@@ -122,6 +122,7 @@ constexpr luaL_Reg kGeneratorMetamethods[] = {{"__gc", &collect_generator}, {nul
 
 Generator::Generator(WorkerState& state)
     : state_(state),
+      reuse_task_(net::Task::Callback::to<&Generator::reuse_delayed>(this)),
       forward_(state.stats(), base::Delegate<void()>::to<&Generator::on_plain_done>(this)) {}
 
 Generator::~Generator() {
@@ -213,6 +214,7 @@ void Generator::close() {
 
 void Generator::drop_slots() {
   free_.clear();
+  delayed_.clear();
   slots_.clear();
 }
 
@@ -310,6 +312,9 @@ ScriptSlot* Generator::begin(bool is_counted) {
 void Generator::start(Call& call, const memcache::Request& request, bool is_counted) {
   if (ScriptSlot* slot = begin(is_counted)) {
     slot->send(call, request);
+    if (state_.shrink().delays_reuse) [[unlikely]] {
+      delay_reuse(*slot);
+    }
   } else {
     call::fail(call, kStartFailureLine, call::not_sent(call::FailureKind::Rejected));
   }
@@ -339,6 +344,9 @@ void Generator::start(Call& call, const request::RedisAsk& ask, bool is_counted)
     return false;
   }
   if (plain.kind == PlainKind::Text) {
+    if (state_.shrink().delays_reuse) [[unlikely]] {
+      return false;
+    }
     free_.back()->answer_text(call);
     return true;
   }
@@ -415,6 +423,19 @@ void Generator::on_plain_done() {
   }
 }
 
+void Generator::delay_reuse(ScriptSlot& slot) {
+  if (!free_.empty() && free_.back() == &slot) {
+    free_.pop_back();
+    delayed_.push_back(&slot);
+    state_.loop().defer(reuse_task_);
+  }
+}
+
+void Generator::reuse_delayed() {
+  free_.insert(free_.end(), delayed_.begin(), delayed_.end());
+  delayed_.clear();
+}
+
 bool Generator::wants_to_shrink() {
   const SlotShrink& shrink = state_.shrink();
   const std::size_t half = slots_.size() / 2;
@@ -423,7 +444,7 @@ bool Generator::wants_to_shrink() {
     shrink_at_ = {};
     return false;
   }
-  if (++pressure_ <= shrink.pressure_max) {
+  if (pressure_++ <= shrink.pressure_max) {
     return false;
   }
   if (shrink_at_ == base::SteadyTime{}) {

@@ -17,6 +17,7 @@
 
 #include "lua/hookable.h"
 #include "lua/plain_function.h"
+#include "net/loop.h"
 #include "lua/stack.h"
 #include "lua/tickets.h"
 #include "route/route_child.h"
@@ -39,6 +40,9 @@ struct SlotShrink {
   std::int32_t pressure_max = 5000;
   std::int32_t pressure_drop = 200;
   base::Seconds wait{60};
+  /// Keeps a slot that answered without waiting out of use until the event-loop iteration ends, as
+  /// memcached does. Its tests rely on this to make a second slot with two pipelined requests.
+  bool delays_reuse = false;
 };
 
 /// Where a handle of a function leads.
@@ -132,6 +136,8 @@ class Generator final : public Hookable {
   bool run_plain(call::Call& call, const memcache::Request& request);
   bool run_plain(call::Call& call, const request::RedisAsk& ask);
   void on_plain_done();
+  void delay_reuse(ScriptSlot& slot);
+  void reuse_delayed();
   bool wants_to_shrink();
   void acquire_handles();
   void release_handles();
@@ -146,6 +152,8 @@ class Generator final : public Hookable {
   std::vector<HandleTarget> handles_;
   std::vector<std::unique_ptr<ScriptSlot>> slots_;  // All that are not a parent's own.
   std::vector<ScriptSlot*> free_;
+  std::vector<ScriptSlot*> delayed_;  // See SlotShrink::delays_reuse.
+  net::Task reuse_task_;
   PlainForward forward_;
   Nested nested_{*this};
   std::uint32_t objects_max_ = 0;

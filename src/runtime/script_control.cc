@@ -15,9 +15,9 @@ namespace {
 
 constexpr base::Seconds kCronTick{1};
 
-/// Slots are given up quickly in test runs, so that tests can see it.
+/// In test runs slots are made and given up as in memcached's debug build, so tests can see both.
 constexpr lua::SlotShrink kTestShrink{
-    .pressure_max = 100, .pressure_drop = 10, .wait = base::Seconds(0)};
+    .pressure_max = 100, .pressure_drop = 10, .wait = base::Seconds(0), .delays_reuse = true};
 
 /// A limit of the process, shared out.
 std::uint32_t share_of(std::uint32_t limit, std::size_t workers) {

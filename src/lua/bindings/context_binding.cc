@@ -176,8 +176,10 @@ int enqueue_and_wait(lua_State* lua) {
   ScriptSlot& slot = check_slot(lua);
   RouteRequest& request = check_sendable(lua, 2);
   check_can_enqueue(lua, slot);
-  const std::uint32_t handle =
-      check_handle(lua, slot, 3, "invalid handle passed to enqueue_and_wait");
+  if (lua_isnumber(lua, 3) == 0) {
+    return raise(lua, "invalid handle passed to enqueue_and_wait");
+  }
+  const std::uint32_t handle = check_handle(lua, slot, 3, "attempted to enqueue an invalid handle");
   const std::optional<base::Micros> timeout = check_timeout(lua, 4);
   check_can_wait(lua, slot, "wait: cannot call while already in wait mode");
   check_once(lua, slot, request, handle);

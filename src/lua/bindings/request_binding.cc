@@ -244,9 +244,10 @@ int flag_token(lua_State* lua) {
 int flag_token_integer(lua_State* lua) {
   const RouteRequest& request = check_request(lua, 1);
   const FlagToken found = request.find_flag(check_flag_letter(lua, 2));
-  lua_pushboolean(lua, found.is_found);
+  // As in memcached's proxy, a flag without a token counts as absent.
+  lua_pushboolean(lua, !found.text.empty());
   std::int64_t number = 0;
-  if (!found.is_found || !memcache::read_number(found.text, number)) {
+  if (!memcache::read_number(found.text, number)) {
     return 1;
   }
   lua_pushinteger(lua, number);
