@@ -26,6 +26,7 @@ kvferry_library(lua
     memory_profile.cc
     native_hook.cc
     passed_gets.cc
+    pattern_matcher.cc
     plain_function.cc
     redis_cover.cc
     redis_hooks.cc
@@ -57,6 +58,7 @@ kvferry_library(lua
     bindings/request_binding.cc
     bindings/ring_levels.cc
     bindings/step_reader.cc
+    bindings/string_patterns.cc
     bindings/tls_binding.cc
     bindings/worker_bindings.cc
     ${routelib_source}
@@ -75,6 +77,7 @@ kvferry_library(lua
     memory_profile.h
     native_hook.h
     passed_gets.h
+    pattern_matcher.h
     plain_function.h
     redis_cover.h
     redis_hooks.h
@@ -96,6 +99,7 @@ kvferry_library(lua
     bindings/redis_pools.h
     bindings/ring_levels.h
     bindings/step_reader.h
+    bindings/string_patterns.h
   DEPS base net memcache resp redis_commands call placement request fanout pool route ring_topology
   TESTS
     allocation_failure_test.cc
@@ -113,5 +117,6 @@ kvferry_library(lua
     bindings/mutator_binding_test.cc
     bindings/mutator_test.cc
     bindings/reply_binding_test.cc
-    bindings/request_binding_test.cc)
+    bindings/request_binding_test.cc
+    bindings/string_patterns_test.cc)
 target_link_libraries(kvf_lua PUBLIC kvf_liblua)

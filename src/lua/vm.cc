@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "lua/bindings/string_patterns.h"
 
 #if defined(__SANITIZE_THREAD__)
 /// Debian's Lua is hardened: it leaves by this function, which ThreadSanitizer does not know, so
@@ -44,9 +45,13 @@ void on_instructions_used(lua_State* lua, lua_Debug* /*event*/) {
 // Coroutines that scripts make do not inherit a hook that is not set yet, and the watchdog knows
 // nothing of them. So they always count.
 
+void on_coroutine_step(lua_State* lua, lua_Debug* /*event*/) {
+  Vm::charge(lua, kCoroutineInstructionsStep);
+}
+
 void count_in_coroutine(lua_State* coroutine) {
   if (coroutine != nullptr) {
-    lua_sethook(coroutine, &Vm::on_coroutine_step, LUA_MASKCOUNT,
+    lua_sethook(coroutine, &on_coroutine_step, LUA_MASKCOUNT,
                 static_cast<int>(kCoroutineInstructionsStep));
   }
 }
@@ -100,6 +105,7 @@ Vm::Vm(const VmLimits& limits, void* owner)
   lua_atpanic(main_, &Vm::on_panic);
   luaL_openlibs(main_);
   replace_coroutine_functions(main_);
+  replace_pattern_functions(main_);
   watch_collector();
 }
 
@@ -275,14 +281,14 @@ void Vm::on_used_up(lua_State* lua) {
   __builtin_unreachable();
 }
 
-void Vm::on_coroutine_step(lua_State* lua, lua_Debug* /*event*/) {
+void Vm::charge(lua_State* lua, std::uint64_t instructions) {
   const Vm& vm = vm_of(lua);
-  Run* const run = vm.bounded_run();
-  if (run == nullptr || !vm.is_counting_.load(std::memory_order_relaxed)) {
+  Run* const run = vm.is_counting_.load(std::memory_order_relaxed) ? vm.bounded_run() : nullptr;
+  if (run == nullptr) {
     return;
   }
-  run->coroutine_instructions_ += kCoroutineInstructionsStep;
-  if (run->is_used_up_ || run->coroutine_instructions_ > vm.limits_.run_instructions_max) {
+  run->charged_instructions_ += instructions;
+  if (run->is_used_up_ || run->charged_instructions_ > vm.limits_.run_instructions_max) {
     on_used_up(lua);
   }
 }

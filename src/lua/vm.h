@@ -83,8 +83,9 @@ class Vm {
   /// Where the budget of instructions is used up. Until the run is over every further instruction
   /// raises, so that a pcall in the script cannot go on for ever.
   [[noreturn]] static void on_used_up(lua_State* lua);
-  /// A coroutine that a script has made is at a step of its count.
-  static void on_coroutine_step(lua_State* lua, lua_Debug* event);
+  /// Charges work that the run's own hook does not see: the instructions of a coroutine that the
+  /// script has made, or the steps of a pattern match. Raises if the budget is used up.
+  static void charge(lua_State* lua, std::uint64_t instructions);
   /// Which allocations of scripts fail, where kCanFailAllocations; the second try that Lua makes
   /// after it has collected its garbage counts with the first.
   enum class Failing : std::uint8_t {
@@ -133,7 +134,7 @@ class Vm {
     lua_State* lua_;
     Run* outer_;  // That this one is part of.
     std::size_t before_;
-    std::uint64_t coroutine_instructions_ = 0;  // Of coroutines that the script has made.
+    std::uint64_t charged_instructions_ = 0;  // By charge().
     bool is_bounded_;                           // By instructions.
     bool is_hooked_ = false;
     bool is_used_up_ = false;
