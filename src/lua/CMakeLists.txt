@@ -31,6 +31,7 @@ kvferry_library(lua
     redis_cover.cc
     redis_hooks.cc
     router.cc
+    script_file.cc
     script_slot.cc
     script_slot_run.cc
     stack.cc
@@ -83,6 +84,7 @@ kvferry_library(lua
     redis_hooks.h
     routelib.h
     router.h
+    script_file.h
     script_slot.h
     script_stats.h
     stack.h

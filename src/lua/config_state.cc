@@ -1,9 +1,13 @@
 #include "lua/config_state.h"
 
+#include <algorithm>
+
+#include "base/text_file.h"
 #include "lua/bindings/constants.h"
 #include "lua/log_line.h"
 #include "lua/native_hook.h"
 #include "lua/routelib.h"
+#include "lua/script_file.h"
 #include "lua/stack.h"
 
 namespace kvferry::lua {
@@ -13,8 +17,14 @@ std::string text_of_load_error(lua_State* lua) {
   return lua_type(lua, -1) == LUA_TSTRING ? std::string(text_at(lua, -1)) : "(null)";
 }
 
+/// An error that quotes a name with an invisible character looks absurd, so this names it.
 base::Error failure(std::string_view what, std::string_view why) {
-  return {base::ErrorCode::InvalidInput, std::string(what).append(why)};
+  std::string text = std::string(what).append(why);
+  const std::size_t line_end = std::min(text.find('\n'), text.size());
+  if (const auto found = base::find_lookalike(std::string_view(text).substr(0, line_end))) {
+    text.insert(line_end, std::string(" (this text contains ").append(found->name).append(")"));
+  }
+  return {base::ErrorCode::InvalidInput, std::move(text)};
 }
 
 }  // namespace
@@ -84,7 +94,7 @@ base::Result<CompiledFile> ConfigState::run_file(const std::string& name) {
   const bool is_library = is_routelib(name);
   const std::string_view text = is_library ? routelib_text() : std::string_view{};
   const int loaded = is_library ? luaL_loadbufferx(lua, text.data(), text.size(), "=routelib", "t")
-                                : luaL_loadfilex(lua, name.c_str(), "t");
+                                : load_script_file(lua, name.c_str(), "t");
   if (loaded != LUA_OK) {
     return failure("Failed to load proxy_startfile: ", text_of_load_error(lua));
   }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "lua/bindings/string_patterns.h"
+#include "lua/script_file.h"
 
 #if defined(__SANITIZE_THREAD__)
 /// Debian's Lua is hardened: it leaves by this function, which ThreadSanitizer does not know, so
@@ -106,6 +107,7 @@ Vm::Vm(const VmLimits& limits, void* owner)
   luaL_openlibs(main_);
   replace_coroutine_functions(main_);
   replace_pattern_functions(main_);
+  replace_file_loaders(main_);
   watch_collector();
 }
 

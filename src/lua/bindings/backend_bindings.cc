@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/text_file.h"
 #include "lua/bindings/config_numbers.h"
 #include "lua/bindings/named_pools.h"
 #include "lua/bindings/redis_pools.h"
@@ -53,6 +54,20 @@ void take_option_text(lua_State* lua, std::string& out, std::size_t bytes_max, c
   }
   out.assign(text);
   lua_pop(lua, 1);
+}
+
+/// Raises if the host or port has a character that makes every connection fail. A line that a script
+/// reads from a Windows file ends in a carriage return, for example.
+void check_address_text(lua_State* lua, int index, const char* what) {
+  const std::string_view text = lua_type(lua, index) == LUA_TSTRING ? text_at(lua, index) : "";
+  if (const auto found = base::find_lookalike(text)) {
+    push_text(lua, found->name);
+    raise_format(lua, "backend %s contains %s; remove it", what, lua_tostring(lua, -1));
+  }
+  if (text.find_first_of(" \t\r\n") != std::string_view::npos) {
+    raise_format(lua, "backend %s contains a space, a tab or a line end (CR or LF); remove it",
+                 what);
+  }
 }
 
 /// Calls `take` with field `name` of the table at 1 on top of the stack, when it is there.
@@ -143,9 +158,11 @@ void read_backend(lua_State* lua, ScriptBackend& backend) {
   take_option_text(lua, backend.label, kLabelBytesMax, "backend must have a label argument",
                    "backend label too long");
   lua_getfield(lua, 1, "host");
+  check_address_text(lua, -1, "host");
   take_option_text(lua, backend.host, kHostBytesMax, "backend must have a host argument",
                    "backend name too long");
   lua_getfield(lua, 1, "port");
+  check_address_text(lua, -1, "port");
   take_option_text(lua, backend.port, kPortBytesMax, "backend must have a port argument",
                    "backend port too long");
   read_times(lua, backend);
@@ -176,9 +193,11 @@ int make_backend(lua_State* lua) {
   take_option_text(lua, backend->label, kLabelBytesMax, "backend must have a label argument",
                    "backend label too long");
   lua_pushvalue(lua, 3);
+  check_address_text(lua, -1, "host");
   take_option_text(lua, backend->host, kHostBytesMax, "backend must have a host argument",
                    "backend name too long");
   lua_pushvalue(lua, 4);
+  check_address_text(lua, -1, "port");
   take_option_text(lua, backend->port, kPortBytesMax, "backend must have a port argument",
                    "backend port too long");
   lua_settop(lua, 1);

@@ -77,6 +77,11 @@ do
         return #names == 0 and "none" or table.concat(names, ", ")
     end
 
+    -- Removes byte order marks, and turns no-break spaces into spaces.
+    function lib.plain_text(text)
+        return (text:gsub("\u{FEFF}", ""):gsub("\u{A0}", " "))
+    end
+
     function lib.check_table(where, what, value)
         if type(value) ~= "table" then
             lib.fail(where, "%s needs a table, not %s", what, type(value))
@@ -140,9 +145,12 @@ do
         if file == nil then
             lib.fail(where, "local_zone_from_file: %s", why)
         end
-        local line = file:read("l")
+        local text = lib.plain_text(file:read("a") or "")
         file:close()
-        set_zone(where, line and line:match("^%s*(.-)%s*$"), "file " .. path)
+        if text:find("\0", 1, true) then
+            lib.fail(where, "local_zone_from_file: %s is UTF-16 or binary; save it as UTF-8", path)
+        end
+        set_zone(where, text:match("^%s*([^\r\n]*)"):match("^(.-)%s*$"), "file " .. path)
     end
 
     -- Settings that are functions of the API of the same name.

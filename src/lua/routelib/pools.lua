@@ -41,7 +41,7 @@ do
 
     -- "host:port", "host:port label", each with _down_ at the end or not.
     local function parse_backend(where, name, text)
-        local rest, is_down = text:gsub("_down_%s*$", "")
+        local rest, is_down = lib.plain_text(text):gsub("_down_%s*$", "")
         local host, port, label = rest:match("^%s*%[([^%]]+)%]:(%d+)%s*(.-)%s*$")
         if host == nil then
             host, port, label = rest:match("^%s*([^:%s]+):(%d+)%s*(.-)%s*$")

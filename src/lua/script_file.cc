@@ -1,0 +1,177 @@
+#include "lua/script_file.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstddef>
+#include <fmt/format.h>
+#include <string>
+#include <string_view>
+#include <sys/stat.h>
+
+#include "base/text_file.h"
+#include "lua/stack.h"
+
+namespace kvferry::lua {
+namespace {
+
+/// A larger file that fails to load is not read again, and keeps Lua's own error.
+constexpr std::size_t kDecodedScriptBytesMax = std::size_t{64} << 20;
+
+/// Text to append to an error. It is no std::string, because Lua may raise while it exists.
+using ErrorNote = std::array<char, 512>;
+
+void set_note(ErrorNote& note, std::string_view text) {
+  note[text.copy(note.data(), note.size() - 1)] = '\0';
+}
+
+/// Returns the number that `text` begins with, or 0.
+std::size_t leading_number(std::string_view text) {
+  std::size_t number = 0;
+  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
+  const auto result = std::from_chars(text.data(), text.data() + text.size(), number);
+  return result.ec == std::errc{} ? number : 0;
+}
+
+/// Returns the line of `source` that an error of the form "file:line: text" names.
+std::string_view line_of_error(std::string_view error, std::string_view source) {
+  const std::string_view place = error.substr(0, error.rfind(": "));
+  const std::size_t number = leading_number(place.substr(place.rfind(':') + 1));
+  for (std::size_t line = 1; line < number && !source.empty(); ++line) {
+    source.remove_prefix(std::min(source.find('\n'), source.size() - 1) + 1);
+  }
+  return source.substr(0, source.find('\n'));
+}
+
+/// Lua shows a stray character by its first byte only, as in "near '<\194>'".
+std::string explain_stray_character(std::string_view error, std::string_view source) {
+  constexpr std::string_view kMark = "near '<\\";
+  const std::size_t mark = error.rfind(kMark);
+  const std::size_t byte =
+      mark == std::string_view::npos ? 0 : leading_number(error.substr(mark + kMark.size()));
+  if (byte < 0x80) {
+    return {};
+  }
+  std::string_view name = "a character that is not ASCII";
+  std::string_view rest = line_of_error(error, source);
+  while (const auto found = base::find_lookalike(rest)) {
+    if (static_cast<unsigned char>(rest[found->offset]) == byte) {
+      name = found->name;
+      break;
+    }
+    rest.remove_prefix(found->offset + 1);
+  }
+  return fmt::format(": the line has {} outside a string; retype it in plain ASCII", name);
+}
+
+/// Loads the decoded text of the file, in place of the error at the top of the stack. This raises
+/// no Lua error.
+int load_decoded_file(lua_State* lua, const char* path, const char* mode, ErrorNote& note) {
+  const base::Result<std::string> text = base::read_text_file(path, kDecodedScriptBytesMax);
+  if (!text) {
+    set_note(note, ": " + text.error().text());
+    return LUA_ERRSYNTAX;
+  }
+  std::string_view source = *text;
+  if (source.starts_with('#')) {  // The line end stays, so that the line numbers do.
+    source.remove_prefix(std::min(source.find('\n'), source.size()));
+  }
+  lua_pop(lua, 1);
+  const std::string name = std::string("@") + path;
+  const int status = luaL_loadbufferx(lua, source.data(), source.size(), name.c_str(), mode);
+  if (status == LUA_ERRSYNTAX) {
+    set_note(note, explain_stray_character(text_at(lua, -1), source));
+  }
+  return status;
+}
+
+/// A pipe cannot be read a second time.
+bool can_read_again(const char* path) {
+  struct stat status{};
+  return path != nullptr && stat(path, &status) == 0 && S_ISREG(status.st_mode);
+}
+
+int count_file_results(lua_State* lua, int /*status*/, lua_KContext /*context*/) {
+  return lua_gettop(lua) - 1;
+}
+
+/// dofile([path]).
+int run_script_file(lua_State* lua) {
+  lua_settop(lua, 1);
+  if (load_script_file(lua, luaL_optstring(lua, 1, nullptr), nullptr) != LUA_OK) {
+    return lua_error(lua);
+  }
+  lua_callk(lua, 0, LUA_MULTRET, 0, &count_file_results);
+  return count_file_results(lua, LUA_OK, 0);
+}
+
+/// loadfile([path [, mode [, environment]]]).
+int compile_script_file(lua_State* lua) {
+  const bool has_environment = lua_gettop(lua) >= 3;
+  const char* const path = luaL_optstring(lua, 1, nullptr);
+  if (load_script_file(lua, path, luaL_optstring(lua, 2, nullptr)) != LUA_OK) {
+    lua_pushnil(lua);
+    lua_insert(lua, -2);
+    return 2;
+  }
+  if (has_environment) {
+    lua_pushvalue(lua, 3);
+    if (lua_setupvalue(lua, -2, 1) == nullptr) {
+      lua_pop(lua, 1);
+    }
+  }
+  return 1;
+}
+
+/// The searcher of require for Lua files. Its upvalues are `package` and package.searchpath.
+int search_script_module(lua_State* lua) {
+  const char* const name = luaL_checkstring(lua, 1);
+  lua_pushvalue(lua, lua_upvalueindex(2));
+  lua_pushvalue(lua, 1);
+  if (lua_getfield(lua, lua_upvalueindex(1), "path") != LUA_TSTRING) {
+    return luaL_error(lua, "'package.path' must be a string");
+  }
+  lua_call(lua, 2, 2);
+  const char* const path = lua_tostring(lua, -2);
+  if (path == nullptr) {
+    return 1;  // The list of the files that were tried.
+  }
+  if (load_script_file(lua, path, nullptr) != LUA_OK) {
+    return luaL_error(lua, "error loading module '%s' from file '%s':\n\t%s", name, path,
+                      lua_tostring(lua, -1));
+  }
+  lua_pushstring(lua, path);
+  return 2;
+}
+
+}  // namespace
+
+int load_script_file(lua_State* lua, const char* path, const char* mode) {
+  // Lua itself reads precompiled files, and UTF-8 with any line ends and one byte order mark.
+  const int first_status = luaL_loadfilex(lua, path, mode);
+  if (first_status != LUA_ERRSYNTAX || !can_read_again(path)) {
+    return first_status;
+  }
+  ErrorNote note{};
+  const int status = load_decoded_file(lua, path, mode, note);
+  if (note.front() != '\0') {
+    lua_pushstring(lua, note.data());
+    lua_concat(lua, 2);
+  }
+  return status;
+}
+
+void replace_file_loaders(lua_State* lua) {
+  constexpr lua_Integer kScriptSearcher = 2;  // Its place in package.searchers.
+  lua_register(lua, "dofile", &run_script_file);
+  lua_register(lua, "loadfile", &compile_script_file);
+  lua_getglobal(lua, LUA_LOADLIBNAME);
+  lua_getfield(lua, -1, "searchers");
+  lua_insert(lua, -2);
+  lua_getfield(lua, -1, "searchpath");
+  lua_pushcclosure(lua, &search_script_module, 2);
+  lua_rawseti(lua, -2, kScriptSearcher);
+  lua_pop(lua, 1);
+}
+
+}  // namespace kvferry::lua

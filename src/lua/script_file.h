@@ -1,0 +1,16 @@
+// Loads Lua files as editors save them, and names the invisible character behind a syntax error.
+//
+// Threads: any thread; loading blocks.
+#pragma once
+
+#include <lua.hpp>
+
+namespace kvferry::lua {
+
+/// Has the contract of luaL_loadfilex(). It also reads what base::decode_text() can decode.
+int load_script_file(lua_State* lua, const char* path, const char* mode);
+
+/// Makes dofile, loadfile and require use load_script_file().
+void replace_file_loaders(lua_State* lua);
+
+}  // namespace kvferry::lua
