@@ -1,6 +1,8 @@
 // The pattern functions of scripts give the results and errors of Lua's own.
 //
 // An input is a pattern, a subject and a replacement, one on each line.
+#include "tests/support/lua_patterns.h"
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -8,7 +10,6 @@
 #include <string_view>
 
 #include "fuzz/fuzz_support.h"
-#include "tests/support/lua_patterns.h"
 
 namespace {
 

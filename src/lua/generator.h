@@ -17,9 +17,9 @@
 
 #include "lua/hookable.h"
 #include "lua/plain_function.h"
-#include "net/loop.h"
 #include "lua/stack.h"
 #include "lua/tickets.h"
+#include "net/loop.h"
 #include "route/route_child.h"
 
 namespace kvferry::lua {

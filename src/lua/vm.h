@@ -135,7 +135,7 @@ class Vm {
     Run* outer_;  // That this one is part of.
     std::size_t before_;
     std::uint64_t charged_instructions_ = 0;  // By charge().
-    bool is_bounded_;                           // By instructions.
+    bool is_bounded_;                         // By instructions.
     bool is_hooked_ = false;
     bool is_used_up_ = false;
   };

@@ -56,8 +56,8 @@ void take_option_text(lua_State* lua, std::string& out, std::size_t bytes_max, c
   lua_pop(lua, 1);
 }
 
-/// Raises if the host or port has a character that makes every connection fail. A line that a script
-/// reads from a Windows file ends in a carriage return, for example.
+/// Raises if the host or port has a character that makes every connection fail. A line that a
+/// script reads from a Windows file ends in a carriage return, for example.
 void check_address_text(lua_State* lua, int index, const char* what) {
   const std::string_view text = lua_type(lua, index) == LUA_TSTRING ? text_at(lua, index) : "";
   if (const auto found = base::find_lookalike(text)) {

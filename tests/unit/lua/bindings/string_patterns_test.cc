@@ -15,12 +15,12 @@ namespace {
 
 using std::string_view_literals::operator""sv;
 
-constexpr std::string_view kSubjectPieces[] = {"a", "a", "b",  "ab", "(", ")",    "1", " ",
+constexpr std::string_view kSubjectPieces[] = {"a", "a", "b",  "ab", "(", ")",    "1",   " ",
                                                "-", "]", "Z^", "%",  "$", "\0"sv, "\xe9"};
 constexpr std::string_view kPatternPieces[] = {
-    "a",    "a",    "b",      ".",    ".",  "*",  "*",    "+",     "-",      "?",     "(",
-    ")",    "()",   "(.-)",   "(a*)", "^",  "$",  "%",    "[",     "]",      "[^",    "%1",
-    "%2",   "%0",   "%b",     "%b()", "%f", "%a", "%baa", "[ab]",  "[^a]",   "[a-z]", "[%a-]",
+    "a",    "a",     "b",      ".",    ".",  "*",  "*",    "+",      "-",          "?",     "(",
+    ")",    "()",    "(.-)",   "(a*)", "^",  "$",  "%",    "[",      "]",          "[^",    "%1",
+    "%2",   "%0",    "%b",     "%b()", "%f", "%a", "%baa", "[ab]",   "[^a]",       "[a-z]", "[%a-]",
     "[]a]", "%f[a]", "%f[%z]", "%W",   "%]", "1",  "\0"sv, "[a-%]]", "[\xe0-\xff]"};
 constexpr std::string_view kReplacementPieces[] = {"x", "%0", "%1", "%1", "%2", "%%", "%"};
 
@@ -115,9 +115,9 @@ TEST(StringPatterns, TheBudgetStopsEveryFunction) {
 }
 
 TEST(StringPatterns, TheDefaultBudgetAllowsALinearPassOverALargeValue) {
-  EXPECT_EQ(error_of("assert(#('word '):rep(200000):gsub('%s+', '') == 800000)",
-                     kRunInstructionsMax),
-            "");
+  EXPECT_EQ(
+      error_of("assert(#('word '):rep(200000):gsub('%s+', '') == 800000)", kRunInstructionsMax),
+      "");
 }
 
 }  // namespace

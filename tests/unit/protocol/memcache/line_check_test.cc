@@ -1,7 +1,8 @@
 #include "protocol/memcache/line_check.h"
 
-#include <gtest/gtest.h>
 #include <string>
+
+#include <gtest/gtest.h>
 
 #include "protocol/memcache/request_parser.h"
 
