@@ -45,10 +45,10 @@ std::string_view line_of_error(std::string_view error, std::string_view source) 
 
 /// Lua shows a stray character by its first byte only, as in "near '<\194>'".
 std::string explain_stray_character(std::string_view error, std::string_view source) {
-  constexpr std::string_view kMark = "near '<\\";
-  const std::size_t mark = error.rfind(kMark);
+  constexpr std::string_view kStrayMark = "near '<\\";
+  const std::size_t mark = error.rfind(kStrayMark);
   const std::size_t byte =
-      mark == std::string_view::npos ? 0 : leading_number(error.substr(mark + kMark.size()));
+      mark == std::string_view::npos ? 0 : leading_number(error.substr(mark + kStrayMark.size()));
   if (byte < 0x80) {
     return {};
   }

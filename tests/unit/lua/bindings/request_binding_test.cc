@@ -67,7 +67,8 @@ TEST(RequestBinding, ReadsFlags) {
   EXPECT_EQ(get.run("return req:flag_token('z')"), "false");
   EXPECT_EQ(get.run("return req:flag_token('O', nil)"), "true 123");
   EXPECT_EQ(get.run("return req:flag_token_int('N')"), "true 30");
-  EXPECT_EQ(get.run("return req:flag_token_int('T')"), "false");
+  EXPECT_EQ(get.run("return req:flag_token_int('T')"), "true");
+  EXPECT_EQ(get.run("return req:flag_token_int('v')"), "false");
   EXPECT_EQ(get.run("return req:flag_token_int('z')"), "false");
   Scripted classic("get t\r\n");
   EXPECT_EQ(classic.run("return req:has_flag('t'), req:flag_add('v'), req:flag_set('v'), "

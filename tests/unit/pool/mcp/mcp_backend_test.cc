@@ -107,6 +107,31 @@ TEST_P(McpBackendTest, EachBatchGoesToTheFirstIdleConnectionElseToTheLeastLoaded
   ASSERT_TRUE(run_until([&] { return load() == (Load{0, 0, 0}); }));
 }
 
+TEST_P(McpBackendTest, AClientKeepsItsConnectionOnlyWhileItWaitsForAReply) {
+  constexpr std::uint64_t kLane = 100;
+  options_.connections = 2;
+  make_ready();
+  const auto load = [&] { return std::pair(link(0).inflight(), link(1).inflight()); };
+  forward(memcache::Command::Mg, "mg k v\r\n", kLane);
+  end_turn();
+  const Outcome& second = forward(memcache::Command::Mg, "mg k v\r\n", kLane);
+  EXPECT_EQ(load(), std::pair(2U, 0U));
+  ask("k");
+  EXPECT_EQ(load(), std::pair(2U, 1U));
+  end_turn();
+  ask("k");
+  end_turn();
+  ask_batch(3);
+  ASSERT_EQ(load(), std::pair(5U, 2U));
+  ASSERT_TRUE(run_until([&] { return server_.received().size() == 7 * 8; }));
+  server_.peer(server_.peer(0).data.size() == 5 * 8 ? 0 : 1).send("EN\r\nEN\r\n");
+  ASSERT_TRUE(run_until([&] { return second.is_done; }));
+  forward(memcache::Command::Mg, "mg k v\r\n", kLane);
+  EXPECT_EQ(load(), std::pair(3U, 3U));
+  server_.stop();
+  ASSERT_TRUE(run_until([&] { return load() == std::pair(0U, 0U); }));
+}
+
 TEST_P(McpBackendTest, BadConnectionsAreNotChosen) {
   options_.connections = 2;
   options_.failure_limit = 0;

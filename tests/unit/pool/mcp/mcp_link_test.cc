@@ -245,15 +245,15 @@ TEST_P(McpLinkTest, AReplyThatIsNoneFailsEveryCall) {
   }
 }
 
-TEST_P(McpLinkTest, AnErrorLineIsDeliveredAndThenTheConnectionDropped) {
+TEST_P(McpLinkTest, AnErrorLineForAValueIsDeliveredAndThenTheConnectionDropped) {
   options_.failure_limit = 100;
   make();
   std::size_t connection = 0;
   for (const std::string_view line : {"ERROR\r\n", "ERROR unknown\r\n", "CLIENT_ERROR bad\r\n"}) {
     ASSERT_TRUE(wait_ready());
-    Outcome& a = ask("a");
+    Outcome& a = forward(memcache::Command::Ms, "ms a 1\r\nx\r\n", 1);
     Outcome& b = ask("b");
-    ASSERT_TRUE(wait_received("mg a v\r\nmg b v\r\n", connection++));
+    ASSERT_TRUE(wait_received("ms a 1\r\nx\r\nmg b v\r\n", connection++));
     peer().send(std::string(line) + "HD\r\n");
     ASSERT_TRUE(run_until([&] { return b.is_done; }));
     EXPECT_EQ(a.bytes, line);
@@ -262,6 +262,18 @@ TEST_P(McpLinkTest, AnErrorLineIsDeliveredAndThenTheConnectionDropped) {
     EXPECT_EQ(recorder_.errors, (std::vector{Error{McpFailure::InvalidProtocol, 1, "HD\r\n"}}));
     recorder_.errors.clear();
   }
+}
+
+TEST_P(McpLinkTest, AnErrorLineForARequestOfOneLineKeepsTheConnection) {
+  make_ready();
+  Outcome& a = ask("a");
+  Outcome& b = ask("b");
+  ASSERT_TRUE(wait_received("mg a v\r\nmg b v\r\n"));
+  peer().send("CLIENT_ERROR invalid flag\r\nHD\r\n");
+  ASSERT_TRUE(run_until([&] { return b.is_done; }));
+  EXPECT_EQ(a.bytes, "CLIENT_ERROR invalid flag\r\n");
+  EXPECT_EQ(b.bytes, "HD\r\n");
+  EXPECT_TRUE(recorder_.errors.empty());
 }
 
 TEST_P(McpLinkTest, BytesBehindTheLastAnswerFailTheConnection) {

@@ -101,10 +101,13 @@ class McpRig : public backend::PoolRig {
       ASSERT_TRUE(wait_ready(i));
     }
   }
-  /// Sends "mg <key> v".
+  /// Sends "mg <key> v" for a new client.
   test::Outcome& ask(std::string_view key) {
-    test::Outcome& outcome = sink_.make(memcache::Command::Mg);
-    backend_->forward(*outcome.call, "mg " + std::string(key) + " v\r\n");
+    return forward(memcache::Command::Mg, "mg " + std::string(key) + " v\r\n", ++last_lane_);
+  }
+  test::Outcome& forward(memcache::Command command, std::string_view bytes, std::uint64_t lane) {
+    test::Outcome& outcome = sink_.make(command, lane);
+    backend_->forward(*outcome.call, bytes);
     return outcome;
   }
   bool wait_received(std::string_view bytes, std::size_t index = 0) {
@@ -122,6 +125,7 @@ class McpRig : public backend::PoolRig {
   std::shared_ptr<McpStats> stats_;
   McpBackends backends_;
   std::shared_ptr<McpBackend> backend_;
+  std::uint64_t last_lane_ = 0;
 };
 
 }  // namespace kvferry::pool
