@@ -11,5 +11,6 @@ kvferry_library(call
     relay.h
     subscriptions.h
     target.h
+    wide_get.h
   DEPS base memcache resp redis_commands
   TESTS call_test.cc subscriptions_test.cc target_test.cc)

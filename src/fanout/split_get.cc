@@ -1,7 +1,9 @@
 #include "fanout/split_get.h"
 
+#include <utility>
+
+#include "call/wide_get.h"
 #include "fanout/merge_failure.h"
-#include "protocol/memcache/token_walker.h"
 
 namespace kvferry::fanout {
 
@@ -17,51 +19,85 @@ constexpr std::string_view kCutLine = "SERVER_ERROR backend failure\r\n";
 constexpr std::string_view kKeyTooLongLine = "CLIENT_ERROR key too long\r\n";
 constexpr std::string_view kMalformedLine = "CLIENT_ERROR malformed request\r\n";
 
+/// Returns the text before the first key.
+std::string_view head_of_get(const memcache::Request& request) {
+  return request.line.substr(0,
+                             static_cast<std::size_t>(request.keys.data() - request.line.data()));
+}
+
 }  // namespace
 
 void SplitGet::start(call::CallPool& calls, Call& call, const memcache::Request& request,
                      call::Target& target) {
-  const auto head_bytes = static_cast<std::size_t>(request.keys.data() - request.line.data());
-  if (head_bytes > kHeadBytesMax) {
+  launch(calls, call, request, target, nullptr);
+}
+
+void SplitGet::start(call::CallPool& calls, Call& call, const memcache::Request& request,
+                     std::unique_ptr<call::Target> target) {
+  call::Target& borrowed = *target;
+  launch(calls, call, request, borrowed, std::move(target));
+}
+
+void SplitGet::launch(call::CallPool& calls, Call& call, const memcache::Request& request,
+                      call::Target& target, std::unique_ptr<call::Target> owned_target) {
+  if (head_of_get(request).size() > kHeadBytesMax) {
     call::answer(call, kMalformedLine, ReplyCode::ClientError);
     return;
   }
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it owns itself until the last answer.
-  auto* split = new SplitGet(calls, call);
-  split->send(request, target);
+  auto* const split = new SplitGet(calls, call, request, target, std::move(owned_target));
+  split->advance();
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the calls in flight hold it
 }
 
-void SplitGet::send(const memcache::Request& request, call::Target& target) {
-  const std::string_view head =
-      request.line.substr(0, static_cast<std::size_t>(request.keys.data() - request.line.data()));
-  parts_.resize(request.key_count);
-  left_ = request.key_count + 1;  // One more until all are sent.
-  lines_.reserve(request.keys.size() + request.key_count * (head.size() + 2));
-  memcache::KeyWalker keys(request.keys);
-  for (std::uint32_t i = 0; i < request.key_count; ++i) {
-    const std::string_view key = keys.next();
-    if (key.size() > memcache::kKeyBytesMax) {
-      parts_[i].bytes = kKeyTooLongLine;
-      --left_;
-      continue;
-    }
-    const std::size_t begin = lines_.size();
-    lines_.append(head).append(key).append("\r\n");
-    memcache::Request part = request;
-    part.key_count = 1;
-    part.line = std::string_view(lines_).substr(begin);
-    part.key = part.line.substr(head.size(), key.size());
-    part.keys = part.key;
-    part.size_bytes = part.line.size();
-    Call& call = calls_.acquire_child(call_, *this);
-    call.command = call_.command;
-    call.reply_kind = call_.reply_kind;
-    call.owner_index = i;
-    target.send(call, part);
+SplitGet::SplitGet(call::CallPool& calls, Call& call, const memcache::Request& request,
+                   call::Target& target, std::unique_ptr<call::Target> owned_target)
+    : calls_(calls),
+      call_(call),
+      target_(target),
+      owned_target_(std::move(owned_target)),
+      command_(request.command),
+      key_text_(request.keys),
+      keys_(key_text_),
+      line_(head_of_get(request)),
+      head_bytes_(line_.size()),
+      parts_(request.key_count) {}
+
+void SplitGet::advance() {
+  if (std::exchange(is_sending_, true)) {
+    return;
   }
-  if (--left_ == 0) {
+  while (next_part_ < parts_.size() && inflight_ < call::kGetWindowKeys) {
+    send_next();
+  }
+  is_sending_ = false;
+  if (inflight_ == 0) {
     finish();
   }
+}
+
+void SplitGet::send_next() {
+  const std::uint32_t index = next_part_++;
+  const std::string_view key = keys_.next();
+  if (key.size() > memcache::kKeyBytesMax) {
+    parts_[index].bytes = kKeyTooLongLine;
+    return;
+  }
+  line_.resize(head_bytes_);
+  line_.append(key).append("\r\n");
+  memcache::Request part;
+  part.command = command_;
+  part.key_count = 1;
+  part.line = line_;
+  part.key = part.line.substr(head_bytes_, key.size());
+  part.keys = part.key;
+  part.size_bytes = part.line.size();
+  Call& call = calls_.acquire_child(call_, *this);
+  call.command = call_.command;
+  call.reply_kind = call_.reply_kind;
+  call.owner_index = index;
+  ++inflight_;
+  target_.send(call, part);
 }
 
 Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
@@ -74,9 +110,8 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
   part.failure = reply.failure;
   if (reply.is_last) {
     calls_.release(call);
-    if (--left_ == 0) {
-      finish();
-    }
+    --inflight_;
+    advance();
   }
   return Flow::Continue;
 }
@@ -104,7 +139,7 @@ void SplitGet::finish() {
   const ReplyCode code =
       whole.size() == memcache::kEndLine.size() ? ReplyCode::End : ReplyCode::Value;
   Call& call = call_;
-  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see start().
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see launch().
   delete this;
   call.sink->on_reply(
       call,

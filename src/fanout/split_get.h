@@ -4,17 +4,22 @@
 // Routes decide for one key at a time. Each part looks like a request of its own; one that fails
 // puts its error line in its place, and one END closes the whole. The merged reply then carries the
 // failure of the first part that failed.
+//
+// At most call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
+//
 // Source:    docs/protocols.md, "Multi-key gets".
 // Lifetime:  owns itself until the last part is answered.
 // Threads:   one worker.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "call/call.h"
 #include "call/target.h"
+#include "protocol/memcache/token_walker.h"
 
 namespace kvferry::fanout {
 
@@ -23,9 +28,14 @@ class SplitGet final : public call::ReplySink {
   /// Longest text before the first key: a command and its exptime, or blanks.
   static constexpr std::size_t kHeadBytesMax = 20;
 
-  /// Answers `call` when all parts, each sent to `target`, are answered.
+  /// Answers `call` when all parts, each sent to `target`, are answered. `target` must live until
+  /// then.
   static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
                     call::Target& target);
+  /// The same with a target that exists for this get alone. It is destroyed before `call` is
+  /// answered.
+  static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+                    std::unique_ptr<call::Target> target);
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -36,16 +46,29 @@ class SplitGet final : public call::ReplySink {
     call::Failure failure;
   };
 
-  SplitGet(call::CallPool& calls, call::Call& call) : calls_(calls), call_(call) {}
+  SplitGet(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+           call::Target& target, std::unique_ptr<call::Target> owned_target);
   ~SplitGet() = default;
-  void send(const memcache::Request& request, call::Target& target);
+  static void launch(call::CallPool& calls, call::Call& call, const memcache::Request& request,
+                     call::Target& target, std::unique_ptr<call::Target> owned_target);
+  /// Fills the window, and finishes when no part is left. This object may be gone afterwards.
+  void advance();
+  void send_next();
   void finish();
 
   call::CallPool& calls_;
   call::Call& call_;
-  std::string lines_;  // Of all parts; requests point into it.
+  call::Target& target_;
+  std::unique_ptr<call::Target> owned_target_;  // Null if target_ is borrowed.
+  memcache::Command command_;
+  std::string key_text_;      // A copy of the keys, because the client's bytes do not last.
+  memcache::KeyWalker keys_;  // The keys of key_text_ that have not been sent.
+  std::string line_;          // The request of the part that is being sent.
+  std::size_t head_bytes_;    // The length of the text before the key in line_.
   std::vector<Part> parts_;
-  std::size_t left_ = 0;
+  std::uint32_t next_part_ = 0;
+  std::uint32_t inflight_ = 0;
+  bool is_sending_ = false;  // advance() is on the stack and sees replies that arrive meanwhile.
 };
 
 }  // namespace kvferry::fanout

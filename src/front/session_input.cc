@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "call/wide_get.h"
 #include "front/binary_refusal.h"
 #include "front/redis/resp_client.h"
 #include "front/session.h"
@@ -326,6 +327,9 @@ bool Session::dispatch(const memcache::Request& request) {
   } else if (is_sound(request)) [[likely]] {
     Call& call = make_call(request);
     service_.target_->send(call, request);
+    if (request.key_count > call::kGetWindowKeys && !queue_.empty()) [[unlikely]] {
+      hold(kBarrier);
+    }
   }
   hold_if_full();
   return true;

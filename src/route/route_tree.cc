@@ -40,6 +40,23 @@ class RouteTree::Host final : public RouteHost {
   Counters counters_;
 };
 
+/// Takes the single keys of one get, and keeps the tree alive until the last one is answered.
+class RouteTree::KeyTarget final : public call::Target {
+ public:
+  explicit KeyTarget(RouteTree& tree) : tree_(tree) { ++tree_.held_; }
+  ~KeyTarget() override { --tree_.held_; }
+  KeyTarget(const KeyTarget&) = delete;
+  KeyTarget& operator=(const KeyTarget&) = delete;
+
+  using call::Target::send;
+  void send(call::Call& call, const memcache::Request& request) override {
+    tree_.root_.target->send(call, request);
+  }
+
+ private:
+  RouteTree& tree_;
+};
+
 class RouteTree::Builder {
  public:
   Builder(const Setup& setup, RouteTree& tree) : setup_(setup), tree_(tree), seed_(setup.seed) {}
@@ -162,7 +179,7 @@ void RouteTree::send(call::Call& call, const memcache::Request& request) {
     leaf->target->send(call, request);
     return;
   }
-  fanout::SplitGet::start(calls_, call, request, *root_.target);
+  fanout::SplitGet::start(calls_, call, request, std::make_unique<KeyTarget>(*this));
 }
 
 /// Routes of scripts show errors of requests that asked for no reply, as memcached's proxy does it.

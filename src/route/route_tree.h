@@ -80,6 +80,7 @@ class RouteTree final : public RoutingTarget, private call::ReplySink, private f
  private:
   class Host;
   class Builder;
+  class KeyTarget;
 
   // call::ReplySink, of requests with noreply.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

@@ -73,11 +73,17 @@ class Coordinator::RedisPart final : public call::Target {
   LevelOverride wanted_;
 };
 
-/// Takes the single keys of a get. Needed only while they are sent.
+/// Takes the single keys of one get, and keeps the coordinator alive until the last is answered.
 class Coordinator::MemcachePart final : public call::Target {
  public:
   using call::Target::send;
-  MemcachePart(Coordinator& home, const LevelOverride& wanted) : home_(home), wanted_(wanted) {}
+  MemcachePart(Coordinator& home, const LevelOverride& wanted) : home_(home), wanted_(wanted) {
+    ++home_.live_;
+  }
+  ~MemcachePart() override { --home_.live_; }
+  MemcachePart(const MemcachePart&) = delete;
+  MemcachePart& operator=(const MemcachePart&) = delete;
+
   void send(Call& call, const memcache::Request& request) override {
     home_.send(call, request, wanted_);
   }
@@ -273,8 +279,7 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
     return;
   }
   if (request.key_count > 1) {
-    MemcachePart part(*this, wanted);
-    fanout::SplitGet::start(calls_, call, request, part);
+    fanout::SplitGet::start(calls_, call, request, std::make_unique<MemcachePart>(*this, wanted));
     return;
   }
   // Both forms of a key name one item.
