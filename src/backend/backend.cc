@@ -10,12 +10,6 @@ namespace kvferry::backend {
 using call::Call;
 using call::Flow;
 
-namespace {
-
-constexpr std::string_view kSpared = "most calls to the backend fail, and it is spared";
-
-}  // namespace
-
 Backend::Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t random_seed)
     : setup_(std::move(setup)),
       loop_(loop),
@@ -49,12 +43,10 @@ Link& Backend::link_for(const Call& call) {
 Link* Backend::admit(const Call& call, Failure& why) {
   Link& link = link_for(call);
   if (const auto refusal = link.admit()) {
-    // Who was taken out of use has no address either.
-    const bool is_out = *refusal == FailureKind::Unresolved && setup_.health->is_down();
-    why = Failure{.kind = is_out ? FailureKind::Down : *refusal, .error = 0, .may_have_run = false};
-    if (*refusal == FailureKind::Overload && !breaker_.is_closed()) {
-      why.detail = kSpared;
-    }
+    // A backend that an operator has taken out of use has no address either.
+    const bool is_out =
+        *refusal == FailureKind::Unresolved && setup_.health->order() != BackendHealth::Order::None;
+    why = is_out ? Failure{.kind = FailureKind::Down} : link.explain(*refusal);
     return nullptr;
   }
   return &link;
@@ -116,7 +108,7 @@ void Backend::start_upload(Call& call, std::string_view line) {
 bool Backend::admit_upload(Link& link, Call& call) {
   if (const auto refusal = link.admit()) {
     call.body_sink = nullptr;
-    refuse(call, Failure{.kind = *refusal, .error = 0, .may_have_run = false});
+    refuse(call, link.explain(*refusal));
     return false;
   }
   return true;
@@ -163,7 +155,7 @@ void Backend::on_wait_timer() {
     call.stash.clear();
     call.body_sink = nullptr;
     call.body_waits = false;
-    refuse(call, Failure{.kind = FailureKind::Overload, .error = 0, .may_have_run = false});
+    refuse(call, Failure{.kind = FailureKind::Overload, .is_backend_behind = true});
   }
 }
 
@@ -408,7 +400,9 @@ void Backend::on_link_stalled(Link& link) {
 void Backend::ask_again(Call& call, std::string_view request) {
   Link& link = usual_link(call.origin.lane);
   if (const auto refusal = link.admit()) {
-    refuse(call, Failure{.kind = *refusal, .error = 0, .may_have_run = true});
+    Failure failure = link.explain(*refusal);
+    failure.may_have_run = true;
+    refuse(call, failure);
     return;
   }
   stats_->bytes_sent.add(request.size());

@@ -27,9 +27,16 @@ struct Failure {
                               // Overload and Draining: what happened, when not the usual.
   bool is_of_request = false;  // The server has refused one, and may have lost step over it.
   GreetingRefusal refusal = GreetingRefusal::None;  // Of Handshake: why the server refused.
+  bool is_backend_behind = false;  // Of Overload: the cause is a backend that answers too slowly.
 
-  /// Returns the part that travels with the reply.
-  call::Failure summary() const noexcept { return {.kind = kind, .may_have_run = may_have_run}; }
+  /// Returns the part that travels with the reply. Its kind is Overload exactly when the cause is a
+  /// limit of kvferry, which says nothing about the backend or its keys.
+  call::Failure summary() const noexcept {
+    const FailureKind cause = error == EMFILE     ? FailureKind::Overload
+                              : is_backend_behind ? FailureKind::Down
+                                                  : kind;
+    return {.kind = cause, .may_have_run = may_have_run};
+  }
 };
 
 /// Returns the failure of a connection whose greeting the server answered with `reply`.

@@ -22,6 +22,10 @@ constexpr base::Millis kConfirmMin{1000};
 constexpr int kStallTimeouts = 3;
 /// ... and by this at least.
 constexpr base::Millis kStallMin{1000};
+/// A full queue is the backend's fault, not that of a burst, once its oldest call is this old.
+constexpr base::Millis kBehindAge{1000};
+
+constexpr std::string_view kSpared = "most calls to the backend fail, and it is spared";
 
 /// A backend that has come back is to be used within the pool's retry time.
 base::Millis backoff_max(const PoolOptions& options) {
@@ -83,6 +87,24 @@ std::optional<FailureKind> Link::look_closely() {
   const bool is_full = inflight_ >= host_.options().max_inflight ||
                        queued_bytes() >= limits_.queue_bytes || !host_.may_pass();
   return is_full ? std::optional(FailureKind::Overload) : std::nullopt;
+}
+
+Failure Link::explain(FailureKind refusal) const {
+  if (refusal == FailureKind::Overload) {
+    const bool is_late = (late_ != nullptr && !late_->empty()) ||
+                         (!calls_.empty() && age(calls_.front()->sent_at_ms) >= kBehindAge);
+    return {.kind = refusal,
+            .detail = is_spared_ ? kSpared : std::string_view(),
+            .is_backend_behind = is_spared_ || is_late};
+  }
+  const bool is_of_attempt = refusal == FailureKind::Down || refusal == FailureKind::ConnectRefused;
+  if (is_of_attempt && lacked_descriptor_) {
+    return {.kind = FailureKind::ConnectRefused, .error = EMFILE};
+  }
+  if (is_of_attempt && is_lockout(refusal_)) {
+    return handshake_failure(refusal_, {});
+  }
+  return {.kind = refusal};
 }
 
 void Link::set_reply_time(base::Millis time_max) {

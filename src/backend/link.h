@@ -124,6 +124,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
     }
     return std::nullopt;
   }
+  /// Adds the cause to `refusal`, which admit() has just returned.
+  Failure explain(FailureKind refusal) const;
   /// Where the bytes of an admitted request go, before commit().
   void write(std::string_view bytes) {
     output_->append_output(loop_.blocks(), bytes);
@@ -324,6 +326,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   bool is_upload_paused_ = false;
   bool is_timed_;  // Whether its times say something of the server: some wait there on purpose.
   bool is_spared_ = false;
+  bool lacked_descriptor_ = false;                   // The cause of the last failure.
+  GreetingRefusal refusal_ = GreetingRefusal::None;  // The cause of the last failure.
   bool awaits_turn_ = false;  // Down: timer_ is for the turn of a connection that calls wait for.
   Use use_;
   net::Timer deadline_timer_;            // Of calls.

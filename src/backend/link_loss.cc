@@ -8,6 +8,7 @@
 // it would see what that write left.
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <utility>
 
 #include "backend/link.h"
@@ -24,6 +25,8 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   const bool was_checking = is_checking_;
   const bool was_usable = was_checking || (is_connected() && has_lasted());
   const bool is_reply_cut = is_passed_on_ && is_in_reply_;
+  lacked_descriptor_ = failure.error == EMFILE;
+  refusal_ = failure.refusal;
   Remains remains = take_remains();
   const std::uint64_t begin = answered_to_;
   const std::uint64_t sent_to = remains.is_known ? begin + remains.sent.size() : written_;
