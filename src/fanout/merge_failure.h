@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "backend/options.h"
 #include "call/failure.h"
 
 namespace kvferry::fanout {
@@ -16,6 +17,14 @@ inline constexpr call::Failure kLostPart = call::outcome_unknown(call::FailureKi
 inline constexpr call::Failure kBadPart = call::outcome_unknown(call::FailureKind::BadReply);
 /// The parts' replies are too large to keep.
 inline constexpr call::Failure kMergeTooLarge = call::outcome_unknown(call::FailureKind::Overload);
+
+/// Returns the rule for a merge after a part has failed with `failure`. A part that a limit of
+/// kvferry has refused says nothing about its keys, so it is never reported as misses.
+constexpr backend::OnPartial on_partial_after(backend::OnPartial rule,
+                                              call::Failure failure) noexcept {
+  const bool is_own_limit = failure.kind == call::FailureKind::Overload;
+  return is_own_limit && rule == backend::OnPartial::Null ? backend::OnPartial::Error : rule;
+}
 
 /// Whether a backend may have run the part that has `failure`. A part without one was answered or
 /// is still in flight.

@@ -279,6 +279,7 @@ void MultiGet::keep(Part& part, std::string_view bytes) {
 void MultiGet::fail(Part& part, std::string_view line, call::Failure failure) {
   if (!std::exchange(part.is_failed, true)) {
     part.failure = failure;
+    on_partial_ = on_partial_after(on_partial_, failure);
     part.error.append(blocks(), line);
   }
 }

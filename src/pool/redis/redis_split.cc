@@ -165,6 +165,7 @@ void RedisSplit::keep(Part& part, std::string_view bytes) {
 void RedisSplit::fail(Part& part, std::string_view error, call::Failure failure) {
   part.is_failed = true;
   part.failure = failure;
+  on_partial_ = fanout::on_partial_after(on_partial_, failure);
   part.bytes.clear();
   part.error = error;
 }

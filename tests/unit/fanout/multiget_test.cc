@@ -268,7 +268,7 @@ TEST_P(CutTest, Element) {
 }
 INSTANTIATE_TEST_SUITE_P(Engines, CutTest, testing::Values(test::kEpoll), test::name_of);
 
-TEST_P(MultiGetTest, APartThatFailsAtOnceIsMergedToo) {
+TEST_P(MultiGetTest, APartThatOurOwnLimitRefusesIsNoMiss) {
   options_.on_partial = backend::OnPartial::Null;
   options_.max_inflight = 1;
   make(2);
@@ -277,7 +277,7 @@ TEST_P(MultiGetTest, APartThatFailsAtOnceIsMergedToo) {
   expect_received(0, "get " + key(0) + "\r\n");
   reply(0, item(key(0), "A") + "END\r\n");
   ASSERT_TRUE(wait_for(outcome));
-  EXPECT_EQ(outcome.bytes, item(key(0), "A") + "END\r\n");
+  EXPECT_EQ(outcome.bytes, "SERVER_ERROR kvferry: backend queue is full (pool p, backend b1)\r\n");
   EXPECT_FALSE(first.is_done);
 }
 
