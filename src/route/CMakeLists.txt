@@ -4,6 +4,7 @@ kvferry_library(route
     command_choice.cc
     context.cc
     failover_routes.cc
+    final_error.cc
     native_route.cc
     near_copies.cc
     near_route.cc
@@ -25,6 +26,7 @@ kvferry_library(route
     command_choice.h
     context.h
     failover_routes.h
+    final_error.h
     native_route.h
     near_copies.h
     near_route.h

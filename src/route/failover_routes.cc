@@ -54,16 +54,16 @@ void FailoverRoute::go_on(RouteRun& run) {
     if (!run.context().wait_for(child, options_.wait)) {
       return;
     }
-    if (const auto good = find_good(run)) {
-      run.answer_with(*good);
+    if (const auto found = find_answer(run)) {
+      run.answer_with(*found);
       return;
     }
   }
 }
 
 void FailoverRoute::on_wait_over(RouteRun& run) {
-  if (const auto good = find_good(run)) {
-    run.answer_with(*good);
+  if (const auto found = find_answer(run)) {
+    run.answer_with(*found);
     return;
   }
   go_on(run);
@@ -73,14 +73,14 @@ bool FailoverRoute::is_good(const RouteRun& run, std::uint32_t child) const {
   return options_.goes_on_after_miss ? run.is_hit(child) : run.is_ok(child);
 }
 
-std::optional<std::uint32_t> FailoverRoute::find_good(const RouteRun& run) const {
+std::optional<std::uint32_t> FailoverRoute::find_answer(RouteRun& run) const {
   for (std::uint32_t i = run.tries; i > 0; --i) {
     const std::uint32_t child = child_of_try(run, i - 1);
     if (is_good(run, child)) {
       return child;
     }
   }
-  return std::nullopt;
+  return find_final_error(run.context(), options_.final_errors);
 }
 
 void FailoverRoute::answer_without_good(RouteRun& run) {
@@ -107,16 +107,21 @@ void ZoneFailoverRoute::start(RouteRun& run) {
 
 void ZoneFailoverRoute::on_wait_over(RouteRun& run) {
   const bool is_good = goes_on_after_miss_ ? run.is_hit(0) : run.is_ok(0);
-  if (run.tries != 0 || is_good || run.child_count() == 1) {
-    run.answer_with_best();
+  if (run.tries != 0 || is_good || run.child_count() == 1 ||
+      find_final_error(run.context(), final_errors_)) {
+    answer(run);
     return;
   }
   run.tries = 1;
   host().count(RouteEvent::Repeat);
   run.enqueue_all();  // The first is used already.
   if (run.context().wait_until(run.child_count() - 1, WaitMode::FastGood, std::nullopt)) {
-    run.answer_with_best();
+    answer(run);
   }
+}
+
+void ZoneFailoverRoute::answer(RouteRun& run) const {
+  answer_with_hit_or_final_error(run, goes_on_after_miss_ ? final_errors_ : FinalErrors::Ignore);
 }
 
 }  // namespace kvferry::route

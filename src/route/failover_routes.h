@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "route/final_error.h"
 #include "route/waiting_route.h"
 
 namespace kvferry::route {
@@ -21,6 +22,7 @@ struct FailoverOptions {
   /// How long one child is waited for.
   std::optional<base::Micros> wait{};
   std::uint64_t seed = 1;
+  FinalErrors final_errors = FinalErrors::Ignore;
 };
 
 /// Tries its children one after the other, until one gives a good answer. Without any: the last
@@ -35,8 +37,8 @@ class FailoverRoute final : public WaitingRoute {
 
   void go_on(RouteRun& run);
   bool is_good(const RouteRun& run, std::uint32_t child) const;
-  /// A good answer among the tries so far; those that came late included.
-  std::optional<std::uint32_t> find_good(const RouteRun& run) const;
+  /// Returns a child that has given a good answer or a final error, even a late one.
+  std::optional<std::uint32_t> find_answer(RouteRun& run) const;
   void answer_without_good(RouteRun& run);
   void shuffle(RouteRun& run);
 
@@ -49,14 +51,17 @@ class FailoverRoute final : public WaitingRoute {
 /// answers with the first hit, else with the best. Counts requests that were sent to the others.
 class ZoneFailoverRoute final : public WaitingRoute {
  public:
-  ZoneFailoverRoute(const RouteSetup& setup, bool goes_on_after_miss)
-      : WaitingRoute(setup), goes_on_after_miss_(goes_on_after_miss) {}
+  ZoneFailoverRoute(const RouteSetup& setup, bool goes_on_after_miss,
+                    FinalErrors final_errors = FinalErrors::Ignore)
+      : WaitingRoute(setup), goes_on_after_miss_(goes_on_after_miss), final_errors_(final_errors) {}
 
  private:
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
+  void answer(RouteRun& run) const;
 
   bool goes_on_after_miss_;
+  FinalErrors final_errors_;
 };
 
 }  // namespace kvferry::route

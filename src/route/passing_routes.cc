@@ -78,7 +78,7 @@ void RateLimitRoute::serve(Call& call, const request::RedisAsk& ask) {
   if (lets_pass()) {
     pass(call, ask, children().front());
   } else {
-    request::refuse_redis(call, kLimitError, call::FailureKind::Overload);
+    request::refuse_redis(call, kLimitError);
   }
 }
 

@@ -8,12 +8,12 @@ namespace kvferry::route {
 void AllFastestRoute::start(RouteRun& run) {
   run.enqueue_all();
   if (run.context().wait_until(1, wants_hit_ ? WaitMode::Good : WaitMode::Ok, wait_)) {
-    run.answer_with_best();
+    on_wait_over(run);
   }
 }
 
 void AllFastestRoute::on_wait_over(RouteRun& run) {
-  run.answer_with_best();
+  answer_with_hit_or_final_error(run, wants_hit_ ? final_errors_ : FinalErrors::Ignore);
 }
 
 void AllSyncRoute::start(RouteRun& run) {

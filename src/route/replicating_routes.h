@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "route/final_error.h"
 #include "route/waiting_route.h"
 
 namespace kvferry::route {
@@ -14,14 +15,16 @@ namespace kvferry::route {
 /// the best of all.
 class AllFastestRoute final : public WaitingRoute {
  public:
-  AllFastestRoute(const RouteSetup& setup, bool wants_hit, std::optional<base::Micros> wait)
-      : WaitingRoute(setup), wants_hit_(wants_hit), wait_(wait) {}
+  AllFastestRoute(const RouteSetup& setup, bool wants_hit, std::optional<base::Micros> wait,
+                  FinalErrors final_errors = FinalErrors::Ignore)
+      : WaitingRoute(setup), wants_hit_(wants_hit), final_errors_(final_errors), wait_(wait) {}
 
  private:
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
 
   bool wants_hit_;
+  FinalErrors final_errors_;
   std::optional<base::Micros> wait_;
 };
 

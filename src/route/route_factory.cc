@@ -15,13 +15,14 @@ namespace kvferry::route {
 
 namespace {
 
-FailoverOptions failover_options(const RouteSpec& spec, std::uint64_t seed) {
+FailoverOptions failover_options(const RouteSpec& spec, const RouteResources& resources) {
   return {.goes_on_after_miss = spec.goes_on_after_miss,
           .tries_max = spec.tries_max,
           .shuffles = spec.shuffles,
           .fixed_children = spec.fixed_children,
           .wait = spec.wait,
-          .seed = seed};
+          .seed = resources.seed,
+          .final_errors = resources.final_errors};
 }
 
 std::unique_ptr<NativeRoute> make_rate_limit(const RouteSpec& spec, const RouteSetup& setup,
@@ -54,11 +55,13 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
     case RouteKind::Direct:
       return std::make_unique<DirectRoute>(setup);
     case RouteKind::Failover:
-      return std::make_unique<FailoverRoute>(setup, failover_options(spec, resources.seed));
+      return std::make_unique<FailoverRoute>(setup, failover_options(spec, resources));
     case RouteKind::ZoneFailover:
-      return std::make_unique<ZoneFailoverRoute>(setup, spec.goes_on_after_miss);
+      return std::make_unique<ZoneFailoverRoute>(setup, spec.goes_on_after_miss,
+                                                 resources.final_errors);
     case RouteKind::AllFastest:
-      return std::make_unique<AllFastestRoute>(setup, spec.goes_on_after_miss, spec.wait);
+      return std::make_unique<AllFastestRoute>(setup, spec.goes_on_after_miss, spec.wait,
+                                               resources.final_errors);
     case RouteKind::AllSync:
       return std::make_unique<AllSyncRoute>(setup);
     case RouteKind::AllAsync:

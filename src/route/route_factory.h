@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "local/near_stores.h"
+#include "route/final_error.h"
 #include "route/native_route.h"
 #include "route/route_spec.h"
 #include "route/token_bucket.h"
@@ -32,6 +33,7 @@ struct RouteResources {
   local::NearStores* near_stores = nullptr;   // NearCache requires this.
   const local::StoreTarget* clock = nullptr;  // NearCache requires this.
   WriteGenerations* writes = nullptr;         // Coalesce requires this.
+  FinalErrors final_errors = FinalErrors::Ignore;  // For Failover, ZoneFailover and AllFastest.
 };
 
 /// Builds the route that `spec` describes on the children in `setup`; `spec.children` is not read.

@@ -115,7 +115,8 @@ class RouteTree::Builder {
                               : local::NearSpace{},
             .near_stores = setup_.near_stores,
             .clock = setup_.clock,
-            .writes = setup_.writes};
+            .writes = setup_.writes,
+            .final_errors = FinalErrors::Return};
   }
 
   /// Routes of one tree draw apart from each other (the multiplier is that of PCG).

@@ -134,7 +134,7 @@ class ErrorRoute final : public NativeRoute {
 
  private:
   void serve(call::Call& call, const request::RedisAsk& /*ask*/) override {
-    call::answer(call, redis_line_, memcache::ReplyCode::ServerError);
+    call::fail(call, redis_line_, call::not_sent(call::FailureKind::Rejected));
   }
 
   std::string line_;
