@@ -11,7 +11,7 @@ base::Millis DnsIntervals::after(const base::Result<Resolution>& answer) const {
   if (!answer) {
     return after_failure;
   }
-  return answer->ttl.count() == 0 ? max : std::clamp(base::Millis(answer->ttl), min, max);
+  return std::clamp(answer->ttl ? base::Millis(*answer->ttl) : max, min, max);
 }
 
 DnsTracker::DnsTracker(Loop& loop, Resolver& resolver, std::string host, std::uint16_t port,

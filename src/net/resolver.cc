@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <ares.h>
 #include <arpa/nameser.h>
+#include <limits>
 #include <map>
 #include <netinet/in.h>
 #include <poll.h>
 #include <string_view>
+#include <sys/stat.h>
 #include <sys/time.h>
+#include <tuple>
 #include <utility>
 
 #include "net/loop.h"
@@ -52,22 +55,41 @@ Address with_port(const ares_addrinfo_node& node, std::uint16_t port) {
   return {reinterpret_cast<const sockaddr*>(&storage), node.ai_addrlen};
 }
 
-Result<Resolution> resolution_of(const ares_addrinfo& info, std::uint16_t port) {
+Result<Resolution> resolution_of(const ares_addrinfo& info, std::uint16_t port, bool has_ttl) {
   Resolution resolution;
-  int ttl = -1;
+  int ttl = std::numeric_limits<int>::max();
   for (const int family : {AF_INET, AF_INET6}) {
     for (const auto* node = info.nodes; node != nullptr; node = node->ai_next) {
       if (node->ai_family == family) {
         resolution.addresses.push_back(with_port(*node, port));
-        ttl = ttl < 0 ? node->ai_ttl : std::min(ttl, node->ai_ttl);
+        ttl = std::min(ttl, node->ai_ttl);
       }
     }
   }
   if (resolution.addresses.empty()) {
     return Error(ErrorCode::NotFound, "the name has no address");
   }
-  resolution.ttl = base::Seconds(std::max(ttl, 0));
+  for (const auto* alias = info.cnames; alias != nullptr; alias = alias->next) {
+    // An entry without an alias only holds the canonical name, and is not a record.
+    if (alias->alias != nullptr) {
+      ttl = std::min(ttl, alias->ttl);
+    }
+  }
+  if (has_ttl) {
+    resolution.ttl = base::Seconds(std::max(ttl, 0));
+  }
   return resolution;
+}
+
+/// Identifies one version of the resolver's configuration file. A missing file has zeros.
+using ResolvConfVersion = std::tuple<dev_t, ino_t, off_t, std::int64_t, std::int64_t>;
+
+ResolvConfVersion resolv_conf_version() {
+  struct stat file{};
+  if (::stat("/etc/resolv.conf", &file) != 0) {
+    return {};
+  }
+  return {file.st_dev, file.st_ino, file.st_size, file.st_mtim.tv_sec, file.st_mtim.tv_nsec};
 }
 
 struct TxtQuery {
@@ -100,11 +122,12 @@ void on_txt_answer(void* query_pointer, int status, int /*timeouts*/, unsigned c
   query->callback(std::move(records));
 }
 
-class AresResolver final : public Resolver {
+/// One c-ares channel on a loop. c-ares reads its configuration only when a channel is opened.
+class AresChannel {
  public:
-  explicit AresResolver(Loop& loop)
-      : loop_(loop), timer_(Timer::Callback::to<&AresResolver::on_timer>(this)) {}
-  ~AresResolver() override {
+  explicit AresChannel(Loop& loop)
+      : loop_(loop), timer_(Timer::Callback::to<&AresChannel::on_timer>(this)) {}
+  ~AresChannel() {
     if (channel_ != nullptr) {
       ares_destroy(channel_);  // Ends the lookups that are left, and closes the sockets.
     }
@@ -112,15 +135,19 @@ class AresResolver final : public Resolver {
       ares_library_cleanup();
     }
   }
+  AresChannel(const AresChannel&) = delete;
+  AresChannel& operator=(const AresChannel&) = delete;
 
   Result<void> start(const ResolverOptions& options);
-  void resolve(const std::string& host, std::uint16_t port, Callback callback) override;
-  void resolve_txt(const std::string& name, TxtCallback callback) override;
+  void resolve(const std::string& host, std::uint16_t port, Resolver::Callback callback);
+  void resolve_txt(const std::string& name, Resolver::TxtCallback callback);
+  /// Whether no lookup is in flight and none of its callbacks is running.
+  bool is_idle() const { return depth_ == 0 && !timer_.is_armed(); }
 
  private:
   /// A socket of c-ares that it wants to hear of.
   struct Socket {
-    AresResolver* resolver;
+    AresChannel* resolver;
     int fd;
     std::unique_ptr<FdWatch> watch;
     // May destroy this; nothing of it is used afterwards.
@@ -129,14 +156,23 @@ class AresResolver final : public Resolver {
   struct Query {
     std::string host;
     std::uint16_t port;
-    Callback callback;
+    Resolver::Callback callback;
+    const AresChannel& channel;
   };
 
   static void on_socket_state(void* self, ares_socket_t fd, int readable, int writable) {
-    static_cast<AresResolver*>(self)->watch(fd, readable != 0, writable != 0);
+    static_cast<AresChannel*>(self)->watch(fd, readable != 0, writable != 0);
   }
   static void on_answer(void* query, int status, int timeouts, ares_addrinfo* info);
 
+  /// Runs `call`, which may start lookups and run their callbacks.
+  template <typename Call>
+  void call_ares(const Call& call) {
+    ++depth_;
+    call();
+    --depth_;
+    arm_timer();
+  }
   void watch(int fd, bool readable, bool writable);
   void process(int fd, unsigned events);
   void on_timer();
@@ -146,16 +182,18 @@ class AresResolver final : public Resolver {
   Timer timer_;
   ares_channel channel_ = nullptr;
   bool is_library_open_ = false;
+  bool is_starting_lookup_ = false;  // An answer that arrives now is from the hosts file.
+  int depth_ = 0;                    // The calls into c-ares that are on the stack.
   std::map<int, std::unique_ptr<Socket>> sockets_;
 };
 
-Result<void> AresResolver::start(const ResolverOptions& options) {
+Result<void> AresChannel::start(const ResolverOptions& options) {
   int status = ares_library_init(ARES_LIB_INIT_ALL);
   is_library_open_ = status == ARES_SUCCESS;
   ares_options settings{};
   settings.timeout = static_cast<int>(options.timeout.count());
   settings.tries = options.tries;
-  settings.sock_state_cb = &AresResolver::on_socket_state;
+  settings.sock_state_cb = &AresChannel::on_socket_state;
   settings.sock_state_cb_data = this;
   if (status == ARES_SUCCESS) {
     status = ares_init_options(&channel_, &settings,
@@ -171,27 +209,27 @@ Result<void> AresResolver::start(const ResolverOptions& options) {
   return {};
 }
 
-void AresResolver::resolve(const std::string& host, std::uint16_t port, Callback callback) {
-  if (auto numeric = Address::from_ip(host, port); numeric.has_value()) {
-    callback(Resolution{{*numeric}, base::Seconds(0)});
-    return;
-  }
-  auto* query = std::make_unique<Query>(Query{host, port, std::move(callback)}).release();
+void AresChannel::resolve(const std::string& host, std::uint16_t port,
+                          Resolver::Callback callback) {
+  auto* query = std::make_unique<Query>(Query{host, port, std::move(callback), *this}).release();
   ares_addrinfo_hints hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = ARES_AI_NOSORT;  // The order of the answer; sorting would open sockets.
-  ares_getaddrinfo(channel_, query->host.c_str(), nullptr, &hints, &AresResolver::on_answer, query);
-  arm_timer();
+  const bool was_starting = std::exchange(is_starting_lookup_, true);
+  call_ares([&] {
+    ares_getaddrinfo(channel_, query->host.c_str(), nullptr, &hints, &AresChannel::on_answer,
+                     query);
+  });
+  is_starting_lookup_ = was_starting;
 }
 
-void AresResolver::resolve_txt(const std::string& name, TxtCallback callback) {
+void AresChannel::resolve_txt(const std::string& name, Resolver::TxtCallback callback) {
   auto* query = std::make_unique<TxtQuery>(TxtQuery{name, std::move(callback)}).release();
-  ares_search(channel_, name.c_str(), ns_c_in, ns_t_txt, &on_txt_answer, query);
-  arm_timer();
+  call_ares([&] { ares_search(channel_, name.c_str(), ns_c_in, ns_t_txt, &on_txt_answer, query); });
 }
 
-void AresResolver::on_answer(void* query_pointer, int status, int, ares_addrinfo* info) {
+void AresChannel::on_answer(void* query_pointer, int status, int, ares_addrinfo* info) {
   const std::unique_ptr<Query> query(static_cast<Query*>(query_pointer));
   const std::unique_ptr<ares_addrinfo, decltype(&ares_freeaddrinfo)> owned(info,
                                                                            &ares_freeaddrinfo);
@@ -202,10 +240,10 @@ void AresResolver::on_answer(void* query_pointer, int status, int, ares_addrinfo
     query->callback(lookup_error(query->host, status));
     return;
   }
-  query->callback(resolution_of(*info, query->port));
+  query->callback(resolution_of(*info, query->port, !query->channel.is_starting_lookup_));
 }
 
-void AresResolver::watch(int fd, bool readable, bool writable) {
+void AresChannel::watch(int fd, bool readable, bool writable) {
   sockets_.erase(fd);
   if (!readable && !writable) {
     return;
@@ -221,20 +259,20 @@ void AresResolver::watch(int fd, bool readable, bool writable) {
   // Without a watch the lookup runs into its time limit, which reports it.
 }
 
-void AresResolver::process(int fd, unsigned events) {
+void AresChannel::process(int fd, unsigned events) {
   // Errors and hang-ups are found out by reading.
   const bool reads = (events & ~unsigned{POLLOUT}) != 0;
   const bool writes = (events & POLLOUT) != 0;
-  ares_process_fd(channel_, reads ? fd : ARES_SOCKET_BAD, writes ? fd : ARES_SOCKET_BAD);
-  arm_timer();
+  call_ares([&] {
+    ares_process_fd(channel_, reads ? fd : ARES_SOCKET_BAD, writes ? fd : ARES_SOCKET_BAD);
+  });
 }
 
-void AresResolver::on_timer() {
-  ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
-  arm_timer();
+void AresChannel::on_timer() {
+  call_ares([this] { ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD); });
 }
 
-void AresResolver::arm_timer() {
+void AresChannel::arm_timer() {
   timeval left{};
   const timeval* next = ares_timeout(channel_, nullptr, &left);
   if (next == nullptr) {
@@ -245,11 +283,56 @@ void AresResolver::arm_timer() {
   loop_.timers().arm(timer_, loop_.now() + delay);
 }
 
+/// Sends each lookup to a channel that has read the current configuration.
+class AresResolver final : public Resolver {
+ public:
+  AresResolver(Loop& loop, ResolverOptions options) : loop_(loop), options_(std::move(options)) {}
+
+  Result<void> open_channel() {
+    const ResolvConfVersion version = resolv_conf_version();
+    auto channel = std::make_unique<AresChannel>(loop_);
+    Result<void> started = channel->start(options_);
+    if (started) {
+      version_ = version;
+      channels_.push_back(std::move(channel));
+    }
+    return started;
+  }
+  void resolve(const std::string& host, std::uint16_t port, Callback callback) override {
+    if (auto numeric = Address::from_ip(host, port); numeric.has_value()) {
+      callback(Resolution{.addresses = {*numeric}});
+      return;
+    }
+    current_channel().resolve(host, port, std::move(callback));
+  }
+  void resolve_txt(const std::string& name, TxtCallback callback) override {
+    current_channel().resolve_txt(name, std::move(callback));
+  }
+
+ private:
+  AresChannel& current_channel() {
+    if (resolv_conf_version() != version_) {
+      // After an error the old channel stays in use, and the next lookup tries again.
+      static_cast<void>(open_channel());
+    }
+    AresChannel* const current = channels_.back().get();
+    std::erase_if(channels_, [current](const std::unique_ptr<AresChannel>& channel) {
+      return channel.get() != current && channel->is_idle();
+    });
+    return *current;
+  }
+
+  Loop& loop_;
+  ResolverOptions options_;
+  ResolvConfVersion version_;  // The version that the last channel has read.
+  std::vector<std::unique_ptr<AresChannel>> channels_;  // All but the last only finish lookups.
+};
+
 }  // namespace
 
 Result<std::unique_ptr<Resolver>> Resolver::open(Loop& loop, const ResolverOptions& options) {
-  auto resolver = std::make_unique<AresResolver>(loop);
-  if (auto started = resolver->start(options); !started) {
+  auto resolver = std::make_unique<AresResolver>(loop, options);
+  if (auto started = resolver->open_channel(); !started) {
     return std::move(started).error();
   }
   return std::unique_ptr<Resolver>(std::move(resolver));

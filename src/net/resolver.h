@@ -1,9 +1,12 @@
 // Resolver: host names to addresses with c-ares, on the control thread's loop, never on a worker.
+//
+// Each lookup uses /etc/resolv.conf as it is at that moment.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,7 +20,9 @@ class Loop;
 
 struct Resolution {
   std::vector<Address> addresses;  // IPv4 first, in the order of the answer; never empty.
-  base::Seconds ttl{0};            // Smallest of the answer; 0 when unknown (hosts file).
+  /// The smallest TTL of the answer, including its CNAME records. Numeric hosts and the hosts file
+  /// have none.
+  std::optional<base::Seconds> ttl{};
 };
 
 /// TXT records, each with its strings.

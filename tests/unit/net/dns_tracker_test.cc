@@ -52,7 +52,9 @@ TEST(DnsIntervals, FollowTheTtlWithinTheirBounds) {
   EXPECT_EQ(after(3), Seconds(3));
   EXPECT_EQ(after(60), Seconds(60));
   EXPECT_EQ(after(61), Seconds(60));
-  EXPECT_EQ(after(0), Seconds(60)) << "the hosts file has no TTL";
+  EXPECT_EQ(after(0), Seconds(2));
+  EXPECT_EQ(DnsIntervals().after(Resolution{.addresses = {address_of("10.0.0.1")}}), Seconds(60))
+      << "the hosts file has no TTL";
   EXPECT_EQ(DnsIntervals().after(failure()), Seconds(5));
 }
 

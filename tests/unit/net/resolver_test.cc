@@ -161,6 +161,7 @@ TEST_P(ResolverTest, TheHostsFileIsAskedFirst) {
   auto result = resolve("localhost");
   ASSERT_TRUE(result.has_value()) << result.error().text();
   EXPECT_EQ(result->addresses[0].to_string(), "127.0.0.1:11211");
+  EXPECT_FALSE(result->ttl.has_value());
   EXPECT_EQ(server_.questions, 0);
 }
 
