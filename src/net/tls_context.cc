@@ -297,7 +297,10 @@ ssl_st* TlsContext::make_session(std::string_view host) const noexcept {
     return session;
   }
   SSL_set_connect_state(session);
-  const std::string name = options_.sni.empty() ? std::string(host) : options_.sni;
+  std::string name = options_.sni.empty() ? std::string(host) : options_.sni;
+  if (name.ends_with('.')) {
+    name.pop_back();  // Neither certificates nor SNI (RFC 6066) have the dot of an absolute name.
+  }
   const bool is_ip = is_address(name);
   if (!is_ip && !name.empty() && (!options_.sni.empty() || options_.sends_host_as_sni)) {
     // SSL_set_tlsext_host_name(), without the cast in its macro; the name is only read.
