@@ -23,14 +23,17 @@ ProbeQuestion probe_question(const PoolOptions& options) {
   if (options.protocol != Protocol::Redis) {
     return {};
   }
+  // A server that forbids PING to our user, or has disabled it, still serves other commands.
+  ProbeQuestion question{.bytes = std::string(resp::kPingRequest),
+                         .answer = "+PONG\r\n",
+                         .other_answers = {"-NOPERM", "-ERR unknown command"}};
   if (options.redis.auth_mode == AuthMode::Passthrough && options.redis.password.empty()) {
     // We may have no login of our own there; a server that says so is up.
-    return {
-        .bytes = std::string(resp::kPingRequest), .answer = "+PONG\r\n", .other_answer = "-NOAUTH"};
+    question.other_answers.emplace_back("-NOAUTH");
+  } else {
+    question.greeting = redis_greeting(options.redis, resp::Version::Two, options.redis.db_base);
   }
-  return {.bytes = std::string(resp::kPingRequest),
-          .answer = "+PONG\r\n",
-          .greeting = redis_greeting(options.redis, resp::Version::Two, options.redis.db_base)};
+  return question;
 }
 
 ProbeQuestion flush_question(const PoolOptions& options) {
@@ -39,6 +42,7 @@ ProbeQuestion flush_question(const PoolOptions& options) {
   }
   ProbeQuestion question = probe_question(options);
   question.bytes.clear();
+  question.other_answers.clear();  // A refused flush has emptied nothing.
   question.answer = "+OK\r\n";
   question.answers = 2 * options.redis.databases;
   for (std::uint32_t i = 0; i < options.redis.databases; ++i) {
@@ -69,6 +73,7 @@ void Probe::start(const net::Address& address, const net::TlsContextPtr& tls,
   }
   address_ = address;
   step_ = 0;
+  has_connected_ = false;
   auto opened = loop_.connect(address, net::ConnectOptions{}, *this);
   lacked_descriptor_ = !opened && opened.error().code() == base::ErrorCode::Exhausted;
   if (opened && (tls == nullptr || (*opened)->start_tls(tls, host))) {
@@ -78,6 +83,7 @@ void Probe::start(const net::Address& address, const net::TlsContextPtr& tls,
 }
 
 void Probe::on_connected() {
+  has_connected_ = true;
   stream_->write(question_.greeting.bytes);
   ask();
 }
@@ -99,8 +105,9 @@ void Probe::on_data(std::string_view bytes) {
   }
   std::size_t end = 0;
   while ((end = reply_.find('\n')) != std::string::npos || reply_.size() >= kReplyBytesMax) {
-    const bool is_other =
-        !question_.other_answer.empty() && reply_.starts_with(question_.other_answer);
+    const bool is_other = std::ranges::any_of(
+        question_.other_answers,
+        [this](const std::string& prefix) { return reply_.starts_with(prefix); });
     if (!is_other && !reply_.starts_with(question_.answer)) {
       refusal_ = first_line(reply_);
       decide(false);

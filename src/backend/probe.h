@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "backend/greeting.h"
 #include "backend/options.h"
@@ -25,10 +26,10 @@ inline constexpr std::size_t kRefusalBytesMax = 256;
 /// What a backend is asked, and what it answers when it is well.
 struct ProbeQuestion {
   std::string bytes = "version\r\n";
-  std::string answer = "VERSION ";  // How each reply begins ...
-  std::uint32_t answers = 1;        // ... of so many.
-  Greeting greeting{};              // Redis only: what a fresh connection says first.
-  std::string other_answer{};       // It is well with this, too; empty: there is none.
+  std::string answer = "VERSION ";           // How each reply begins ...
+  std::uint32_t answers = 1;                 // ... of so many.
+  Greeting greeting{};                       // Redis only: what a fresh connection says first.
+  std::vector<std::string> other_answers{};  // Prefixes of other replies that count as healthy.
 };
 
 /// The question for servers of a pool. It may hold the password.
@@ -48,6 +49,8 @@ class Probe final : private net::StreamHandler {
   bool is_asking() const { return is_asking_; }
   /// The last verdict says nothing of the backend: there was no descriptor to ask it with.
   bool lacked_descriptor() const { return lacked_descriptor_; }
+  /// Whether the last verdict is negative because no connection to the address could be made.
+  bool is_unreachable() const { return !has_connected_ && !lacked_descriptor_; }
   /// The line that spoke against the backend, for logs; empty when it said nothing.
   const std::string& refusal() const { return refusal_; }
 
@@ -72,6 +75,7 @@ class Probe final : private net::StreamHandler {
   std::uint32_t answers_left_ = 0;
   bool is_asking_ = false;
   bool lacked_descriptor_ = false;
+  bool has_connected_ = false;
   std::string reply_;
   std::string refusal_;
 };
