@@ -72,6 +72,16 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
   return GreetingRefusal::Version;
 }
 
+GreetingRefusal connection_refusal(std::string_view error) noexcept {
+  // Redis limits the size of requests until the client has logged in.
+  if (error.starts_with("-NOAUTH ") || error.starts_with("-ERR Protocol error: unauthenticated")) {
+    return GreetingRefusal::Credentials;
+  }
+  const bool is_unwelcome =
+      error.starts_with("-DENIED Redis") || error.starts_with("-ERR max number of clients");
+  return is_unwelcome ? GreetingRefusal::Connection : GreetingRefusal::None;
+}
+
 std::string_view refusal_text(GreetingRefusal refusal) noexcept {
   switch (refusal) {
     case GreetingRefusal::Connection:

@@ -52,6 +52,10 @@ enum class GreetingRefusal : std::uint8_t {
 /// Classifies the reply to `step`, which begins with `line`.
 GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept;
 
+/// Classifies `error`, the reply to a client's request. It refuses the whole connection when the
+/// greeting was too short to find that out, as it is in a pool without a password.
+GreetingRefusal connection_refusal(std::string_view error) noexcept;
+
 /// Returns the words for `refusal` in errors and logs.
 std::string_view refusal_text(GreetingRefusal refusal) noexcept;
 

@@ -259,6 +259,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   std::size_t deliver(std::string_view bytes);
   std::size_t deliver_memcache(std::string_view bytes);
   std::size_t deliver_resp(std::string_view bytes);
+  /// Fails the link and returns true if `error`, the reply to `call`, refuses the connection.
+  bool fail_if_refused(const call::Call& call, std::string_view error);
   /// Of bytes that answer no call that waits: those of the greeting, and late replies.
   void take_other(const memcache::ReplyChunk& chunk, std::string_view bytes);
   void take_greeting_reply(const memcache::ReplyChunk& chunk, std::string_view bytes);

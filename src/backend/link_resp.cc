@@ -3,6 +3,7 @@
 
 #include "backend/link.h"
 #include "base/check.h"
+#include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::backend {
 
@@ -51,6 +52,10 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
     }
     KVF_CHECK(call != nullptr);  // Without one only pushes begin.
     if (chunk.is_first) {
+      if (chunk.code == memcache::ReplyCode::ServerError &&
+          fail_if_refused(*call, rest.substr(0, chunk.size_bytes))) [[unlikely]] {
+        return bytes.size();
+      }
       is_in_reply_ = true;
       is_passed_on_ = false;
     }
@@ -67,6 +72,23 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
     }
   }
   return taken;
+}
+
+bool Link::fail_if_refused(const Call& call, std::string_view error) {
+  const GreetingRefusal refusal = connection_refusal(error);
+  const RedisOptions& options = host_.options().redis;
+  const bool is_clients_login = options.is_of_client || options.auth_mode != AuthMode::Proxy;
+  if (refusal == GreetingRefusal::None ||
+      (refusal == GreetingRefusal::Credentials && is_clients_login)) {
+    return false;
+  }
+  // Once the connection has worked, the error may be one that a script has made up.
+  if (is_proven_ && (refusal != GreetingRefusal::Credentials ||
+                     redis::command(call.redis_command).key_rule == redis::KeyRule::Script)) {
+    return false;
+  }
+  fail(handshake_failure(refusal, error));
+  return true;
 }
 
 }  // namespace kvferry::backend
