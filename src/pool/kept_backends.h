@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -111,9 +112,13 @@ class KeptBackends {
     if (index < snapshot_->stats.size()) {
       setup.stats = snapshot_->stats[index];
     }
-    const auto found = std::find_if(from.begin(), from.end(), [&](const auto& backend) {
+    const auto is_kept = [&](const auto& backend) {
       return backend && is_same_server(backend->server(), server);
-    });
+    };
+    // Only a reload moves a server to another position.
+    const auto found = index < from.size() && is_kept(from[index])
+                           ? from.begin() + static_cast<std::ptrdiff_t>(index)
+                           : std::find_if(from.begin(), from.end(), is_kept);
     if (found == from.end()) {
       return std::make_unique<BackendType>(std::move(setup), context_.loop, context_.events,
                                            backend::next_random(random_state_));

@@ -10,6 +10,7 @@ kvferry_library(runtime
     plan_publisher.cc
     pool_keeper.cc
     pool_set.cc
+    publish_batcher.cc
     redis_census.cc
     ring_service.cc
     route_plan.cc
@@ -45,6 +46,7 @@ kvferry_library(runtime
     plan_publisher.h
     pool_keeper.h
     pool_set.h
+    publish_batcher.h
     redis_census.h
     ring_service.h
     route_plan.h
@@ -75,6 +77,7 @@ kvferry_library(runtime
     config_watch_test.cc
     listen_keeper_test.cc
     pool_keeper_test.cc
+    publish_batcher_test.cc
     redis_census_test.cc
     route_plan_test.cc
     server_test.cc

@@ -20,6 +20,13 @@ bool is_same_server(const placement::ServerOptions& left, const placement::Serve
          left.is_unix == right.is_unix;
 }
 
+placement::Placement::Absent absent_rule(backend::OnDown on_down) {
+  using Absent = placement::Placement::Absent;
+  return on_down == backend::OnDown::Next   ? Absent::Succeeded
+         : on_down == backend::OnDown::Pool ? Absent::Vacant
+                                            : Absent::LeftOut;
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& context,
@@ -102,7 +109,7 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
   return {};
 }
 
-base::Result<void> PoolKeeper::make_snapshot() {
+base::Result<void> PoolKeeper::make_snapshot() const {
   auto snapshot = std::make_shared<pool::PoolSnapshot>();
   snapshot->options = options_;
   snapshot->tls = tls_;
@@ -118,28 +125,40 @@ base::Result<void> PoolKeeper::make_snapshot() {
     is_live.push_back(options_.on_down == backend::OnDown::Keep ||
                       (!is_out && !has_fallen(*server)));
   }
-  using Absent = placement::Placement::Absent;
-  const Absent absent = options_.on_down == backend::OnDown::Next   ? Absent::Succeeded
-                        : options_.on_down == backend::OnDown::Pool ? Absent::Vacant
-                                                                    : Absent::LeftOut;
-  auto placement =
-      placement::Placement::make(options_.placement, options_.servers, is_live, absent);
-  if (!placement) {
-    return std::move(placement).error();
+  if (snapshot_ != nullptr && is_live == is_live_) {
+    snapshot->placement = snapshot_->placement;
+  } else {
+    auto placement = placement::Placement::make(options_.placement, options_.servers, is_live,
+                                                absent_rule(options_.on_down));
+    if (!placement) {
+      return std::move(placement).error();
+    }
+    snapshot->placement = std::move(placement).value();
   }
-  snapshot->placement = std::move(placement).value();
   snapshot_ = std::move(snapshot);
+  is_live_ = std::move(is_live);
   return {};
 }
 
-void PoolKeeper::publish() {
-  if (auto made = make_snapshot(); !made) {
-    context_.log.write(base::LogLevel::Error, "pool",
-                       "cannot place keys anew, keeping the placement",
-                       {{"pool", options_.name}, {"error", made.error().text()}});
-    return;
+const std::shared_ptr<const pool::PoolSnapshot>& PoolKeeper::snapshot() const {
+  if (std::exchange(is_snapshot_stale_, false)) {
+    if (auto made = make_snapshot(); !made) {
+      context_.log.write(base::LogLevel::Error, "pool",
+                         "cannot place keys anew, keeping the placement",
+                         {{"pool", options_.name}, {"error", made.error().text()}});
+    }
   }
+  return snapshot_;
+}
+
+void PoolKeeper::publish_now() {
+  is_snapshot_stale_ = true;
   context_.publish();
+}
+
+void PoolKeeper::publish_soon() {
+  is_snapshot_stale_ = true;
+  context_.publish_soon();
 }
 
 void PoolKeeper::start() {
@@ -186,7 +205,7 @@ void PoolKeeper::on_resolved(Server& server, const base::Result<net::Resolution>
                         {"backend", options_.servers[server.index].label},
                         {"error", answer.error().text()}});
   } else if (net::update_address(server.address, *answer)) {
-    publish();
+    publish_soon();
   }
 }
 
@@ -233,14 +252,14 @@ bool PoolKeeper::take_out(const std::string& label, base::Millis grace) {
       base::LogLevel::Notice, "pool", "an operator takes a backend out of use",
       {{"pool", options_.name}, {"backend", label}, {"grace_ms", std::to_string(grace.count())}});
   server->health->set_order(backend::BackendHealth::Order::Drain);
-  publish();
+  publish_now();
   context_.loop.timers().arm(server->grace_timer, context_.loop.now() + grace);
   return true;
 }
 
 void PoolKeeper::cut(Server& server) {
   server.health->set_order(backend::BackendHealth::Order::Out);
-  publish();
+  publish_now();
 }
 
 bool PoolKeeper::let_in(const std::string& label) {
@@ -256,7 +275,7 @@ bool PoolKeeper::let_in(const std::string& label) {
   server->health->set_order(backend::BackendHealth::Order::None);
   server->health->on_probed();
   await_check(*server);
-  publish();
+  publish_now();
   return true;
 }
 
@@ -267,7 +286,7 @@ void PoolKeeper::eject(Server& server) {
                       {"backend", options_.servers[server.index].label},
                       {"for_ms", std::to_string(server.watch.out_time().count())}});
   await_check(server);
-  publish();
+  publish_soon();
 }
 
 void PoolKeeper::probe(Server& server) {
@@ -341,7 +360,7 @@ void PoolKeeper::bring_back(Server& server) {
   server.health->on_probed();
   report(server, base::LogLevel::Notice, "backend is back");
   await_check(server);
-  publish();
+  publish_soon();
 }
 
 void PoolKeeper::report(const Server& server, base::LogLevel level, std::string_view what) const {

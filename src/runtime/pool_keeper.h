@@ -35,12 +35,13 @@ namespace kvferry::runtime {
 class PoolKeeper {
  public:
   /// What control lends its keepers; all of it outlives them. `publish` sends the snapshots of all
-  /// pools to the workers.
+  /// pools to the workers, and `publish_soon` does so once for a batch of changes.
   struct Context {
     net::Loop& loop;
     net::Resolver& resolver;
     base::Log& log;
     std::function<void()> publish;
+    std::function<void()> publish_soon;
     net::TlsMonitor* tls_monitor = nullptr;
   };
 
@@ -55,7 +56,9 @@ class PoolKeeper {
   /// Starts looking up names, and lets its limits hold. Not part of make(): a configuration that is
   /// refused must ask nobody and change nothing.
   void start();
-  const std::shared_ptr<const pool::PoolSnapshot>& snapshot() const { return snapshot_; }
+  /// Returns the current state of the pool. The first call after a change builds the snapshot, so
+  /// any number of changes before that cost one placement.
+  const std::shared_ptr<const pool::PoolSnapshot>& snapshot() const;
   const backend::PoolOptions& options() const { return options_; }
   /// How often the backend called `label` was ejected.
   std::uint64_t ejections(const std::string& label) const;
@@ -102,8 +105,10 @@ class PoolKeeper {
                         const PoolKeeper& before);
   base::Result<void> open_tls();
   base::Result<void> fill_servers(const PoolKeeper* before);
-  base::Result<void> make_snapshot();
-  void publish();
+  base::Result<void> make_snapshot() const;
+  /// An operator's change reaches the workers before the reply to the command does.
+  void publish_now();
+  void publish_soon();
   void on_resolved(Server& server, const base::Result<net::Resolution>& answer);
   backend::ServerWatch::Rules rules() const;
   bool has_fallen(const Server& server) const;
@@ -125,7 +130,10 @@ class PoolKeeper {
   std::shared_ptr<pool::RedisShared> redis_;                       // Of Redis servers.
   std::shared_ptr<pool::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
   std::vector<std::unique_ptr<Server>> servers_;
-  std::shared_ptr<const pool::PoolSnapshot> snapshot_;
+  // snapshot() keeps these up to date.
+  mutable std::shared_ptr<const pool::PoolSnapshot> snapshot_;
+  mutable std::vector<bool> is_live_;  // The servers in the placement of snapshot_.
+  mutable bool is_snapshot_stale_ = false;
 };
 
 }  // namespace kvferry::runtime

@@ -7,10 +7,12 @@
 namespace kvferry::runtime {
 
 PoolSet::PoolSet(const ControlContext& control, std::function<void()> publish)
-    : context_{.loop = *control.loop,
+    : batcher_(*control.loop, std::move(publish)),
+      context_{.loop = *control.loop,
                .resolver = *control.resolver,
                .log = *control.log,
-               .publish = std::move(publish),
+               .publish = [this] { batcher_.publish_now(); },
+               .publish_soon = [this] { batcher_.publish_soon(); },
                .tls_monitor = control.tls.get()},
       script_pools_(context_) {}
 
@@ -48,10 +50,11 @@ void PoolSet::commit(Keepers keepers, const config::Model& model) {
     }
     std::unique_ptr<RedisCensus> census = std::move(before[pool.name]);
     if (census == nullptr) {
-      census = std::make_unique<RedisCensus>(RedisCensus::Context{.loop = context_.loop,
-                                                                  .log = context_.log,
-                                                                  .shelf = commands_,
-                                                                  .on_news = context_.publish});
+      census =
+          std::make_unique<RedisCensus>(RedisCensus::Context{.loop = context_.loop,
+                                                             .log = context_.log,
+                                                             .shelf = commands_,
+                                                             .on_news = context_.publish_soon});
     }
     census->configure(pool.redis_clients);
     censuses_[pool.name] = std::move(census);
@@ -61,6 +64,9 @@ void PoolSet::commit(Keepers keepers, const config::Model& model) {
 void PoolSet::start() {
   for (const auto& [name, keeper] : keepers_) {
     keeper->start();
+  }
+  if (batcher_.is_pending()) {
+    batcher_.publish_now();  // The first requests need the addresses from the hosts file.
   }
 }
 

@@ -20,6 +20,7 @@
 #include "protocol/redis_commands/extra_commands.h"
 #include "runtime/control_context.h"
 #include "runtime/pool_keeper.h"
+#include "runtime/publish_batcher.h"
 #include "runtime/redis_census.h"
 #include "runtime/script_pools.h"
 
@@ -29,7 +30,7 @@ class PoolSet {
  public:
   using Keepers = std::map<std::string, std::unique_ptr<PoolKeeper>>;
 
-  /// `publish` is called whenever the workers need new snapshots.
+  /// `publish` is called when the workers need new snapshots, once for each batch of changes.
   PoolSet(const ControlContext& control, std::function<void()> publish);
 
   /// Builds the pools of `model`. Backends that remain keep their address and health.
@@ -60,6 +61,7 @@ class PoolSet {
  private:
   PoolKeeper* find(const std::string& pool) const;
 
+  PublishBatcher batcher_;
   PoolKeeper::Context context_;
   Keepers keepers_;
   redis::CommandShelf commands_;

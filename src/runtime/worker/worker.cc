@@ -266,14 +266,15 @@ void Worker::take_over_pools(const Plan& plan) {
   room_->pools.apply(context, plan.pools, backend::Protocol::Memcached);
   room_->redis_pools.apply(context, plan.pools, backend::Protocol::Redis);
   room_->pool_handles.rebind();
-  room_->pools.for_each(
-      [this](const pool::Pool& pool) { announce_backends(pool.options(), pool.backends()); });
-  room_->redis_pools.for_each([this](pool::RedisPool& pool) {
-    announce_backends(pool.options(), pool.backends());
-    setup_.registry->add(stats::StatsRegistry::PubsubEntry{.pool = pool.options().name,
-                                                           .stats = pool.hub()->shared_stats(),
-                                                           .counts = pool.hub()->shared_counts()});
-  });
+  for (const pool::Pool* const pool : room_->pools.changed()) {
+    announce_backends(pool->options(), pool->backends());
+  }
+  for (pool::RedisPool* const pool : room_->redis_pools.changed()) {
+    announce_backends(pool->options(), pool->backends());
+    setup_.registry->add(stats::StatsRegistry::PubsubEntry{.pool = pool->options().name,
+                                                           .stats = pool->hub()->shared_stats(),
+                                                           .counts = pool->hub()->shared_counts()});
+  }
   join_pools();
   if (const ring::NodeConfig* const node = room_->node.config()) {
     call::Target& store = room_->pool_or_store(node->store_name());

@@ -22,20 +22,28 @@ class WorkerPools {
   using Snapshots = std::vector<std::shared_ptr<const pool::PoolSnapshot>>;
 
   /// Takes those of `snapshots` over that speak `protocol`. Pools that are not among them retire.
+  /// A pool that already has its snapshot is left alone.
   void apply(const pool::PoolContext& context, const Snapshots& snapshots,
              backend::Protocol protocol) {
     auto before = std::exchange(pools_, {});
+    changed_.clear();
     for (const auto& snapshot : snapshots) {
       if (snapshot->options.protocol != protocol) {
         continue;
       }
       const std::string& name = snapshot->options.name;
       const auto kept = before.find(name);
+      std::unique_ptr<PoolType>& pool = pools_[name];
       if (kept == before.end()) {
-        pools_[name] = std::make_unique<PoolType>(context, snapshot);
-      } else {
-        kept->second->apply(snapshot);
-        pools_[name] = std::move(kept->second);
+        pool = std::make_unique<PoolType>(context, snapshot);
+        changed_.push_back(pool.get());
+        continue;
+      }
+      pool = std::move(kept->second);
+      // A pool's options lie in its snapshot.
+      if (&pool->options() != &snapshot->options) {
+        pool->apply(snapshot);
+        changed_.push_back(pool.get());
       }
     }
     for (auto& [name, pool] : before) {
@@ -57,6 +65,8 @@ class WorkerPools {
       use(*pool);
     }
   }
+  /// Returns the pools that the last apply() has created or changed.
+  const std::vector<PoolType*>& changed() const { return changed_; }
   /// Fails what is outstanding, in retired pools too.
   void shut() {
     for (const auto& [name, pool] : pools_) {
@@ -74,6 +84,7 @@ class WorkerPools {
  private:
   std::unordered_map<std::string, std::unique_ptr<PoolType>> pools_;
   std::vector<std::unique_ptr<PoolType>> retired_;
+  std::vector<PoolType*> changed_;
 };
 
 }  // namespace kvferry::runtime

@@ -30,9 +30,12 @@ class PoolKeeperTest : public testing::Test {
     options_.servers.push_back(server);
   }
   PoolKeeper::Context context() {
-    return {.loop = *rig_.loop, .resolver = resolver_, .log = *log_, .publish = [this] {
-              ++published_;
-            }};
+    const auto count = [this] { ++published_; };
+    return {.loop = *rig_.loop,
+            .resolver = resolver_,
+            .log = *log_,
+            .publish = count,
+            .publish_soon = count};
   }
   std::unique_ptr<PoolKeeper> make(const PoolKeeper* before = nullptr) {
     auto made = PoolKeeper::make(context(), options_, before);
@@ -163,6 +166,17 @@ TEST_F(PoolKeeperTest, UnderNextOtherKeysStayWhereTheyAre) {
     const std::uint32_t now = keeper->snapshot()->placement->select(key, random);
     EXPECT_TRUE(old == 1 ? now != 1 : now == old) << key;
   }
+}
+
+TEST_F(PoolKeeperTest, ANewAddressKeepsThePlacement) {
+  options_.servers[0].host = "cache.example";
+  const auto keeper = make();
+  const auto before = keeper->snapshot();
+  keeper->start();
+  EXPECT_EQ(keeper->snapshot(), before) << "nothing has changed yet";
+  resolver_.answer(0, {"127.0.0.1"});
+  EXPECT_NE(keeper->snapshot(), before);
+  EXPECT_EQ(keeper->snapshot()->placement, before->placement);
 }
 
 TEST_F(PoolKeeperTest, UnderKeepNobodyIsEjected) {
