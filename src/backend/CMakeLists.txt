@@ -1,5 +1,6 @@
 kvferry_library(backend
   SOURCES
+    address_search.cc
     backend.cc
     failure_text.cc
     greeting.cc
@@ -16,6 +17,7 @@ kvferry_library(backend
     sent_requests.cc
     server_watch.cc
   HEADERS
+    address_search.h
     backend.h
     backoff.h
     breaker.h

@@ -43,6 +43,12 @@ ServerWatch::Change ServerWatch::on_checked(bool is_well, SteadyTime now) noexce
   return state_ == State::Held && now - since_ >= rules_.hold ? Change::Ready : Change::None;
 }
 
+void ServerWatch::on_moved(SteadyTime now) noexcept {
+  state_ = State::Out;
+  out_until_ = now;
+  in_a_row_ = 0;
+}
+
 void ServerWatch::on_returned(SteadyTime now) noexcept {
   state_ = State::In;
   since_ = now;

@@ -46,6 +46,9 @@ class ServerWatch {
   /// Workers have seen as many failures in a row as the pool allows.
   Change on_failures(base::SteadyTime now) noexcept;
   Change on_checked(bool is_well, base::SteadyTime now) noexcept;
+  /// A server that is not In has a new address. It need not wait for the rest of its time out, but
+  /// earlier checks no longer count.
+  void on_moved(base::SteadyTime now) noexcept;
   /// After Change::Ready: it is used again.
   void on_returned(base::SteadyTime now) noexcept;
 

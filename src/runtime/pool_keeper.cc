@@ -20,6 +20,17 @@ bool is_same_server(const placement::ServerOptions& left, const placement::Serve
          left.is_unix == right.is_unix;
 }
 
+/// `probe` has just failed. It is null for a server that has never had an address.
+std::string_view failed_check_reason(const backend::Probe* probe) {
+  if (probe == nullptr) {
+    return "its name has no address";
+  }
+  if (!probe->refusal().empty()) {
+    return probe->refusal();
+  }
+  return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
+}
+
 placement::Placement::Absent absent_rule(backend::OnDown on_down) {
   using Absent = placement::Placement::Absent;
   return on_down == backend::OnDown::Next   ? Absent::Succeeded
@@ -76,6 +87,7 @@ void PoolKeeper::take_over(Server& server, const placement::ServerOptions& optio
   for (const auto& old : before.servers_) {
     if (is_same_server(before.options_.servers[old->index], options)) {
       server.address = old->address;
+      server.addresses = old->addresses;
       server.health = old->health;
       server.watch = old->watch;
       server.ejections = old->ejections;
@@ -204,9 +216,63 @@ void PoolKeeper::on_resolved(Server& server, const base::Result<net::Resolution>
                        {{"pool", options_.name},
                         {"backend", options_.servers[server.index].label},
                         {"error", answer.error().text()}});
-  } else if (net::update_address(server.address, *answer)) {
-    publish_soon();
+    if (!server.address.is_set()) {
+      server.health->set_down();
+      on_down(server);
+    }
+    return;
   }
+  server.addresses = answer->addresses;
+  if (net::update_address(server.address, *answer)) {
+    on_moved(server);
+  }
+}
+
+void PoolKeeper::search_addresses(Server& server) {
+  if (server.addresses.size() < 2) {
+    return;
+  }
+  if (server.search == nullptr) {
+    const auto on_found = [this, &server](const net::Address& address) {
+      // The name may have lost the address during the search.
+      if (std::ranges::find(server.addresses, address) == server.addresses.end()) {
+        return;
+      }
+      context_.log.write(base::LogLevel::Notice, "pool", "using another address of a backend",
+                         {{"pool", options_.name},
+                          {"backend", options_.servers[server.index].label},
+                          {"unreachable", server.address.to_string()},
+                          {"address", address.to_string()}});
+      server.address = address;
+      on_moved(server);
+    };
+    server.search = std::make_unique<backend::AddressSearch>(
+        backend::AddressSearch::Setup{.loop = context_.loop,
+                                      .timeout = options_.check_timeout,
+                                      .question = backend::probe_question(options_),
+                                      .tls = tls_,
+                                      .host = options_.servers[server.index].host,
+                                      .on_found = on_found});
+  }
+  server.search->start(server.address, server.addresses);
+}
+
+void PoolKeeper::on_moved(Server& server) {
+  // Workers go on failing at the old address until they have the new snapshot. Those failures count
+  // in the old object.
+  const backend::BackendHealth::Order order = server.health->order();
+  server.health = std::make_shared<backend::BackendHealth>(options_.failure_limit);
+  server.health->set_order(order);
+  if (server.watch.state() != backend::ServerWatch::State::In) {
+    server.health->set_down();
+    // A check or a flush that is under way concerns the old address.
+    server.prober.reset();
+    server.flusher.reset();
+    server.timer.cancel();
+    server.watch.on_moved(context_.loop.now());
+    probe(server);
+  }
+  publish_soon();
 }
 
 std::uint64_t PoolKeeper::ejections(const std::string& label) const {
@@ -230,16 +296,21 @@ void PoolKeeper::on_failed(const std::string& label) {
   Server* server = find(label);
   if (server != nullptr && server->dns != nullptr) {
     server->dns->refresh();
+    search_addresses(*server);
   }
 }
 
 void PoolKeeper::on_down(const std::string& label) {
-  Server* server = find(label);
-  if (server == nullptr || backend::returns_by_itself(options_)) {
-    return;
+  // The server may have moved to a new address since the worker sent its report.
+  if (Server* const server = find(label); server != nullptr && server->health->is_down()) {
+    on_down(*server);
   }
-  if (server->watch.on_failures(context_.loop.now()) == Change::Fallen) {
-    eject(*server);
+}
+
+void PoolKeeper::on_down(Server& server) {
+  if (!backend::returns_by_itself(options_) &&
+      server.watch.on_failures(context_.loop.now()) == Change::Fallen) {
+    eject(server);
   }
 }
 
@@ -313,16 +384,22 @@ void PoolKeeper::probe(Server& server) {
 }
 
 void PoolKeeper::on_probed(Server& server, bool is_well) {
+  if (!is_well) {
+    search_addresses(server);
+  }
   switch (server.watch.on_checked(is_well, context_.loop.now())) {
     case Change::None:
       break;
     case Change::Fallen:
       server.health->set_down();
+      context_.log.write(base::LogLevel::Warning, "pool", "backend does not answer",
+                         {{"pool", options_.name},
+                          {"backend", options_.servers[server.index].label},
+                          {"reason", failed_check_reason(server.prober.get())}});
       if (has_fallen(server)) {
         eject(server);
         return;
       }
-      report(server, base::LogLevel::Warning, "backend does not answer");
       break;
     case Change::Ready:
       if (options_.on_return == backend::OnReturn::Flush) {

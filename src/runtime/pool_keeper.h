@@ -10,6 +10,9 @@
 // Under `on_down: keep` and `on_return: serve` workers find out by themselves when a server is
 // back; checks only tell them earlier.
 //
+// A server whose name has no address is down. When a server gets a new address, from DNS or from an
+// AddressSearch, the failures of the old one no longer count against it.
+//
 // Threads: control.
 #pragma once
 
@@ -19,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "backend/address_search.h"
 #include "backend/probe.h"
 #include "backend/server_watch.h"
 #include "base/log.h"
@@ -87,11 +91,13 @@ class PoolKeeper {
     PoolKeeper& keeper;
     std::size_t index = 0;
     net::Address address;
+    std::vector<net::Address> addresses;  // All addresses of its name; empty unless it has a name.
     std::shared_ptr<backend::BackendHealth> health;
     backend::ServerWatch watch;
     net::Timer timer;                      // Until the next check.
     net::Timer grace_timer;                // Until what it still has is given up.
     std::unique_ptr<net::DnsTracker> dns;  // Null unless the host is a name.
+    std::unique_ptr<backend::AddressSearch> search;
     std::unique_ptr<backend::Probe> prober;
     std::unique_ptr<backend::Probe> flusher;
     std::uint64_t ejections = 0;
@@ -110,6 +116,9 @@ class PoolKeeper {
   void publish_now();
   void publish_soon();
   void on_resolved(Server& server, const base::Result<net::Resolution>& answer);
+  void search_addresses(Server& server);
+  void on_moved(Server& server);
+  void on_down(Server& server);
   backend::ServerWatch::Rules rules() const;
   bool has_fallen(const Server& server) const;
   void await_check(Server& server);

@@ -72,13 +72,13 @@ def _yaml(value) -> str:
 class Kvferry:
     """A running kvferry with a configuration file of its own."""
 
-    def __init__(self, folder: Path, config: str, io: str, *args, ports=(), descriptors=None, cpu=None):
+    def __init__(self, folder: Path, config: str, io: str, *args, ports=(), descriptors=None, cpu=None, prefix=()):
         assert program().exists(), "no program at %s: build it, or set KVFERRY_BINARY" % program()
         self.folder = Path(folder)
         self.file = self.folder / "kvferry.yml"
         self.write(config)
         self._expected = self._listeners_of(config)
-        argv = [program(), "-c", self.file, "--io", io, *args]
+        argv = [*prefix, program(), "-c", self.file, "--io", io, *args]
         self.process = Process(argv, self.folder / "kvferry.log", descriptors=descriptors, cpu=cpu)
         try:
             for port in ports:

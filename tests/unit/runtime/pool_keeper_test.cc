@@ -208,10 +208,14 @@ TEST_F(PoolKeeperTest, ANameIsLookedUpOnlyAfterTheStart) {
 }
 
 TEST_F(PoolKeeperTest, TheAddressInUseIsKeptWhileTheNameHasIt) {
+  Questioned backend(*rig_.loop);
+  backend.is_well = false;  // It accepts connections, which is enough to keep it.
   options_.servers[0].host = "cache.example";
+  options_.servers[0].port = backend.fake.address().port();
+  options_.check_timeout = base::Millis(200);
   const auto keeper = make();
   keeper->start();
-  resolver_.answer(0, {"10.0.0.1", "10.0.0.2"});
+  resolver_.answer(0, {"127.0.0.1", "127.0.0.2"});
   ASSERT_TRUE(rig_.run_until([&] {  // Failures ask again, a second after the last time at most.
     keeper->on_failed("a");
     rig_.run_for(base::Millis(50));
@@ -219,9 +223,29 @@ TEST_F(PoolKeeperTest, TheAddressInUseIsKeptWhileTheNameHasIt) {
   }));
   keeper->on_failed("a");
   EXPECT_EQ(resolver_.hosts.size(), 2U) << "one look-up at a time";
-  resolver_.answer(1, {"10.0.0.2", "10.0.0.1"});
+  resolver_.answer(1, {"127.0.0.2", "127.0.0.1"});
   EXPECT_EQ(published_, 1);
-  EXPECT_EQ(keeper->snapshot()->addresses[0].to_string(), "10.0.0.1:11211");
+  EXPECT_EQ(keeper->snapshot()->addresses[0], backend.fake.address());
+}
+
+TEST_F(PoolKeeperTest, AnEjectedBackendReturnsAtAnotherAddressOfItsName) {
+  Questioned backend(*rig_.loop);
+  options_.servers[0].host = "cache.example";
+  options_.servers[0].port = backend.fake.address().port();
+  options_.retry_timeout = base::Millis(3'600'000);
+  const auto keeper = make();
+  keeper->start();
+  resolver_.answer(0, {"127.0.0.2", "127.0.0.3", "127.0.0.1"});
+  const auto old_health = keeper->snapshot()->health[0];
+  fail(*keeper, 0);
+  keeper->on_failed("a");
+  keeper->on_down("a");
+  EXPECT_EQ(used(*keeper), (std::vector<bool>{false, true}));
+  ASSERT_TRUE(rig_.run_until([&] { return !keeper->snapshot()->health[0]->is_down(); }));
+  EXPECT_EQ(keeper->snapshot()->addresses[0], backend.fake.address());
+  old_health->set_down();  // A worker that still has the old address fails again.
+  keeper->on_down("a");
+  EXPECT_EQ(used(*keeper), (std::vector<bool>{true, true}));
 }
 
 TEST_F(PoolKeeperTest, AnswersThatComeAfterItsEndReachNobody) {

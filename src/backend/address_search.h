@@ -1,0 +1,57 @@
+// AddressSearch: finds a working address of a backend whose name has several.
+//
+// The address in use is checked first, and stays in use if it accepts a connection: the addresses
+// of a name may be different servers, and a slow reply is no reason to move the keys. Otherwise the
+// others are checked in turn until one is healthy.
+//
+// Threads: that of the loop.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "backend/probe.h"
+#include "base/clock.h"
+#include "net/address.h"
+#include "net/loop.h"
+#include "net/tls_context.h"
+
+namespace kvferry::backend {
+
+/// The shortest time between the starts of two searches.
+inline constexpr base::Millis kAddressSearchInterval{1000};
+
+class AddressSearch {
+ public:
+  struct Setup {
+    net::Loop& loop;
+    base::Millis timeout;  // For each address.
+    ProbeQuestion question;
+    net::TlsContextPtr tls;  // Null for connections in clear.
+    std::string host;
+    /// Receives the address to use from now on. It may destroy the search.
+    std::function<void(const net::Address&)> on_found;
+  };
+
+  explicit AddressSearch(Setup setup);
+  AddressSearch(const AddressSearch&) = delete;
+  AddressSearch& operator=(const AddressSearch&) = delete;
+
+  /// Does nothing during a search, or within kAddressSearchInterval of the start of the last one.
+  void start(const net::Address& in_use, std::span<const net::Address> addresses);
+
+ private:
+  void on_verdict(bool is_healthy);
+
+  Setup setup_;
+  std::unique_ptr<Probe> probe_;          // Null between searches.
+  std::vector<net::Address> candidates_;  // The address in use comes first.
+  std::size_t checked_ = 0;               // The candidate that probe_ is checking.
+  base::SteadyTime earliest_start_{};
+};
+
+}  // namespace kvferry::backend

@@ -1,0 +1,148 @@
+"""Backends that are given by name. Each test has its own network, name server, resolv.conf and hosts file."""
+
+import socket
+
+import pytest
+
+from support import namespaces
+from support.certificates import Authority
+from support.kvferry import one_worker, pool
+from support.name_server import NameServer, ResolverFiles
+from support.process import Process, wait_for
+from support.wire import Wire, storage
+
+PORT = 11211
+WAIT_SECONDS = 20  # Well below the minute for which an answer is kept at most.
+KEYS = [b"key%d" % number for number in range(40)]
+
+
+class Site:
+    """The servers of one test."""
+
+    def __init__(self, folder, cleanup, kvferry):
+        self._folder, self._cleanup, self._kvferry = folder, cleanup, kvferry
+        self.files = ResolverFiles(folder)
+        self.dns = self.name_server("127.0.0.53")
+        self.files.use(self.dns)
+
+    def name_server(self, host: str) -> NameServer:
+        server = NameServer(host)
+        self._cleanup.add(server.stop)
+        return server
+
+    def memcached(self, host: str, *options):
+        """Starts a server at `host`. Without options, its key "where" holds that host."""
+        server = Process(["memcached", "-l", host, "-p", PORT, "-U", "0", "-t", "1", "-u", "root", *options],
+                         self._folder / (host + ".log"))
+        self._cleanup.add(server.kill)
+
+        def is_ready():
+            try:
+                with socket.create_connection((host, PORT), 5) as direct:
+                    if not options:
+                        direct.sendall(storage("set", "where", host.encode()))
+                        assert direct.recv(100) == b"STORED\r\n"
+                return True
+            except ConnectionRefusedError:
+                return False
+        wait_for(is_ready, WAIT_SECONDS, "memcached listens")
+
+    def start(self, *hosts, **keys):
+        """Returns the proxy and a client of it."""
+        servers = ["%s:%d:1" % (host, PORT) for host in hosts]
+        proxy = self._kvferry(one_worker(pool("main", servers, **keys)), prefix=self.files.prefix)
+        client = Wire(proxy.port())
+        self._cleanup.add(client.close)
+        return proxy, client
+
+
+@pytest.fixture(name="site")
+def fixture_site(tmp_path, cleanup, kvferry):
+    refusal = namespaces.refusal() or ResolverFiles(tmp_path).refusal()
+    if refusal:
+        pytest.skip("this test needs network and mount namespaces (%s)" % refusal)
+    network = namespaces.Namespace()
+    cleanup.add(network.close)
+    with network.entered():
+        yield Site(tmp_path, cleanup, kvferry)
+
+
+def wait_served_by(client, host: str):
+    def is_served():
+        if not client.ask_line(b"mg where v\r\n").startswith(b"VA "):
+            return False
+        return client.receive_line() == host.encode() + b"\r\n"
+    wait_for(is_served, WAIT_SECONDS, "requests go to " + host)
+
+
+def states(client) -> list:
+    client.send(b"stats proxybe\r\n")
+    return [line.split()[2].decode() for line in iter(client.receive_line, b"END\r\n") if b":state " in line]
+
+
+def test_the_ttl_of_a_cname_counts(site):
+    for host in ("127.0.0.2", "127.0.0.3"):
+        site.memcached(host)
+    site.dns.addresses.update({"old.test": (300, ["127.0.0.2"]), "new.test": (300, ["127.0.0.3"])})
+    site.dns.aliases.update({"cache.test": (300, "primary.test"), "primary.test": (1, "old.test")})
+    _, client = site.start("cache.test")
+    wait_served_by(client, "127.0.0.2")
+    site.dns.aliases["primary.test"] = (1, "new.test")
+    wait_served_by(client, "127.0.0.3")
+
+
+def test_an_answer_with_ttl_0_is_not_kept(site):
+    for host in ("127.0.0.2", "127.0.0.3"):
+        site.memcached(host)
+    site.dns.addresses["cache.test"] = (0, ["127.0.0.2"])
+    _, client = site.start("cache.test")
+    wait_served_by(client, "127.0.0.2")
+    site.dns.addresses["cache.test"] = (0, ["127.0.0.3"])
+    wait_served_by(client, "127.0.0.3")
+
+
+def test_a_changed_resolv_conf_is_used(site):
+    for host in ("127.0.0.2", "127.0.0.3"):
+        site.memcached(host)
+    other = site.name_server("127.0.0.54")
+    site.dns.addresses["cache.test"] = (1, ["127.0.0.2"])
+    other.addresses["cache.test"] = (1, ["127.0.0.3"])
+    _, client = site.start("cache.test")
+    wait_served_by(client, "127.0.0.2")
+    site.files.use(other)
+    wait_served_by(client, "127.0.0.3")
+
+
+@pytest.mark.parametrize("on_down", ["keep", "rehash"])
+def test_the_other_addresses_of_a_name_are_tried(site, on_down):
+    site.memcached("127.0.0.4")
+    site.files.hosts.write_text("".join("127.0.0.%d cache.test\n" % number for number in (2, 3, 4)))
+    proxy, client = site.start("cache.test", on_down=on_down, server_failure_limit=1, server_retry_timeout="1h")
+    wait_served_by(client, "127.0.0.4")
+    proxy.wait_log(r"using another address of a backend.*address=\"?127\.0\.0\.4")
+
+
+def test_a_backend_without_an_address_is_ejected_until_it_has_one(site):
+    for host in ("127.0.0.2", "127.0.0.3"):
+        site.memcached(host)
+    proxy, client = site.start("late.test", "127.0.0.3", on_down="rehash", server_retry_timeout="1h")
+    wait_for(lambda: all(client.ask_line(b"mg %s\r\n" % key) == b"EN\r\n" for key in KEYS), WAIT_SECONDS, "all keys are served")
+    assert sorted(states(client)) == ["ejected", "up"]
+    proxy.wait_log("cannot resolve the name of a backend.*late.test")
+    site.dns.addresses["late.test"] = (300, ["127.0.0.2"])
+    wait_for(lambda: states(client) == ["up", "up"], WAIT_SECONDS, "the backend is back")
+
+
+def test_a_backend_without_an_address_is_shown_as_down(site):
+    _, client = site.start("gone.test")
+    wait_for(lambda: states(client) == ["down"], WAIT_SECONDS, "the backend is down")
+    assert b"the name of the backend has no address" in client.ask_line(b"get k\r\n")
+
+
+def test_a_tls_backend_whose_name_ends_in_a_dot(site, tmp_path):
+    authority = Authority(tmp_path / "certificates")
+    certificate = authority.issue("back", names="DNS:cache.test")
+    site.memcached("127.0.0.2", "-Z", "-o", "ssl_chain_cert=%s,ssl_key=%s" % (certificate.cert, certificate.key))
+    site.dns.addresses["cache.test"] = (300, ["127.0.0.2"])
+    _, client = site.start("cache.test.", tls="{ca: %s, verify: full}" % authority.cert)
+    wait_for(lambda: client.ask_line(b"get k\r\n") == b"END\r\n", WAIT_SECONDS, "the backend is reached")
