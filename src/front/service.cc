@@ -1,6 +1,7 @@
 #include "front/service.h"
 
 #include <new>
+#include <sys/socket.h>
 #include <utility>
 
 #include "base/check.h"
@@ -47,6 +48,16 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
     refuse_handshake(peer, has_entered);
     return;
   }
+  const std::string_view refusal = options_.resp.is_only ? kRespTooManyLine : kTooManyLine;
+  // A refused session lingers until its client has read the line. Descriptors are numbered from the
+  // lowest free one, so one beyond the limit of clients may belong to the reserve for backends.
+  if (!has_entered && process_limit_.max() != 0 &&
+      static_cast<std::size_t>(stream->fd()) >= process_limit_.max()) {
+    static_cast<void>(
+        ::send(stream->fd(), refusal.data(), refusal.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
+    refuse_handshake(peer, false);
+    return;
+  }
   auto* session = new (context_.sessions.acquire())
       Session(*this, std::move(stream), next_lane_++, has_entered);
   session->set_peer(peer);
@@ -54,7 +65,7 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   ++live_;
   if (!has_entered) {
     stats_->connections_rejected.add(1);
-    session->reject(options_.resp.is_only ? kRespTooManyLine : kTooManyLine);
+    session->reject(refusal);
     return;
   }
   stats_->connections.add(1);

@@ -6,6 +6,7 @@ kvferry_library(runtime
     config_watch.cc
     control_context.cc
     control_inbox.cc
+    descriptor_plan.cc
     listen_keeper.cc
     plan_publisher.cc
     pool_keeper.cc
@@ -41,6 +42,7 @@ kvferry_library(runtime
     config_watch.h
     control_context.h
     control_inbox.h
+    descriptor_plan.h
     listen_keeper.h
     plan.h
     plan_publisher.h

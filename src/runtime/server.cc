@@ -1,22 +1,17 @@
 #include "runtime/server.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "config/access_reader.h"
 #include "runtime/auth_file.h"
+#include "runtime/descriptor_plan.h"
 
 namespace kvferry::runtime {
 namespace {
 
 /// The interval at which the log is flushed and the store reclaims expired items.
 constexpr base::Millis kTick{100};
-
-std::size_t client_limit_of(const ServerOptions& options, const config::ProcessOptions& process) {
-  return process.clients_max ? std::min<std::size_t>(options.clients_max, *process.clients_max)
-                             : options.clients_max;
-}
 
 }  // namespace
 
@@ -54,7 +49,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .watch = watch_,
               .log = log(),
               .is_interrupted = options_.is_interrupted}),
-      client_limit_(client_limit_of(options_, config().process)),
+      client_limit_(plan_descriptors(running_, workers_.count(), options_.clients_max).clients_max),
       users_(clients_, log()),
       ring_(control_, workers_, [this] { return metrics_.collect(); }),
       pools_(control_, [this] { plans_.publish(); }),
@@ -246,6 +241,13 @@ base::Result<void> Server::apply(Configuration next) {
   }
 
   // Nothing can fail from here on.
+  const DescriptorPlan descriptors = plan_descriptors(next, workers_.count(), options_.clients_max);
+  warn_of_shortage(descriptors, log());
+  // A limit from CONFIG SET maxclients stays in force unless the reserve changes.
+  if (descriptors.clients_max !=
+      plan_descriptors(running_, workers_.count(), options_.clients_max).clients_max) {
+    client_limit_.set_max(descriptors.clients_max);
+  }
   running_ = std::move(next);
   const config::ProcessOptions& process = config().process;
   pools_.commit(std::move(pools).value(), config());
