@@ -4,6 +4,32 @@
 #include <utility>
 
 namespace kvferry::stats {
+namespace {
+
+using EntryPositions = std::unordered_map<const void*, std::size_t>;
+
+template <typename Weak>
+void add_or_renew(std::vector<Weak>& entries, EntryPositions& positions, Weak entry) {
+  const auto [position, is_new] = positions.try_emplace(entry.stats.lock().get(), entries.size());
+  if (is_new) {
+    entries.push_back(std::move(entry));
+  } else {
+    entries[position->second] = std::move(entry);
+  }
+}
+
+template <typename Weak, typename IsExpired>
+void drop_expired(std::vector<Weak>& entries, EntryPositions& positions, IsExpired is_expired) {
+  if (std::erase_if(entries, is_expired) == 0) {
+    return;
+  }
+  positions.clear();
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    positions[entries[i].stats.lock().get()] = i;
+  }
+}
+
+}  // namespace
 
 std::string_view StatsRegistry::state_of(const BackendEntry& entry,
                                          std::string_view so_far) noexcept {
@@ -24,10 +50,8 @@ std::string_view StatsRegistry::state_of(const BackendEntry& entry,
 
 void StatsRegistry::add(const ServiceEntry& entry) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(services_,
-                [&](const WeakService& other) { return other.stats.lock() == entry.stats; });
-  services_.push_back(
-      WeakService{.pool = entry.pool, .address = entry.address, .stats = entry.stats});
+  add_or_renew(services_, service_positions_,
+               WeakService{.pool = entry.pool, .address = entry.address, .stats = entry.stats});
 }
 
 void StatsRegistry::add(const BackendEntry& entry) {
@@ -38,21 +62,13 @@ void StatsRegistry::add(const BackendEntry& entry) {
                    .is_ejecting = entry.is_ejecting,
                    .health = entry.health,
                    .stats = entry.stats};
-  const auto known =
-      std::find_if(backends_.begin(), backends_.end(),
-                   [&](const WeakBackend& other) { return other.stats.lock() == entry.stats; });
-  if (known == backends_.end()) {
-    backends_.push_back(std::move(weak));
-  } else {
-    *known = std::move(weak);
-  }
+  add_or_renew(backends_, backend_positions_, std::move(weak));
 }
 
 void StatsRegistry::add(const PubsubEntry& entry) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(pubsubs_,
-                [&](const WeakPubsub& other) { return other.stats.lock() == entry.stats; });
-  pubsubs_.push_back(WeakPubsub{.pool = entry.pool, .stats = entry.stats, .counts = entry.counts});
+  add_or_renew(pubsubs_, pubsub_positions_,
+               WeakPubsub{.pool = entry.pool, .stats = entry.stats, .counts = entry.counts});
 }
 
 void StatsRegistry::add(const local::StoreCommandStats& stats) {
@@ -103,7 +119,8 @@ std::map<std::string, std::uint64_t> StatsRegistry::route_counts() {
 
 std::vector<StatsRegistry::ServiceEntry> StatsRegistry::services() {
   const std::lock_guard lock(mutex_);
-  std::erase_if(services_, [](const WeakService& weak) { return weak.stats.expired(); });
+  drop_expired(services_, service_positions_,
+               [](const WeakService& weak) { return weak.stats.expired(); });
   std::vector<ServiceEntry> alive;
   for (const WeakService& weak : services_) {
     if (auto stats = weak.stats.lock()) {
@@ -116,7 +133,7 @@ std::vector<StatsRegistry::ServiceEntry> StatsRegistry::services() {
 
 std::vector<StatsRegistry::BackendEntry> StatsRegistry::backends() {
   const std::lock_guard lock(mutex_);
-  std::erase_if(backends_, [](const WeakBackend& weak) {
+  drop_expired(backends_, backend_positions_, [](const WeakBackend& weak) {
     return weak.stats.expired() || weak.health.expired();
   });
   std::vector<BackendEntry> alive;
@@ -137,7 +154,8 @@ std::vector<StatsRegistry::BackendEntry> StatsRegistry::backends() {
 
 std::vector<StatsRegistry::PubsubEntry> StatsRegistry::pubsubs() {
   const std::lock_guard lock(mutex_);
-  std::erase_if(pubsubs_, [](const WeakPubsub& weak) { return weak.stats.expired(); });
+  drop_expired(pubsubs_, pubsub_positions_,
+               [](const WeakPubsub& weak) { return weak.stats.expired(); });
   std::vector<PubsubEntry> alive;
   for (const WeakPubsub& weak : pubsubs_) {
     auto stats = weak.stats.lock();

@@ -5,12 +5,14 @@
 // is made and when somebody looks.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "backend/health.h"
@@ -96,6 +98,11 @@ class StatsRegistry {
   std::vector<WeakService> services_;
   std::vector<WeakBackend> backends_;
   std::vector<WeakPubsub> pubsubs_;
+  // The position of each entry, by the address of its counters. Workers renew thousands of entries
+  // for one plan, so they must not search.
+  std::unordered_map<const void*, std::size_t> service_positions_;
+  std::unordered_map<const void*, std::size_t> backend_positions_;
+  std::unordered_map<const void*, std::size_t> pubsub_positions_;
   RouteCounters route_counters_;
   local::StoreCommandTotals sum_stores() const;
 
