@@ -1,11 +1,13 @@
 #include "base/log.h"
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <fcntl.h>
 #include <mutex>
+#include <poll.h>
 #include <unistd.h>
 #include <utility>
 
@@ -19,6 +21,8 @@ constexpr std::array<std::string_view, 5> kLevelNames = {"error", "warning", "no
                                                          "debug"};
 constexpr unsigned kLogFileMode = 0640;
 constexpr int kNoFile = -1;
+/// At the end, the log waits this long for a pipe to accept more of the last lines.
+constexpr int kLastLinesWaitMs = 500;
 
 void append_padded(std::string& out, unsigned value, std::size_t width) {
   std::array<char, 10> digits{};
@@ -148,30 +152,33 @@ void compose_json(std::string& out, const LogLine& line) {
   out += "}\n";
 }
 
-/// Opens `file` for appending. Returns kNoFile if the name is empty.
-Result<int> open_log_file(const std::string& file) {
+/// Opens `file` for appending without blocking. Returns kNoFile if the name is empty. Unless
+/// `flags` has O_NONBLOCK, the call itself waits for the reader of a named pipe.
+Result<int> open_log_file(const std::string& file, int flags) {
   if (file.empty()) {
     return kNoFile;
   }
-  const int fd =
-      ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, kLogFileMode);
+  const int fd = ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | flags,
+                        kLogFileMode);
   if (fd < 0) {
     return Error::from_errno("log file " + file, errno);
   }
+  static_cast<void>(::fcntl(fd, F_SETFL, O_APPEND | O_NONBLOCK));
   return fd;
 }
 
-/// False when the file refuses; what came out before that stays.
-bool write_all(int fd, std::string_view bytes) noexcept {
+/// Writes `bytes` and erases what was written. Some remain if the file is a full pipe. Returns
+/// false after an error.
+bool write_available(int fd, std::string& bytes) {
   while (!bytes.empty()) {
     const ssize_t written = ::write(fd, bytes.data(), bytes.size());
     if (written < 0 && errno == EINTR) {
       continue;
     }
     if (written <= 0) {
-      return false;
+      return written < 0 && errno == EAGAIN;
     }
-    bytes.remove_prefix(static_cast<std::size_t>(written));
+    bytes.erase(0, static_cast<std::size_t>(written));
   }
   return true;
 }
@@ -184,14 +191,50 @@ class QueuedLog final : public Log {
   QueuedLog& operator=(const QueuedLog&) = delete;
   ~QueuedLog() override {
     write_out();
+    pollfd file{.fd = fd_, .events = POLLOUT, .revents = 0};
+    while (!writing_.empty() && ::poll(&file, 1, kLastLinesWaitMs) == 1) {
+      write_out();
+    }
     close_file();
   }
 
   void write(LogLevel level, std::string_view room, std::string_view message,
              std::initializer_list<LogField> fields) override {
-    if (!is_on(level)) {
-      return;
+    if (is_on(level)) {
+      enqueue(level, room, message, fields);
     }
+  }
+  void write_always(std::string_view room, std::string_view message,
+                    std::initializer_list<LogField> fields) override {
+    enqueue(LogLevel::Notice, room, message, fields);
+  }
+
+  bool is_on(LogLevel level) const noexcept override {
+    return level <= level_.load(std::memory_order_relaxed);
+  }
+  void set_level(LogLevel level) noexcept override {
+    level_.store(level, std::memory_order_relaxed);
+  }
+  void flush() override { write_out(); }
+
+  Result<void> reopen() override {
+    write_out();
+    Result<int> opened = open_log_file(options_.file, O_NONBLOCK);
+    if (!opened) {
+      return std::move(opened).error();
+    }
+    close_file();
+    fd_ = *opened;
+    return {};
+  }
+
+  std::uint64_t lost_lines() const noexcept override {
+    return lost_.load(std::memory_order_relaxed);
+  }
+
+ private:
+  void enqueue(LogLevel level, std::string_view room, std::string_view message,
+               std::initializer_list<LogField> fields) {
     // The one clock read outside net and app: a line's time is when it was written, and no caller
     // could know better.
     std::string line;
@@ -210,43 +253,23 @@ class QueuedLog final : public Log {
     ++queued_lines_;
   }
 
-  bool is_on(LogLevel level) const noexcept override {
-    return level <= level_.load(std::memory_order_relaxed);
-  }
-  void set_level(LogLevel level) noexcept override {
-    level_.store(level, std::memory_order_relaxed);
-  }
-  void flush() override { write_out(); }
-
-  Result<void> reopen() override {
-    write_out();
-    Result<int> opened = open_log_file(options_.file);
-    if (!opened) {
-      return std::move(opened).error();
-    }
-    close_file();
-    fd_ = *opened;
-    return {};
-  }
-
-  std::uint64_t lost_lines() const noexcept override {
-    return lost_.load(std::memory_order_relaxed);
-  }
-
- private:
   /// Takes the queue under the lock and writes it outside, so that a slow disk never makes a worker
-  /// wait.
+  /// wait. The queue stays while an earlier batch is unfinished.
   void write_out() {
-    std::uint64_t lines = 0;
-    writing_.clear();
+    if (write_batch()) {
+      take_batch();
+      write_batch();
+    }
+  }
+  void take_batch() {
     {
       const std::scoped_lock guard(mutex_);
       queue_.swap(writing_);
-      lines = std::exchange(queued_lines_, 0);
+      writing_lines_ = std::exchange(queued_lines_, 0);
     }
-    const std::uint64_t lost = lost_lines();
-    if (lost != lost_told_) {
-      const std::string count = std::to_string(lost - lost_told_);
+    lost_in_writing_ = lost_lines();
+    if (lost_in_writing_ != lost_told_) {
+      const std::string count = std::to_string(lost_in_writing_ - lost_told_);
       const LogField field("count", count);
       compose_log_line(writing_, options_.format,
                        {.time = std::chrono::system_clock::now(),
@@ -255,14 +278,21 @@ class QueuedLog final : public Log {
                         .message = "lines were lost",
                         .fields = {&field, 1}});
     }
+  }
+  /// Returns false if a part of the batch has to wait for the file's reader.
+  bool write_batch() {
     if (writing_.empty()) {
-      return;
+      return true;
     }
-    if (fd_ == kNoFile ? sink_(writing_) : write_all(fd_, writing_)) {
-      lost_told_ = lost;
+    if (!(fd_ == kNoFile ? sink_(writing_) : write_available(fd_, writing_))) {
+      lost_.fetch_add(writing_lines_, std::memory_order_relaxed);
+    } else if (fd_ == kNoFile || writing_.empty()) {
+      lost_told_ = lost_in_writing_;
     } else {
-      lost_.fetch_add(lines, std::memory_order_relaxed);
+      return false;
     }
+    writing_.clear();
+    return true;
   }
   void close_file() const noexcept {
     if (fd_ != kNoFile) {
@@ -278,6 +308,8 @@ class QueuedLog final : public Log {
   std::string queue_;               // Guarded by mutex_.
   std::uint64_t queued_lines_ = 0;  // Guarded by mutex_.
   std::string writing_;             // Control thread only, as all below.
+  std::uint64_t writing_lines_ = 0;
+  std::uint64_t lost_in_writing_ = 0;  // The count of lost lines that writing_ reports up to.
   std::uint64_t lost_told_ = 0;
   int fd_;
 };
@@ -297,6 +329,23 @@ std::optional<LogLevel> parse_log_level(std::string_view name) noexcept {
   return std::nullopt;
 }
 
+LogLevel step_log_level(Log& log, int steps) noexcept {
+  constexpr int kMost = static_cast<int>(LogLevel::Debug);
+  int level = kMost;
+  while (level > 0 && !log.is_on(static_cast<LogLevel>(level))) {
+    --level;
+  }
+  const auto next = static_cast<LogLevel>(std::clamp(level + steps, 0, kMost));
+  log.set_level(next);
+  return next;
+}
+
+void log_admin_command(Log& log, std::string_view via, std::string_view client,
+                       std::string_view command) {
+  log.write_always("admin", "administrative command",
+                   {{"via", via}, {"client", client}, {"command", command}});
+}
+
 void compose_log_line(std::string& out, LogFormat format, const LogLine& line) {
   if (format == LogFormat::Text) {
     compose_text(out, line);
@@ -306,7 +355,7 @@ void compose_log_line(std::string& out, LogFormat format, const LogLine& line) {
 }
 
 Result<std::unique_ptr<Log>> Log::open(const LogOptions& options, TextSink sink) {
-  Result<int> fd = open_log_file(options.file);
+  Result<int> fd = open_log_file(options.file, 0);
   if (!fd) {
     return std::move(fd).error();
   }

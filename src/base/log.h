@@ -9,7 +9,8 @@
 //             "pool":"alpha"}
 // Hostile bytes: control characters and bytes that are no UTF-8 come out escaped, so a line is
 // always one line and shows what was sent without acting on a terminal.
-// Threads:   write() and is_on() from any, the rest from control.
+// A log file that is a pipe or a terminal never blocks flush(): what it does not accept waits.
+// Threads:   write(), write_always() and the level from any, the rest from control.
 #pragma once
 
 #include <cstddef>
@@ -77,6 +78,11 @@ class Log {
   /// trailing period.
   virtual void write(LogLevel level, std::string_view room, std::string_view message,
                      std::initializer_list<LogField> fields = {}) = 0;
+  /// Writes a notice whatever the log's level is.
+  virtual void write_always(std::string_view room, std::string_view message,
+                            std::initializer_list<LogField> fields) {
+    write(LogLevel::Notice, room, message, fields);
+  }
   virtual bool is_on(LogLevel level) const noexcept = 0;
   virtual void set_level(LogLevel level) noexcept = 0;
   /// Writes out what is queued, and a line about lost lines when there are new ones.
@@ -86,6 +92,16 @@ class Log {
   /// Lines dropped since the start: the queue was full, or the file could not be written.
   virtual std::uint64_t lost_lines() const noexcept = 0;
 };
+
+/// Makes `log` more verbose by `steps` levels, or less verbose if `steps` is negative. The level
+/// stops at Error and at Debug. Returns the new level.
+LogLevel step_log_level(Log& log, int steps) noexcept;
+
+/// Records that an operator asked for a change. The level of the log cannot hide this line, because
+/// a command may lower that level. `via` names the interface, such as "http". `command` must not
+/// contain a secret.
+void log_admin_command(Log& log, std::string_view via, std::string_view client,
+                       std::string_view command);
 
 /// Lets one line of a kind through per second and counts the others. One per kind and user, on its
 /// thread.
