@@ -297,7 +297,15 @@ Result<StreamPtr> EpollEngine::connect(const Address& address, const ConnectOpti
   return owner;
 }
 
+void EpollEngine::adopt(int fd, AcceptHandler& handler) {
+  set_non_blocking(fd, true);  // The loop that accepted it may use the other engine.
+  accepted(fd, handler);
+}
+
 void EpollEngine::accepted(int fd, AcceptHandler& handler) {
+  if (handler.diverts(fd)) {
+    return;
+  }
   Stream& stream = make_stream(fd, Stream::Phase::Open);
   handler.on_accepted(StreamPtr(&stream), peer_address(fd));
   KVF_CHECK(stream.handler_ != nullptr || !stream.has_owner_);

@@ -44,6 +44,7 @@ class EpollEngine final : public Loop {
   /// Keeps `source` until no event of this turn can refer to it.
   void bury(std::unique_ptr<EpollSource> source) { buried_.push_back(std::move(source)); }
   void accepted(int fd, AcceptHandler& handler);
+  void adopt(int fd, AcceptHandler& handler) override;
 
  protected:
   void take_events(base::Millis sleep_max) override;

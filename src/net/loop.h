@@ -89,6 +89,9 @@ class AcceptHandler {
   /// Takes over `stream`; must set a handler on it, or drop it, before returning. Reading starts
   /// afterwards.
   virtual void on_accepted(StreamPtr stream, const Address& peer) = 0;
+  /// Called first. A handler that returns true owns `fd`, for example to pass it to another loop,
+  /// and on_accepted() does not follow.
+  virtual bool diverts(int /*fd*/) { return false; }
 
  protected:
   ~AcceptHandler() = default;
@@ -186,6 +189,9 @@ class Loop {
                                                          const ListenOptions& options,
                                                          AcceptHandler& handler,
                                                          int socket = -1) = 0;
+  /// Takes over the accepted connection `fd`, which may come from a listener of another loop, and
+  /// passes it to `handler`.
+  virtual void adopt(int fd, AcceptHandler& handler) = 0;
   /// Starts a connection. The outcome comes as on_connected() or on_closed(), never from within
   /// this call; the result is an error only when no socket could be made. Bytes written before
   /// on_connected() are sent after it.

@@ -471,7 +471,15 @@ Result<StreamPtr> UringEngine::connect(const Address& address, const ConnectOpti
   return StreamPtr(&stream);
 }
 
+void UringEngine::adopt(int fd, AcceptHandler& handler) {
+  set_non_blocking(fd, false);  // The loop that accepted it may use the other engine.
+  accepted(fd, handler);
+}
+
 void UringEngine::accepted(int fd, AcceptHandler& handler) {
+  if (handler.diverts(fd)) {
+    return;
+  }
   Stream& stream = make_stream(fd, Stream::Phase::Open);
   handler.on_accepted(StreamPtr(&stream), peer_address(fd));
   KVF_CHECK(stream.handler_ != nullptr || !stream.has_owner_);

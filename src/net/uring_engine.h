@@ -47,6 +47,7 @@ class UringEngine final : public Loop {
   /// Keeps `source`, which has been cancelled, until its operation has completed.
   void bury(std::unique_ptr<UringSource> source) { buried_.push_back(std::move(source)); }
   void accepted(int fd, AcceptHandler& handler);
+  void adopt(int fd, AcceptHandler& handler) override;
   void woken() noexcept { note_wake(); }
   bool is_ending() const noexcept { return is_ending_; }
 
