@@ -25,6 +25,7 @@ kvferry_library(backend
     failure_text.h
     greeting.h
     health.h
+    key_outcomes.h
     late_replies.h
     link.h
     options.h

@@ -323,20 +323,20 @@ void Backend::watch_failures() {
 
 void Backend::keep_house() {
   watch_failures();
-  stats_->queue_bytes.set(queued_bytes());
+  stats_->set_queues(queues());
   for (const auto& link : links_) {
     link->keep_house();
   }
 }
 
-std::size_t Backend::queued_bytes() const {
-  std::size_t bytes = 0;
+QueueSample Backend::queues() const {
+  QueueSample sample;
   for (const Links* links : {&links_, &uploads_, &aside_}) {
     for (const auto& link : *links) {
-      bytes += link->queued_bytes();
+      sample += link->queues();
     }
   }
-  return bytes;
+  return sample;
 }
 
 Backend::Load Backend::load() const {

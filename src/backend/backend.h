@@ -97,7 +97,7 @@ class Backend final : public LinkHost, public call::BodySink {
   /// Notes how many bytes wait to be sent, and which links are unused; call about once a second.
   void keep_house();
   /// Bytes that wait to be sent now.
-  std::size_t queued_bytes() const;
+  QueueSample queues() const;
   /// What its connections do now.
   struct Load {
     std::size_t links = 0;  // That are up.

@@ -359,6 +359,9 @@ void Link::on_end() {
 }
 
 void Link::on_closed(int error) {
+  if (error == ECONNRESET && phase_ != Phase::Down) {
+    stats_.links_ended.add(1);
+  }
   if (is_connected() && inflight_ == 0 && has_lasted()) {
     // Closed while idle: no failure, the next call connects anew.
     backoff_.on_success();
@@ -375,6 +378,19 @@ void Link::on_closed(int error) {
   } else if (phase_ != Phase::Down) {
     fail(Failure{.kind = FailureKind::Closed, .error = error, .may_have_run = true});
   }
+}
+
+QueueSample Link::queues() const {
+  QueueSample sample{.unsent_bytes = queued_bytes()};
+  // The output may also hold a greeting, or the overhead of TLS.
+  const std::uint64_t sent_to = written_ - std::min(sample.unsent_bytes, written_ - answered_to_);
+  sample.awaited_bytes = calls_.empty() ? 0 : sent_to - answered_to_;
+  if (sample.unsent_bytes != 0) {
+    for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
+      sample.unsent_calls += call->written_to > sent_to ? 1 : 0;
+    }
+  }
+  return sample;
 }
 
 bool Link::has_lasted() const {

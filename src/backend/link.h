@@ -169,6 +169,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   std::size_t queued_bytes() const {
     return is_connected() ? stream_->output_bytes() : held_.size();
   }
+  /// Linear in the calls while some output is unsent.
+  QueueSample queues() const;
   /// Whether a call of `lane` is outstanding. Linear in the calls; for the rare case of a stalled
   /// link.
   bool has_lane(std::uint64_t lane) const;

@@ -32,6 +32,9 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   const std::uint64_t sent_to = remains.is_known ? begin + remains.sent.size() : written_;
   close_stream();
   const bool is_ours = failure.kind != FailureKind::Draining && !is_retired_;
+  if (is_ours && failure.error != ETIMEDOUT && failure.error != ECONNRESET) {
+    stats_.links_failed.add(1);
+  }
   if (is_ours && was_usable) {
     host_.on_link_lost(*this);
   } else if (is_ours) {

@@ -154,6 +154,7 @@ void Link::hand_over(Call& call, const ReplyChunk& chunk, std::string_view bytes
   is_in_reply_ = false;
   const bool is_cut_short = std::exchange(is_discarding_, false);
   on_call_answered(call);
+  stats_.outcomes.count(call.command, chunk.code, call.key_count, parser_.value_count());
   if (upload_ == &call) [[unlikely]] {
     // Answered before its body had come: the backend's idea of what follows is unknown, so this
     // connection ends here.

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <string_view>
 
+#include "backend/key_outcomes.h"
 #include "base/counter.h"
 #include "base/histogram.h"
 #include "call/failure.h"
@@ -20,7 +21,30 @@ static_assert(FailureKind{} == FailureKind::Unresolved);
 /// The word used in metrics and logs.
 std::string_view failure_name(FailureKind kind) noexcept;
 
+/// What waits on the links of a backend at one moment.
+struct QueueSample {
+  std::uint64_t unsent_bytes = 0;
+  std::uint64_t unsent_calls = 0;   // Calls whose request has not been sent completely.
+  std::uint64_t awaited_bytes = 0;  // Bytes that were sent and have not been answered.
+
+  QueueSample& operator+=(const QueueSample& other) noexcept {
+    unsent_bytes += other.unsent_bytes;
+    unsent_calls += other.unsent_calls;
+    awaited_bytes += other.awaited_bytes;
+    return *this;
+  }
+};
+
 struct BackendStats {
+  QueueSample queues() const noexcept {
+    return {queue_bytes.get(), unsent_calls.get(), awaited_bytes.get()};
+  }
+  void set_queues(const QueueSample& sample) noexcept {
+    queue_bytes.set(sample.unsent_bytes);
+    unsent_calls.set(sample.unsent_calls);
+    awaited_bytes.set(sample.awaited_bytes);
+  }
+
   base::Counter requests;
   base::Counter bytes_sent;
   base::Counter bytes_received;
@@ -36,6 +60,14 @@ struct BackendStats {
   base::Counter waiting;       // Gauge: those of them on which the client waits for something.
   base::Counter watch_lost;    // Watched keys that came to nothing since their connection was lost.
   base::Counter is_spared;     // Gauge: 1 while the breaker holds calls back.
+
+  base::Counter unsent_calls;   // Gauge, sampled with queue_bytes.
+  base::Counter awaited_bytes;  // Gauge, sampled with queue_bytes.
+  base::Counter fragments;      // Requests that are a part of a client's multi-key request.
+  base::Counter links_ended;    // Connections that the backend closed or reset.
+  base::Counter links_failed;   // Other failed connections and attempts, except timeouts.
+  KeyOutcomes outcomes;         // Of memcached backends only.
+
   std::array<base::Counter, kFailureKinds> failures;  // Calls, by cause.
   base::Histogram latency;                            // Queued to answered.
 };

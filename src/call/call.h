@@ -214,6 +214,7 @@ struct Call {
   Call* next_at_owner = nullptr;  // Queue of a session.
   base::ByteChain stash;          // Reply bytes that wait for their turn.
   std::uint32_t owner_index = 0;  // Which part of a merge this is.
+  std::uint32_t key_count = 1;    // Of a get. The pool sets it so that the link can count misses.
   bool is_done = false;           // The last part has come.
   bool is_paused = false;         // The source was told to pause.
   bool is_passed = false;         // Some of the reply has left and cannot be taken back.

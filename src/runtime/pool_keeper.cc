@@ -91,6 +91,7 @@ void PoolKeeper::take_over(Server& server, const placement::ServerOptions& optio
       server.health = old->health;
       server.watch = old->watch;
       server.ejections = old->ejections;
+      server.ejected_at = old->ejected_at;
     }
   }
 }
@@ -275,6 +276,16 @@ void PoolKeeper::on_moved(Server& server) {
   publish_soon();
 }
 
+base::WallTime PoolKeeper::ejected_at(const std::string& label) const {
+  base::WallTime last{};
+  for (const auto& server : servers_) {
+    if (server->ejected_at > last && options_.servers[server->index].label == label) {
+      last = server->ejected_at;
+    }
+  }
+  return last;
+}
+
 std::uint64_t PoolKeeper::ejections(const std::string& label) const {
   std::uint64_t count = 0;
   for (const auto& server : servers_) {
@@ -352,6 +363,7 @@ bool PoolKeeper::let_in(const std::string& label) {
 
 void PoolKeeper::eject(Server& server) {
   ++server.ejections;
+  server.ejected_at = base::WallTime::clock::now();
   context_.log.write(base::LogLevel::Warning, "pool", "backend ejected",
                      {{"pool", options_.name},
                       {"backend", options_.servers[server.index].label},

@@ -66,6 +66,8 @@ class PoolKeeper {
   const backend::PoolOptions& options() const { return options_; }
   /// How often the backend called `label` was ejected.
   std::uint64_t ejections(const std::string& label) const;
+  /// Returns when that backend was last ejected, or the epoch if it never was.
+  base::WallTime ejected_at(const std::string& label) const;
 
   /// An operator takes the backend called `label` out of use, whatever its health: it gets no new
   /// requests, and those that it has may end for `grace`. False: there is none of that name.
@@ -101,6 +103,7 @@ class PoolKeeper {
     std::unique_ptr<backend::Probe> prober;
     std::unique_ptr<backend::Probe> flusher;
     std::uint64_t ejections = 0;
+    base::WallTime ejected_at{};
   };
 
   PoolKeeper(Context context, backend::PoolOptions options)

@@ -118,6 +118,7 @@ void PoolGets::send(Call& parent, const memcache::Request& request,
   // Only a merge can put something else in the place of the backend's failure.
   if (backend_of_part_.size() == 1 && !is_too_long(request) &&
       on_partial == backend::OnPartial::Error) {
+    parent.key_count = request.key_count;
     backends[backend_of_part_.front()]->forward(parent, request.line);
     return;
   }
@@ -154,13 +155,16 @@ void PoolGets::send_part(const fanout::MultiGet& multiget, std::uint16_t index,
   }
   link->write(head);
   std::size_t bytes = head.size() + base::kLineEnd.size();
+  call.key_count = 0;
   for_each_key(multiget, index, [&](std::string_view key) {
+    ++call.key_count;
     link->write(" ");
     link->write(key);
     bytes += 1 + key.size();
   });
   link->write(base::kLineEnd);
   backend.stats().bytes_sent.add(bytes);
+  backend.stats().fragments.add(1);
   link->commit(call);
 }
 

@@ -109,12 +109,12 @@ void RedisBackend::rest() {
 void RedisBackend::keep_house(Counting counting) {
   // Each lane notes its own bytes where all count.
   const bool has_others = counting == Counting::BesideOthers;
-  std::size_t bytes = has_others ? setup_.stats->queue_bytes.get() : 0;
+  backend::QueueSample sample = has_others ? setup_.stats->queues() : backend::QueueSample();
   for (const Lane& lane : lanes_) {
     lane.backend->keep_house();
-    bytes += lane.backend->queued_bytes();
+    sample += lane.backend->queues();
   }
-  setup_.stats->queue_bytes.set(bytes);
+  setup_.stats->set_queues(sample);
 }
 
 }  // namespace kvferry::pool

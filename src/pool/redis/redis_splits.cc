@@ -167,6 +167,7 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
     bytes += piece.size();
   });
   lane.stats().bytes_sent.add(bytes);
+  lane.stats().fragments.add(1);
   link->commit(call);
 }
 

@@ -49,6 +49,7 @@ void ReplyParser::start(ReplyKind kind) noexcept {
   error_ = ReplyError::None;
   left_bytes_ = 0;
   searched_bytes_ = 0;
+  value_count_ = 0;
   is_first_chunk_ = true;
 }
 
@@ -64,6 +65,7 @@ base::Parsed<ReplyChunk, ReplyError> ReplyParser::next(std::string_view bytes) n
         return chunk_so_far(at);
       }
       phase_ = Phase::Line;
+      ++value_count_;
       if (kind_ == ReplyKind::Meta) {
         return chunk(at, true);
       }

@@ -33,6 +33,9 @@ class ReplyParser {
   /// Bytes that the value in progress still needs, its line end included; 0 outside of values.
   std::uint64_t value_bytes_left() const noexcept { return left_bytes_; }
 
+  /// The number of values that the reply has had so far.
+  std::uint32_t value_count() const noexcept { return value_count_; }
+
   /// How many bytes of lines were looked at since the parser was made: a measure of work for tests.
   std::uint64_t scanned_bytes_for_test() const noexcept { return scanned_bytes_; }
 
@@ -54,6 +57,7 @@ class ReplyParser {
   std::uint64_t left_bytes_ = 0;    // Of the value in progress, its line end included.
   std::size_t searched_bytes_ = 0;  // Of the line in progress: these hold no line end.
   std::uint64_t scanned_bytes_ = 0;
+  std::uint32_t value_count_ = 0;
   Phase phase_ = Phase::Idle;
   ReplyKind kind_ = ReplyKind::Line;
   ReplyCode code_ = ReplyCode::None;
