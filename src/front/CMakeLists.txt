@@ -1,5 +1,6 @@
 kvferry_library(front
   SOURCES
+    admin_commands.cc
     binary_refusal.cc
     binary_reply.cc
     credentials.cc
@@ -42,6 +43,7 @@ kvferry_library(front
     redis/slow_log.cc
     redis/unblocking.cc
   HEADERS
+    admin_commands.h
     binary_refusal.h
     binary_reply.h
     credentials.h

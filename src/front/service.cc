@@ -118,8 +118,18 @@ void Service::release(Session& session) {
 }
 
 void Service::report_closed(const Session& session, std::string_view reason) const {
+  if (session.is_counted()) {
+    (reason == "normal" ? stats_->connections_ended : stats_->connections_aborted).add(1);
+  }
   if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
     hub->write(watch::Stream::ConnEvents, conn_close_fields(session.peer(), reason));
+  }
+}
+
+void Service::report_admin_command(const Session& session, std::string_view via,
+                                   std::string_view command) const {
+  if (!command.empty()) {
+    context_.commands.on_admin_command(via, peer_text(session.peer()), command);
   }
 }
 

@@ -80,6 +80,9 @@ class LocalCommands {
   virtual bool administer(const memcache::Request& /*request*/, std::string& /*out*/) {
     return false;
   }
+  /// Records that `client` has sent a command that changes the server. `via` names the protocol.
+  virtual void on_admin_command(std::string_view /*via*/, std::string_view /*client*/,
+                                std::string_view /*command*/) {}
   /// The pool `name`, of Redis servers, on this worker; null when there is none.
   virtual call::Target* redis_pool(const std::string& /*name*/) { return nullptr; }
   /// Reads or writes the file of users; the process says to `reply` what came of it.
@@ -197,6 +200,9 @@ class Service final : public net::AcceptHandler {
   BinaryDesk& binary_desk();
   /// Tells those that watch connections.
   void report_closed(const Session& session, std::string_view reason) const;
+  /// Does nothing if `command` is empty.
+  void report_admin_command(const Session& session, std::string_view via,
+                            std::string_view command) const;
 
   ServiceContext context_;
   ServiceOptions options_;

@@ -37,6 +37,9 @@ struct ServiceStats {
   base::Counter connections;  // Gauge.
   base::Counter connections_accepted;
   base::Counter connections_rejected;  // Over a limit of clients.
+  base::Counter connections_ended;     // The client closed them, or asked for that.
+  base::Counter connections_aborted;   // An error, a limit or the shutdown closed them.
+  base::Counter forward_errors;        // Requests that got an error in place of a backend's reply.
   base::Counter clients_stalled;       // Closed because they did not read.
   base::Counter clients_over_limit;    // Closed because they had left too much unread.
   base::Counter bodies_stalled;        // Streamed values given up because the rest did not come.

@@ -1,5 +1,6 @@
 // A session whose client speaks the binary protocol: from packets to the calls of text requests,
 // and the answers to what needs no call. Replies of calls are made by BinaryReply.
+#include "front/admin_commands.h"
 #include "front/session.h"
 #include "protocol/memcache_binary/meta_request.h"
 
@@ -176,6 +177,7 @@ bool Session::dispatch_packet(const memcache_binary::Request& packet) {
         refuse_packet(packet, Status::UnknownCommand);
         return true;
       }
+      service_.report_admin_command(*this, "memcached", "flush_all");
       break;
     default:
       break;
@@ -257,6 +259,7 @@ void Session::answer_packet(const memcache_binary::Request& packet) {
       phase_ = Phase::Ending;
       return;
     case Opcode::Verbosity:
+      service_.report_admin_command(*this, "memcached", "verbosity");
       service_.context_.commands.set_verbosity(
           memcache_binary::read_big_endian<std::uint32_t>(packet.extras));
       answer_packet_with(packet, Status::Ok, {}, ReplyCode::Ok);
@@ -287,6 +290,9 @@ void Session::answer_packet_stats(const memcache_binary::Request& packet) {
       memcache::is_error(memcache::find_reply_code(reply))) {
     refuse_packet(packet, Status::NotFound);
     return;
+  }
+  if (is_stats_change(reply)) {
+    service_.report_admin_command(*this, "memcached", "stats " + std::string(packet.key));
   }
   answer_with(compose_stats(packet, reply), ReplyCode::Other);
 }

@@ -2,6 +2,7 @@
 #include <charconv>
 #include <string>
 
+#include "front/admin_commands.h"
 #include "front/session.h"
 #include "protocol/memcache/reply_lines.h"
 #include "protocol/memcache/token_walker.h"
@@ -71,6 +72,7 @@ void Session::answer_locally(const memcache::Request& request) {
       break;
     case memcache::Command::FlushAll:
       if (may_flush()) {
+        service_.report_admin_command(*this, "memcached", request.line_text());
         service_.target_->send(make_call(request), request);
         return;
       }
@@ -98,6 +100,9 @@ bool Session::administer(const memcache::Request& request) {
   std::string reply;
   if (!service_.context_.commands.administer(request, reply)) {
     return false;
+  }
+  if (reply.empty() || memcache::find_reply_code(reply) == ReplyCode::Ok) {
+    service_.report_admin_command(*this, "memcached", request.line_text());
   }
   if (!request.noreply && !reply.empty()) {
     answer_with(reply, memcache::find_reply_code(reply) == ReplyCode::Ok ? ReplyCode::Ok
@@ -129,6 +134,9 @@ void Session::authenticate(const memcache::Request& request) {
 void Session::answer_stats(std::string_view words) {
   std::string reply;
   if (service_.context_.commands.stats(words, reply)) {
+    if (is_stats_change(reply)) {
+      service_.report_admin_command(*this, "memcached", "stats " + std::string(words));
+    }
     answer_with(reply, ReplyCode::Other);
   } else {
     answer_with(kErrorLine, ReplyCode::Error);
@@ -145,6 +153,7 @@ void Session::set_verbosity(const memcache::Request& request) {
     }
     return;
   }
+  service_.report_admin_command(*this, "memcached", request.line_text());
   service_.context_.commands.set_verbosity(level);
   if (!request.noreply) {
     answer_with("OK\r\n", ReplyCode::Ok);

@@ -19,6 +19,9 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
   if (part.is_last) {
     ServiceStats& stats = *service_.stats_;
     stats.replies[static_cast<std::size_t>(part.code)].add(1);
+    if (part.failure) [[unlikely]] {
+      stats.forward_errors.add(1);
+    }
     stats.latencies.record(call.command, service_.context_.loop.now() - call.origin.started);
   }
   return take_reply(call, part);

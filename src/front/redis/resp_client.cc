@@ -325,6 +325,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
     }
     if (memcache::is_error(part.code)) [[unlikely]] {
       stats.failed.add(1);
+      session_.service_.stats_->forward_errors.add(part.failure ? 1 : 0);
       session_.service_.stats_->resp.errors.add(part.is_first ? part.bytes : "-ERR");
     }
     session_.service_.stats_->replies[static_cast<std::size_t>(part.code)].add(1);

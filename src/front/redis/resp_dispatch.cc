@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "front/admin_commands.h"
 #include "front/redis/client_registry.h"
 #include "front/redis/commands/resp_handlers.h"
 #include "front/redis/console.h"
@@ -69,7 +70,13 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
     reject(command, session_.service_.resp_scratch_);
   } else if (subscriber_ != nullptr && !is_served_now(command)) [[unlikely]] {
     refuse_now(found, args);
-  } else if ((access_.is_free() && !command.is_gated) || may_run(command, args)) [[likely]] {
+  } else if (access_.is_free() && !command.is_gated) [[likely]] {
+    run(command, args, bytes);
+  } else if (may_run(command, args)) {
+    if (command.is_gated) {
+      session_.service_.report_admin_command(session_, "redis",
+                                             describe_admin_command(command, args));
+    }
     run(command, args, bytes);
   }
   if (mute_ == Mute::This && !is_put_off_) [[unlikely]] {
