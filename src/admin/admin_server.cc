@@ -11,34 +11,12 @@ namespace kvferry::admin {
 
 namespace {
 
-constexpr std::string_view kElsewhereText = "requests of pages of other sites are refused\n";
-constexpr std::string_view kWebPageText =
-    "this command changes data, so web pages may not send it; "
-    "use a client that sends neither Origin nor Sec-Fetch-Site, such as curl\n";
+constexpr std::string_view kBrowserText =
+    "this command changes the server, so web browsers may not send it; use a client such as curl, "
+    "without Origin, Referer, Accept-Language, Sec-Fetch-Site or a browser's User-Agent\n";
 
 constexpr std::string_view kBearer = "Bearer ";
 constexpr std::string_view kHealthPath = "/healthz";
-
-/// A page of some site may make a browser send POST here; it cannot hide where it came from.
-bool is_from_elsewhere(const http::Request& request) noexcept {
-  const auto origin = request.field("origin");
-  if (!origin.has_value()) {
-    return false;
-  }
-  const std::string_view host = request.field("host").value_or("");
-  return host.empty() || !origin->ends_with(host) ||
-         !origin->substr(0, origin->size() - host.size()).ends_with("://");
-}
-
-/// The same by what browsers say of requests for which they name no origin, such as pictures.
-bool is_fetched_from_elsewhere(const http::Request& request) noexcept {
-  const std::string_view site = request.field("sec-fetch-site").value_or("none");
-  return site != "none" && site != "same-origin";
-}
-
-bool is_from_web_page(const http::Request& request) noexcept {
-  return request.field("origin").has_value() || request.field("sec-fetch-site").has_value();
-}
 
 /// HEAD is answered by the route of GET.
 std::string_view route_method(const http::Request& request) noexcept {
@@ -46,6 +24,16 @@ std::string_view route_method(const http::Request& request) noexcept {
 }
 
 }  // namespace
+
+bool is_from_browser(const http::Request& request) noexcept {
+  // Pages of the same origin count too, because a hostile site can point its own host name at this
+  // server. Such a page can avoid Origin, Referer and Sec-Fetch-Site, and some browsers let it set
+  // User-Agent, but it cannot remove Accept-Language. Node.js sends that field too, along with a
+  // lone Sec-Fetch-Mode, which no page can cause.
+  return request.field("origin") || request.field("referer") || request.field("sec-fetch-site") ||
+         request.field("user-agent").value_or("").starts_with("Mozilla/") ||
+         (request.field("accept-language") && !request.field("sec-fetch-mode"));
+}
 
 bool is_same_token(std::string_view given, std::string_view token) noexcept {
   unsigned difference = given.size() == token.size() ? 0 : 1;
@@ -107,24 +95,19 @@ void AdminServer::add_tree(std::string path, Handler handler, std::string help) 
 
 void AdminServer::add_action(std::string path, Handler handler, std::string help) {
   KVF_CHECK(path.starts_with('/') && handler != nullptr);
-  auto guarded = [handler = std::move(handler)](const http::Request& request) {
-    return is_from_web_page(request)
-               ? http::Response{.status = 403, .body = std::string(kWebPageText)}
-               : handler(request);
-  };
   routes_.push_back({.method = "POST",
                      .path = std::move(path),
-                     .handler = std::move(guarded),
+                     .handler = std::move(handler),
                      .help = std::move(help),
                      .kind = RouteKind::Action});
 }
 
-void AdminServer::on_accepted(net::StreamPtr stream, const net::Address& /*peer*/) {
+void AdminServer::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   if (connections_.size() >= options_.connections_max) {
     ++rejected_;
     return;
   }
-  connections_.emplace_back(*this, std::move(stream));
+  connections_.emplace_back(*this, std::move(stream), peer);
 }
 
 void AdminServer::forget(Connection& connection) {
@@ -154,19 +137,27 @@ std::string AdminServer::list_routes() const {
   return text;
 }
 
-http::Response AdminServer::answer(const http::Request& request) const {
+http::Response AdminServer::run(const Route& route, const http::Request& request,
+                                const net::Address& peer) const {
+  if (route.kind == RouteKind::Exact && route.method == "GET") {
+    return route.handler(request);
+  }
+  if (is_from_browser(request)) {
+    return {.status = 403, .body = std::string(kBrowserText)};
+  }
+  if (options_.log != nullptr) {
+    base::log_admin_command(*options_.log, "http", peer.is_unix() ? "unix:0" : peer.to_string(),
+                            std::string(request.method) + " " + std::string(request.path));
+  }
+  return route.handler(request);
+}
+
+http::Response AdminServer::answer(const http::Request& request, const net::Address& peer) const {
   if (!is_allowed(request)) {
     return {.status = 401,
             .body = "this needs the admin token: Authorization: Bearer TOKEN\n",
             .fields = {{"WWW-Authenticate", "Bearer"}}};
   }
-  if (route_method(request) != "GET" && is_from_elsewhere(request)) {
-    return {.status = 403, .body = std::string(kElsewhereText)};
-  }
-  return answer_route(request);
-}
-
-http::Response AdminServer::answer_route(const http::Request& request) const {
   std::string allowed;
   for (const Route& route : routes_) {
     const bool is_prefix = route.kind != RouteKind::Exact && route.path.ends_with('/');
@@ -174,15 +165,13 @@ http::Response AdminServer::answer_route(const http::Request& request) const {
       continue;
     }
     if (route.kind == RouteKind::Tree && (request.method == "GET" || request.method == "POST")) {
-      return is_from_elsewhere(request) || is_fetched_from_elsewhere(request)
-                 ? http::Response{.status = 403, .body = std::string(kElsewhereText)}
-                 : route.handler(request);
+      return run(route, request, peer);
     }
     if (route.kind == RouteKind::Tree && route.path != request.path) {
       continue;
     }
     if (route.method == route_method(request)) {
-      return route.handler(request);
+      return run(route, request, peer);
     }
     allowed += (allowed.empty() ? "" : ", ") + route.method;
     allowed += route.method == "GET" ? ", HEAD" : "";

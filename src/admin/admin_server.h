@@ -3,6 +3,9 @@
 // "/" lists the routes and "/healthz" tells load balancers whether to send traffic; everything else
 // is registered with add_route(). A bearer token, when set, guards everything but /healthz.
 //
+// A route that changes something refuses web browsers and logs each use. That is every route except
+// those that add_route() registers for GET.
+//
 // Limits:    connections_max connections; each request within idle_timeout of the one before it;
 //            sizes of http/request.h; a connection whose answers are not read is not read either.
 // Errors:    broken requests get their 4xx or 5xx and the connection is closed.
@@ -20,6 +23,7 @@
 
 #include "admin/metrics_model.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/result.h"
 #include "net/address.h"
 #include "net/loop.h"
@@ -33,10 +37,15 @@ struct AdminOptions {
   std::string token = {};  // Empty: no token is asked for.
   std::size_t connections_max = 64;
   base::Millis idle_timeout{30000};
+  base::Log* log = nullptr;  // Receives the changes, if set. It must outlive the server.
 };
 
 /// Unread output of a connection from which further requests on it wait.
 inline constexpr std::size_t kAdminOutputBytesMax = std::size_t{64} * 1024;
+
+/// Returns true if a web browser may have sent `request`. A page can suppress or replace some of a
+/// browser's header fields, but not all of them.
+bool is_from_browser(const http::Request& request) noexcept;
 
 /// Whether `given` is the token. Takes the same time wherever they differ.
 bool is_same_token(std::string_view given, std::string_view token) noexcept;
@@ -57,14 +66,11 @@ class AdminServer final : private net::AcceptHandler {
   void add_route(std::string method, std::string path, Handler handler, std::string help = {});
 
   /// Answers GET and POST on all paths that begin with `path`, when that ends in '/', else on
-  /// `path` alone. For commands of older tools, which change something by GET: pages of other sites
-  /// are refused for both.
+  /// `path` alone. For commands of older tools, which change something by GET.
   void add_tree(std::string path, Handler handler, std::string help = {});
 
   /// Answers POST on all paths that begin with `path` if it ends in '/', and otherwise on `path`
-  /// alone. It is meant for commands that change stored data, so every request that a browser
-  /// sends for a web page is refused. That includes pages of the same origin, because a hostile
-  /// site can point its own host name at this server.
+  /// alone.
   void add_action(std::string path, Handler handler, std::string help = {});
 
   /// /healthz answers 503 from now on, or 200 again.
@@ -95,8 +101,9 @@ class AdminServer final : private net::AcceptHandler {
   void on_accepted(net::StreamPtr stream, const net::Address& peer) override;
   void forget(Connection& connection);
 
-  http::Response answer(const http::Request& request) const;
-  http::Response answer_route(const http::Request& request) const;
+  http::Response answer(const http::Request& request, const net::Address& peer) const;
+  http::Response run(const Route& route, const http::Request& request,
+                     const net::Address& peer) const;
   std::string list_routes() const;
   bool is_allowed(const http::Request& request) const noexcept;
 

@@ -6,9 +6,11 @@
 
 namespace kvferry::admin {
 
-AdminServer::Connection::Connection(AdminServer& server, net::StreamPtr stream)
+AdminServer::Connection::Connection(AdminServer& server, net::StreamPtr stream,
+                                    const net::Address& peer)
     : server_(server),
       stream_(std::move(stream)),
+      peer_(peer),
       deadline_(net::Timer::Callback::to<&Connection::on_idle>(this)) {
   stream_->set_handler(*this);
   stream_->set_drain_notice(kAdminOutputBytesMax);
@@ -54,10 +56,15 @@ void AdminServer::Connection::on_drained() {
 }
 
 void AdminServer::Connection::answer_requests() {
-  while (phase_ == Phase::Reading && answer_next()) {
-    if (phase_ == Phase::Reading && stream_->output_bytes() > kAdminOutputBytesMax) {
+  while (phase_ == Phase::Reading) {
+    send_body();
+    if (body_.empty() && !keeps_alive_) {
+      close_after_answers();
+    } else if (stream_->output_bytes() > kAdminOutputBytesMax) {
       phase_ = Phase::Waiting;
       stream_->pause_reading();
+    } else if (!answer_next()) {
+      return;
     }
   }
 }
@@ -75,28 +82,43 @@ bool AdminServer::Connection::answer_next() {
     send({.status = http::status_of(outcome.error()),
           .body = std::string(http::text_of(outcome.error())) + "\n"},
          {.keep_alive = false});
-    close_after_answers();
     return true;
   }
   const http::Request& request = outcome.value();
-  send(server_.answer(request), {.keep_alive = request.keep_alive,
-                                 .is_http10 = request.is_http10,
-                                 .is_head = request.method == "HEAD"});
-  const bool keep_alive = request.keep_alive;
+  send(server_.answer(request, peer_), {.keep_alive = request.keep_alive,
+                                        .is_http10 = request.is_http10,
+                                        .is_head = request.method == "HEAD"});
   input_.erase(0, request.size_bytes);
   sent_continue_ = false;
   push_deadline();
-  if (!keep_alive) {
-    close_after_answers();
-  }
   return true;
 }
 
-void AdminServer::Connection::send(const http::Response& response,
-                                   const http::ResponseFraming& framing) {
-  std::string bytes;
-  http::compose_response(bytes, response, framing);
-  stream_->write(bytes);
+void AdminServer::Connection::send(http::Response response, const http::ResponseFraming& framing) {
+  std::string head;
+  http::compose_response(
+      head, response,
+      {.keep_alive = framing.keep_alive, .is_http10 = framing.is_http10, .is_head = true});
+  stream_->write(head);
+  keeps_alive_ = framing.keep_alive;
+  if (!framing.is_head && response.status != 204) {
+    body_ = std::move(response.body);
+  }
+}
+
+void AdminServer::Connection::send_body() {
+  if (body_.empty()) {
+    return;
+  }
+  // The window exceeds the drain notice, so on_drained() follows unless the body ends here.
+  const std::string_view window =
+      std::string_view(body_).substr(body_queued_bytes_, 4 * kAdminOutputBytesMax);
+  stream_->write(window);
+  body_queued_bytes_ += window.size();
+  if (body_queued_bytes_ == body_.size()) {
+    std::string().swap(body_);
+    body_queued_bytes_ = 0;
+  }
 }
 
 void AdminServer::Connection::close_after_answers() {

@@ -7,6 +7,7 @@
 // Private to admin_server.cc, and a header so that each of the two files stays small.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -19,7 +20,7 @@ namespace kvferry::admin {
 
 class AdminServer::Connection final : public net::StreamHandler {
  public:
-  Connection(AdminServer& server, net::StreamPtr stream);
+  Connection(AdminServer& server, net::StreamPtr stream, const net::Address& peer);
 
   void on_data(std::string_view bytes) override;
   void on_end() override;
@@ -33,15 +34,21 @@ class AdminServer::Connection final : public net::StreamHandler {
   void answer_requests();
   /// False when the request that is being received is not complete.
   bool answer_next();
-  void send(const http::Response& response, const http::ResponseFraming& framing);
+  void send(http::Response response, const http::ResponseFraming& framing);
+  /// Queues a window of the body, so that a large page is never held twice.
+  void send_body();
   void close_after_answers();
   void push_deadline();
 
   AdminServer& server_;
   net::StreamPtr stream_;
+  net::Address peer_;
   net::Timer deadline_;
   http::RequestParser parser_;
   std::string input_;  // Not answered yet; at most one request and one receive.
+  std::string body_;   // The body of the current response, until all of it is queued.
+  std::size_t body_queued_bytes_ = 0;
+  bool keeps_alive_ = true;  // False once the last response has begun.
   Phase phase_ = Phase::Reading;
   bool has_ended_ = false;      // The peer sends no more.
   bool sent_continue_ = false;  // For the request that is being received.

@@ -124,13 +124,8 @@ Response set_timeout_factor(NodeKeeper& node, const Request& request) {
   return done();
 }
 
-Response step_log_level(base::Log& log, int step) {
-  constexpr int kMost = static_cast<int>(base::LogLevel::Debug);
-  int level = kMost;
-  while (level > 0 && !log.is_on(static_cast<base::LogLevel>(level))) {
-    --level;
-  }
-  log.set_level(static_cast<base::LogLevel>(std::clamp(level + step, 0, kMost)));
+Response change_log_level(base::Log& log, int steps) {
+  base::step_log_level(log, steps);
   return done();
 }
 
@@ -143,8 +138,8 @@ void add_log_routes(admin::AdminServer& server, base::Log& log) {
         return done();
       },
       "0 to 11; from 7 on decisions among copies are logged");
-  server.add_tree("/loglevelup", [&log](const Request&) { return step_log_level(log, 1); });
-  server.add_tree("/logleveldown", [&log](const Request&) { return step_log_level(log, -1); });
+  server.add_tree("/loglevelup", [&log](const Request&) { return change_log_level(log, 1); });
+  server.add_tree("/logleveldown", [&log](const Request&) { return change_log_level(log, -1); });
 }
 
 void add_info_routes(admin::AdminServer& server, NodeKeeper& node,
@@ -187,6 +182,9 @@ void add_command_routes(admin::AdminServer& server, NodeKeeper& node) {
       "/set_consistency/",
       [&node](const Request& request) { return set_consistency(node, request); },
       "read/LEVEL or write/LEVEL: for the requests that follow");
+  // This path changes nothing, so it is neither guarded nor logged.
+  server.add_route("GET", "/state/get_state",
+                   [&node](const Request& request) { return change_state(node, request); });
   server.add_tree(
       "/state/", [&node](const Request& request) { return change_state(node, request); },
       "get_state, or standby, writes_only, resuming, normal: what this node does with requests");
@@ -214,7 +212,8 @@ base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
   if (!address) {
     return base::Error(address.error().code(), "stats_listen: " + address.error().text());
   }
-  auto opened = admin::AdminServer::open(loop, admin::AdminOptions{.listen = *address});
+  auto opened =
+      admin::AdminServer::open(loop, admin::AdminOptions{.listen = *address, .log = &log});
   if (!opened) {
     return base::Error(opened.error().code(), "stats_listen: " + opened.error().text());
   }

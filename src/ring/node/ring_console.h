@@ -1,7 +1,7 @@
 // RingConsole: the port of a ring's node where Dynomite's tools ask and command (stats_listen).
 //
 // Paths and bodies are Dynomite's; HTTP itself is done right. What kvferry does not count is 0 in
-// /info. Changes may come as GET, as those tools send them, so pages of other sites are refused.
+// /info. Changes may come as GET, as those tools send them, so web browsers are refused.
 //
 // Source:    the HTTP port of Netflix Dynomite.
 // Threads:   control.

@@ -33,8 +33,9 @@ base::Result<void> AdminEndpoint::open(const config::AdminOptions& options) {
   if (options_ && options_->endpoint == endpoint) {
     retire();
   }
-  auto opened = admin::AdminServer::open(*control_.loop,
-                                         admin::AdminOptions{.listen = *address, .token = *token});
+  auto opened = admin::AdminServer::open(
+      *control_.loop,
+      admin::AdminOptions{.listen = *address, .token = *token, .log = control_.log.get()});
   if (!opened) {
     return std::move(opened).error();
   }

@@ -158,19 +158,20 @@ TEST_P(AdminServerTest, TokenGuardsEverythingButHealth) {
   EXPECT_TRUE(ask("GET /healthz").starts_with("HTTP/1.1 200 "));
 }
 
-TEST_P(AdminServerTest, ActionsFromPagesOfOtherSitesAreRefused) {
+TEST_P(AdminServerTest, ActionsFromBrowsersAreRefused) {
   start();
   int runs = 0;
   server_->add_route("POST", "/act", [&runs](const http::Request&) {
     ++runs;
     return http::Response{};
   });
-  for (const char* fields :
-       {"Origin: http://evil.test\r\n", "Origin: null\r\n", "Origin: http://xadmin.test:1\r\n"}) {
+  for (const char* fields : {"Origin: http://evil.test\r\n", "Origin: null\r\n",
+                             "Origin: http://admin.test:1\r\n", "Referer: http://evil.test/\r\n",
+                             "User-Agent: Mozilla/5.0\r\n", "Accept-Language: en\r\n"}) {
     EXPECT_TRUE(ask("POST /act", fields).starts_with("HTTP/1.1 403 ")) << fields;
   }
   EXPECT_EQ(runs, 0);
-  EXPECT_TRUE(ask("POST /act", "Origin: http://admin.test:1\r\n").starts_with("HTTP/1.1 200 "));
+  EXPECT_TRUE(ask("POST /act", "User-Agent: curl/8.0\r\n").starts_with("HTTP/1.1 200 "));
   EXPECT_TRUE(ask("POST /act").starts_with("HTTP/1.1 200 "));
   EXPECT_EQ(runs, 2);
 }
@@ -314,7 +315,7 @@ TEST_P(AdminServerTest, AHandlerMayPutAnotherServerInItsPlace) {
   EXPECT_TRUE(ask("POST /replace").starts_with("HTTP/1.1 404 "));
 }
 
-TEST_P(AdminServerTest, ATreeTakesCommandsOfToolsAndOfNoOtherSite) {
+TEST_P(AdminServerTest, ATreeTakesCommandsOfToolsAndOfNoBrowser) {
   start();
   int runs = 0;
   server_->add_tree("/peer/", [&](const http::Request& request) {
@@ -323,12 +324,12 @@ TEST_P(AdminServerTest, ATreeTakesCommandsOfToolsAndOfNoOtherSite) {
   });
   EXPECT_TRUE(ask("GET /peer/down/a").ends_with("\r\n\r\n/peer/down/a"));
   EXPECT_TRUE(ask("POST /peer/up/a").starts_with("HTTP/1.1 200 "));
-  EXPECT_TRUE(ask("GET /peer/x", "Sec-Fetch-Site: same-origin\r\n").starts_with("HTTP/1.1 200 "));
-  EXPECT_EQ(runs, 3);
+  EXPECT_TRUE(ask("GET /peer/x", "Sec-Fetch-Site: same-origin\r\n").starts_with("HTTP/1.1 403 "));
+  EXPECT_TRUE(ask("HEAD /peer/", "Referer: http://a.test/\r\n").starts_with("HTTP/1.1 403 "));
   EXPECT_TRUE(ask("GET /peer/x", "Sec-Fetch-Site: cross-site\r\n").starts_with("HTTP/1.1 403 "));
   EXPECT_TRUE(ask("GET /peer/x", "Origin: http://other.test\r\n").starts_with("HTTP/1.1 403 "));
   EXPECT_TRUE(ask("GET /peer").starts_with("HTTP/1.1 404 "));
-  EXPECT_EQ(runs, 3);
+  EXPECT_EQ(runs, 2);
 }
 
 TEST_P(AdminServerTest, EndsWithOpenConnections) {
