@@ -5,11 +5,16 @@ kvferry_library(admin
     compose_state_json.cc
     connection.cc
     metrics_writer.cc
+    nutcracker_stats.cc
+    report_port.cc
   HEADERS
     admin_server.h
     connection.h
+    json_writer.h
     metrics_model.h
     metrics_writer.h
+    nutcracker_stats.h
+    report_port.h
   DEPS base net http
   TESTS
     admin_server_test.cc

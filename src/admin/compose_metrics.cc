@@ -148,6 +148,20 @@ void write_backend_states(MetricsWriter& out, const std::vector<BackendMetrics>&
   }
 }
 
+/// Only the replies of memcached backends are classified, so the others have no samples.
+void write_lookups(MetricsWriter& out, const std::vector<BackendMetrics>& backends) {
+  out.family("kvferry_backend_lookups_total", "Keys read from a memcached backend, by result.",
+             Counter);
+  for (const BackendMetrics& backend : backends) {
+    if (backend.hits + backend.misses != 0) {
+      out.sample({{"pool", backend.pool}, {"backend", backend.label}, {"result", "hit"}},
+                 backend.hits);
+      out.sample({{"pool", backend.pool}, {"backend", backend.label}, {"result", "miss"}},
+                 backend.misses);
+    }
+  }
+}
+
 void write_backends(MetricsWriter& out, const std::vector<BackendMetrics>& backends) {
   write_backend_states(out, backends);
   const auto write = [&](std::string_view name, std::string_view help, MetricType type,
@@ -183,6 +197,7 @@ void write_backends(MetricsWriter& out, const std::vector<BackendMetrics>& backe
   write("kvferry_backend_watch_lost_total",
         "Transactions that could not run since the connection that watched their keys was lost.",
         Counter, &BackendMetrics::watch_lost);
+  write_lookups(out, backends);
   out.family("kvferry_backend_errors_total", "Failed requests by kind.", Counter);
   for (const BackendMetrics& backend : backends) {
     for (const NamedCount& error : backend.errors) {
@@ -340,10 +355,26 @@ void write_tls(MetricsWriter& out, const MetricsModel& model) {
   }
 }
 
+/// Returns a generous estimate of the size of the text that grows with the configuration.
+std::size_t estimate_metrics_bytes(const MetricsModel& model) {
+  constexpr std::size_t kFixedBytes = std::size_t{64} * 1024;
+  constexpr std::size_t kLineBytes = 128;  // Without the names of pools and backends.
+  constexpr std::size_t kLinesPerItem = 32;
+  std::size_t bytes = kFixedBytes;
+  for (const FrontMetrics& front : model.fronts) {
+    bytes += (1 + front.commands.size()) * kLinesPerItem * (kLineBytes + front.name.size());
+  }
+  for (const BackendMetrics& backend : model.backends) {
+    bytes += 2 * kLinesPerItem * (kLineBytes + backend.pool.size() + backend.label.size());
+  }
+  return bytes;
+}
+
 }  // namespace
 
 std::string compose_metrics(const MetricsModel& model) {
   MetricsWriter out;
+  out.reserve(estimate_metrics_bytes(model));
   write_process(out, model.process);
   write_fronts(out, model.fronts);
   write_backends(out, model.backends);

@@ -1,65 +1,11 @@
 #include <array>
-#include <type_traits>
 
+#include "admin/json_writer.h"
 #include "admin/metrics_model.h"
-#include "base/json_text.h"
 
 namespace kvferry::admin {
 
 namespace {
-
-/// Puts commas and quotes where JSON wants them; knows nothing else.
-class JsonWriter {
- public:
-  void open(char bracket) {
-    separate();
-    out_ += bracket;
-    is_first_ = true;
-  }
-  void close(char bracket) {
-    out_ += bracket;
-    is_first_ = false;
-  }
-  void key(std::string_view name) {
-    separate();
-    base::append_json_string(out_, name);
-    out_ += ':';
-    is_first_ = true;  // No comma before the value.
-  }
-  void value(std::string_view text) {
-    separate();
-    base::append_json_string(out_, text);
-  }
-  void value(std::uint64_t number) {
-    separate();
-    out_ += std::to_string(number);
-  }
-  void value(bool flag) {
-    separate();
-    out_ += flag ? "true" : "false";
-  }
-  template <typename Value>
-  void field(std::string_view name, const Value& content) {
-    key(name);
-    if constexpr (std::is_convertible_v<const Value&, std::string_view>) {
-      value(std::string_view(content));
-    } else {
-      value(content);
-    }
-  }
-  std::string take() noexcept { return std::move(out_); }
-
- private:
-  void separate() {
-    if (!is_first_) {
-      out_ += ',';
-    }
-    is_first_ = false;
-  }
-
-  std::string out_;
-  bool is_first_ = true;
-};
 
 void write_counts(JsonWriter& out, std::string_view name, const std::vector<NamedCount>& counts) {
   out.key(name);
@@ -147,6 +93,10 @@ void write_backend(JsonWriter& out, const BackendMetrics& backend) {
   out.field("pins", backend.pins);
   out.field("blocked_clients", backend.waiting);
   out.field("watch_lost", backend.watch_lost);
+  if (backend.hits + backend.misses != 0) {
+    out.field("hits", backend.hits);
+    out.field("misses", backend.misses);
+  }
   write_counts(out, "errors", backend.errors);
   write_latency(out, backend.latency);
   out.close('}');

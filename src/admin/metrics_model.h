@@ -59,6 +59,10 @@ struct FrontMetrics {
   std::vector<CommandMetrics> commands = {};
   std::vector<NamedCount> errors = {};        // Error replies by kind.
   std::vector<NamedCount> redis_errors = {};  // To clients of Redis, by their first word.
+
+  std::uint64_t connections_ended = 0;    // Closed by the client, or at its request.
+  std::uint64_t connections_aborted = 0;  // Closed by an error or a limit.
+  std::uint64_t forward_errors = 0;       // Errors that were sent in place of a backend's reply.
 };
 
 enum class BackendState : std::uint8_t { Up, Down, Ejected };
@@ -85,6 +89,16 @@ struct BackendMetrics {
   std::uint64_t watch_lost = 0;
   std::vector<NamedCount> errors = {};  // Failed calls by kind.
   base::HistogramSum latency{};         // Queued to answered.
+
+  std::uint64_t hits = 0;           // Keys that get, gets and mg found at a memcached backend.
+  std::uint64_t misses = 0;         // Keys that they did not find.
+  std::uint64_t fragments = 0;      // Requests that were a part of a multi-key request.
+  std::uint64_t links_ended = 0;    // Connections that the backend closed.
+  std::uint64_t links_failed = 0;   // Connections and attempts that failed otherwise.
+  std::uint64_t timeouts = 0;       // Requests that timed out, also while connecting.
+  std::uint64_t unsent_calls = 0;   // Those of `inflight` that wait to be sent.
+  std::uint64_t awaited_bytes = 0;  // The size of the others.
+  std::uint64_t ejected_at_us = 0;  // Unix time of the last ejection, or 0.
 };
 
 /// Publish/subscribe of one pool, or of the embedded store.

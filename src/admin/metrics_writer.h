@@ -4,6 +4,7 @@
 // Threads:   one.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -40,6 +41,9 @@ class MetricsWriter {
   void sample(const Labels& labels, double value);
   /// All samples of one histogram, in seconds.
   void histogram(const Labels& labels, const base::HistogramSum& sum);
+
+  /// Avoids the copies of a growing text. Reserved memory that stays unused is not resident.
+  void reserve(std::size_t bytes) { text_.reserve(bytes); }
 
   const std::string& text() const noexcept { return text_; }
   std::string take_text() noexcept { return std::move(text_); }

@@ -3,6 +3,7 @@ kvferry_library(stats
     administration.cc
     front_sums.cc
     metrics.cc
+    pool_counts.cc
     redis_figures.cc
     redis_info.cc
     redis_info_latency.cc
@@ -16,6 +17,7 @@ kvferry_library(stats
     administration.h
     front_sums.h
     metrics.h
+    pool_counts.h
     rate_meter.h
     redis_figures.h
     redis_info.h

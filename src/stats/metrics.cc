@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <type_traits>
 #include <utility>
 
 #include "protocol/redis_commands/command_table.h"
@@ -10,38 +11,92 @@
 namespace kvferry::stats {
 namespace {
 
-admin::FrontMetrics& front_of(std::vector<admin::FrontMetrics>& fronts,
-                              const StatsRegistry::ServiceEntry& entry) {
-  // Listeners of one pool are shown together, under the address of the first.
-  const std::string name = entry.pool.empty() ? "store" : entry.pool;
-  const auto found =
-      std::find_if(fronts.begin(), fronts.end(),
-                   [&](const admin::FrontMetrics& front) { return front.name == name; });
-  if (found != fronts.end()) {
-    return *found;
+using ServiceEntries = std::vector<const StatsRegistry::ServiceEntry*>;
+using BackendEntries = std::vector<const StatsRegistry::BackendEntry*>;
+
+/// Groups the entries that have the same key, in the order of their first appearance. Each worker
+/// has an entry of its own for each listener and backend.
+template <typename Entry, typename KeyOf>
+std::vector<std::vector<const Entry*>> group_entries(const std::vector<Entry>& entries,
+                                                     KeyOf key_of) {
+  std::vector<std::vector<const Entry*>> groups;
+  std::map<std::invoke_result_t<KeyOf, const Entry&>, std::size_t> places;
+  for (const Entry& entry : entries) {
+    const auto [place, is_new] = places.try_emplace(key_of(entry), groups.size());
+    if (is_new) {
+      groups.emplace_back();
+    }
+    groups[place->second].push_back(&entry);
   }
-  admin::FrontMetrics front;
-  front.name = name;
-  front.address = entry.address;
+  return groups;
+}
+
+std::string_view front_name(const StatsRegistry::ServiceEntry& entry) {
+  return entry.pool.empty() ? std::string_view("store") : entry.pool;
+}
+
+std::uint64_t memcache_requests(const ServiceEntries& entries, std::size_t command) {
+  std::uint64_t sum = 0;
+  for (const StatsRegistry::ServiceEntry* const entry : entries) {
+    sum += entry->stats->requests[command].get();
+  }
+  return sum;
+}
+
+std::uint64_t redis_requests(const ServiceEntries& entries, redis::CommandId id) {
+  std::uint64_t sum = 0;
+  for (const StatsRegistry::ServiceEntry* const entry : entries) {
+    if (const auto* const row = entry->stats->resp.find(id); row != nullptr) {
+      sum += row->calls.get() + row->rejected.get();
+    }
+  }
+  return sum;
+}
+
+void add_latency(admin::CommandMetrics& command, const base::Histogram* latency) {
+  if (latency != nullptr) {
+    command.latency.add(*latency);
+  }
+}
+
+/// A command takes kilobytes because of its histogram, so only those that were used are added.
+void add_used_commands(std::vector<admin::CommandMetrics>& commands,
+                       const ServiceEntries& entries) {
   for (std::size_t i = 0; i < memcache::kCommandCount; ++i) {
-    admin::CommandMetrics command;
-    command.command = memcache::command_name(static_cast<memcache::Command>(i));
-    front.commands.push_back(std::move(command));
+    const auto id = static_cast<memcache::Command>(i);
+    if (const std::uint64_t requests = memcache_requests(entries, i); requests != 0) {
+      commands.push_back({std::string(memcache::command_name(id)), requests});
+      for (const StatsRegistry::ServiceEntry* const entry : entries) {
+        add_latency(commands.back(), entry->stats->latencies.find(id));
+      }
+    }
   }
-  // Behind them those of Redis, of which many have the same names.
-  for (std::size_t id = 0; id <= redis::command_count(); ++id) {
-    admin::CommandMetrics command;
-    command.command = "redis:";
-    command.command += id == redis::command_count()
-                           ? std::string_view("unknown")
-                           : redis::command(static_cast<redis::CommandId>(id)).name;
-    front.commands.push_back(std::move(command));
+  for (std::size_t i = 0; i <= redis::command_count(); ++i) {
+    const auto id = static_cast<redis::CommandId>(i);
+    const std::uint64_t requests = redis_requests(entries, id);
+    if (requests == 0) {
+      continue;
+    }
+    const std::string_view name = i == redis::command_count() ? "unknown" : redis::command(id).name;
+    commands.push_back({"redis:" + std::string(name), requests});
+    for (const StatsRegistry::ServiceEntry* const entry : entries) {
+      const auto* const row = entry->stats->resp.find(id);
+      add_latency(commands.back(), row == nullptr ? nullptr : row->latency.find());
+    }
   }
+  commands.shrink_to_fit();
+}
+
+/// Listeners of one pool are shown together, under the address of the first.
+admin::FrontMetrics begin_front(const ServiceEntries& entries) {
+  admin::FrontMetrics front;
+  front.name = front_name(*entries.front());
+  front.address = entries.front()->address;
+  add_used_commands(front.commands, entries);
   front.errors = {{"error", 0},      {"client_error", 0},   {"server_error", 0}, {"parse", 0},
                   {"memory", 0},     {"stalled_client", 0}, {"stalled_body", 0}, {"login", 0},
                   {"late_login", 0}, {"denied", 0},         {"output_limit", 0}};
-  fronts.push_back(std::move(front));
-  return fronts.back();
+  return front;
 }
 
 void add(admin::FrontMetrics& front, const front::ServiceStats& stats) {
@@ -53,21 +108,9 @@ void add(admin::FrontMetrics& front, const front::ServiceStats& stats) {
   front.connections_rejected += stats.connections_rejected.get();
   front.bytes_in += stats.bytes_received.get();
   front.bytes_out += stats.bytes_sent.get();
-  for (std::size_t i = 0; i < memcache::kCommandCount; ++i) {
-    front.commands[i].requests += stats.requests[i].get();
-    if (const base::Histogram* latency = stats.latencies.find(static_cast<memcache::Command>(i))) {
-      front.commands[i].latency.add(*latency);
-    }
-  }
-  for (std::size_t id = 0; id <= redis::command_count(); ++id) {
-    if (const auto* row = stats.resp.find(static_cast<redis::CommandId>(id)); row != nullptr) {
-      admin::CommandMetrics& command = front.commands[memcache::kCommandCount + id];
-      command.requests += row->calls.get() + row->rejected.get();
-      if (const base::Histogram* const latency = row->latency.find(); latency != nullptr) {
-        command.latency.add(*latency);
-      }
-    }
-  }
+  front.connections_ended += stats.connections_ended.get();
+  front.connections_aborted += stats.connections_aborted.get();
+  front.forward_errors += stats.forward_errors.get();
   stats.resp.errors.for_each([&](std::string_view kind, std::uint64_t count) {
     const auto found = std::ranges::find(front.redis_errors, kind, &admin::NamedCount::name);
     if (found == front.redis_errors.end()) {
@@ -89,15 +132,7 @@ void add(admin::FrontMetrics& front, const front::ServiceStats& stats) {
   front.errors[10].value += stats.clients_over_limit.get();
 }
 
-admin::BackendMetrics& backend_of(std::vector<admin::BackendMetrics>& backends,
-                                  const StatsRegistry::BackendEntry& entry) {
-  const auto found =
-      std::find_if(backends.begin(), backends.end(), [&](const admin::BackendMetrics& backend) {
-        return backend.pool == entry.pool && backend.label == entry.label;
-      });
-  if (found != backends.end()) {
-    return *found;
-  }
+admin::BackendMetrics begin_backend(const StatsRegistry::BackendEntry& entry) {
   admin::BackendMetrics backend;
   backend.pool = entry.pool;
   backend.label = entry.label;
@@ -105,12 +140,12 @@ admin::BackendMetrics& backend_of(std::vector<admin::BackendMetrics>& backends,
   if (entry.health->is_down()) {
     backend.state = entry.is_ejecting ? admin::BackendState::Ejected : admin::BackendState::Down;
   }
+  backend.errors.reserve(backend::kFailureKinds);
   for (std::size_t i = 0; i < backend::kFailureKinds; ++i) {
     backend.errors.push_back(
         {std::string(backend::failure_name(static_cast<call::FailureKind>(i))), 0});
   }
-  backends.push_back(std::move(backend));
-  return backends.back();
+  return backend;
 }
 
 void add(admin::BackendMetrics& backend, const backend::BackendStats& stats) {
@@ -130,24 +165,59 @@ void add(admin::BackendMetrics& backend, const backend::BackendStats& stats) {
     backend.errors[i].value += stats.failures[i].get();
   }
   backend.latency.add(stats.latency);
+  for (const auto command :
+       {memcache::Command::Get, memcache::Command::Gets, memcache::Command::Mg}) {
+    backend.hits += stats.outcomes.get(command, backend::KeyOutcome::Hit);
+    backend.misses += stats.outcomes.get(command, backend::KeyOutcome::Miss);
+  }
+  backend.fragments += stats.fragments.get();
+  backend.links_ended += stats.links_ended.get();
+  backend.links_failed += stats.links_failed.get();
+  for (const auto kind : {call::FailureKind::Timeout, call::FailureKind::ConnectTimeout}) {
+    backend.timeouts += stats.failures[static_cast<std::size_t>(kind)].get();
+  }
+  backend.unsent_calls += stats.unsent_calls.get();
+  backend.awaited_bytes += stats.awaited_bytes.get();
+}
+
+std::vector<admin::FrontMetrics> sum_front_metrics(
+    const std::vector<StatsRegistry::ServiceEntry>& entries) {
+  const std::vector<ServiceEntries> groups = group_entries(entries, front_name);
+  std::vector<admin::FrontMetrics> fronts;
+  fronts.reserve(groups.size());
+  for (const ServiceEntries& group : groups) {
+    fronts.push_back(begin_front(group));
+    for (const StatsRegistry::ServiceEntry* const entry : group) {
+      add(fronts.back(), *entry->stats);
+    }
+  }
+  return fronts;
+}
+
+std::vector<admin::BackendMetrics> sum_backend_metrics(
+    const std::vector<StatsRegistry::BackendEntry>& entries) {
+  const std::vector<BackendEntries> groups =
+      group_entries(entries, [](const StatsRegistry::BackendEntry& entry) {
+        return std::pair<std::string_view, std::string_view>(entry.pool, entry.label);
+      });
+  std::vector<admin::BackendMetrics> backends;
+  backends.reserve(groups.size());
+  for (const BackendEntries& group : groups) {
+    backends.push_back(begin_backend(*group.front()));
+    for (const StatsRegistry::BackendEntry* const entry : group) {
+      add(backends.back(), *entry->stats);
+    }
+  }
+  return backends;
 }
 
 }  // namespace
 
 admin::MetricsModel collect_metrics(StatsRegistry& registry, store::Store& store) {
   admin::MetricsModel model;
-  bool serves_store = false;
-  for (const auto& entry : registry.services()) {
-    serves_store = serves_store || entry.pool.empty();
-    add(front_of(model.fronts, entry), *entry.stats);
-  }
-  for (admin::FrontMetrics& front : model.fronts) {
-    std::erase_if(front.commands,
-                  [](const admin::CommandMetrics& command) { return command.requests == 0; });
-  }
-  for (const auto& entry : registry.backends()) {
-    add(backend_of(model.backends, entry), *entry.stats);
-  }
+  model.fronts = sum_front_metrics(registry.services());
+  model.backends = sum_backend_metrics(registry.backends());
+  const bool serves_store = registry.has_store_listener();
   for (const auto& [pool, sums] : sum_pubsubs_by_pool(registry)) {
     if (!pool.empty() || serves_store) {
       model.pubsubs.push_back({.pool = pool.empty() ? "store" : pool,

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "stats/pool_counts.h"
+
 namespace kvferry::stats {
 namespace {
 
@@ -101,6 +103,33 @@ local::StoreCommandTotals StatsRegistry::store_totals() {
 void StatsRegistry::reset_store_totals() {
   const std::lock_guard lock(mutex_);
   stores_before_ = sum_stores();
+  pools_before_ = sum_pools();
+}
+
+local::StoreCommandTotals StatsRegistry::sum_pools() const {
+  local::StoreCommandTotals totals{};
+  for (const WeakBackend& backend : backends_) {
+    if (const auto stats = backend.stats.lock()) {
+      add_pool_counts(stats->outcomes, totals);
+    }
+  }
+  return totals;
+}
+
+local::StoreCommandTotals StatsRegistry::pool_totals() {
+  const std::lock_guard lock(mutex_);
+  local::StoreCommandTotals totals = sum_pools();
+  for (std::size_t i = 0; i < totals.size(); ++i) {
+    totals[i] -= std::min(totals[i], pools_before_[i]);
+  }
+  return totals;
+}
+
+bool StatsRegistry::has_store_listener() {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(services_, [](const WeakService& service) {
+    return service.pool.empty() && !service.stats.expired();
+  });
 }
 
 void StatsRegistry::set_route_counters(RouteCounters counters) {

@@ -62,7 +62,11 @@ class StatsRegistry {
   void remove(const local::StoreCommandStats& stats);
   /// Since the start or the last reset.
   local::StoreCommandTotals store_totals();
+  /// The same for the keys that pools have sent to their memcached backends.
+  local::StoreCommandTotals pool_totals();
+  /// Resets both.
   void reset_store_totals();
+  bool has_store_listener();
 
   /// What native routes of YAML count, by name; of the configuration that was set last.
   void set_route_counters(RouteCounters counters);
@@ -105,10 +109,12 @@ class StatsRegistry {
   std::unordered_map<const void*, std::size_t> pubsub_positions_;
   RouteCounters route_counters_;
   local::StoreCommandTotals sum_stores() const;
+  local::StoreCommandTotals sum_pools() const;
 
   std::vector<const local::StoreCommandStats*> stores_;
   local::StoreCommandTotals
       stores_before_{};  // What a reset takes off: only workers write their counters.
+  local::StoreCommandTotals pools_before_{};
 };
 
 }  // namespace kvferry::stats

@@ -1,5 +1,6 @@
 #include "stats/stats_text.h"
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <initializer_list>
@@ -7,6 +8,7 @@
 #include <unistd.h>
 
 #include "stats/front_sums.h"
+#include "stats/pool_counts.h"
 #include "stats/stat_line.h"
 #include "stats/stats_lists.h"
 #include "stats/version.h"
@@ -117,6 +119,36 @@ void idle(std::string& out) {
   }
 }
 
+/// Routes and scripts may use the store although it has no listener.
+bool uses_store(const StatsSources& sources, const store::StoreStats& store) {
+  const config::Model& model = sources.settings;
+  return model.process.lua || store.total_items != 0 || sources.registry.has_store_listener() ||
+         std::ranges::find(model.pools, config::PoolProtocol::Store,
+                           &config::PoolConfig::protocol) != model.pools.end();
+}
+
+/// The command counters cover the embedded store and all pools. Whatever only the store can know is
+/// left out if the store is unused, because zeros would be taken for figures of the backends.
+void append_cache_counts(const StatsSources& sources, std::string& out) {
+  local::StoreCommandTotals totals = sources.registry.store_totals();
+  const local::StoreCommandTotals pools = sources.registry.pool_totals();
+  for (std::size_t i = 0; i < totals.size(); ++i) {
+    totals[i] += pools[i];
+  }
+  const store::StoreStats store = sources.store.snapshot();
+  const bool has_store = uses_store(sources, store);
+  const std::vector<local::StatLine> lines = local::store_stat_lines(totals, store);
+  for (std::size_t i = 0; i < lines.size(); ++i) {
+    if (has_store ||
+        (i < totals.size() && is_counted_for_pools(static_cast<local::StoreCount>(i)))) {
+      stat_line(out, lines[i].name, lines[i].value);
+    }
+  }
+  if (has_store) {
+    idle(out);
+  }
+}
+
 void backends(const StatsSources& sources, std::string& out) {
   for (const auto& entry : sources.registry.backends()) {
     const std::string prefix = entry.pool + ":" + entry.label + ":";
@@ -145,11 +177,7 @@ bool compose_stats(const StatsSources& sources, std::string_view words, std::str
   const std::string_view list = find_stats_list(word);
   if (word.empty()) {
     general(sources, out);
-    for (const local::StatLine& stat :
-         local::store_stat_lines(sources.registry.store_totals(), sources.store.snapshot())) {
-      stat_line(out, stat.name, stat.value);
-    }
-    idle(out);
+    append_cache_counts(sources, out);
   } else if (list == "proxy") {
     proxy(sources, out);
   } else if (list == "reset") {

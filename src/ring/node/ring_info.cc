@@ -208,9 +208,13 @@ Values pool_values(const admin::MetricsModel& model) {
                    {"peer_mismatch_requests", ring("peer_mismatches")}};
   for (const admin::FrontMetrics& front : model.fronts) {
     values["client_connections"] += front.connections;
+    values["client_eof"] += front.connections_ended;
+    values["client_err"] += front.connections_aborted;
+    values["forward_error"] += front.forward_errors;
   }
   for (const admin::BackendMetrics& backend : model.backends) {
     values["server_ejects"] += backend.ejections;
+    values["fragments"] += backend.fragments;
   }
   for (const admin::MissedWriteMetrics& missed : model.ring_missed) {
     for (const admin::MissedWriteMetrics::Count& count : missed.counts) {
@@ -247,6 +251,9 @@ Values server_values(const admin::MetricsModel& model) {
   Values values = {{"read_requests", value_of(model.ring, "reads")},
                    {"write_requests", value_of(model.ring, "writes")}};
   for (const admin::BackendMetrics& backend : model.backends) {
+    values["server_eof"] += backend.links_ended;
+    values["server_err"] += backend.links_failed;
+    values["server_ejected_at"] = std::max(values["server_ejected_at"], backend.ejected_at_us);
     values["in_queue"] += backend.inflight;
     values["in_queue_bytes"] += backend.queue_bytes;
     for (const admin::NamedCount& error : backend.errors) {

@@ -79,6 +79,8 @@ void MetricsCollector::add_pools(admin::MetricsModel& model) const {
   for (admin::BackendMetrics& backend : model.backends) {
     if (const auto keeper = keepers.find(backend.pool); keeper != keepers.end()) {
       backend.ejections = keeper->second->ejections(backend.label);
+      backend.ejected_at_us = static_cast<std::uint64_t>(
+          keeper->second->ejected_at(backend.label).time_since_epoch() / base::Micros(1));
     }
   }
   for (const auto& [name, keeper] : keepers) {

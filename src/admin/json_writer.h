@@ -1,0 +1,66 @@
+// JsonWriter: composes JSON text. It adds the commas and quotes, and checks nothing else.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+#include "base/json_text.h"
+
+namespace kvferry::admin {
+
+class JsonWriter {
+ public:
+  void open(char bracket) {
+    separate();
+    out_ += bracket;
+    is_first_ = true;
+  }
+  void close(char bracket) {
+    out_ += bracket;
+    is_first_ = false;
+  }
+  void key(std::string_view name) {
+    separate();
+    base::append_json_string(out_, name);
+    out_ += ':';
+    is_first_ = true;  // No comma before the value.
+  }
+  void value(std::string_view text) {
+    separate();
+    base::append_json_string(out_, text);
+  }
+  void value(std::uint64_t number) {
+    separate();
+    out_ += std::to_string(number);
+  }
+  void value(bool flag) {
+    separate();
+    out_ += flag ? "true" : "false";
+  }
+  template <typename Value>
+  void field(std::string_view name, const Value& content) {
+    key(name);
+    if constexpr (std::is_convertible_v<const Value&, std::string_view>) {
+      value(std::string_view(content));
+    } else {
+      value(content);
+    }
+  }
+  std::string take() noexcept { return std::move(out_); }
+
+ private:
+  void separate() {
+    if (!is_first_) {
+      out_ += ',';
+    }
+    is_first_ = false;
+  }
+
+  std::string out_;
+  bool is_first_ = true;
+};
+
+}  // namespace kvferry::admin
