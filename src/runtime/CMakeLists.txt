@@ -6,6 +6,7 @@ kvferry_library(runtime
     config_watch.cc
     control_context.cc
     control_inbox.cc
+    cpu_quota.cc
     descriptor_plan.cc
     listen_keeper.cc
     plan_publisher.cc
@@ -29,6 +30,7 @@ kvferry_library(runtime
     management/redis_operations.cc
     management/script_stats_text.cc
     management/stats_command.cc
+    worker/client_spreader.cc
     worker/pool_handles.cc
     worker/script_worker.cc
     worker/worker.cc
@@ -42,6 +44,7 @@ kvferry_library(runtime
     config_watch.h
     control_context.h
     control_inbox.h
+    cpu_quota.h
     descriptor_plan.h
     listen_keeper.h
     plan.h
@@ -66,6 +69,7 @@ kvferry_library(runtime
     management/redis_operations.h
     management/script_stats_text.h
     management/stats_command.h
+    worker/client_spreader.h
     worker/pool_handles.h
     worker/script_worker.h
     worker/worker.h
@@ -77,6 +81,7 @@ kvferry_library(runtime
   TESTS
     config_source_test.cc
     config_watch_test.cc
+    cpu_quota_test.cc
     listen_keeper_test.cc
     pool_keeper_test.cc
     publish_batcher_test.cc

@@ -11,6 +11,7 @@
 #include "config/secret.h"
 #include "front/redis/commands/cluster_face.h"
 #include "pool/mcp/mcp_failure.h"
+#include "runtime/worker/client_spreader.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -379,6 +380,9 @@ base::Result<void> ListenSet::open_one(const config::ListenerOptions& options, L
     if (auto unused = net::check_unused(plan.address); !unused) {
       return unused;
     }
+  }
+  if (plan.address.is_unix() && workers > 1) {
+    plan.rotation = std::make_shared<ClientRotation>();
   }
   for (std::size_t i = 0; i < workers; ++i) {
     if (i > 0 && plan.address.is_unix()) {

@@ -13,6 +13,8 @@
 
 namespace kvferry::runtime {
 
+class ClientRotation;
+
 struct ListenerPlan {
   net::Address address;      // The bound one; identifies the listener over reloads.
   std::string pool;          // Name of its pool; empty for the embedded store.
@@ -22,6 +24,7 @@ struct ListenerPlan {
   front::ServiceOptions service;
   net::ListenOptions listen;
   std::shared_ptr<front::ClientLimit> clients;  // Of this listener, over all workers.
+  std::shared_ptr<ClientRotation> rotation;     // Set for a Unix socket that workers share.
 };
 
 struct Plan {

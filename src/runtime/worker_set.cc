@@ -1,13 +1,25 @@
 #include "runtime/worker_set.h"
 
 #include <algorithm>
+#include <bit>
 #include <sched.h>
 #include <string>
 
+#include "base/slab_pool.h"
+#include "runtime/cpu_quota.h"
 #include "stats/version.h"
 
 namespace kvferry::runtime {
 namespace {
+
+constexpr std::uint64_t kMebibyte = std::uint64_t{1} << 20;
+/// A worker that serves requests holds one slab for each of its pools of buffers and objects.
+constexpr std::uint64_t kWorkerSlabBytes = 7 * base::kSlabBytes;
+/// The receive buffers of io_uring may take one part in so many of a worker's share of the limit.
+constexpr std::uint64_t kReceiveShareDivisor = 8;
+constexpr std::size_t kReceiveBuffersMin = 16;
+constexpr std::uint64_t kWorkerBytesMin =
+    kWorkerSlabBytes + kReceiveBuffersMin * net::kRingBufferBytes;
 
 std::size_t available_cpus() {
   cpu_set_t set;
@@ -30,15 +42,49 @@ net::Io engine_of(config::IoEngine io) {
   return net::Io::Auto;
 }
 
+std::size_t automatic_worker_count(std::uint64_t memory_limit_bytes) {
+  std::size_t count = available_cpus();
+  count = std::min(count, read_cpu_quota().value_or(count));
+  if (memory_limit_bytes != 0) {
+    // At least half of the limit remains for requests.
+    count = std::clamp<std::size_t>(memory_limit_bytes / (2 * kWorkerBytesMin), 1, count);
+  }
+  return count;
+}
+
+net::LoopOptions loop_options_of(const config::ProcessOptions& process, std::size_t workers) {
+  net::LoopOptions options{.io = engine_of(process.io)};
+  if (process.memory_limit_bytes != 0) {
+    const std::uint64_t bytes = process.memory_limit_bytes / workers / kReceiveShareDivisor;
+    options.receive_buffers = std::clamp<std::size_t>(std::bit_floor(bytes / net::kRingBufferBytes),
+                                                      kReceiveBuffersMin, options.receive_buffers);
+  }
+  return options;
+}
+
 }  // namespace
 
 WorkerSet::WorkerSet(const config::ProcessOptions& process)
-    : count_(process.workers == 0 ? available_cpus() : process.workers),
-      io_(engine_of(process.io)) {}
+    : count_(process.workers == 0 ? automatic_worker_count(process.memory_limit_bytes)
+                                  : process.workers),
+      loop_options_(loop_options_of(process, count_)) {}
+
+base::Result<void> WorkerSet::check_memory_limit(std::uint64_t memory_limit_bytes) const {
+  const std::uint64_t needed =
+      count_ * (kWorkerSlabBytes + loop_options_.receive_buffers * net::kRingBufferBytes);
+  if (memory_limit_bytes == 0 || memory_limit_bytes >= needed) {
+    return {};
+  }
+  return base::Error(base::ErrorCode::InvalidInput,
+                     "'memory_limit' is too small for " + std::to_string(count_) +
+                         " workers, whose buffers count against it; raise it to at least " +
+                         std::to_string((needed + kMebibyte - 1) / kMebibyte) +
+                         "mb, or start with fewer workers");
+}
 
 base::Result<void> WorkerSet::start(Worker::Setup setup) {
   first_ends_last_ = setup.scripts != nullptr;
-  setup.loop = net::LoopOptions{.io = io_};
+  setup.loop = loop_options_;
   for (setup.index = 0; setup.index < count_; ++setup.index) {
     workers_.push_back(std::make_unique<Worker>(setup));
     if (auto started = workers_.back()->start(); !started) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -19,8 +20,11 @@ namespace kvferry::runtime {
 class WorkerSet {
  public:
   /// Takes the number of workers and their I/O engine from `process`. No thread starts yet.
+  /// The automatic number follows the CPUs, the cgroup's CPU quota and the memory limit.
   explicit WorkerSet(const config::ProcessOptions& process);
 
+  /// Fails if the idle workers alone would nearly use up `memory_limit_bytes`.
+  base::Result<void> check_memory_limit(std::uint64_t memory_limit_bytes) const;
   /// Starts the workers with `setup`, whose index and loop options it fills in. After an error,
   /// those that did start run until stop().
   base::Result<void> start(Worker::Setup setup);
@@ -39,7 +43,7 @@ class WorkerSet {
 
  private:
   const std::size_t count_;
-  const net::Io io_;
+  const net::LoopOptions loop_options_;
   std::vector<std::unique_ptr<Worker>> workers_;
   std::size_t running_ = 0;
   // With scripts, the first worker drives backend connections that the others use.

@@ -71,7 +71,8 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "workers",
       .type = ValueType::Text,
       .default_text = "auto",
-      .doc = "`auto` (one per processor) or 1 to 256 threads that serve clients."},
+      .doc = "`auto` (one per CPU, within the cgroup's CPU quota) or 1 to 256 threads that serve "
+             "clients. Each needs 2mb of `memory_limit`."},
      {set_workers,
       [](const Process& process, const Writer& writer) {
         return process.workers == 0 ? yaml_plain("auto") : writer.value(process.workers);

@@ -12,6 +12,7 @@
 #include "local/embedded_store.h"
 #include "local/store_hub.h"
 #include "pool/redis/redis_pool.h"
+#include "runtime/worker/client_spreader.h"
 #include "runtime/worker/pool_handles.h"
 #include "runtime/worker/worker_node.h"
 #include "runtime/worker/worker_pools.h"
@@ -253,6 +254,7 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
   for (ServiceSlot& slot : before) {
     if (slot.service != nullptr) {
       slot.listener.reset();
+      slot.spreader.reset();
       room_->lingering_services.push_back(std::move(slot));
     }
   }
@@ -321,7 +323,12 @@ void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
   slot.service = std::make_unique<front::Service>(
       context, service_options(listener), target_of(slot), *setup_.process_limit, listener.clients);
   set_target(slot, slot.service->options());
-  auto listening = loop_->listen(listener.address, listener.listen, *slot.service, socket);
+  net::AcceptHandler* acceptor = slot.service.get();
+  if (listener.rotation != nullptr) {
+    slot.spreader = ClientSpreader::join(listener.rotation, *loop_, *slot.service);
+    acceptor = slot.spreader.get();
+  }
+  auto listening = loop_->listen(listener.address, listener.listen, *acceptor, socket);
   if (!listening) {
     setup_.log->write(
         base::LogLevel::Error, "app", "cannot serve a listener",
@@ -488,6 +495,7 @@ void Worker::begin_drain(base::Millis deadline) {
     for (std::vector<ServiceSlot>* slots : {&room_->services, &room_->lingering_services}) {
       for (ServiceSlot& slot : *slots) {
         slot.listener.reset();
+        slot.spreader.reset();
         slot.service->drain();
         room_->retired_services.push_back(std::move(slot));
       }
@@ -559,6 +567,11 @@ bool Worker::stats(std::string_view words, std::string& out) {
 
 bool Worker::administer(const memcache::Request& request, std::string& out) {
   return setup_.host->administer(request, out);
+}
+
+void Worker::on_admin_command(std::string_view via, std::string_view client,
+                              std::string_view command) {
+  base::log_admin_command(*setup_.log, via, client, command);
 }
 
 void Worker::look_at_redis_pools(std::function<void(const WorkerPools<pool::RedisPool>&)> look) {

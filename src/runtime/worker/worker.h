@@ -48,6 +48,7 @@ struct NodePlan;
 
 namespace kvferry::runtime {
 
+class ClientSpreader;
 class RedisManagement;
 template <typename PoolType>
 class WorkerPools;
@@ -143,7 +144,8 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     bool has_scripts = false;  // They decide on its requests.
     std::string tag;           // Which hooks of theirs are for it.
     std::unique_ptr<front::Service> service;
-    std::unique_ptr<net::Listener> listener;  // Null while draining.
+    std::shared_ptr<ClientSpreader> spreader;  // Null unless the workers share one socket.
+    std::unique_ptr<net::Listener> listener;   // Null while draining.
   };
 
   // front::LocalCommands
@@ -152,6 +154,8 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   void on_binary_client(int fd) override;
   void set_verbosity(unsigned level) override;
   bool administer(const memcache::Request& request, std::string& out) override;
+  void on_admin_command(std::string_view via, std::string_view client,
+                        std::string_view command) override;
   call::Target* redis_pool(const std::string& name) override;
   void run_user_file_task(front::UserFileTask task,
                           const std::shared_ptr<front::LaterReply>& reply) override;

@@ -1,0 +1,17 @@
+// The CPU quota of the process's control group, which is how containers limit CPU time.
+//
+// Source:  the Linux documentation of cgroup v2 (cpu.max) and of CFS bandwidth control (cgroup v1).
+// Threads: any; it reads files.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+
+namespace kvferry::runtime {
+
+/// Returns the smallest quota of the group and its ancestors, rounded up to whole CPUs, or nothing
+/// if there is none. `root` is put before the paths /proc and /sys.
+std::optional<std::size_t> read_cpu_quota(const std::string& root = {});
+
+}  // namespace kvferry::runtime
