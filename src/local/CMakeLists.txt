@@ -4,6 +4,7 @@ kvferry_library(local
     prefix_stats.cc
     redis_store_target.cc
     snapshot_file.cc
+    snapshot_lock.cc
     store_clock.cc
     store_command_stats.cc
     store_dump.cc
@@ -28,6 +29,7 @@ kvferry_library(local
     redis_store_target.h
     reply_text.h
     snapshot_file.h
+    snapshot_lock.h
     store_clock.h
     store_command_stats.h
     store_dump.h

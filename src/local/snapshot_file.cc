@@ -25,6 +25,9 @@ constexpr mode_t kFileMode = 0600;
 constexpr std::size_t kStepsPerQuestion = 256;
 constexpr std::uint64_t kBytesPerQuestion = std::uint64_t{1} << 20;
 
+constexpr const char* kReadSuffix = ".read";
+constexpr const char* kUnreadSuffix = ".unread";
+
 base::Error error_of(const std::string& path, std::string_view what, int error_number) {
   return base::Error::from_errno("snapshot " + path + ": " + std::string(what), error_number);
 }
@@ -58,16 +61,24 @@ class File {
   int descriptor_;
 };
 
-/// Takes the bytes of a snapshot into a file.
+/// Deletes one retired snapshot of `path` if `error_number` says that the disk is full. Returns
+/// true if that has made room.
+bool make_room(const std::string& path, int error_number) {
+  return (error_number == ENOSPC || error_number == EDQUOT) &&
+         (unlink((path + kReadSuffix).c_str()) == 0 || unlink((path + kUnreadSuffix).c_str()) == 0);
+}
+
+/// Takes the bytes of the snapshot `path` into a file.
 class FileSink final : public store::SnapshotSink {
  public:
-  explicit FileSink(int descriptor) : descriptor_(descriptor) {}
+  FileSink(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
 
   bool write(std::string_view bytes) override {
     while (!bytes.empty() && error_number_ == 0) {
       const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
       if (written < 0) {
-        error_number_ = errno == EINTR ? 0 : errno;
+        const int cause = errno;
+        error_number_ = cause == EINTR || make_room(path_, cause) ? 0 : cause;
         continue;
       }
       bytes.remove_prefix(static_cast<std::size_t>(written));
@@ -80,6 +91,7 @@ class FileSink final : public store::SnapshotSink {
   std::uint64_t bytes() const { return bytes_; }
 
  private:
+  std::string path_;
   int descriptor_;
   int error_number_ = 0;
   std::uint64_t bytes_ = 0;
@@ -124,9 +136,10 @@ int open_new(const std::string& path) {
   return open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kFileMode);
 }
 
-base::Result<SnapshotWritten> fill(const std::string& path, File& file, store::Store& store,
+base::Result<SnapshotWritten> fill(const std::string& snapshot, File& file, store::Store& store,
                                    store::Instant now, const AskSnapshotStop& ask) {
-  FileSink sink(file.descriptor());
+  const std::string path = snapshot + ".new";
+  FileSink sink(snapshot, file.descriptor());
   store::SnapshotSaver saver(store, sink, now);
   std::uint64_t asked_at = 0;
   for (std::size_t steps = 1; saver.step(); ++steps) {
@@ -212,13 +225,30 @@ base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
   if (!bytes) {
     return std::move(bytes).error();
   }
-  if (const std::string read = path + ".read"; std::rename(path.c_str(), read.c_str()) != 0) {
-    return error_of(path, "cannot be renamed to " + read, errno);
-  }
   return std::optional(SnapshotRead{.counts = loader.counts(),
                                     .written_at = loader.written_at(),
                                     .bytes = bytes->value_or(0),
                                     .is_whole = bytes->has_value()});
+}
+
+base::Result<void> retire_snapshot(const std::string& path, bool was_read) {
+  struct stat status{};
+  if (stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) {
+    return {};
+  }
+  const std::string retired = path + (was_read ? kReadSuffix : kUnreadSuffix);
+  if (std::rename(path.c_str(), retired.c_str()) != 0) {
+    return error_of(path, "cannot be renamed to " + retired, errno);
+  }
+  return {};
+}
+
+bool has_snapshot(const std::string& path) {
+  return access(path.c_str(), F_OK) == 0;
+}
+
+bool is_snapshot_being_written(const std::string& path) {
+  return has_snapshot(path + ".new");
 }
 
 base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Store& store,
@@ -229,7 +259,7 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
   if (!file.is_open()) {
     return error_of(fresh, "cannot be made", errno);
   }
-  auto written = fill(fresh, file, store, now, ask);
+  auto written = fill(path, file, store, now, ask);
   if (written && std::rename(fresh.c_str(), path.c_str()) != 0) {
     written = error_of(fresh, "cannot be renamed to " + path, errno);
   }

@@ -6,19 +6,27 @@
 
 namespace kvferry::runtime {
 
-base::Result<Configuration> ConfigSource::load(const base::TextSink& warnings) const {
+void log_warnings(const std::vector<config::Problem>& warnings, base::Log& log) {
+  for (const config::Problem& problem : warnings) {
+    const bool is_notice = problem.severity == config::Severity::Notice;
+    const bool needs_pool = !problem.pool.empty() && !problem.names_pool;
+    log.write(is_notice ? base::LogLevel::Notice : base::LogLevel::Warning, "config",
+              (needs_pool ? "pool '" + problem.pool + "': " : "") + problem.message,
+              {{"at", problem.where.to_string()}, {"code", problem.code}, {"hint", problem.hint}});
+  }
+}
+
+base::Result<Configuration> ConfigSource::load() const {
   Configuration configuration{.model = model};
   if (!paths.empty()) {
     config::LoadedServer server = config::load_server(paths);
-    const std::string problems = server.loaded.text();
     if (!server.loaded.model) {
       return base::Error(base::ErrorCode::InvalidInput,
-                         "the configuration cannot be used:\n" + problems);
+                         "the configuration cannot be used:\n" + server.loaded.text());
     }
-    if (!problems.empty()) {
-      warnings(problems);
-    }
-    configuration = {.model = *std::move(server.loaded.model), .node = std::move(server.node)};
+    configuration = {.model = *std::move(server.loaded.model),
+                     .node = std::move(server.node),
+                     .warnings = std::move(server.loaded.problems)};
   }
   if (apply_overrides) {
     apply_overrides(configuration.model);

@@ -8,9 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "base/log.h"
 #include "base/result.h"
-#include "base/text_sink.h"
 #include "config/model.h"
+#include "config/problem.h"
 #include "ring/membership/node_config.h"
 
 namespace kvferry::runtime {
@@ -18,13 +19,17 @@ namespace kvferry::runtime {
 /// Everything that one load produces.
 struct Configuration {
   config::Model model;
-  std::optional<ring::NodeConfig> node{};  // Set if the server is a node of a ring.
+  std::optional<ring::NodeConfig> node{};   // Set if the server is a node of a ring.
+  std::vector<config::Problem> warnings{};  // Warnings and notices about the files.
 };
 
+/// Writes one line for each of `warnings`.
+void log_warnings(const std::vector<config::Problem>& warnings, base::Log& log);
+
 struct ConfigSource {
-  /// Returns the configuration as it is now. Warnings about the files go to `warnings`.
+  /// Returns the configuration as it is now.
   /// Errors: InvalidInput, with every problem that was found.
-  base::Result<Configuration> load(const base::TextSink& warnings) const;
+  base::Result<Configuration> load() const;
 
   std::vector<std::string> paths{};  // Configuration files, or folders of them.
   config::Model model{};             // The configuration to use if there are no paths.

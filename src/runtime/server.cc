@@ -1,8 +1,12 @@
 #include "runtime/server.h"
 
+#include <array>
+#include <climits>
 #include <string>
+#include <unistd.h>
 #include <utility>
 
+#include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
 #include "runtime/auth_file.h"
 #include "runtime/descriptor_plan.h"
@@ -13,10 +17,15 @@ namespace {
 /// The interval at which the log is flushed and the store reclaims expired items.
 constexpr base::Millis kTick{100};
 
+std::string own_host_name() {
+  std::array<char, HOST_NAME_MAX + 1> name{};
+  return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "unknown";
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
-  auto first = options.config.load(options.diagnostics);
+  auto first = options.config.load();
   if (!first) {
     return std::move(first).error();
   }
@@ -25,6 +34,7 @@ base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
   if (!control) {
     return std::move(control).error();
   }
+  log_warnings(first->warnings, *control->log);
   std::shared_ptr<const front::Credentials> credentials;
   if (process.memcached && !process.memcached->auth_file.empty()) {
     auto read = read_credentials(process.memcached->auth_file);
@@ -159,7 +169,7 @@ std::unique_ptr<ScriptControl> Server::make_scripts() {
       .resolver = *control_.resolver,
       .watch = watch_,
       .log = log(),
-      .diagnostics = options_.diagnostics,
+      .diagnostics = script_report_sink(),
       .compose_stats = [this](std::string_view words,
                               std::string& out) { return stats_.run(words, out); },
       .open_pools =
@@ -167,7 +177,46 @@ std::unique_ptr<ScriptControl> Server::make_scripts() {
       .tls_monitor = control_.tls.get()});
 }
 
+/// memcached prints these reports as bare text, which a log file would miss and JSON cannot hold.
+base::TextSink Server::script_report_sink() const {
+  const base::LogOptions& options = config().process.log;
+  if (options.file.empty() && options.format == base::LogFormat::Text) {
+    return options_.diagnostics;
+  }
+  return [&log = log()](std::string_view text) {
+    log.write(base::LogLevel::Warning, "lua", text.substr(0, text.find_last_not_of('\n') + 1));
+    return true;
+  };
+}
+
+base::Result<void> Server::open_nutcracker_stats() {
+  const std::optional<net::Address>& address = options_.nutcracker_stats;
+  if (!address) {
+    return {};
+  }
+  const std::optional<config::AdminOptions>& admin = config().process.admin;
+  if (running_.node || (admin && admin->endpoint.port == address->port())) {
+    log().write(base::LogLevel::Warning, "app",
+                "-s and -a have no effect; the configuration's HTTP port serves the statistics");
+    return {};
+  }
+  auto opened = admin::ReportPort::open(control_loop(), *address, [this] {
+    return admin::compose_nutcracker_stats(metrics_.collect(), own_host_name(),
+                                           base::WallTime::clock::now());
+  });
+  if (!opened) {
+    return base::Error(opened.error().code(), "stats port (-s, -a): " + opened.error().text());
+  }
+  nutcracker_stats_ = std::move(opened).value();
+  log().write(base::LogLevel::Notice, "admin", "nutcracker's stats port is open",
+              {{"address", nutcracker_stats_->address().to_string()}});
+  return {};
+}
+
 base::Result<void> Server::start_parts() {
+  if (auto fits = workers_.check_memory_limit(config().process.memory_limit_bytes); !fits) {
+    return fits;
+  }
   if (auto loaded = store_.load_snapshot(); !loaded) {
     return loaded;
   }
@@ -178,6 +227,9 @@ base::Result<void> Server::start_parts() {
     if (auto loaded = scripts_->load_first(workers_.all()); !loaded) {
       return loaded;
     }
+  }
+  if (auto opened = open_nutcracker_stats(); !opened) {
+    return opened;
   }
   return apply(running_);
 }
@@ -203,9 +255,13 @@ base::Result<void> Server::start_workers() {
 }
 
 base::Result<void> Server::load_and_apply() {
-  auto next = options_.config.load(options_.diagnostics);
+  auto next = options_.config.load();
   if (!next) {
     return std::move(next).error();
+  }
+  log_warnings(next->warnings, log());
+  if (auto fits = workers_.check_memory_limit(next->model.process.memory_limit_bytes); !fits) {
+    return fits;
   }
   if (auto allowed = check_reloadable(config().process, next->model.process); !allowed) {
     return allowed;
@@ -223,6 +279,10 @@ base::Result<void> Server::apply(Configuration next) {
   if (!users) {
     return std::move(users).error();
   }
+  auto snapshot_lock = store_.prepare(next.model.process.store);
+  if (!snapshot_lock) {
+    return std::move(snapshot_lock).error();
+  }
   auto pools = pools_.prepare(next.model);
   if (!pools) {
     return std::move(pools).error();
@@ -239,6 +299,9 @@ base::Result<void> Server::apply(Configuration next) {
       return prepared;
     }
   }
+  if (auto retired = store_.retire_snapshot(); !retired) {
+    return retired;
+  }
 
   // Nothing can fail from here on.
   const DescriptorPlan descriptors = plan_descriptors(next, workers_.count(), options_.clients_max);
@@ -254,7 +317,7 @@ base::Result<void> Server::apply(Configuration next) {
   plans_.commit(std::move(listeners).value());
   stats_.on_certificates_loaded();
   control_.budget->set_limit(process.memory_limit_bytes);
-  store_.configure(process.store);
+  store_.configure(process.store, std::move(snapshot_lock).value());
   log().set_level(process.log.level);
   users_.configure(std::move(users).value(), process.acl_file);
   operators_.configure(process);

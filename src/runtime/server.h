@@ -16,8 +16,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "admin/report_port.h"
 #include "base/log.h"
 #include "base/result.h"
 #include "base/text_sink.h"
@@ -51,13 +53,16 @@ struct ServerOptions {
   /// The number of client connections for which the process has descriptors. The default suits the
   /// usual limit of 1024.
   std::size_t clients_max = 768;
-  /// Receives configuration warnings, reports about scripts, and the log unless that has a file.
+  /// Receives the log unless that has a file, and beside a log in text form the reports about
+  /// scripts. It must not block.
   base::TextSink diagnostics = base::discard_text;
   /// Polled while the store's snapshot is read or written, when the control thread handles no
   /// requests. Returning true abandons the snapshot.
   std::function<bool()> is_interrupted = [] { return false; };
   /// Certificates for the first configuration, read before the process gave up its privileges.
   net::TlsContextPtr preloaded_tls{};
+  /// If set, nutcracker's statistics are served there.
+  std::optional<net::Address> nutcracker_stats{};
   bool has_test_hooks = false;  // Clients may move the store's clock.
   /// With test hooks, in builds with checks: every n-th allocation of a script that serves a
   /// request fails. 0 disables this.
@@ -104,6 +109,8 @@ class Server {
   std::unique_ptr<ScriptControl> make_scripts();
   base::Result<void> start_parts();
   base::Result<void> start_workers();
+  base::TextSink script_report_sink() const;
+  base::Result<void> open_nutcracker_stats();
   base::Result<void> load_and_apply();
   base::Result<void> apply(Configuration next);
   std::string reload();
@@ -133,6 +140,7 @@ class Server {
   MetricsCollector metrics_;
   ControlInbox inbox_;
   AdminEndpoint admin_;
+  std::unique_ptr<admin::ReportPort> nutcracker_stats_;
   AutoReload auto_reload_;
   net::Timer tick_timer_;
 };

@@ -2,12 +2,23 @@
 
 #include <chrono>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "local/snapshot_file.h"
 
 namespace kvferry::runtime {
 namespace {
+
+/// A start waits so long for a process that holds the snapshot's lock and does not write yet.
+constexpr base::Millis kSnapshotLockWait{2000};
+constexpr base::Millis kSnapshotLockPoll{10};
+
+base::Error snapshot_in_use(const std::string& path) {
+  return {base::ErrorCode::Refused,
+          "snapshot " + path +
+              ": is in use by another process; wait until that has ended, or choose another path"};
+}
 
 local::AskSnapshotStop stop_after(base::Millis timeout,
                                   const std::function<bool()>& is_interrupted) {
@@ -40,29 +51,97 @@ SharedStore::SharedStore(const Setup& setup)
       near_stores_(items_.config().item_bytes_max),
       exchange_(setup.workers, setup.budget) {}
 
-void SharedStore::configure(const config::StoreOptions& options) {
+base::Result<std::unique_ptr<local::SnapshotLock>> SharedStore::prepare(
+    const config::StoreOptions& options) const {
+  const std::string& path = options.snapshot;
+  if (path.empty() || path == options_.snapshot) {
+    return std::unique_ptr<local::SnapshotLock>();
+  }
+  auto lock = local::SnapshotLock::try_take(path);
+  if (!lock) {
+    return lock;
+  }
+  if (*lock == nullptr) {
+    return snapshot_in_use(path);
+  }
+  if (local::has_snapshot(path)) {
+    return base::Error(base::ErrorCode::Refused,
+                       "snapshot " + path +
+                           ": exists and would be replaced unread; remove it, or restart kvferry");
+  }
+  if (auto place = local::check_snapshot_place(path); !place) {
+    return std::move(place).error();
+  }
+  return lock;
+}
+
+void SharedStore::configure(const config::StoreOptions& options,
+                            std::unique_ptr<local::SnapshotLock> lock) {
+  if (options.snapshot != options_.snapshot) {
+    snapshot_lock_ = std::move(lock);
+  }
   options_ = options;
   items_.set_memory_limit(options.memory_bytes);
+}
+
+/// A restart may overlap the end of the previous process, so this waits while that one writes.
+/// Returns null if the lock stays taken.
+base::Result<std::unique_ptr<local::SnapshotLock>> SharedStore::await_lock() const {
+  const base::SteadyTime begin = std::chrono::steady_clock::now();
+  base::SteadyTime end = begin + kSnapshotLockWait;
+  for (;;) {
+    auto lock = local::SnapshotLock::try_take(options_.snapshot);
+    const base::SteadyTime now = std::chrono::steady_clock::now();
+    if (!lock || *lock != nullptr || now >= end || is_interrupted_()) {
+      return lock;
+    }
+    if (now < begin + options_.snapshot_timeout &&
+        local::is_snapshot_being_written(options_.snapshot)) {
+      end = now + kSnapshotLockWait;
+    }
+    std::this_thread::sleep_for(kSnapshotLockPoll);
+  }
+}
+
+/// Returns `error`, unless the options allow a start without the snapshot.
+base::Result<void> SharedStore::start_empty(const base::Error& error) {
+  if (options_.on_bad_snapshot == config::OnBadSnapshot::Refuse || is_interrupted_()) {
+    return error;
+  }
+  items_.flush(store::kNever, clock_.now());
+  log_.write(base::LogLevel::Error, "store", "starts without its snapshot",
+             {{"error", error.text()}});
+  return {};
+}
+
+base::Result<void> SharedStore::retire_snapshot() {
+  const Found found = std::exchange(found_, Found::Nothing);
+  if (found == Found::Nothing) {
+    return {};
+  }
+  const auto retired = local::retire_snapshot(options_.snapshot, found == Found::Read);
+  return retired ? retired : start_empty(retired.error());
 }
 
 base::Result<void> SharedStore::load_snapshot() {
   if (options_.snapshot.empty()) {
     return {};
   }
+  auto lock = await_lock();
+  if (!lock) {
+    return start_empty(lock.error());
+  }
+  if (*lock == nullptr) {
+    return snapshot_in_use(options_.snapshot);
+  }
+  snapshot_lock_ = std::move(lock).value();
   const base::SteadyTime begin = std::chrono::steady_clock::now();
   auto read = local::read_snapshot(options_.snapshot, items_, clock_.now(),
                                    stop_after(options_.snapshot_timeout, is_interrupted_));
   const base::Result<void> place = local::check_snapshot_place(options_.snapshot);
-  const bool is_bad = !read || !place;
-  if (is_bad) {
-    const base::Error& error = read ? place.error() : read.error();
-    if (options_.on_bad_snapshot == config::OnBadSnapshot::Refuse || is_interrupted_()) {
-      return error;
-    }
-    items_.flush(store::kNever, clock_.now());
-    log_.write(base::LogLevel::Error, "store", "starts without its snapshot",
-               {{"error", error.text()}});
-    return {};
+  if (!read || !place) {
+    found_ = Found::Unreadable;
+    return start_empty(read ? place.error() : read.error());
   }
   const std::optional<local::SnapshotRead>& found = *read;
   if (!found) {
@@ -70,6 +149,7 @@ base::Result<void> SharedStore::load_snapshot() {
                {{"file", options_.snapshot}});
     return {};
   }
+  found_ = Found::Read;
   const local::SnapshotRead& done = *found;
   log_.write(done.is_whole ? base::LogLevel::Notice : base::LogLevel::Warning, "store",
              done.is_whole ? "snapshot read" : "snapshot read in part: snapshot_timeout was over",
@@ -95,6 +175,7 @@ base::Result<void> SharedStore::save_snapshot() {
                {{"error", written.error().text()}});
     return std::move(written).error();
   }
+  snapshot_lock_.reset();
   log_.write(base::LogLevel::Notice, "store", "snapshot written",
              {{"file", options_.snapshot},
               {"items", std::to_string(written->items)},

@@ -6,7 +6,9 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <memory>
 #include <vector>
 
 #include "admin/metrics_model.h"
@@ -16,6 +18,7 @@
 #include "config/model.h"
 #include "local/near_stores.h"
 #include "local/prefix_stats.h"
+#include "local/snapshot_lock.h"
 #include "local/store_clock.h"
 #include "local/store_events.h"
 #include "local/store_exchange.h"
@@ -43,11 +46,21 @@ class SharedStore {
   SharedStore(const SharedStore&) = delete;
   SharedStore& operator=(const SharedStore&) = delete;
 
+  /// Reserves the snapshot's path if a reload moves it, and returns null otherwise. It fails if the
+  /// snapshot could not be written there, or would replace a file.
+  base::Result<std::unique_ptr<local::SnapshotLock>> prepare(
+      const config::StoreOptions& options) const;
   /// Applies the options that a reload may change: the memory limit and those of the snapshot.
-  void configure(const config::StoreOptions& options);
+  /// `lock` is the result of prepare().
+  void configure(const config::StoreOptions& options,
+                 std::unique_ptr<local::SnapshotLock> lock = nullptr);
   /// Fills the store from the snapshot, if one is configured and exists. Call this before the
-  /// workers start, so that no client sees a half-filled store.
+  /// workers start, so that no client sees a half-filled store. The file keeps its name, so a start
+  /// that fails leaves it for the next one.
   base::Result<void> load_snapshot();
+  /// Renames the file that load_snapshot() found, so that no later start reads outdated items. Call
+  /// this as the last step of the start that can fail. Further calls do nothing.
+  base::Result<void> retire_snapshot();
   /// Writes the snapshot, if one is configured, and logs the outcome. Call this after the workers
   /// have ended.
   base::Result<void> save_snapshot();
@@ -66,10 +79,17 @@ class SharedStore {
   std::vector<admin::NamedCount> near_cache_counts();
 
  private:
+  enum class Found : std::uint8_t { Nothing, Read, Unreadable };
+
+  base::Result<std::unique_ptr<local::SnapshotLock>> await_lock() const;
+  base::Result<void> start_empty(const base::Error& error);
+
   config::StoreOptions options_;
   watch::Hub& watch_;
   base::Log& log_;
   std::function<bool()> is_interrupted_;
+  std::unique_ptr<local::SnapshotLock> snapshot_lock_;
+  Found found_ = Found::Nothing;  // The file that has yet to be retired.
   local::EvictionReport eviction_report_;
   local::StoreClock clock_;
   local::PrefixStats prefixes_;

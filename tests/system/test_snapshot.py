@@ -3,6 +3,7 @@
 import os
 import resource
 import signal
+import socket
 import subprocess
 import threading
 import time
@@ -150,6 +151,7 @@ def test_what_cannot_be_read_is_refused_or_left_out(damage, message, kvferry, wi
     client.ask(b"get k1 k2 k150\r\n", b"END\r\n")
     client.ask(storage("set", "n", b"new"), b"STORED\r\n")
     end(empty)
+    assert path.with_suffix(".snap.unread").read_bytes() == kept
     wire(kvferry(config(path)).port()).ask(b"get n k1\r\n", value_reply("n", b"new") + b"END\r\n")
 
 
@@ -216,6 +218,55 @@ def test_a_full_file_system(kvferry, wire, tmp_path, cleanup):
     end(server, status=1)
     assert "No space left on device" in server.log()
     assert list(folder.iterdir()) == []
+
+
+def test_room_for_one_snapshot_is_enough(kvferry, wire, tmp_path, cleanup):
+    folder = tmp_path / "small"
+    folder.mkdir()
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", folder], capture_output=True, check=False).returncode != 0:
+        pytest.skip("no file system can be mounted here")
+    cleanup.add(lambda: subprocess.run(["umount", folder], check=True))
+    values = [letter * 3_000_000 for letter in (b"a", b"b", b"c")]
+    for before, value in zip([None] + values, values):
+        server = kvferry(config(folder / "s"))
+        client = wire(server.port(), seconds=20)
+        client.ask(b"get k\r\n", (value_reply("k", before) if before else b"") + b"END\r\n")
+        client.ask(storage("set", "k", value), b"STORED\r\n")
+        end(server)
+
+
+def test_a_failed_start_leaves_the_snapshot(kvferry, wire, path, tmp_path):
+    first = kvferry(config(path))
+    fill(wire(first.port()))
+    end(first)
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        address = "127.0.0.1:%d" % taken.getsockname()[1]
+        assert "in use" in refused(config(path).replace("127.0.0.1:0", address), tmp_path)
+        assert "in use" in refused(config(path, more="  admin: {listen: '%s'}\n" % address), tmp_path)
+    check(wire(kvferry(config(path)).port()))
+
+
+def test_two_processes_cannot_share_a_snapshot(kvferry, wire, path, tmp_path):
+    first = kvferry(config(path))
+    fill(wire(first.port()))
+    assert "is in use by another process" in refused(config(path), tmp_path)
+    # A restart that does not wait for the end still gets the items.
+    first.process.child.send_signal(signal.SIGTERM)
+    check(wire(kvferry(config(path)).port()))
+
+
+def test_a_reload_cannot_move_the_snapshot_to_a_bad_place(kvferry, wire, path, tmp_path):
+    server = kvferry(config(path))
+    fill(wire(server.port()))
+    server.reload(config(tmp_path / "none" / "s"))
+    server.wait_log("reload failed.*No such file")
+    (tmp_path / "other").write_text("precious")
+    server.reload(config(tmp_path / "other"))
+    server.wait_log("reload failed.*would be replaced")
+    server.reload(config(tmp_path / "moved"))
+    server.wait_log("configuration applied version=2")
+    end(server)
+    check(wire(kvferry(config(tmp_path / "moved")).port()))
 
 
 def test_the_end_waits_for_a_snapshot_only_so_long(kvferry, wire, path):

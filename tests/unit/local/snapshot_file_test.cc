@@ -64,6 +64,8 @@ TEST_F(SnapshotFileTest, IsReadOnceAndKeptUnderAnotherName) {
   EXPECT_EQ((*read)->bytes, written->bytes);
   EXPECT_TRUE((*read)->is_whole);
   EXPECT_TRUE(has(after, "k") && has(after, "large"));
+  EXPECT_TRUE(exists("snap"));
+  ASSERT_TRUE(retire_snapshot(path(), true));
   EXPECT_FALSE(exists("snap"));
   EXPECT_TRUE(exists("snap.read"));
   const auto again = read_snapshot(path(), after, kNow, go_on);
@@ -105,7 +107,6 @@ TEST_F(SnapshotFileTest, ReadingStopsWhenItIsTold) {
   const auto late = read_snapshot(path(), store_, kNow, [] { return SnapshotStop::TimeIsOver; });
   ASSERT_TRUE(late && *late);
   EXPECT_FALSE((*late)->is_whole);
-  EXPECT_TRUE(exists("snap.read"));
 }
 
 TEST_F(SnapshotFileTest, WhatDoesNotFitIsNamedAndLeft) {

@@ -9,7 +9,7 @@ namespace {
 
 TEST(ConfigSource, WithoutPathsLoadsItsModel) {
   const ConfigSource source{.model = make_store_model({})};
-  const auto loaded = source.load(base::discard_text);
+  const auto loaded = source.load();
   ASSERT_TRUE(loaded);
   EXPECT_EQ(loaded->model, source.model);
   EXPECT_FALSE(loaded->node.has_value());
@@ -21,14 +21,14 @@ TEST(ConfigSource, OverridesTakePrecedenceOverFiles) {
                "kvferry:\n  workers: 2\n"
                "alpha:\n  listen: 127.0.0.1:1\n  servers:\n    - 127.0.0.1:2:1\n");
   ConfigSource source{.paths = {folder.file("a.yml")}};
-  EXPECT_EQ(source.load(base::discard_text).value().model.process.workers, 2U);
+  EXPECT_EQ(source.load().value().model.process.workers, 2U);
   source.apply_overrides = [](config::Model& model) { model.process.workers = 3; };
-  EXPECT_EQ(source.load(base::discard_text).value().model.process.workers, 3U);
+  EXPECT_EQ(source.load().value().model.process.workers, 3U);
 }
 
 TEST(ConfigSource, ReturnsTheProblemsOfABadFile) {
   const test::TempFolder folder;
-  const auto loaded = ConfigSource{.paths = {folder.file("none.yml")}}.load(base::discard_text);
+  const auto loaded = ConfigSource{.paths = {folder.file("none.yml")}}.load();
   ASSERT_FALSE(loaded);
   EXPECT_TRUE(loaded.error().text().starts_with("the configuration cannot be used:\n"));
 }
