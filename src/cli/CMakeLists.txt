@@ -6,6 +6,7 @@ kvferry_library(cli
     cli_explain.cc
     command_line.cc
     console_client.cc
+    daemon.cc
     job_tracker.cc
     key_explainer.cc
     memcached_command_line.cc
@@ -15,12 +16,14 @@ kvferry_library(cli
     memcached_option_table.cc
     memcached_tls.cc
     pid_file.cc
+    program_name.cc
     resource_limits.cc
     ring_command.cc
     ring_operator_command.cc
     ring_status.cc
     serve.cc
     signals.cc
+    standard_error.cc
     terminal_text.cc
   HEADERS
     change_user.h
@@ -28,6 +31,7 @@ kvferry_library(cli
     cli_config.h
     cli_explain.h
     command_line.h
+    daemon.h
     exit_status.h
     console_client.h
     job_tracker.h
@@ -40,12 +44,14 @@ kvferry_library(cli
     memcached_options.h
     memcached_tls.h
     pid_file.h
+    program_name.h
     resource_limits.h
     ring_command.h
     ring_operator_command.h
     ring_status.h
     serve.h
     signals.h
+    standard_error.h
     terminal_text.h
   DEPS base net placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime
   TESTS

@@ -5,8 +5,10 @@
 #include <cstdio>
 #include <cstdlib>
 #include <getopt.h>
+#include <netdb.h>
 #include <string_view>
 
+#include "admin/nutcracker_stats.h"
 #include "config/address_text.h"
 #include "stats/version.h"
 
@@ -25,7 +27,7 @@ constexpr const char* kUsage =
     "  -c, --config FILE      configuration file or folder of *.yml; may be repeated\n"
     "      --listen ADDRESS   without a configuration: where to listen (127.0.0.1:11211)\n"
     "      --memory SIZE      memory of the embedded store, e.g. 256mb (64mb)\n"
-    "      --workers N        worker threads (one per processor)\n"
+    "      --workers N        worker threads (one per CPU)\n"
     "      --io ENGINE        auto, uring or epoll (auto)\n"
     "  -t, --test-conf        check the configuration, then exit\n"
     "  -d, --daemonize        run in the background\n"
@@ -33,28 +35,45 @@ constexpr const char* kUsage =
     "  -v, --verbose N        log level: 0 to 4 errors and warnings, 5 notices, 6 information, "
     "more: everything\n"
     "  -p, --pid-file FILE    write the process id to FILE\n"
+    "  -s, --stats-port PORT  serve nutcracker's statistics on PORT (22222)\n"
+    "  -a, --stats-addr HOST  serve them on this address (0.0.0.0)\n"
+    "  -D, --describe-stats   explain those statistics\n"
     "  -h, --help             print this\n"
     "  -V, --version          print the version\n"
     "\n"
-    "Accepted for twemproxy's and Dynomite's service files, without effect: -m, -s, -i, -a, -D, "
-    "-g, -M, -x, -y.\n";
+    "Accepted for twemproxy's and Dynomite's service files, without effect:\n"
+    "-m, --mbuf-size, -i, --stats-interval, -g, --gossip, -M, --max-msgs, -x, --admin-operation,\n"
+    "-y, --admin-param.\n"
+    "Through a link named nutcracker, dynomite or memcached, that program's defaults apply.\n";
 
 enum LongOnly : int { kListen = 256, kMemory, kWorkers, kIo };
 
-constexpr std::array<option, 14> kOptions{{{"config", required_argument, nullptr, 'c'},
-                                           {"conf-file", required_argument, nullptr, 'c'},
-                                           {"listen", required_argument, nullptr, kListen},
-                                           {"memory", required_argument, nullptr, kMemory},
-                                           {"workers", required_argument, nullptr, kWorkers},
-                                           {"io", required_argument, nullptr, kIo},
-                                           {"test-conf", no_argument, nullptr, 't'},
-                                           {"daemonize", no_argument, nullptr, 'd'},
-                                           {"output", required_argument, nullptr, 'o'},
-                                           {"verbose", required_argument, nullptr, 'v'},
-                                           {"pid-file", required_argument, nullptr, 'p'},
-                                           {"help", no_argument, nullptr, 'h'},
-                                           {"version", no_argument, nullptr, 'V'},
-                                           {nullptr, 0, nullptr, 0}}};
+constexpr auto kOptions = std::to_array<option>({
+    {"config", required_argument, nullptr, 'c'},
+    {"conf-file", required_argument, nullptr, 'c'},
+    {"listen", required_argument, nullptr, kListen},
+    {"memory", required_argument, nullptr, kMemory},
+    {"workers", required_argument, nullptr, kWorkers},
+    {"io", required_argument, nullptr, kIo},
+    {"test-conf", no_argument, nullptr, 't'},
+    {"daemonize", no_argument, nullptr, 'd'},
+    {"output", required_argument, nullptr, 'o'},
+    {"verbose", required_argument, nullptr, 'v'},
+    {"verbosity", required_argument, nullptr, 'v'},
+    {"pid-file", required_argument, nullptr, 'p'},
+    {"help", no_argument, nullptr, 'h'},
+    {"version", no_argument, nullptr, 'V'},
+    {"describe-stats", no_argument, nullptr, 'D'},
+    {"stats-port", required_argument, nullptr, 's'},
+    {"stats-addr", required_argument, nullptr, 'a'},
+    {"stats-interval", required_argument, nullptr, 'i'},
+    {"mbuf-size", required_argument, nullptr, 'm'},
+    {"gossip", no_argument, nullptr, 'g'},
+    {"max-msgs", required_argument, nullptr, 'M'},
+    {"admin-operation", required_argument, nullptr, 'x'},
+    {"admin-param", required_argument, nullptr, 'y'},
+    {nullptr, 0, nullptr, 0},
+});
 
 template <typename T>
 std::optional<T> to_number(std::string_view text) {
@@ -107,6 +126,47 @@ CommandLine refuse_option(const char* what, const char* value, const char* allow
   return exit_with(2);
 }
 
+/// nutcracker prints these to standard error, below a line that scripts search for its version.
+CommandLine print_and_exit(Program program, const std::string& text) {
+  if (program == Program::Nutcracker) {
+    const std::string head = "This is nutcracker-" + std::string(admin::kNutcrackerVersion) + "\n";
+    static_cast<void>(std::fputs((head + text).c_str(), stderr));
+  } else {
+    static_cast<void>(std::fputs(text.c_str(), stdout));
+  }
+  return exit_with(0);
+}
+
+/// As take(), for the options that print something and for those of other programs.
+std::optional<CommandLine> take_other(CommandLine& line, int option) {
+  switch (option) {
+    case 's':
+      line.server.stats_port = to_number<std::uint16_t>(optarg);
+      return line.server.stats_port.value_or(0) != 0
+                 ? std::nullopt
+                 : std::optional(refuse_option("-s", optarg, "a port from 1 to 65535"));
+    case 'a':
+      line.server.stats_host = optarg;
+      return std::nullopt;
+    case 'D':
+      return print_and_exit(line.program, admin::describe_nutcracker_stats());
+    case 'h':
+      return print_and_exit(line.program, kUsage);
+    case 'V':
+      return print_and_exit(line.program, "kvferry " + std::string(stats::kVersion) + "\n");
+    case '?':
+      static_cast<void>(std::fputs("Try 'kvferry --help'.\n", stderr));
+      return exit_with(2);
+    default: {
+      // A flag of twemproxy or Dynomite that means nothing here; the log says so.
+      std::string& flags = line.server.idle_flags;
+      flags += flags.empty() ? "-" : " -";
+      flags += static_cast<char>(option);
+      return std::nullopt;
+    }
+  }
+}
+
 /// Takes one option over; a value is what to do instead of going on.
 std::optional<CommandLine> take(CommandLine& line, int option) {
   switch (option) {
@@ -154,30 +214,30 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       line.server.io = config::parse_io_engine(optarg);
       return line.server.io ? std::nullopt
                             : std::optional(refuse_option("--io", optarg, "auto, uring or epoll"));
-    case 'h':
-      static_cast<void>(std::fputs(kUsage, stdout));
-      return exit_with(0);
-    case 'V':
-      static_cast<void>(std::printf("kvferry %.*s\n", static_cast<int>(stats::kVersion.size()),
-                                    stats::kVersion.data()));
-      return exit_with(0);
-    case '?':
-      static_cast<void>(std::fputs("Try 'kvferry --help'.\n", stderr));
-      return exit_with(2);
-    default: {
-      // A flag of twemproxy or Dynomite that means nothing here; the log says so.
-      std::string& flags = line.server.idle_flags;
-      flags += flags.empty() ? "-" : " -";
-      flags += static_cast<char>(option);
-      return std::nullopt;
-    }
+    default:
+      return take_other(line, option);
   }
+}
+
+base::Result<net::Address> resolve_stats_address(const std::string& host, std::uint16_t port) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* list = nullptr;
+  if (const int error = getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &list);
+      error != 0) {
+    return base::Error(base::ErrorCode::NotFound,
+                       "-a: cannot resolve '" + host + "': " + gai_strerror(error));
+  }
+  const net::Address address(list->ai_addr, list->ai_addrlen);
+  freeaddrinfo(list);
+  return address;
 }
 
 }  // namespace
 
 CommandLine parse_command_line(int argc, char** argv) {
   CommandLine line;
+  line.program = program_called(argc > 0 ? argv[0] : "");
   for (;;) {
     const int option = getopt_long(argc, argv, "hVtdDgyc:o:v:p:m:s:i:a:M:x:", kOptions.data(),
                                    nullptr);  // NOLINT(concurrency-mt-unsafe): no thread yet
@@ -185,7 +245,9 @@ CommandLine parse_command_line(int argc, char** argv) {
       break;
     }
     if (auto other = take(line, option)) {
-      return *other;
+      // nutcracker and Dynomite have no separate status for a wrong command line.
+      const bool is_theirs = line.program != Program::Kvferry && other->exit_status != 0;
+      return is_theirs ? exit_with(1) : *other;
     }
   }
   if (optind < argc) {
@@ -193,6 +255,7 @@ CommandLine parse_command_line(int argc, char** argv) {
                                    argv[optind]));
     return exit_with(2);
   }
+  apply_defaults_of(line.program, line.server);
   return line;
 }
 
@@ -201,7 +264,8 @@ runtime::ConfigSource config_source_of(const ServerFlags& flags) {
     config::ProcessOptions& process = model.process;
     process.workers = flags.workers.value_or(process.workers);
     process.io = flags.io.value_or(process.io);
-    process.log.file = flags.log_file.value_or(process.log.file);
+    process.log.file = flags.log_file.value_or(process.log.file.empty() ? flags.default_log_file
+                                                                        : process.log.file);
     process.log.level = flags.log_level.value_or(process.log.level);
     process.store.memory_bytes = flags.store_memory_bytes.value_or(process.store.memory_bytes);
   };
@@ -209,6 +273,26 @@ runtime::ConfigSource config_source_of(const ServerFlags& flags) {
           .model = runtime::make_store_model(
               {config::ListenerOptions{.endpoint = flags.listen, .where = {}}}),
           .apply_overrides = apply_flags};
+}
+
+base::Result<ServeOptions> serve_options_of(const CommandLine& line) {
+  const ServerFlags& flags = line.server;
+  ServeOptions options{.server = {.config = config_source_of(flags)},
+                       .pid_file = flags.pid_file,
+                       .log_file = flags.log_file.value_or(flags.default_log_file),
+                       .is_daemon = line.is_daemon};
+  if (!flags.idle_flags.empty()) {
+    options.warnings.push_back("these flags of other programs have no effect: " + flags.idle_flags);
+  }
+  if (flags.stats_port || flags.stats_host) {
+    const auto address = resolve_stats_address(flags.stats_host.value_or("0.0.0.0"),
+                                               flags.stats_port.value_or(kNutcrackerStatsPort));
+    if (!address) {
+      return address.error();
+    }
+    options.server.nutcracker_stats = *address;
+  }
+  return options;
 }
 
 }  // namespace kvferry::cli

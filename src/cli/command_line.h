@@ -10,10 +10,15 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/result.h"
+#include "cli/program_name.h"
+#include "cli/serve.h"
 #include "config/model.h"
 #include "runtime/config_source.h"
 
 namespace kvferry::cli {
+
+inline constexpr std::uint16_t kNutcrackerStatsPort = 22222;
 
 /// The flags for serving. A flag takes precedence over the same option in a file.
 struct ServerFlags {
@@ -23,14 +28,19 @@ struct ServerFlags {
   std::optional<std::uint32_t> workers;
   std::optional<config::IoEngine> io;
   std::optional<std::string> log_file;
+  std::string default_log_file;  // Used if neither a flag nor the configuration names one.
   std::optional<base::LogLevel> log_level;
   std::string pid_file;
-  std::string idle_flags;  // Flags of other programs that have no effect here, such as "-s -i".
+  // Either of these opens nutcracker's stats port.
+  std::optional<std::uint16_t> stats_port;
+  std::optional<std::string> stats_host;
+  std::string idle_flags;  // Flags of other programs that have no effect here, such as "-m -i".
 };
 
 /// What to do.
 struct CommandLine {
   enum class Action : std::uint8_t { Serve, Check, Exit };
+  Program program = Program::Kvferry;
   Action action = Action::Serve;
   int exit_status = 0;  // Of Exit: the text has been printed.
   bool is_daemon = false;
@@ -41,5 +51,8 @@ CommandLine parse_command_line(int argc, char** argv);
 
 /// Returns the configuration that `flags` describe.
 runtime::ConfigSource config_source_of(const ServerFlags& flags);
+
+/// Returns what serve() needs for `line`. It fails if the host of the stats port is unknown.
+base::Result<ServeOptions> serve_options_of(const CommandLine& line);
 
 }  // namespace kvferry::cli

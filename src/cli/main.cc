@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unistd.h>
+#include <utility>
 #include <vector>
 
 #include "cli/cli_check.h"
@@ -11,6 +11,7 @@
 #include "cli/cli_explain.h"
 #include "cli/command_line.h"
 #include "cli/memcached_mode.h"
+#include "cli/program_name.h"
 #include "cli/ring_command.h"
 #include "cli/serve.h"
 
@@ -36,15 +37,10 @@ std::optional<int> run_word(std::string_view word, const std::vector<std::string
   return std::nullopt;
 }
 
-/// Called through a link of that name, the program takes memcached's place.
-bool is_called_memcached(std::string_view path) {
-  return path.substr(path.find_last_of('/') + 1) == "memcached";
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc > 0 && is_called_memcached(argv[0])) {
+  if (argc > 0 && kvferry::cli::program_called(argv[0]) == kvferry::cli::Program::Memcached) {
     return kvferry::cli::run_memcached(std::vector<std::string>(argv + 1, argv + argc));
   }
   if (argc > 1) {
@@ -57,16 +53,16 @@ int main(int argc, char** argv) {
     case kvferry::cli::CommandLine::Action::Exit:
       return line.exit_status;
     case kvferry::cli::CommandLine::Action::Check:
-      return kvferry::cli::run_check(kvferry::cli::CheckOptions{.paths = line.server.config_paths},
-                                     stdout, stderr);
+      return kvferry::cli::run_check(
+          kvferry::cli::CheckOptions{.paths = line.server.config_paths,
+                                     .program = std::string(name_of(line.program))},
+          stdout, stderr);
     case kvferry::cli::CommandLine::Action::Serve:
       break;
   }
-  if (line.is_daemon && daemon(1, 0) != 0) {
-    std::perror("kvferry: cannot run in the background");
-    return 1;
+  auto options = kvferry::cli::serve_options_of(line);
+  if (!options) {
+    return kvferry::cli::fail_start(options.error().text());
   }
-  return kvferry::cli::serve({.server = {.config = kvferry::cli::config_source_of(line.server)},
-                              .pid_file = line.server.pid_file,
-                              .ignored_flags = line.server.idle_flags});
+  return kvferry::cli::serve(std::move(options).value());
 }

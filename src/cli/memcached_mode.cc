@@ -206,10 +206,7 @@ int run_memcached(const std::vector<std::string>& arguments) {
   if (auto changed = change_user(options.user); !changed) {
     return fail_start(changed.error().text());
   }
-  if (options.is_daemon && daemon(1, 0) != 0) {
-    return fail_start("cannot run in the background");
-  }
-  ServeOptions process{.pid_file = options.pid_file};
+  ServeOptions process{.pid_file = options.pid_file, .is_daemon = options.is_daemon};
   process.server.config.model = memcached_model(options);
   process.server.preloaded_tls = std::move(tls);
   take_test_hooks(process.server);

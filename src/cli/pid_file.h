@@ -7,15 +7,19 @@ namespace kvferry::cli {
 
 class PidFile {
  public:
-  /// Writes the file, unless `path` is empty. A failure to write it is ignored.
+  /// Writes the file, unless `path` is empty.
   explicit PidFile(std::string path);
-  /// Removes the file.
+  /// Removes the file, unless another process has written its own id there.
   ~PidFile();
   PidFile(const PidFile&) = delete;
   PidFile& operator=(const PidFile&) = delete;
 
+  /// Returns why the file could not be written, or nothing.
+  const std::string& problem() const { return problem_; }
+
  private:
   std::string path_;
+  std::string problem_;
 };
 
 }  // namespace kvferry::cli

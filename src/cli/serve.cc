@@ -1,54 +1,95 @@
 #include "cli/serve.h"
 
 #include <cstdio>
+#include <optional>
 #include <string_view>
 #include <utility>
 
+#include "cli/daemon.h"
 #include "cli/pid_file.h"
 #include "cli/resource_limits.h"
 #include "cli/signals.h"
+#include "cli/standard_error.h"
 
 namespace kvferry::cli {
 namespace {
 
-bool write_standard_error(std::string_view text) {
-  return std::fwrite(text.data(), 1, text.size(), stderr) == text.size();
+void log_failed_start(base::Log& log, const base::Error& error) {
+  log.write(base::LogLevel::Error, "app", "cannot start", {{"error", error.text()}});
+}
+
+int report_failed_start(StandardError& errors, const base::Error& error) {
+  errors.write("kvferry: " + error.text() + "\n");
+  return 1;
+}
+
+/// A log that is text on standard error would only repeat the message.
+int report_failed_start(StandardError& errors, const runtime::Server& server,
+                        const base::Error& error) {
+  const base::LogOptions& log = server.config().process.log;
+  if (!log.file.empty() || log.format != base::LogFormat::Text) {
+    log_failed_start(server.log(), error);
+    server.log().flush();
+  }
+  return report_failed_start(errors, error);
+}
+
+int run_server(ServeOptions options, Daemon& daemon) {
+  StandardError errors;
+  options.server.clients_max = descriptors_for_clients(raise_descriptor_limit());
+  options.server.diagnostics = [&errors](std::string_view text) { return errors.write(text); };
+  options.server.is_interrupted = Signals::is_termination_pending;
+  const auto opened = runtime::Server::open(std::move(options.server));
+  if (!opened) {
+    if (const auto log = base::Log::open({.file = options.log_file})) {
+      log_failed_start(**log, opened.error());
+    }
+    return report_failed_start(errors, opened.error());
+  }
+  runtime::Server& server = **opened;
+  const auto signals = Signals::watch(server);
+  if (!signals) {
+    return report_failed_start(errors, server, signals.error());
+  }
+  for (const std::string& warning : options.warnings) {
+    server.log().write(base::LogLevel::Warning, "app", warning);
+  }
+  if (auto started = server.start(); !started) {
+    return report_failed_start(errors, server, started.error());
+  }
+  const PidFile pid_file(options.pid_file);
+  if (!pid_file.problem().empty()) {
+    server.log().write(base::LogLevel::Error, "app", "cannot write the pid file",
+                       {{"error", pid_file.problem()}});
+  }
+  if (options.is_daemon) {
+    server.log().flush();
+    errors.flush();
+    daemon.report_started();
+  }
+  return server.run() ? 0 : 1;
 }
 
 }  // namespace
 
 int serve(ServeOptions options) {
-  options.server.clients_max = descriptors_for_clients(raise_descriptor_limit());
-  options.server.diagnostics = write_standard_error;
-  options.server.is_interrupted = Signals::is_termination_pending;
-  const auto opened = runtime::Server::open(std::move(options.server));
-  if (!opened) {
-    return fail_start(opened.error().text());
+  reserve_standard_streams();
+  Daemon daemon;
+  if (options.is_daemon) {
+    const auto detached = daemon.detach();
+    if (!detached) {
+      return fail_start(detached.error().text());
+    }
+    if (const std::optional<int> parent_status = *detached) {
+      return *parent_status;
+    }
   }
-  runtime::Server& server = **opened;
-  const auto signals = Signals::watch(server);
-  if (!signals) {
-    return fail_start(signals.error().text());
-  }
-  if (auto started = server.start(); !started) {
-    return fail_start(started.error().text());
-  }
-  if (!options.ignored_flags.empty()) {
-    server.log().write(
-        base::LogLevel::Warning, "app",
-        "flags of other programs have no effect; statistics are asked for by `stats` or at "
-        "the admin server (`kvferry: admin:` in the configuration)",
-        {{"flags", options.ignored_flags}});
-  }
-  for (const std::string& warning : options.warnings) {
-    server.log().write(base::LogLevel::Warning, "app", warning);
-  }
-  const PidFile pid_file(options.pid_file);
-  return server.run() ? 0 : 1;
+  Signals::disarm();
+  return run_server(std::move(options), daemon);
 }
 
 int fail_start(const std::string& reason) {
-  write_standard_error("kvferry: " + reason + "\n");
+  static_cast<void>(std::fprintf(stderr, "kvferry: %s\n", reason.c_str()));
   return 1;
 }
 

@@ -13,7 +13,9 @@ namespace kvferry::cli {
 struct ServeOptions {
   runtime::ServerOptions server{};  // serve() sets clients_max, diagnostics and is_interrupted.
   std::string pid_file{};
-  std::string ignored_flags{};  // Flags of other programs that have no effect, for a warning.
+  std::string
+      log_file{};  // From the command line. It gets the errors of an unusable configuration.
+  bool is_daemon = false;
   std::vector<std::string> warnings{};  // About the command line; each becomes a line of the log.
 };
 

@@ -3,18 +3,56 @@
 #include <cerrno>
 #include <csignal>
 #include <poll.h>
+#include <string>
+#include <string_view>
 #include <sys/signalfd.h>
 #include <unistd.h>
 #include <utility>
 
 namespace kvferry::cli {
+namespace {
 
-base::Result<std::unique_ptr<Signals>> Signals::watch(runtime::Server& server) {
+/// Returns the watched signals that do not ask for the end of the process.
+sigset_t request_signals() {
   sigset_t set;
   sigemptyset(&set);
-  for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGUSR1}) {
+  for (const int signal : {SIGHUP, SIGUSR1, SIGUSR2, SIGTTIN, SIGTTOU}) {
     sigaddset(&set, signal);
   }
+  return set;
+}
+
+std::string_view signal_name(int signal) {
+  switch (signal) {
+    case SIGHUP:
+      return "SIGHUP";
+    case SIGINT:
+      return "SIGINT";
+    case SIGUSR1:
+      return "SIGUSR1";
+    case SIGUSR2:
+      return "SIGUSR2";
+    case SIGTTIN:
+      return "SIGTTIN";
+    case SIGTTOU:
+      return "SIGTTOU";
+    default:
+      return "SIGTERM";
+  }
+}
+
+}  // namespace
+
+void Signals::disarm() {
+  static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
+  const sigset_t set = request_signals();
+  static_cast<void>(pthread_sigmask(SIG_BLOCK, &set, nullptr));
+}
+
+base::Result<std::unique_ptr<Signals>> Signals::watch(runtime::Server& server) {
+  sigset_t set = request_signals();
+  sigaddset(&set, SIGTERM);
+  sigaddset(&set, SIGINT);
   if (pthread_sigmask(SIG_BLOCK, &set, nullptr) != 0) {
     return base::Error(base::ErrorCode::System, "cannot block signals");
   }
@@ -41,7 +79,10 @@ bool Signals::is_termination_pending() {
 void Signals::on_readable(unsigned /*events*/) {
   signalfd_siginfo info{};
   while (read(fd_.get(), &info, sizeof(info)) == static_cast<ssize_t>(sizeof(info))) {
-    on_signal(static_cast<int>(info.ssi_signo));
+    const auto signal = static_cast<int>(info.ssi_signo);
+    base::log_admin_command(server_.log(), "signal", "pid:" + std::to_string(info.ssi_pid),
+                            signal_name(signal));
+    on_signal(signal);
   }
 }
 
@@ -61,6 +102,14 @@ void Signals::on_signal(int signal) {
         server_.request_log_reopen();
       }
       break;
+    case SIGUSR2:
+      break;
+    case SIGTTIN:
+    case SIGTTOU: {
+      const base::LogLevel level = base::step_log_level(server_.log(), signal == SIGTTIN ? 1 : -1);
+      server_.log().write_always("app", "log level changed", {{"to", base::log_level_name(level)}});
+      break;
+    }
     default:
       server_.request_drain();
       break;

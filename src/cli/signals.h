@@ -4,6 +4,8 @@
 //   SIGHUP            Reopen the log, then reload unless `reload_on_hup` is false.
 //   SIGUSR1           Reopen the log. Under `kvferry memcached -e FILE` drain instead, because
 //                     memcached shuts down for a warm restart at this signal.
+//   SIGTTIN, SIGTTOU  Make the log one level more, or less, verbose, as in nutcracker.
+//   SIGUSR2, SIGPIPE  Nothing, as in nutcracker.
 //
 // Threads: the server's control thread.
 #pragma once
@@ -19,6 +21,10 @@ namespace kvferry::cli {
 
 class Signals {
  public:
+  /// Keeps the signals that do not ask for the end from ending or stopping the process before
+  /// watch() is called. SIGTERM and SIGINT still end it at once.
+  static void disarm();
+
   /// Blocks the signals and receives them on the control loop. Call this before Server::start(), so
   /// that the workers inherit the signal mask. `server` must outlive the result.
   static base::Result<std::unique_ptr<Signals>> watch(runtime::Server& server);

@@ -294,5 +294,5 @@ def test_clients_on_all_workers_see_the_same_data(proxy):
 
 
 def test_flags_of_nutcracker_that_do_nothing_are_named_in_the_log(kvferry):
-    started = kvferry(pool("main", ["127.0.0.1:1:1"]), "-s", "22222", "-i", "30000", "-a", "0.0.0.0")
-    started.wait_log(r'no effect.* flags="-s -i -a"')
+    started = kvferry(pool("main", ["127.0.0.1:1:1"]), "-m", "512", "-i", "30000")
+    started.wait_log("no effect: -m -i")

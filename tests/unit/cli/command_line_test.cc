@@ -73,12 +73,14 @@ TEST(CommandLine, TakesTheFlagsOfServiceFilesAsTheyAre) {
                                   "22222", "-i",         "30000",
                                   "-a",    "0.0.0.0",    "-g",
                                   "-M",    "1000",       "-x",
-                                  "5",     "-y",         "-D"});
+                                  "5",     "-y"});
   EXPECT_EQ(line.action, CommandLine::Action::Serve);
   EXPECT_TRUE(line.is_daemon);
   EXPECT_EQ(line.server.config_paths, std::vector<std::string>{"/etc/nutcracker.yml"});
   EXPECT_EQ(line.server.log_level, base::LogLevel::Notice);
-  EXPECT_EQ(line.server.idle_flags, "-m -s -i -a -g -M -x -y -D");
+  EXPECT_EQ(line.server.idle_flags, "-m -i -g -M -x -y");
+  EXPECT_EQ(line.server.stats_port, 22222);
+  EXPECT_EQ(line.server.stats_host, "0.0.0.0");
 }
 
 TEST(CommandLine, LevelsOfVerbosity) {
