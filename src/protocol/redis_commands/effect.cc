@@ -1,7 +1,10 @@
 #include "protocol/redis_commands/effect.h"
 
 #include <algorithm>
-#include <array>
+#include <cstddef>
+#include <cstdlib>
+#include <iterator>
+#include <span>
 #include <string_view>
 
 #include "protocol/redis_commands/key_places.h"
@@ -11,15 +14,78 @@
 namespace kvferry::redis {
 namespace {
 
-/// With these options, SET, ZADD and similar commands depend on the stored value, so a second run
-/// would see the result of the first.
-constexpr std::array<std::string_view, 4> kConditions = {"NX", "XX", "GET", "INCR"};
+using Args = std::span<const std::string_view>;
 
-bool may_have_condition(const Request& request) {
-  return !request.is_complete() || std::ranges::any_of(request.args, [](std::string_view word) {
-    return std::ranges::any_of(
-        kConditions, [word](std::string_view condition) { return equal_letters(word, condition); });
-  });
+struct KnownOption {
+  std::string_view name;
+  std::size_t value_count = 0;
+};
+
+/// The options with which SET does not depend on the stored value.
+constexpr KnownOption kPlainSetOptions[] = {
+    {"EX", 1}, {"PX", 1}, {"EXAT", 1}, {"PXAT", 1}, {"KEEPTTL"}};
+/// The options with which SORT and GEORADIUS only read.
+constexpr KnownOption kReadingSortOptions[] = {{"BY", 1}, {"LIMIT", 2}, {"GET", 1},
+                                               {"ASC"},   {"DESC"},     {"ALPHA"}};
+constexpr KnownOption kReadingGeoOptions[] = {
+    {"WITHCOORD"}, {"WITHDIST"}, {"WITHHASH"}, {"COUNT", 1}, {"ANY"}, {"ASC"}, {"DESC"}};
+
+/// Commands whose further arguments are all keys, members, fields or values. A later server cannot
+/// give them an option, because it could not tell the option from data.
+constexpr std::string_view kCommandsWithoutOptions[] = {"del",   "hdel", "hmset", "hset",   "mset",
+                                                        "pfadd", "sadd", "srem",  "unlink", "zrem"};
+
+/// Returns the number of mandatory arguments, including the name. Options follow them.
+std::size_t mandatory_count(const Command& command) {
+  return static_cast<std::size_t>(std::abs(command.arity));
+}
+
+bool has_only_options(const Request& request, std::span<const KnownOption> known) {
+  const Args args = request.args;
+  for (std::size_t at = mandatory_count(request.command); at < args.size(); ++at) {
+    const auto found = std::ranges::find_if(known, [word = args[at]](const KnownOption& option) {
+      return equal_letters(word, option.name);
+    });
+    if (found == known.end()) {
+      return false;
+    }
+    at += found->value_count;
+  }
+  return true;
+}
+
+/// Whether every `step`-th argument from `first` on starts like a number, as no option does.
+bool has_numbers(Args args, std::size_t first, std::size_t step) {
+  for (std::size_t at = first; at < args.size(); at += step) {
+    if (args[at].find_first_of("0123456789+-.") != 0 && !equal_letters(args[at], "inf")) {
+      return false;
+    }
+  }
+  return true;
+}
+
+/// Whether a request of an idempotent command has a form that is known to be idempotent. Any other
+/// option may be a condition on the stored value, so a second run would see the first one's result.
+bool is_idempotent_form(const Request& request) {
+  if (!request.is_complete()) {
+    return false;
+  }
+  const Command& command = request.command;
+  if (command.key_rule == KeyRule::Set) {
+    return has_only_options(request, kPlainSetOptions);
+  }
+  if (command.name == "zadd") {
+    return has_numbers(request.args, 2, 2);
+  }
+  if (command.name == "geoadd") {
+    return has_numbers(request.args, 2, 3);
+  }
+  if (command.name == "xack" || command.name == "xdel") {
+    return has_numbers(request.args, mandatory_count(command) - 1, 1);
+  }
+  return request.args.size() <= mandatory_count(command) ||
+         std::ranges::find(kCommandsWithoutOptions, command.name) !=
+             std::end(kCommandsWithoutOptions);
 }
 
 /// Whether `request` is a read although its command has the write flag, like SORT without STORE.
@@ -30,10 +96,11 @@ bool is_reading_form(const Request& request) {
   if (!has_such_form || !request.is_complete()) [[likely]] {
     return false;
   }
-  KeyPlaces keys;
-  find_keys(request.command, request.args, keys);
-  return std::ranges::none_of(keys.all(),
-                              [](const KeyPlace& key) { return is_written(key.access); });
+  if (rule == KeyRule::Bitfield) {
+    return !is_written(sole_key_access(request.command, request.args, request.arg_count));
+  }
+  return rule == KeyRule::Sort ? has_only_options(request, kReadingSortOptions)
+                               : has_only_options(request, kReadingGeoOptions);
 }
 
 }  // namespace
@@ -42,7 +109,7 @@ base::Effect effect_of(const Request& request) {
   if (is_always_read(request.command) || is_reading_form(request)) {
     return base::Effect::Read;
   }
-  return request.command.retry == Retry::Idempotent && !may_have_condition(request)
+  return request.command.retry == Retry::Idempotent && is_idempotent_form(request)
              ? base::Effect::IdempotentWrite
              : base::Effect::Write;
 }

@@ -10,7 +10,8 @@
 
 namespace kvferry::redis {
 
-/// Returns the effect of `request`. If some arguments have not arrived, it assumes the worst.
+/// Returns the effect of `request`. It assumes the worst if an option is unknown, or if some
+/// arguments have not arrived.
 base::Effect effect_of(const Request& request);
 
 /// Whether effect_of() is Read for `command` whatever its arguments are.

@@ -42,21 +42,39 @@ Waiting read_seconds(std::string_view word) {
   return wait_for(is_number ? seconds * 1000 : -1);
 }
 
-/// [GROUP g c] [COUNT n] [BLOCK ms] [NOACK] STREAMS ..., in any order.
+Waiting read_millis(std::string_view word) {
+  std::int64_t milliseconds = 0;
+  return wait_for(resp::read_integer(word, milliseconds) ? static_cast<double>(milliseconds) : -1);
+}
+
+Waiting longer_of(const Waiting& one, const Waiting& other) {
+  const bool is_other_longer = !other.time_max || (one.time_max && *other.time_max > *one.time_max);
+  return !one.is_possible || is_other_longer ? other : one;
+}
+
+/// An unknown option may have any number of values, so every BLOCK among the `words` that follow it
+/// may be the option. The longest time counts.
+Waiting find_any_block(Args words, Waiting found) {
+  for (std::size_t at = 0; at + 1 < words.size(); ++at) {
+    if (is_word(words[at], "block")) {
+      found = longer_of(found, read_millis(words[at + 1]));
+    }
+  }
+  return found;
+}
+
+/// [GROUP g c] [COUNT n] [CLAIM ms] [BLOCK ms] [NOACK] STREAMS ..., in any order.
 Waiting find_block(Args args) {
   Waiting found;
-  for (std::size_t at = 1; at < args.size(); ++at) {
-    const std::size_t left = args.size() - at - 1;
-    if (is_word(args[at], "block") && left >= 1) {
-      std::int64_t milliseconds = 0;
-      found = wait_for(
-          resp::read_integer(args[++at], milliseconds) ? static_cast<double>(milliseconds) : -1);
-    } else if (is_word(args[at], "count") && left >= 1) {
+  for (std::size_t at = 1; at + 1 < args.size() && !is_word(args[at], "streams"); ++at) {
+    if (is_word(args[at], "block")) {
+      found = read_millis(args[++at]);
+    } else if (is_word(args[at], "count") || is_word(args[at], "claim")) {
       at += 1;
-    } else if (is_word(args[at], "group") && left >= 2) {
+    } else if (is_word(args[at], "group")) {
       at += 2;
     } else if (!is_word(args[at], "noack")) {
-      break;  // STREAMS, or what the server refuses.
+      return find_any_block(args.subspan(at + 1), found);
     }
   }
   return found;
@@ -75,9 +93,7 @@ Waiting waiting_of(const Command& command, Args args) {
     return {.is_possible = true};  // Nobody knows where its time stands.
   }
   if (command.key_specs.empty()) {  // WAIT and WAITAOF.
-    std::int64_t milliseconds = 0;
-    return wait_for(
-        resp::read_integer(args.back(), milliseconds) ? static_cast<double>(milliseconds) : -1);
+    return read_millis(args.back());
   }
   // BLMPOP and BZMPOP have it before the number of their keys, the others at their end.
   const bool is_first = command.key_specs.front().find == KeySpec::Find::KeyNum;

@@ -54,6 +54,47 @@ TEST(RedisEffect, FollowsTheCommandTableAndTheArguments) {
   }
 }
 
+TEST(RedisEffect, AConditionOrAnUnknownOptionMakesAPlainWrite) {
+  for (const Words& words :
+       std::vector<Words>{{"SET", "lock", "me", "IFEQ", "free"},
+                          {"SET", "a", "1", "EX", "10", "NEW"},
+                          {"EXPIRE", "a", "10", "GT"},
+                          {"PEXPIREAT", "a", "10", "NEW"},
+                          {"SETEX", "a", "10", "v", "NEW"},
+                          {"ZADD", "a", "NEW", "1", "m"},
+                          {"ZADD", "a", "1", "m", "NEW", "x"},
+                          {"ZADD", "a", "CH", "1", "m"},
+                          {"GEOADD", "a", "NEW", "1", "2", "m"},
+                          {"XDEL", "s", "NEW", "1-1"},
+                          {"XACK", "s", "g", "1-1", "NEW"},
+                          {"SORT", "a", "NEW", "b"},
+                          {"SORT", "a", "NEW", "BY", "STORE", "b"},
+                          {"GEORADIUS", "a", "1", "2", "3", "km", "NEW", "b"},
+                          {"GEORADIUSBYMEMBER", "a", "m", "3", "km", "STORE", "b"},
+                          {"BITFIELD", "a", "NEW", "u8", "0"}}) {
+    EXPECT_EQ(effect_of(request_of(words)), Effect::Write) << testing::PrintToString(words);
+  }
+}
+
+TEST(RedisEffect, DataIsNotTakenForAnOption) {
+  for (const Words& words : std::vector<Words>{{"SET", "nx", "get", "KEEPTTL"},
+                                               {"SADD", "a", "nx", "xx"},
+                                               {"HSET", "a", "f", "v", "incr", "1"},
+                                               {"EXPIRE", "nx", "10"},
+                                               {"ZADD", "a", "-1", "nx", "inf", "xx"},
+                                               {"GEOADD", "a", "1", "2", "nx"},
+                                               {"XACK", "s", "nx", "1-1", "2"}}) {
+    EXPECT_EQ(effect_of(request_of(words)), Effect::IdempotentWrite)
+        << testing::PrintToString(words);
+  }
+  for (const Words& words :
+       std::vector<Words>{{"SORT", "a", "BY", "store", "LIMIT", "0", "1", "alpha"},
+                          {"GEORADIUS", "a", "1", "2", "3", "km", "COUNT", "1", "ANY"},
+                          {"GEORADIUSBYMEMBER", "a", "store", "3", "km", "WITHDIST"}}) {
+    EXPECT_EQ(effect_of(request_of(words)), Effect::Read) << testing::PrintToString(words);
+  }
+}
+
 TEST(RedisEffect, AssumesTheWorstOfArgumentsThatHaveNotArrived) {
   EXPECT_EQ(effect_of(request_of({"SET", "a"}, 2)), Effect::Write);
   EXPECT_EQ(effect_of(request_of({"SORT", "a"}, 2)), Effect::Write);

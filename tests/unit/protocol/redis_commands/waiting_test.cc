@@ -45,6 +45,16 @@ TEST(Waiting, IsReadWhereTheServerReadsIt) {
        true,
        5},
       {{"XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"}, false, 0},
+      {{"XREADGROUP", "GROUP", "g", "c", "CLAIM", "100", "BLOCK", "0", "STREAMS", "s", ">"},
+       true,
+       -1},
+      {{"XREADGROUP", "GROUP", "g", "c", "CLAIM", "100", "STREAMS", "block", "0"}, false, 0},
+      {{"XREAD", "NEW", "BLOCK", "7", "STREAMS", "s", "$"}, true, 7},
+      {{"XREAD", "NEW", "count", "BLOCK", "7", "STREAMS", "s", "$"}, true, 7},
+      {{"XREAD", "NEW", "streams", "BLOCK", "0", "STREAMS", "s", "$"}, true, -1},
+      {{"XREAD", "NEW", "block", "BLOCK", "7", "STREAMS", "block", "3"}, true, 7},
+      {{"XREAD", "BLOCK", "7", "NEW", "1", "STREAMS", "s", "$"}, true, 7},
+      {{"XREAD", "NEW", "1", "STREAMS", "s", "$"}, false, 0},
   };
   for (const Case& one : cases) {
     const Waiting found = waiting_of(*resolve(one.args).command, one.args);
