@@ -116,6 +116,7 @@ hint. Warnings and notices do not keep a configuration from being used.
 | W42 | users are given, and clients that do not log in may do everything all the same |
 | W43 | users are given, and a listener serves clients of memcached, who have none |
 | W44 | users with limits may run scripts, inside of which servers do not know them |
+| W60 | an entry of `commands` for a command that kvferry knows, which has no effect |
 | N01 | client_connections is honoured here; twemproxy ignores it |
 | N02 | a pool without a timeout: a silent server blocks its clients for ever, as with twemproxy |
 )";

@@ -247,8 +247,10 @@ void read_commands(const Value& value, Reader& reader, std::vector<CommandDefini
       continue;
     }
     if (redis::find_full_name(name) != nullptr) {
-      reader.fail(*entry.key, "E-dup", "commands",
-                  fmt::format("'{}' is known: what becomes of it is not changed here", name));
+      // This is no error, because the table gains commands that older files had to describe.
+      reader.note(Severity::Warning, *entry.key, "W60", "commands",
+                  fmt::format("'{}' is known to kvferry, so this entry has no effect", name),
+                  "remove the entry");
       continue;
     }
     if (!entry.value->is_mapping()) {
