@@ -13,7 +13,11 @@ namespace {
 
 /// Notifications are published by the server that has the key, on whatever server that is.
 bool is_of_keyspace(std::string_view name) {
-  return name.starts_with("__keyspace@") || name.starts_with("__keyevent@");
+  constexpr std::string_view kPrefixes[] = {"__keyspace@",        "__keyevent@",
+                                            "__subkeyspace@",     "__subkeyevent@",
+                                            "__subkeyspaceitem@", "__subkeyspaceevent@"};
+  return std::ranges::any_of(kPrefixes,
+                             [name](std::string_view prefix) { return name.starts_with(prefix); });
 }
 
 }  // namespace
