@@ -1,5 +1,6 @@
 #include "front/redis/client_list.h"
 
+#include <algorithm>
 #include <array>
 #include <fmt/format.h>
 
@@ -25,7 +26,8 @@ std::optional<ClientFilter::Type> parse_client_type(std::string_view word) {
   if (is_word(word, "pubsub")) {
     return ClientFilter::Type::PubSub;
   }
-  if (is_word(word, "master") || is_word(word, "replica") || is_word(word, "slave")) {
+  if (is_word(word, "master") || is_word(word, "primary") || is_word(word, "replica") ||
+      is_word(word, "slave")) {
     return ClientFilter::Type::Replication;
   }
   return std::nullopt;
@@ -44,15 +46,95 @@ std::string client_flags(const ClientCard& card) {
   return flags.empty() ? "N" : flags;
 }
 
+struct TextCondition {
+  std::string_view name;
+  std::optional<std::string_view> ClientFilter::* wanted;
+  std::string ClientCard::Texts::* text;
+};
+
+constexpr TextCondition kTextConditions[] = {
+    {"addr", &ClientFilter::address, &ClientCard::Texts::address},
+    {"laddr", &ClientFilter::local_address, &ClientCard::Texts::local_address},
+    {"user", &ClientFilter::user, &ClientCard::Texts::user},
+    {"name", &ClientFilter::name, &ClientCard::Texts::name},
+    {"lib-name", &ClientFilter::lib_name, &ClientCard::Texts::lib_name},
+    {"lib-ver", &ClientFilter::lib_version, &ClientCard::Texts::lib_version},
+};
+
+struct NumberCondition {
+  std::string_view name;
+  std::optional<std::int64_t> ClientFilter::* wanted;
+  std::int64_t least;
+  std::string_view no_integer_error;
+  std::string_view too_small_error;
+};
+
+constexpr NumberCondition kNumberConditions[] = {
+    {"id", &ClientFilter::id, 1, "ERR client-id should be greater than 0",
+     "ERR client-id should be greater than 0"},
+    {"maxage", &ClientFilter::age_seconds_min, 1, "ERR maxage is not an integer or out of range",
+     "ERR maxage should be greater than 0"},
+    {"idle", &ClientFilter::idle_seconds_min, 1, "ERR idle is not an integer or out of range",
+     "ERR idle should be greater than 0"},
+    {"db", &ClientFilter::database, 0, "ERR DB is not an integer or out of range",
+     "ERR DB index is out of range"},
+};
+
+std::optional<std::string> parse_number_condition(const NumberCondition& condition,
+                                                  std::string_view value, ClientFilter& filter) {
+  std::int64_t number = 0;
+  if (!resp::read_integer(value, number)) {
+    return std::string(condition.no_integer_error);
+  }
+  if (number < condition.least) {
+    return std::string(condition.too_small_error);
+  }
+  filter.*condition.wanted = number;
+  return std::nullopt;
+}
+
+std::optional<std::string> parse_client_condition(std::string_view name, std::string_view value,
+                                                  ClientFilter& filter) {
+  for (const TextCondition& condition : kTextConditions) {
+    if (is_word(name, condition.name)) {
+      filter.*condition.wanted = value;
+      return std::nullopt;
+    }
+  }
+  for (const NumberCondition& condition : kNumberConditions) {
+    if (is_word(name, condition.name)) {
+      return parse_number_condition(condition, value, filter);
+    }
+  }
+  if (is_word(name, "type")) {
+    const std::optional<ClientFilter::Type> type = parse_client_type(value);
+    if (!type) {
+      return fmt::format("ERR Unknown client type '{}'", value);
+    }
+    filter.type = *type;
+  } else if (is_word(name, "skipme") && (is_word(value, "yes") || is_word(value, "no"))) {
+    filter.skips_caller = is_word(value, "yes");
+  } else {
+    return "ERR syntax error";
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
-bool ClientFilter::matches(const ClientCard& card) const {
+bool ClientFilter::matches(const ClientCard& card, std::int64_t now_ms) const {
   const Type card_type = has_subscriptions(card) ? Type::PubSub : Type::Normal;
   const ClientCard::Texts texts = card.texts();
-  return (type == Type::Any || type == card_type) && (id == 0 || id == card.id()) &&
-         (address.empty() || address == texts.address) &&
-         (local_address.empty() || local_address == texts.local_address) &&
-         (user.empty() || user == texts.user);
+  const auto has_text = [this, &texts](const TextCondition& condition) {
+    const std::optional<std::string_view>& wanted = this->*condition.wanted;
+    return !wanted || *wanted == texts.*condition.text;
+  };
+  return (type == Type::Any || type == card_type) &&
+         (!id || *id == static_cast<std::int64_t>(card.id())) &&
+         (!database || *database == std::int64_t{card.database()}) &&
+         (!age_seconds_min || (now_ms - card.born_ms()) / 1000 >= *age_seconds_min) &&
+         (!idle_seconds_min || (now_ms - card.active_ms()) / 1000 >= *idle_seconds_min) &&
+         std::ranges::all_of(kTextConditions, has_text);
 }
 
 std::optional<std::string> parse_client_filter(std::span<const std::string_view> words,
@@ -61,29 +143,8 @@ std::optional<std::string> parse_client_filter(std::span<const std::string_view>
     return "ERR syntax error";
   }
   for (std::size_t i = 0; i < words.size(); i += 2) {
-    const std::string_view value = words[i + 1];
-    if (is_word(words[i], "id")) {
-      std::int64_t id = 0;
-      if (!resp::read_integer(value, id) || id <= 0) {
-        return "ERR client-id should be greater than 0";
-      }
-      filter.id = static_cast<std::uint64_t>(id);
-    } else if (is_word(words[i], "addr")) {
-      filter.address = value;
-    } else if (is_word(words[i], "laddr")) {
-      filter.local_address = value;
-    } else if (is_word(words[i], "user")) {
-      filter.user = value;
-    } else if (is_word(words[i], "type")) {
-      const std::optional<ClientFilter::Type> type = parse_client_type(value);
-      if (!type) {
-        return fmt::format("ERR Unknown client type '{}'", value);
-      }
-      filter.type = *type;
-    } else if (is_word(words[i], "skipme") && (is_word(value, "yes") || is_word(value, "no"))) {
-      filter.skips_caller = is_word(value, "yes");
-    } else {
-      return "ERR syntax error";
+    if (std::optional<std::string> error = parse_client_condition(words[i], words[i + 1], filter)) {
+      return error;
     }
   }
   return std::nullopt;

@@ -1,6 +1,7 @@
 // The line format of CLIENT LIST, and the filters of CLIENT LIST and CLIENT KILL.
 //
-// Source:    The fields and error texts are those of redis-server 7.0.
+// Source:    The fields and error texts are those of redis-server 7.0. Later filters follow
+//            Redis 8.8 and Valkey 9.1.
 // Threads:   Any thread may call these functions.
 #pragma once
 
@@ -14,19 +15,26 @@
 
 namespace kvferry::front {
 
-/// Selects the clients that meet all of its conditions. An empty or zero field is no condition.
+/// Selects the clients that meet all of its conditions.
 struct ClientFilter {
   /// The argument of TYPE. No client of kvferry is a master or a replica.
   enum class Type : std::uint8_t { Any, Normal, PubSub, Replication };
 
-  std::uint64_t id = 0;
-  std::string_view address{};
-  std::string_view local_address{};
-  std::string_view user{};
+  std::optional<std::int64_t> id{};
+  std::optional<std::int64_t> database{};
+  std::optional<std::int64_t>
+      age_seconds_min{};  // MAXAGE selects the clients that have reached it.
+  std::optional<std::int64_t> idle_seconds_min{};
+  std::optional<std::string_view> address{};
+  std::optional<std::string_view> local_address{};
+  std::optional<std::string_view> user{};
+  std::optional<std::string_view> name{};
+  std::optional<std::string_view> lib_name{};
+  std::optional<std::string_view> lib_version{};
   Type type = Type::Any;
   bool skips_caller = true;  // SKIPME. The caller applies it; matches() does not.
 
-  bool matches(const ClientCard& card) const;
+  bool matches(const ClientCard& card, std::int64_t now_ms) const;
 };
 
 /// Parses pairs such as "TYPE pubsub" into `filter`, which then views `words`. Returns the error

@@ -38,7 +38,9 @@ constexpr Line kLines[] = {
     {"client|help", "", "this text"},
     {"client|id", "", "the number of this connection"},
     {"client|info", "", "what CLIENT LIST says of this connection"},
-    {"client|kill", "<host:port> or ID, ADDR, LADDR, USER, TYPE, SKIPME with their values",
+    {"client|kill",
+     "<host:port> or ID, ADDR, LADDR, USER, TYPE, MAXAGE, IDLE, DB, NAME, LIB-NAME, LIB-VER, "
+     "SKIPME with their values",
      "closes connections of this process"},
     {"client|list", "[TYPE <type> | ID <id> ...]", "a line for each connection to this process"},
     {"client|no-evict", "ON|OFF", "accepted, and without an effect"},

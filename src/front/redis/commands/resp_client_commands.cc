@@ -86,7 +86,7 @@ std::string list_clients(const ClientRegistry& clients, const std::vector<std::u
   std::string text;
   for (const auto& card : clients.list()) {
     const bool is_named = ids.empty() || std::ranges::find(ids, card->id()) != ids.end();
-    if (is_named && filter.matches(*card)) {
+    if (is_named && filter.matches(*card, now_ms)) {
       text.append(client_line(*card, now_ms)).append("\n");
     }
   }
@@ -136,9 +136,10 @@ std::int64_t kill_others(const CommandContext& context, const ClientFilter& filt
   if (clients == nullptr) {
     return 0;
   }
+  const std::int64_t now_ms = steady_ms(context.worker.loop.now());
   std::int64_t count = 0;
   for (const auto& card : clients->list()) {
-    if (card.get() != context.card && filter.matches(*card)) {
+    if (card.get() != context.card && filter.matches(*card, now_ms)) {
       ++count;
       ClientCard::post(card, [](RespClient& client) { client.kill(); });
     }
@@ -157,12 +158,12 @@ void client_kill(const CommandContext& context, CommandArgs args, ReplyWriter& r
     return;
   }
   const acl::UserRegistry* const users = context.worker.users;
-  if (!filter.user.empty() && users != nullptr && users->users()->find(filter.user) == nullptr) {
-    reply.error(fmt::format("ERR No such user '{}'", filter.user));
+  if (filter.user && users != nullptr && users->users()->find(*filter.user) == nullptr) {
+    reply.error(fmt::format("ERR No such user '{}'", *filter.user));
     return;
   }
-  const bool kills_caller =
-      context.card != nullptr && !filter.skips_caller && filter.matches(*context.card);
+  const bool kills_caller = context.card != nullptr && !filter.skips_caller &&
+                            filter.matches(*context.card, steady_ms(context.worker.loop.now()));
   const std::int64_t count = kill_others(context, filter) + (kills_caller ? 1 : 0);
   if (!is_old_form) {
     reply.integer(count);

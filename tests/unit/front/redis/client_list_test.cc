@@ -24,7 +24,7 @@ class ClientListTest : public testing::Test {
   bool matches(const Words& words) const {
     ClientFilter filter;
     EXPECT_EQ(parse_client_filter(words, filter), std::nullopt);
-    return filter.matches(card_);
+    return filter.matches(card_, 6000);
   }
 
   ClientCard card_{7, nullptr, 1000};
@@ -43,6 +43,19 @@ TEST_F(ClientListTest, AClientMustMeetEveryCondition) {
   EXPECT_FALSE(matches({"id", "7", "user", "bob"}));
   EXPECT_FALSE(matches({"addr", "10.0.0.2:6379"}));
   EXPECT_FALSE(matches({"laddr", "10.0.0.1:5000"}));
+}
+
+TEST_F(ClientListTest, MaxAgeAndIdleSelectClientsThatHaveReachedThem) {
+  card_.note_command(0, 4000);
+  EXPECT_TRUE(matches({"MAXAGE", "5", "IDLE", "2", "DB", "0"}));
+  EXPECT_FALSE(matches({"maxage", "6"}));
+  EXPECT_FALSE(matches({"idle", "3"}));
+  EXPECT_FALSE(matches({"db", "1"}));
+}
+
+TEST_F(ClientListTest, AnEmptyValueIsACondition) {
+  EXPECT_FALSE(matches({"addr", ""}));
+  EXPECT_FALSE(matches({"user", ""}));
 }
 
 TEST_F(ClientListTest, TheTypeFollowsTheSubscriptions) {
