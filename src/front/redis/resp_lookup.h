@@ -35,7 +35,9 @@ inline bool check_name_and_arity(const RespOptions& options, const redis::Resolu
     redis::append_unknown_command(args, error);
     return false;
   }
-  return redis::check_count(found, args, static_cast<std::uint32_t>(args.size()), error);
+  return redis::check_count(found, args, static_cast<std::uint32_t>(args.size()), error) ||
+         (options.extra_commands != nullptr &&
+          options.extra_commands->allows_count(*found.command, args.size()));
 }
 
 }  // namespace kvferry::front

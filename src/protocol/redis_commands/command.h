@@ -1,9 +1,9 @@
 // Command: what the command table tells of a command of Redis or Valkey: its name, how many
 // arguments it takes, where its keys are, and how a proxy treats it.
 //
-// Source:    commands.csv beside this file: the facts as redis-server 7.0 tells them (COMMAND), a
-// few later commands, and our own columns about routing. The table is made from it when the program
-// is built (README.md). Lifetime:  commands are constants of the program. Threads:   any.
+// Source:    commands.csv, from which the build generates the table (README.md).
+// Lifetime:  Commands are constants of the program.
+// Threads:   any.
 #pragma once
 
 #include <cstdint>

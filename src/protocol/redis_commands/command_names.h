@@ -1,7 +1,7 @@
 // The words for flags, categories and the like: those of COMMAND INFO and ACL, and our own of
 // commands.csv.
 //
-// Source:    redis-server 7.0: COMMAND INFO, ACL CAT.
+// Source:    Redis 8.8: COMMAND INFO, ACL CAT.
 // Threads:   constants and pure functions.
 #pragma once
 
@@ -36,10 +36,14 @@ inline constexpr std::array<std::string_view, 20> kFlagNames{"write",
                                                              "movablekeys",
                                                              "allow_busy"};
 /// Bit n of Command::categories has the name n; clients write an @ before it.
-inline constexpr std::array<std::string_view, 21> kCategoryNames{
-    "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-    "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-    "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
+/// Those from "bloom" on belong to the modules that come with Redis 8, so only commands that were
+/// learned from a backend have them.
+inline constexpr std::array<std::string_view, 30> kCategoryNames{
+    "keyspace",  "read",       "write",       "set",       "sortedset",   "list",
+    "hash",      "string",     "array",       "bitmap",    "hyperloglog", "geo",
+    "stream",    "pubsub",     "admin",       "fast",      "slow",        "blocking",
+    "dangerous", "connection", "transaction", "scripting", "bloom",       "cms",
+    "cuckoo",    "json",       "search",      "tdigest",   "timeseries",  "topk"};
 /// Bit n of KeySpec::access has the name n.
 inline constexpr std::array<std::string_view, 11> kAccessNames{
     "RO",     "RW",     "OW",      "RM",         "access",        "update",

@@ -67,6 +67,12 @@ CommandDefinition::Keys keys_counted_by(std::int16_t count_at) {
           .keyword = {}};
 }
 
+bool extends_arity(const Command& command, std::int16_t arity) noexcept {
+  const bool is_forwarded =
+      command.routing == Routing::SingleKey || command.routing == Routing::SameSlotKeys;
+  return is_forwarded && command.arity > 0 && (arity < 0 || arity > command.arity);
+}
+
 void CommandShelf::describe(Kept& kept) {
   const CommandDefinition& definition = kept.definition;
   for (const CommandDefinition::Keys& keys : definition.keys) {
@@ -130,8 +136,11 @@ const Command* CommandShelf::keep(const CommandDefinition& definition) {
 ExtraCommands::ExtraCommands(CommandShelf& shelf, std::span<const CommandDefinition> definitions) {
   for (const CommandDefinition& definition : definitions) {
     const bool is_good = !definition.name.empty() && definition.name.size() <= kExtraNameBytesMax;
-    if (!is_good || find_full_name(definition.name) != nullptr ||
-        commands_.contains(definition.name)) {
+    const Command* const built_in = find_full_name(definition.name);
+    if (built_in != nullptr && extends_arity(*built_in, definition.arity)) {
+      backend_arities_.push_back({.command = built_in->id, .arity = definition.arity});
+    }
+    if (!is_good || built_in != nullptr || commands_.contains(definition.name)) {
       continue;
     }
     if (const Command* const command = shelf.keep(definition); command != nullptr) {
@@ -139,6 +148,15 @@ ExtraCommands::ExtraCommands(CommandShelf& shelf, std::span<const CommandDefinit
                         Entry{.command = command, .is_container = definition.is_container});
     }
   }
+}
+
+bool ExtraCommands::allows_count(const Command& command, std::size_t arg_count) const noexcept {
+  const auto count = static_cast<std::int64_t>(arg_count);
+  return count > command.arity &&
+         std::ranges::any_of(backend_arities_, [&command, count](const BackendArity& one) {
+           return one.command == command.id &&
+                  (one.arity < 0 ? count >= -one.arity : count == one.arity);
+         });
 }
 
 const ExtraCommands::Entry* ExtraCommands::find(std::string_view name,

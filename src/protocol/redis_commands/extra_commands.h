@@ -58,6 +58,11 @@ CommandDefinition::Keys keys_in_range(std::int16_t first, std::int16_t last, std
 /// The rule for keys whose number is argument `count_at`, and which follow it.
 CommandDefinition::Keys keys_counted_by(std::int16_t count_at);
 
+/// Whether a backend's `arity` for a built-in `command` allows more arguments than the table does,
+/// and such a request can be forwarded. Fewer arguments are never allowed, because the code that
+/// handles a command relies on those of the table.
+bool extends_arity(const Command& command, std::int16_t arity) noexcept;
+
 class CommandShelf {
  public:
   CommandShelf() = default;
@@ -83,14 +88,17 @@ class CommandShelf {
 
 class ExtraCommands {
  public:
-  /// Of two definitions with one name the first counts. Commands of the built-in table are left
-  /// out.
+  /// Of two definitions with one name the first counts. A definition of a built-in command only
+  /// contributes its arity, to allows_count().
   ExtraCommands(CommandShelf& shelf, std::span<const CommandDefinition> definitions);
 
   /// What a request names of which the built-in table has found `found`, which is not Known; that
   /// again when it is not known here either.
   Resolution resolve(const Resolution& found, std::span<const std::string_view> args,
                      std::uint32_t arg_count) const noexcept;
+  /// Whether a backend accepts `arg_count` arguments for a built-in `command`, although the table
+  /// allows fewer.
+  bool allows_count(const Command& command, std::size_t arg_count) const noexcept;
   bool empty() const noexcept { return commands_.empty(); }
   std::size_t size() const noexcept { return commands_.size(); }
 
@@ -98,6 +106,10 @@ class ExtraCommands {
   struct Entry {
     const Command* command = nullptr;
     bool is_container = false;
+  };
+  struct BackendArity {
+    CommandId command = 0;
+    std::int16_t arity = 0;
   };
   struct Hash : std::hash<std::string_view> {
     using is_transparent = void;
@@ -107,6 +119,7 @@ class ExtraCommands {
   const Entry* find(std::string_view name, std::string_view word = {}) const noexcept;
 
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> commands_;
+  std::vector<BackendArity> backend_arities_;
 };
 
 }  // namespace kvferry::redis

@@ -282,7 +282,11 @@ class ListReader {
 
   void finish(Told& told) {
     CommandDefinition& command = told.definition;
-    if (find_full_name(command.name) != nullptr) {
+    if (const Command* const built_in = find_full_name(command.name)) {
+      if (extends_arity(*built_in, command.arity)) {
+        command.name = built_in->name;
+        commands_.push_back(std::move(command));
+      }
       return;
     }
     if (command.keys.empty() && told.first_key > 0 && fits(told.first_key) && fits(told.last_key) &&

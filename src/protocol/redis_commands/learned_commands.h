@@ -20,7 +20,7 @@ namespace kvferry::redis {
 
 /// Reads the whole reply to COMMAND, of either version of the protocol. False when it is none;
 /// `commands` has what was read before then. Commands whose keys cannot be told are left out: they
-/// are as unknown as before.
+/// are as unknown as before. A built-in command is included only if the backend extends its arity.
 bool read_command_reply(std::string_view reply, std::vector<CommandDefinition>& commands);
 
 }  // namespace kvferry::redis

@@ -11,7 +11,7 @@
 namespace kvferry::redis {
 namespace {
 
-/// A quarter of the slots is taken by some 240 commands, so that most are found at once.
+/// Some 300 commands take less than a third of the slots, so that most are found at once.
 constexpr unsigned kSlotBits = 10;
 constexpr std::size_t kSlotCount = std::size_t{1} << kSlotBits;
 /// So many multipliers are tried for the one with the fewest collisions.

@@ -36,8 +36,8 @@ TEST(CommandTable, FindsEachOfItsNamesInAnyCase) {
     EXPECT_EQ(find_command(one.name), is_sub ? nullptr : &one) << one.name;
     EXPECT_EQ(&command(one.id), &one) << one.name;
   }
-  EXPECT_EQ(top_count, 241U + 17U + 2U);
-  EXPECT_EQ(command_count(), 390U + 15U);  // KVFERRY and PROXY are ours.
+  EXPECT_EQ(top_count, 300U);
+  EXPECT_EQ(command_count(), 446U + 15U);  // KVFERRY and PROXY are ours.
 }
 
 TEST(CommandTable, FindsNothingElse) {
@@ -123,7 +123,7 @@ TEST(CommandTable, TellsWhatItsRowsSay) {
   EXPECT_EQ(xread.key_specs[0].limit, 2);
   EXPECT_TRUE(find_command("flushall")->is_gated);
   EXPECT_EQ(find_command("multi")->in_multi, InMulti::Nested);
-  EXPECT_EQ(find_command("client")->subcommands.size(), 19U);
+  EXPECT_EQ(find_command("client")->subcommands.size(), 20U);
 }
 
 TEST(CommandTable, WhatMayGoToAReplicaOrBeRepeatedAsAReadDoesNotWrite) {

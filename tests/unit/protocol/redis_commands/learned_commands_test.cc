@@ -116,6 +116,23 @@ TEST(LearnedCommands, ReadWhatWeTellOurselvesInBothVersions) {
   }
 }
 
+TEST(LearnedCommands, ABackendMayAllowMoreArgumentsOfAForwardedCommand) {
+  std::string reply = "*4\r\n";  // Each entry has the arity -2.
+  for (const char* const name : {"get", "hget", "echo", "blmove"}) {
+    reply += entry(name, kNone, kOneKey, kNone, kNone);
+  }
+  std::vector<CommandDefinition> commands;
+  ASSERT_TRUE(read_command_reply(reply, commands));
+  CommandShelf shelf;
+  const ExtraCommands extra(shelf, commands);
+  EXPECT_TRUE(extra.allows_count(*find_command("get"), 3));
+  EXPECT_TRUE(extra.allows_count(*find_command("hget"), 4));
+  EXPECT_FALSE(extra.allows_count(*find_command("hget"), 2));
+  EXPECT_FALSE(extra.allows_count(*find_command("echo"), 3));
+  EXPECT_FALSE(extra.allows_count(*find_command("blmove"), 7));
+  EXPECT_FALSE(extra.allows_count(*find_command("strlen"), 3));
+}
+
 TEST(LearnedCommands, OtherRepliesAreNone) {
   std::vector<CommandDefinition> commands;
   for (const char* reply :

@@ -70,6 +70,11 @@ inline std::vector<std::vector<std::string>> read_recorded_commands(const std::s
       row.push_back(line.substr(begin, end - begin));
       begin = end + 1;
     }
+    // The table follows Redis 7.2, which added the option WITHSCORE.
+    if (row[0] == "zrank" || row[0] == "zrevrank") {
+      row[1] = "-3";
+      row.back() = "-";
+    }
   }
   return rows;
 }

@@ -158,7 +158,7 @@ TEST_P(RespServerCommandsTest, TrackingIsRefusedAndToldToBeOff) {
 
 TEST_P(RespServerCommandsTest, EveryHelpIsAnArrayOfSimpleStrings) {
   for (const redis::Command& command : redis::all_commands()) {
-    if (command.name.ends_with("|help")) {
+    if (command.name.ends_with("|help") && command.routing != redis::Routing::Refused) {
       const std::string name(command.name.substr(0, command.name.size() - 5));
       const std::string reply = ask({name, "help"});
       EXPECT_TRUE(reply.starts_with('*') &&
