@@ -2,6 +2,7 @@ kvferry_library(acl
   SOURCES
     acl_replies.cc
     command_rules.cc
+    database_rules.cc
     denial.cc
     denial_log.cc
     password.cc
@@ -13,6 +14,7 @@ kvferry_library(acl
   HEADERS
     acl_replies.h
     command_rules.h
+    database_rules.h
     denial.h
     denial_log.h
     password.h
@@ -28,6 +30,7 @@ kvferry_library(acl
   TESTS
     acl_replies_test.cc
     command_rules_test.cc
+    database_rules_test.cc
     denial_log_test.cc
     password_test.cc
     selector_test.cc

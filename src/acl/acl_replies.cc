@@ -25,6 +25,11 @@ using resp::ReplyWriter;
 constexpr std::size_t kLogEntriesDefault = 10;
 constexpr std::string_view kNoInteger = "ERR value is not an integer or out of range";
 
+/// Returns how many fields Answer::rules_of() writes.
+std::uint64_t field_count_of(const Selector& selector) {
+  return selector.databases().has_all() ? 3 : 4;
+}
+
 /// One request.
 class Answer {
  public:
@@ -146,6 +151,10 @@ void Answer::rules_of(const Selector& selector) {
   reply_.bulk(selector.keys_text());
   reply_.bulk("channels");
   reply_.bulk(selector.channels_text());
+  if (!selector.databases().has_all()) {
+    reply_.bulk("databases");
+    reply_.bulk(selector.databases().text());
+  }
 }
 
 void Answer::get_user() {
@@ -155,7 +164,7 @@ void Answer::get_user() {
     return;
   }
   const std::string additions = user->additions_text();
-  reply_.map(additions.empty() ? 6 : 7);
+  reply_.map((additions.empty() ? 3U : 4U) + field_count_of(user->selectors().front()));
   const std::vector<std::string_view> flags = user->flag_names();
   reply_.bulk("flags");
   reply_.set(flags.size());
@@ -172,7 +181,7 @@ void Answer::get_user() {
   reply_.bulk("selectors");
   reply_.array(others.size());
   for (const Selector& selector : others) {
-    reply_.map(3);
+    reply_.map(field_count_of(selector));
     rules_of(selector);
   }
   if (!additions.empty()) {

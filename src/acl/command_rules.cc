@@ -23,6 +23,10 @@ bool is_weighed(const Command& command) noexcept {
   return redis::facts(command).since < "7.2";
 }
 
+constexpr std::uint32_t kModuleCategories = ~(redis::category_bit("bloom") - 1);
+/// No weighed command has one of these categories, so ACL LIST shows them as they were given.
+constexpr std::uint32_t kUnweighedCategories = kModuleCategories | redis::category_bit("array");
+
 /// Small letters; names are short.
 std::string lower(std::string_view text) {
   std::string out(text);
@@ -194,6 +198,10 @@ bool CommandRules::has_later(const Command& command, Args args) const noexcept {
   }
   // The categories of a command of which nothing is known are assumed: enough to forbid it.
   const bool is_described = &command != &redis::unknown_command();
+  if (!is_described && (later_forbidden_ & kModuleCategories) != 0 && !args.empty() &&
+      is_module_name(args[0])) {
+    return false;  // It may belong to the forbidden module.
+  }
   return allows_later_ || (is_described && (command.categories & later_allowed_) != 0);
 }
 
@@ -260,6 +268,14 @@ void CommandRules::append_to(std::string& text) const {
     left.set_category(category, allows_later_);
     const auto place = static_cast<std::size_t>(std::countr_zero(category));
     text.append(allows_later_ ? " -@" : " +@").append(redis::kCategoryNames[place]);
+  }
+  for (std::size_t place = 0; place < redis::kCategoryNames.size(); ++place) {
+    const std::uint32_t category = std::uint32_t{1} << place;
+    if ((category & kUnweighedCategories & (later_allowed_ | later_forbidden_)) != 0) {
+      const bool is_allowed = (category & later_allowed_) != 0;
+      said.set_category(category, is_allowed);
+      text.append(is_allowed ? " +@" : " -@").append(redis::kCategoryNames[place]);
+    }
   }
   append_differences(std::move(said), text);
 }

@@ -10,6 +10,8 @@ std::string denial_error(Denial::Kind kind, std::string_view command) {
       return std::string("NOPERM this user has no permissions to run the '")
           .append(command)
           .append("' command");
+    case Denial::Kind::Database:
+      return "NOPERM No permissions to access database";
     case Denial::Kind::Key:
       return "NOPERM this user has no permissions to access one of the keys used as arguments";
     case Denial::Kind::Channel:
@@ -34,6 +36,9 @@ std::string dry_run_text(Denial::Kind kind, std::string_view object) {
         .append("' ")
         .append(denial_reason(kind));
   }
+  if (kind == Denial::Kind::Database) {
+    return "This user has no permissions to access the database";
+  }
   return denial_error(kind, object);
 }
 
@@ -41,6 +46,8 @@ std::string_view denial_reason(Denial::Kind kind) noexcept {
   switch (kind) {
     case Denial::Kind::Channel:
       return "channel";
+    case Denial::Kind::Database:
+      return "database";
     case Denial::Kind::None:
     case Denial::Kind::Command:
       return "command";

@@ -147,6 +147,9 @@ RuleError Selector::apply(std::string_view rule) {
     default:
       break;
   }
+  if (const std::optional<RuleError> error = databases_.apply(rule)) {
+    return *error;
+  }
   if (is_word(rule, "allkeys")) {
     return add_keys(kAll, kUseKeys);
   }
@@ -213,6 +216,9 @@ Denial Selector::check(const Ask& ask) const noexcept {
   if (is_unknown && !has_all_keys_ && !commands_.names_module_command(ask.args.front())) {
     return {.kind = Denial::Kind::Command};
   }
+  if (const Denial denial = databases_.check(ask.command, ask.args, ask.database)) {
+    return denial;
+  }
   if (!has_all_keys_) {
     for (const redis::KeyPlace& place : ask.keys.all()) {
       const bool is_key = (place.access & redis::kAccessNotKey) == 0;
@@ -260,6 +266,9 @@ void Selector::append_to(std::string& text) const {
   const std::string channels = channels_text();
   text.append(has_all_channels_ ? "" : "resetchannels ");
   text.append(channels).append(channels.empty() ? "" : " ");
+  if (!databases_.has_all()) {
+    text.append(databases_.text()).append(" ");
+  }
   commands_.append_to(text);
 }
 

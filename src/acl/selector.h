@@ -4,6 +4,7 @@
 //   ~pattern  %R~pattern  %W~pattern  allkeys  resetkeys      keys: both, to read, to write
 //   &pattern  allchannels  resetchannels                      channels
 //   +command  -command  +@category  ...                       command_rules.h
+//   alldbs  resetdbs  db=0,3                                  database_rules.h
 //
 // Source:    redis-server 7.0: ACL SETUSER.
 // Threads:   plain values. Checks allocate nothing.
@@ -16,6 +17,7 @@
 #include <vector>
 
 #include "acl/command_rules.h"
+#include "acl/database_rules.h"
 #include "acl/denial.h"
 #include "acl/rule_error.h"
 #include "protocol/redis_commands/command.h"
@@ -28,6 +30,7 @@ struct Ask {
   const redis::Command& command;
   std::span<const std::string_view> args;  // The name first. All of them, unless one is streamed.
   const redis::KeyPlaces& keys;            // Of the request, as find_keys() tells them.
+  std::uint32_t database = 0;              // The one that the client has selected.
 };
 
 /// What may be done with the keys that fit a pattern; bits.
@@ -44,9 +47,9 @@ class Selector {
   /// Takes a rule that is about no user. After an error nothing has changed.
   RuleError apply(std::string_view rule);
 
-  /// Every command on every key and channel.
+  /// Every command on every key, channel and database.
   bool has_everything() const noexcept {
-    return commands_.has_all() && has_all_keys_ && has_all_channels_;
+    return commands_.has_all() && has_all_keys_ && has_all_channels_ && databases_.has_all();
   }
   Denial check(const Ask& ask) const noexcept;
   /// Whether keys that are not named in the request may be read.
@@ -54,6 +57,7 @@ class Selector {
   /// A pattern that is subscribed to must be one of the rules, letter by letter.
   bool may_use_channel(std::string_view channel, bool is_pattern) const noexcept;
   const CommandRules& commands() const noexcept { return commands_; }
+  const DatabaseRules& databases() const noexcept { return databases_; }
 
   // As ACL GETUSER shows them.
   std::string commands_text() const;
@@ -78,6 +82,7 @@ class Selector {
   Denial check_channels(const Ask& ask) const noexcept;
 
   CommandRules commands_;
+  DatabaseRules databases_;
   std::vector<KeyPattern> keys_;
   std::vector<std::string> channels_;
   bool has_all_keys_ = false;  // Read and written; keys_ is empty.

@@ -182,6 +182,11 @@ bool User::has_everything() const noexcept {
   return selectors_.front().has_everything() && additions_.role != Role::Read;
 }
 
+bool User::has_database_rules() const noexcept {
+  return std::ranges::any_of(selectors_,
+                             [](const Selector& one) { return !one.databases().has_all(); });
+}
+
 Denial User::check(const Ask& ask) const noexcept {
   if (additions_.role == Role::Read && changes_data(ask.command)) {
     return {.kind = Denial::Kind::Command};
@@ -204,7 +209,8 @@ Denial User::check(const Ask& ask) const noexcept {
   // Elements become names of keys: whoever may not read them all must not use SORT for it.
   const redis::SortPatterns patterns = redis::find_sort_patterns(ask.args);
   const auto may_read_all = [&ask](const Selector& one) {
-    return one.commands().has(ask.command, ask.args) && one.may_read_all_keys();
+    return one.commands().has(ask.command, ask.args) && one.may_read_all_keys() &&
+           !one.databases().check(ask.command, ask.args, ask.database);
   };
   if ((!patterns.has_by && !patterns.has_any_get) ||
       std::ranges::any_of(selectors_, may_read_all)) {

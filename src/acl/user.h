@@ -71,6 +71,8 @@ class User {
 
   /// All commands on all keys and channels, without a cap.
   bool has_everything() const noexcept;
+  /// Whether the result of check() can depend on the selected database.
+  bool has_database_rules() const noexcept;
   Denial check(const Ask& ask) const noexcept;
   /// For those who are subscribed when rules change.
   bool may_use_channel(std::string_view channel, bool is_pattern) const noexcept;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "acl/rule_words.h"
+#include "protocol/resp/words.h"
 
 namespace kvferry::acl {
 namespace {
@@ -41,7 +42,7 @@ UserList::UserList() {
 void UserList::read_line(std::string_view text, std::uint32_t line,
                          std::vector<ListProblem>& problems) {
   const std::vector<std::string_view> words = split_words(trim(text));
-  if (words.empty()) {
+  if (words.empty() || words[0].starts_with('#')) {
     return;
   }
   std::string_view name;
@@ -52,7 +53,7 @@ void UserList::read_line(std::string_view text, std::uint32_t line,
                         .word = std::string(word),
                         .error = error});
   };
-  if (words.size() < 2 || words[0] != kUserWord || !is_good_user_name(words[1])) {
+  if (words.size() < 2 || !resp::is_word(words[0], kUserWord) || !is_good_user_name(words[1])) {
     fail(ListProblem::Kind::NotAUser, words[0], RuleError::None);
     return;
   }

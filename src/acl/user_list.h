@@ -46,7 +46,7 @@ class UserList {
   UserList();
 
   /// Reads one "user NAME RULE..."; `line` is for problems, of which at most one is added. Blank
-  /// lines are none.
+  /// lines and lines that start with # are skipped.
   void read_line(std::string_view text, std::uint32_t line, std::vector<ListProblem>& problems);
   /// Reads a file. What has no problem is taken, so that all problems are found at once.
   static UserList read(std::string_view text, std::vector<ListProblem>& problems);

@@ -68,7 +68,10 @@ Denial RespClient::find_denial(const Command& command, Args args, std::uint32_t 
   }
   redis::KeyPlaces& keys = session_.service_.resp_keys_;
   redis::find_keys(command, args, arg_count, keys);
-  return user.check({.command = command, .args = args, .keys = keys});
+  // A SELECT within a transaction applies to the commands that are queued after it.
+  const std::uint32_t database =
+      transaction_ == nullptr ? database_ : transaction_->selected().value_or(database_);
+  return user.check({.command = command, .args = args, .keys = keys, .database = database});
 }
 
 /// False: the client has been told why not, or is being closed.
@@ -177,6 +180,9 @@ bool RespClient::may_still_run(const RespTransaction& transaction) {
   }
   if (pins_ != nullptr && pins_->queueing != RespPins::Queueing::No) {
     return access_.is_free() && may_administer();  // The server has it; it cannot be read again.
+  }
+  if (transaction.selected() && access_.user().has_database_rules()) {
+    return false;  // The check below knows only the database in which the transaction began.
   }
   const redis::Block block = transaction.block(version_, database_);
   resp::RequestParser parser({.stream_bytes_min = block.bytes.size() + 1});

@@ -67,7 +67,7 @@ TEST_F(AclRepliesTest, TriesRequests) {
 
 TEST_F(AclRepliesTest, HelpsAndListsCategories) {
   EXPECT_TRUE(ask("help").starts_with("*14\r\n+ACL "));
-  EXPECT_TRUE(ask("cat").starts_with("*21\r\n$8\r\nkeyspace\r\n"));
+  EXPECT_TRUE(ask("cat").starts_with("*30\r\n$8\r\nkeyspace\r\n"));
   EXPECT_NE(ask("cat READ").find("\r\n$3\r\nget\r\n"), std::string::npos);
   EXPECT_EQ(ask("cat foo"), "-ERR Unknown category 'foo'\r\n");
   EXPECT_EQ(ask("genpass 0"),

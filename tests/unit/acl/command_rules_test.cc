@@ -78,6 +78,15 @@ TEST(CommandRules, OfASumHaveTheSameEffect) {
   }
 }
 
+TEST(CommandRules, KeepTheCategoriesOfRedis8) {
+  EXPECT_EQ(sum_of("+@array -arset +VADD"), "-@all +@array -arset +vadd");
+  EXPECT_EQ(sum_of("+@all -@json"), "+@all -@json");
+  EXPECT_TRUE(allows("+@array", "arget k 1"));
+  EXPECT_FALSE(allows("+@all -@write", "vadd k"));
+  EXPECT_FALSE(allows("+@all -@json", "json.set k")) << "its module is not known yet";
+  EXPECT_TRUE(allows("+@all -@json +json.get", "json.get k"));
+}
+
 TEST(CommandRules, RefuseWhatIsNoCommand) {
   constexpr std::pair<std::string_view, RuleError> kRows[] = {
       {"+foo", RuleError::UnknownCommand},

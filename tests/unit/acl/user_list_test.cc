@@ -41,10 +41,19 @@ TEST(UserList, HasTheOpenDefaultUserWhereNothingIsSaidAboutIt) {
             "on #");
 }
 
+TEST(UserList, ReadsFilesAsEditorsSaveThem) {
+  std::vector<ListProblem> problems;
+  const UserList clean = UserList::read("user a on >Pw ~K* +get\n", problems);
+  const UserList edited =
+      UserList::read("# A comment.\r\n\r\n \t\r\n USER a  ON >Pw ~K* +GET \t\r\n\r\n", problems);
+  EXPECT_TRUE(problems.empty());
+  EXPECT_EQ(edited.text(), clean.text());
+}
+
 TEST(UserList, TellsAllThatIsWrong) {
   std::vector<ListProblem> problems;
   UserList::read(
-      "# comment\nuser a on\nuser a off\nUSER b on\nuser\nuser c (+get ~x\nuser d +foo\n"
+      "comment\nuser a on\nuser a off\nusers b on\nuser\nuser c (+get ~x\nuser d +foo\n"
       "user default off\nuser default on\nuser e on\n",
       problems);
   struct Row {
@@ -53,13 +62,11 @@ TEST(UserList, TellsAllThatIsWrong) {
     std::string_view user;
     std::string_view word;
   };
-  const std::vector<Row> expected = {{Kind::NotAUser, 1, "", "#"},
-                                     {Kind::Twice, 3, "a", "a"},
-                                     {Kind::NotAUser, 4, "", "USER"},
-                                     {Kind::NotAUser, 5, "", "user"},
-                                     {Kind::OpenSelector, 6, "c", "(+get ~x"},
-                                     {Kind::Rule, 7, "d", "+foo"},
-                                     {Kind::Twice, 9, "default", "default"}};
+  const std::vector<Row> expected = {
+      {Kind::NotAUser, 1, "", "comment"},       {Kind::Twice, 3, "a", "a"},
+      {Kind::NotAUser, 4, "", "users"},         {Kind::NotAUser, 5, "", "user"},
+      {Kind::OpenSelector, 6, "c", "(+get ~x"}, {Kind::Rule, 7, "d", "+foo"},
+      {Kind::Twice, 9, "default", "default"}};
   ASSERT_EQ(problems.size(), expected.size());
   for (std::size_t i = 0; i < expected.size(); ++i) {
     EXPECT_EQ(problems[i].kind, expected[i].kind) << i;
