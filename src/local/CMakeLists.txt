@@ -45,6 +45,7 @@ kvferry_library(local
   TESTS
     redis_store_target_test.cc
     snapshot_file_test.cc
+    store_clock_test.cc
     store_hub_test.cc
     store_reports_test.cc
     store_target_test.cc

@@ -1,9 +1,7 @@
 #include "local/redis_store_target.h"
 
 #include <algorithm>
-#include <chrono>
 
-#include "base/clock.h"
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
@@ -18,13 +16,9 @@ namespace {
 constexpr std::string_view kOneDatabaseError =
     "ERR kvferry: the embedded store has database 0 alone";
 
-std::int64_t now_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<base::Millis>(now).count();
-}
-
-store::Instant second_of(std::int64_t now_ms) {
-  return store::Instant{static_cast<std::uint32_t>(now_ms / 1000)};
+const StoreClock& default_store_clock() {
+  static const StoreClock kClock;
+  return kClock;
 }
 
 /// The keys that a client watches.
@@ -62,6 +56,14 @@ class StorePin final : public call::RedisPin {
 
 }  // namespace
 
+RedisStoreTarget::RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget,
+                                   StoreHub* hub, const StoreClock* clock)
+    : store_(store),
+      budget_(budget),
+      clock_(clock == nullptr ? default_store_clock() : *clock),
+      commands_(store),
+      hub_(hub) {}
+
 call::Failure RedisStoreTarget::run(const redis::Command& command,
                                     std::span<const std::string_view> args, std::int64_t now_ms,
                                     resp::ReplyWriter& reply) {
@@ -88,7 +90,7 @@ void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
   if (request.database != 0 && (request.command.flags & redis::kPubSub) == 0) [[unlikely]] {
     reply.error(kOneDatabaseError);
   } else if (request.is_complete()) {
-    failure = run(request.command, request.args, now_ms(), reply);
+    failure = run(request.command, request.args, clock_.now_ms(), reply);
   } else {
     reply.error("ERR kvferry: the value is larger than the store takes");
   }
@@ -116,9 +118,9 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
   });
   {
     const store::StoreHold hold(store_, shards);
-    const std::int64_t now = now_ms();
+    const std::int64_t now = clock_.now_ms();
     const bool has_changed = std::ranges::any_of(watches, [&](const store::KeyWatch& watch) {
-      return store_.has_changed(watch, second_of(now));
+      return store_.has_changed(watch, store::Instant::from_millis(now));
     });
     if (has_changed) {
       reply.null_array();
@@ -143,7 +145,7 @@ call::RedisPinPtr RedisStoreTarget::pin(call::Call& call, const redis::Request& 
 }
 
 void RedisStoreTarget::watch(const redis::Request& request, Watches& watches) {
-  const store::Instant now = second_of(now_ms());
+  const store::Instant now = store::Instant::from_millis(clock_.now_ms());
   for (const std::string_view key : request.args.subspan(1)) {
     // The store has no other keys, so nothing becomes of them.
     if (!key.empty() && key.size() <= store::kKeyBytesMax) {

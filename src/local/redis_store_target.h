@@ -15,6 +15,7 @@
 #include "base/memory_budget.h"
 #include "call/target.h"
 #include "local/redis/store_commands.h"
+#include "local/store_clock.h"
 #include "local/store_hub.h"
 #include "store/key_watch.h"
 #include "store/store.h"
@@ -33,9 +34,10 @@ class RedisStoreTarget final : public call::Target {
   using call::Target::send;
   using Watches = std::list<store::KeyWatch>;
 
-  /// All three outlive it. Without a hub there is no publish/subscribe.
-  RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget, StoreHub* hub = nullptr)
-      : store_(store), budget_(budget), commands_(store), hub_(hub) {}
+  /// All arguments must outlive this object. A null hub disables publish/subscribe, and a null
+  /// clock selects one that tests cannot move.
+  RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget, StoreHub* hub = nullptr,
+                   const StoreClock* clock = nullptr);
 
   void send(call::Call& call, const redis::Request& request) override;
   void execute(call::Call& call, const redis::Block& block) override;
@@ -61,6 +63,7 @@ class RedisStoreTarget final : public call::Target {
 
   store::Store& store_;
   const base::MemoryBudget& budget_;
+  const StoreClock& clock_;
   StoreCommands commands_;
   StoreHub* hub_;
   std::string reply_;

@@ -1,19 +1,39 @@
-// StoreClock: the time of the embedded store, which tests may move.
+// StoreClock: the time of the embedded store.
 //
-// Threads: any.
+// The clock starts at the Unix time and then follows the time since boot, which includes suspension
+// and is never stepped. Setting the wall clock therefore changes only wall_offset().
+//
+// Threads: Any thread may read the time. Only one thread may call wall_offset().
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 
+#include "base/clock.h"
 #include "store/instant.h"
 
 namespace kvferry::local {
 
+/// Smaller differences between the clocks count as measuring error, so that an absolute expiry time
+/// reads back exactly as it was set.
+inline constexpr base::Millis kWallStepMin{50};
+
 class StoreClock {
  public:
-  /// Seconds of the calendar, moved by what shift() was told.
+  /// The clocks of the system, which tests replace.
+  struct Sources {
+    base::Nanos (*wall)();
+    base::Nanos (*since_boot)();
+  };
+
+  StoreClock() noexcept;
+  explicit StoreClock(Sources sources) noexcept;
+
+  std::int64_t now_ms() const noexcept;
+  /// Returns the start of the current second.
   store::Instant now() const noexcept;
+  /// Compares the clocks, and returns how far the wall clock has been stepped since the start.
+  store::WallOffset wall_offset() noexcept;
 
   // For tests (`debugtime`).
   void shift(std::int64_t seconds) noexcept;
@@ -23,8 +43,14 @@ class StoreClock {
  private:
   static constexpr std::int64_t kRunning = -1;
 
+  base::Nanos measure_boot_time() const noexcept;
+  std::int64_t running_ms() const noexcept;
+
+  const Sources sources_;
+  const base::Nanos boot_time_;  // By the wall clock as it was at the start.
+  base::Millis wall_ahead_{0};
   std::atomic<std::int64_t> shift_seconds_{0};
-  std::atomic<std::int64_t> paused_at_{kRunning};  // Unmoved time, or kRunning.
+  std::atomic<std::int64_t> paused_at_ms_{kRunning};  // Without the shift.
 };
 
 }  // namespace kvferry::local

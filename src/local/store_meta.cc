@@ -138,7 +138,8 @@ struct StoreTarget::MetaGetVisit {
 };
 
 void StoreTarget::add_item_flags(const store::ItemView& item, const MetaFlags& flags) {
-  request::ShownExptime exptime(flags, now_, item.exptime_before, item.is_new);
+  request::ShownExptime exptime(flags, now_, store_.wall_offset(), item.exptime_before,
+                                item.is_new);
   for (const char letter : flags.letters()) {
     switch (letter) {
       case 'N':
@@ -181,13 +182,13 @@ void StoreTarget::on_meta_get(call::Call& call, const memcache::Request& request
   options.is_base64_key = flags.has('b');
   options.vivify_cas = flags.new_cas;
   if (flags.has('T')) {
-    options.exptime = store::instant_of_exptime(flags.exptime, now_);
+    options.exptime = instant_of(flags.exptime);
   }
   if (flags.has('N')) {
-    options.vivify = request::exptime_of_new(flags, now_);
+    options.vivify = request::exptime_of_new(flags, now_, store_.wall_offset());
   }
   if (flags.has('R')) {
-    options.recache_below = store::instant_of_exptime(flags.recache_exptime, now_);
+    options.recache_below = instant_of(flags.recache_exptime);
     options.recache_sees_exptime = request::is_before(flags, 'T', 'R');
   }
   MetaGetVisit visit{*this, call, flags};
@@ -242,10 +243,10 @@ void StoreTarget::on_meta_set(call::Call& call, const memcache::Request& request
   options.may_invalidate = flags.has('I');
   options.is_base64_key = flags.has('b');
   options.client_flags = flags.client_flags;
-  options.exptime = store::instant_of_exptime(flags.exptime, now_);
+  options.exptime = instant_of(flags.exptime);
   options.new_cas = flags.new_cas;
   if (flags.has('N')) {
-    options.vivify = store::instant_of_exptime(flags.vivify_exptime, now_);
+    options.vivify = instant_of(flags.vivify_exptime);
   }
   run_storage(call, request, order);
 }
@@ -304,7 +305,7 @@ void StoreTarget::on_meta_delete(call::Call& call, const memcache::Request& requ
   options.new_cas = flags.new_cas;
   options.client_flags = flags.client_flags;
   if (flags.has('T')) {
-    options.exptime = store::instant_of_exptime(flags.exptime, now_);
+    options.exptime = instant_of(flags.exptime);
   }
   const store::DeleteResult result = store_.remove(store::Key(key), options, now_);
   ReplyCode code = ReplyCode::MetaHd;
@@ -354,10 +355,10 @@ void StoreTarget::on_meta_arith(call::Call& call, const memcache::Request& reque
   options.initial = flags.initial;
   options.new_cas = flags.new_cas;
   if (flags.has('T')) {
-    options.exptime = store::instant_of_exptime(flags.exptime, now_);
+    options.exptime = instant_of(flags.exptime);
   }
   if (flags.has('N')) {
-    options.vivify = request::exptime_of_new(flags, now_);
+    options.vivify = request::exptime_of_new(flags, now_, store_.wall_offset());
   }
   const store::ArithResult result = store_.add_delta(store::Key(key), options, now_);
   count_arith(result.status, options.is_decrement);
@@ -396,7 +397,7 @@ void StoreTarget::answer_number(call::Call& call, std::string_view key, const Me
   } else {
     text_.add(memcache::kMetaDone.word());
   }
-  request::ShownExptime exptime(flags, now_, result.exptime_before,
+  request::ShownExptime exptime(flags, now_, store_.wall_offset(), result.exptime_before,
                                 result.status == store::ArithStatus::Created);
   for (const char letter : flags.letters()) {
     switch (letter) {

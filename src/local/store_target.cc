@@ -152,7 +152,7 @@ void StoreTarget::on_retrieval(call::Call& call, const memcache::Request& reques
       call::answer(call, memcache::args_error_line(args.error), ReplyCode::ClientError);
       return;
     }
-    retrieval.exptime = store::instant_of_exptime(args.exptime, now_);
+    retrieval.exptime = instant_of(args.exptime);
   }
   continue_retrieval(call, &retrieval, nullptr);
 }
@@ -283,7 +283,7 @@ void StoreTarget::on_storage(call::Call& call, const memcache::Request& request)
   order.key = request.key;
   order.options.mode = mode_of(request.command);
   order.options.client_flags = args.client_flags;
-  order.options.exptime = store::instant_of_exptime(args.exptime, now_);
+  order.options.exptime = instant_of(args.exptime);
   order.options.has_compare_cas = request.command == Command::Cas;
   order.options.compare_cas = args.cas_unique;
   run_storage(call, request, order);
@@ -422,7 +422,7 @@ void StoreTarget::on_touch(call::Call& call, const memcache::Request& request) {
     return;
   }
   const store::TouchStatus status =
-      store_.touch(store::Key(request.key), store::instant_of_exptime(args.exptime, now_), now_);
+      store_.touch(store::Key(request.key), instant_of(args.exptime), now_);
   stats_.count(StoreCount::CmdTouch);
   stats_.count(status == store::TouchStatus::NotFound ? StoreCount::TouchMisses
                                                       : StoreCount::TouchHits);
@@ -459,7 +459,7 @@ void StoreTarget::on_flush_all(call::Call& call, const memcache::Request& reques
     return;
   }
   stats_.count(StoreCount::CmdFlush);
-  const store::Instant when = store::instant_of_exptime(delay, now_);
+  const store::Instant when = instant_of(delay);
   store_.flush(when, now_);
   if (options_.near_stores != nullptr) {
     options_.near_stores->flush(when, now_);

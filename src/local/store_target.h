@@ -20,6 +20,7 @@
 #include "local/near_stores.h"
 #include "local/prefix_stats.h"
 #include "local/reply_text.h"
+#include "local/store_clock.h"
 #include "local/store_command_stats.h"
 #include "local/store_dump.h"
 #include "local/store_events.h"
@@ -35,6 +36,7 @@ struct StoreTargetOptions {
   watch::Hub* watch = nullptr;        // Where events of items are reported; null: nowhere.
   PrefixStats* prefixes = nullptr;    // Null: nothing is counted by prefix.
   NearStores* near_stores = nullptr;  // What flush_all flushes too; null: nothing.
+  const StoreClock* clock = nullptr;  // For Redis clients; null: a clock that tests cannot move.
 };
 
 class StoreTarget final : public call::Target {
@@ -103,6 +105,9 @@ class StoreTarget final : public call::Target {
                      const memcache::MetaFlags& flags);
   void on_meta_debug(call::Call& call, std::string_view key);
   void add_item_flags(const store::ItemView& item, const memcache::MetaFlags& flags);
+  store::Instant instant_of(std::int64_t exptime) const noexcept {
+    return store::instant_of_exptime(exptime, now_, store_.wall_offset());
+  }
   void add_exptime(store::Instant exptime);
   void add_key(std::string_view key, bool is_base64);
   void add_echoes(const memcache::MetaFlags& flags, char letter, std::string_view key,

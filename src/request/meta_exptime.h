@@ -20,24 +20,29 @@ inline bool is_before(const memcache::MetaFlags& flags, char letter, char other)
 }
 
 /// The exptime of an item that flag N makes: flags count in their order, so T may follow.
-inline store::Instant exptime_of_new(const memcache::MetaFlags& flags, store::Instant now) {
+inline store::Instant exptime_of_new(const memcache::MetaFlags& flags, store::Instant now,
+                                     store::WallOffset offset) {
   const bool is_touched = flags.has('T') && is_before(flags, 'N', 'T');
-  return store::instant_of_exptime(is_touched ? flags.exptime : flags.vivify_exptime, now);
+  return store::instant_of_exptime(is_touched ? flags.exptime : flags.vivify_exptime, now, offset);
 }
 
 /// The exptime that flag t shows in its place of the request.
 class ShownExptime {
  public:
   /// `before`: of an item that was there; a new one begins without.
-  ShownExptime(const memcache::MetaFlags& flags, store::Instant now, store::Instant before,
-               bool is_new)
-      : flags_(flags), now_(now), exptime_(is_new ? store::kNever : before), is_new_(is_new) {}
+  ShownExptime(const memcache::MetaFlags& flags, store::Instant now, store::WallOffset offset,
+               store::Instant before, bool is_new)
+      : flags_(flags),
+        now_(now),
+        offset_(offset),
+        exptime_(is_new ? store::kNever : before),
+        is_new_(is_new) {}
 
   void pass(char letter) {
     if (letter == 'T') {
-      exptime_ = store::instant_of_exptime(flags_.exptime, now_);
+      exptime_ = store::instant_of_exptime(flags_.exptime, now_, offset_);
     } else if (letter == 'N' && is_new_) {
-      exptime_ = store::instant_of_exptime(flags_.vivify_exptime, now_);
+      exptime_ = store::instant_of_exptime(flags_.vivify_exptime, now_, offset_);
     }
   }
   store::Instant get() const { return exptime_; }
@@ -45,6 +50,7 @@ class ShownExptime {
  private:
   const memcache::MetaFlags& flags_;
   store::Instant now_;
+  store::WallOffset offset_;
   store::Instant exptime_;
   bool is_new_;
 };

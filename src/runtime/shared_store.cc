@@ -168,6 +168,7 @@ base::Result<void> SharedStore::save_snapshot() {
     return {};
   }
   const base::SteadyTime begin = std::chrono::steady_clock::now();
+  items_.set_wall_offset(clock_.wall_offset());
   auto written = local::write_snapshot(options_.snapshot, items_, clock_.now(),
                                        stop_after(options_.snapshot_timeout, is_interrupted_));
   if (!written) {
@@ -185,6 +186,7 @@ base::Result<void> SharedStore::save_snapshot() {
 }
 
 void SharedStore::maintain() {
+  items_.set_wall_offset(clock_.wall_offset());
   items_.maintain(clock_.now());
   near_stores_.maintain(clock_.now());
 }
@@ -194,7 +196,8 @@ local::StoreTargetOptions SharedStore::target_options() {
                                    .is_dump_enabled = options_.allows_dump,
                                    .watch = &watch_,
                                    .prefixes = &prefixes_,
-                                   .near_stores = &near_stores_};
+                                   .near_stores = &near_stores_,
+                                   .clock = &clock_};
 }
 
 std::vector<admin::NamedCount> SharedStore::near_cache_counts() {

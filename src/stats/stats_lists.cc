@@ -63,6 +63,7 @@ std::vector<int> open_descriptors() {
 struct ItemList {
   std::string& out;
   std::size_t left;
+  store::WallOffset offset;
 
   void on_item(const store::ItemView& item) {
     if (left == 0) {
@@ -70,7 +71,7 @@ struct ItemList {
     }
     --left;
     out.append("ITEM ").append(item.key).append(" [").append(std::to_string(item.value_bytes));
-    out.append(" b; ").append(std::to_string(item.exptime.get())).append(" s]\r\n");
+    out.append(" b; ").append(std::to_string(offset.to_wall(item.exptime).get())).append(" s]\r\n");
   }
 };
 
@@ -291,7 +292,7 @@ void answer_cachedump(const StatsSources& sources, std::string_view words, std::
     return;
   }
   if (number == local::kOnlyClass) {
-    ItemList list{out, limit == 0 ? kCachedumpBytesMax : limit};
+    ItemList list{out, limit == 0 ? kCachedumpBytesMax : limit, sources.store.wall_offset()};
     store::WalkPlace place;
     while (
         list.left > 0 && out.size() < kCachedumpBytesMax &&

@@ -202,7 +202,7 @@ void ItemSpace::crawl(Instant now) noexcept {
       continue;
     }
     Segment& segment = *crawled_;
-    if (segment.exptime_min <= now.get() || segment.generation != generation_) {
+    if (segment.exptime_min <= now.seconds_part() || segment.generation != generation_) {
       crawl_segment(segment, now);
       ++walked;
     }

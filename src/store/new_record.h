@@ -19,8 +19,9 @@ struct Shard::NewRecord {
   Piece* pieces = nullptr;
 
   RecordShape shape(const Key& key) const noexcept {
-    return {key.bytes.size(), static_cast<std::size_t>(value_bytes), client_flags != 0,
-            exptime != kNever, cas >= kWideCasMin};
+    return {key.bytes.size(),   static_cast<std::size_t>(value_bytes),
+            client_flags != 0,  exptime != kNever,
+            cas >= kWideCasMin, exptime.millis_part() != 0};
   }
 };
 

@@ -4,11 +4,12 @@
 //   +-----+---------+--------+-----------+-------+------+
 //   | CAS | used at | length | key bytes | marks | body |
 //   +-----+---------+--------+-----------+-------+------+
-//   body: [CAS, its top 4] [client flags 4] [exptime 4] key
+//   body: [CAS, its top 4] [client flags 4] [exptime 4] [its milliseconds 2] key
 //         [value bytes 4, first piece 8] value (or what the pieces leave of it)
 //
 // What stands in brackets is there only when an item needs it, and marks say so: client flags and
 // exptime when they are not 0, the top of a CAS above 2^40, the last two when a value has pieces.
+// Only an exptime that is not a whole second needs the milliseconds.
 // The length is that of the bytes here, with marks in its top bits. The time of the last access is
 // kept modulo 2^24 seconds, so one that is half a year ago is forgotten.
 //
@@ -55,6 +56,7 @@ struct RecordShape {
   bool has_flags;
   bool has_exptime;
   bool has_wide_cas;
+  bool has_millis = false;  // It requires has_exptime.
 };
 
 class Record {
@@ -74,9 +76,9 @@ class Record {
     return is_large_value(bytes) ? bytes / kPieceBytes : 0;
   }
   static constexpr std::size_t total_bytes_of(const RecordShape& shape) noexcept {
-    const std::size_t fields = (shape.has_wide_cas ? kFieldBytes : 0) +
-                               (shape.has_flags ? kFieldBytes : 0) +
-                               (shape.has_exptime ? kFieldBytes : 0);
+    const std::size_t fields =
+        (shape.has_wide_cas ? kFieldBytes : 0) + (shape.has_flags ? kFieldBytes : 0) +
+        (shape.has_exptime ? kFieldBytes : 0) + (shape.has_millis ? kMillisBytes : 0);
     const std::size_t bytes = kHeadBytes + fields + shape.key_bytes +
                               inline_bytes_of(shape.value_bytes) +
                               (is_large_value(shape.value_bytes) ? kLargeBytes : 0);
@@ -88,7 +90,8 @@ class Record {
     key_bytes_ = static_cast<std::uint8_t>(shape.key_bytes);
     const bool is_large = is_large_value(shape.value_bytes);
     length_ = static_cast<std::uint16_t>(inline_bytes_of(shape.value_bytes) |
-                                         (shape.has_wide_cas ? kWideCas : 0));
+                                         (shape.has_wide_cas ? kWideCas : 0) |
+                                         (shape.has_millis ? kHasMillis : 0));
     marks_ =
         static_cast<std::uint8_t>((shape.has_flags ? kHasFlags : 0) |
                                   (shape.has_exptime ? kHasExptime : 0) | (is_large ? kLarge : 0));
@@ -122,19 +125,21 @@ class Record {
     constexpr std::uint32_t kBackMax = 86'400;
     const std::uint32_t used_at =
         used_at_[0] | std::uint32_t{used_at_[1]} << 8 | std::uint32_t{used_at_[2]} << 16;
-    const std::uint32_t idle = (now.get() - used_at) & kUsedAtMask;
+    const std::uint32_t idle = (now.seconds_part() - used_at) & kUsedAtMask;
     return idle <= kUsedAtMask - kBackMax ? idle : 0;
   }
   void set_used_at(Instant now) noexcept {
-    used_at_ = {static_cast<std::uint8_t>(now.get()), static_cast<std::uint8_t>(now.get() >> 8),
-                static_cast<std::uint8_t>(now.get() >> 16)};
+    const std::uint32_t seconds = now.seconds_part();
+    used_at_ = {static_cast<std::uint8_t>(seconds), static_cast<std::uint8_t>(seconds >> 8),
+                static_cast<std::uint8_t>(seconds >> 16)};
   }
 
   std::size_t value_bytes() const noexcept {
     return has(kLarge) ? word_at(large_at()) : inline_bytes();
   }
   RecordShape shape() const noexcept {
-    return {key_bytes_, value_bytes(), has(kHasFlags), has(kHasExptime), has_wide_cas()};
+    return {key_bytes_,       value_bytes(),  has(kHasFlags),
+            has(kHasExptime), has_wide_cas(), has_millis()};
   }
   std::size_t total_bytes() const noexcept {
     return (kHeadBytes + inline_at() + inline_bytes() + kRecordAlignBytes - 1) &
@@ -148,16 +153,27 @@ class Record {
 
   std::uint32_t client_flags() const noexcept { return has(kHasFlags) ? word_at(flags_at()) : 0; }
   Instant exptime() const noexcept {
-    return has(kHasExptime) ? Instant{word_at(exptime_at())} : kNever;
+    if (!has(kHasExptime)) {
+      return kNever;
+    }
+    std::uint16_t millis = 0;
+    if (has_millis()) {
+      std::memcpy(&millis, body() + exptime_at() + kFieldBytes, sizeof(millis));
+    }
+    return {word_at(exptime_at()), millis};
   }
   /// The record must have the field.
   void set_client_flags(std::uint32_t flags) noexcept { set_word_at(flags_at(), flags); }
-  void set_exptime(Instant exptime) noexcept { set_word_at(exptime_at(), exptime.get()); }
-  /// Makes a field for an exptime where there is none; the record's length must have room for it.
-  void insert_exptime() noexcept {
-    char* const at = body() + key_at();
-    std::memmove(at + kFieldBytes, at, inline_at() + inline_bytes() - key_at());
-    set(kHasExptime);
+  void set_exptime(Instant exptime) noexcept {
+    set_word_at(exptime_at(), exptime.seconds_part());
+    if (has_millis()) {
+      const std::uint16_t millis = exptime.millis_part();
+      std::memcpy(body() + exptime_at() + kFieldBytes, &millis, sizeof(millis));
+    }
+  }
+  /// Whether the record has the fields that set_exptime() needs for `exptime`.
+  bool fits_exptime(Instant exptime) const noexcept {
+    return has(kHasExptime) && (has_millis() || exptime.millis_part() == 0);
   }
 
   /// Takes over everything that `old` has, which is of the same key and value; this one may have
@@ -194,13 +210,16 @@ class Record {
 
  private:
   static constexpr std::size_t kFieldBytes = sizeof(std::uint32_t);
+  static constexpr std::size_t kMillisBytes = sizeof(std::uint16_t);
   static constexpr std::uint32_t kUsedAtMask = (1U << 24) - 1;
   // What the length holds.
   static constexpr std::uint16_t kLengthMask = 0x1fff;
   static constexpr std::uint16_t kWideCas = 0x2000;
+  static constexpr std::uint16_t kHasMillis = 0x4000;
   static_assert(kInlineBytesMax <= kLengthMask);
 
   bool has_wide_cas() const noexcept { return (length_ & kWideCas) != 0; }
+  bool has_millis() const noexcept { return (length_ & kHasMillis) != 0; }
   std::size_t inline_bytes() const noexcept { return length_ & kLengthMask; }
 
   char* body() noexcept { return reinterpret_cast<char*>(this) + kHeadBytes; }
@@ -210,7 +229,7 @@ class Record {
     return flags_at() + (has(kHasFlags) ? kFieldBytes : 0);
   }
   std::size_t key_at() const noexcept {
-    return exptime_at() + (has(kHasExptime) ? kFieldBytes : 0);
+    return exptime_at() + (has(kHasExptime) ? kFieldBytes : 0) + (has_millis() ? kMillisBytes : 0);
   }
   std::size_t large_at() const noexcept { return key_at() + key_bytes_; }
   std::size_t inline_at() const noexcept { return large_at() + (has(kLarge) ? kLargeBytes : 0); }
@@ -234,6 +253,7 @@ static_assert(sizeof(Record) == Record::kHeadBytes);
 
 /// The longest record: all fields, the longest key, the longest inline value.
 inline constexpr std::size_t kRecordBytesMax =
-    Record::total_bytes_of({kKeyBytesMax, kInlineBytesMax, true, true, true}) + Record::kLargeBytes;
+    Record::total_bytes_of({kKeyBytesMax, kInlineBytesMax, true, true, true, true}) +
+    Record::kLargeBytes;
 
 }  // namespace kvferry::store

@@ -50,7 +50,7 @@ struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
 
   std::uint32_t end_bytes = kSegmentHeadBytes;
   std::uint32_t live_bytes = 0;
-  std::uint32_t exptime_min = kNoExptime;  // No item goes earlier.
+  std::uint32_t exptime_min = kNoExptime;  // The earliest expiry, rounded up to seconds.
   std::uint32_t number = 0;                // In the table of the shard.
   std::uint16_t generation = 0;            // Of every record here: the number of flushes before it.
   QueueName queue;

@@ -141,12 +141,11 @@ Slot Shard::give_exptime(const Key& key, Slot slot, Instant exptime, Instant now
     return slot;
   }
   space_.watches().note_change(key);
-  if (!slot.record().has(kHasExptime)) {
+  if (!slot.record().fits_exptime(exptime)) {
     RecordShape shape = slot.record().shape();
     shape.has_exptime = true;
-    if (Record::total_bytes_of(shape) == slot.record().total_bytes()) {
-      slot.record().insert_exptime();
-    } else if (slot = space_.reshape(key, slot, shape, now); !slot) {
+    shape.has_millis = exptime.millis_part() != 0;
+    if (slot = space_.reshape(key, slot, shape, now); !slot) {
       return slot;
     }
   }

@@ -1,18 +1,22 @@
-// The bytes of a snapshot of the store: what a writer makes and a reader expects.
+// The file format of a snapshot of the store. Field sizes are in bytes.
 //
-//   file:   header, blocks, end block; nothing behind it
-//   header: magic 8 | version 4 | header bytes 4 | written at 4 | reserved 4 | last CAS unique 8 |
-//   checksum 8 block:  kind 4 | payload bytes 4 | checksum 8 | payload items:  the payloads of item
-//   blocks, one behind the other; an item may begin in one block and end
-//           in a later one
-//   item:   marks 1 | key bytes 1 | reserved 2 | value bytes 4 | client flags 4 | exptime 4 | CAS
-//   unique 8 |
-//           key | value
-//   end:    a block of the kind End, whose payload is: items 8 | bytes of all item payloads 8
+//   file:    header, item blocks, end block
+//   header:  magic 8 | version 4 | header bytes 4 | written at 4 | reserved 4 | last CAS 8 |
+//            checksum 8
+//   block:   kind 4 | payload bytes 4 | checksum 8 | payload
+//   item:    marks 1 | key bytes 1 | exptime's milliseconds 2 | value bytes 4 | client flags 4 |
+//            exptime's seconds 4 | CAS 8 | key | value
+//   end:     a block of the kind End with the payload: items 8 | bytes of all item payloads 8
 //
-// Checksums are XXH3 with 64 bits: of all header bytes before it; of a block's kind, payload bytes,
-// number (from 0) and payload, so that blocks cannot change places.
-// Units: numbers are little endian, sizes in bytes, instants as store::Instant. Threads: values.
+// The payloads of the item blocks form one sequence of items, so an item may span blocks. The
+// header's checksum covers the bytes before it. A block's checksum covers its kind, size, number
+// (from 0) and payload, so that blocks cannot change places. Both are 64-bit XXH3.
+//
+// Version 1 differs only in that the milliseconds are always 0. tests/data/snapshots has a file of
+// each version.
+//
+// Units:   Numbers are little-endian. Times are Unix times of the wall clock.
+// Threads: Values.
 #pragma once
 
 #include <array>
@@ -26,7 +30,8 @@
 namespace kvferry::store {
 
 inline constexpr std::string_view kSnapshotMagic = "KVFSNAP\n";
-inline constexpr std::uint32_t kSnapshotVersion = 1;
+inline constexpr std::uint32_t kSnapshotVersion = 2;
+inline constexpr std::uint32_t kSnapshotVersionMin = 1;  // The oldest that can be read.
 inline constexpr std::size_t kSnapshotHeaderBytes = 40;
 inline constexpr std::size_t kSnapshotBlockHeadBytes = 16;
 inline constexpr std::size_t kSnapshotItemHeadBytes = 24;

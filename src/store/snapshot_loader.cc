@@ -22,7 +22,8 @@ void SnapshotLoader::on_head(const SnapshotHead& head) {
 
 void SnapshotLoader::on_item(const SnapshotItem& item) {
   way_ = Way::Dropped;
-  if (has_passed(item.exptime, now_)) {
+  const Instant exptime = store_.wall_offset().to_store(item.exptime);
+  if (has_passed(exptime, now_)) {
     ++counts_.expired;
     return;
   }
@@ -31,6 +32,7 @@ void SnapshotLoader::on_item(const SnapshotItem& item) {
     return;
   }
   item_ = item;
+  item_.exptime = exptime;
   std::copy(item.key.begin(), item.key.end(), key_.begin());
   item_.key = {key_.data(), item.key.size()};
   if (item.value_bytes <= kInlineBytesMax) {

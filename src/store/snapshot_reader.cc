@@ -92,8 +92,9 @@ bool SnapshotReader::on_header(std::string_view header) {
     return fail(0, "this is no snapshot of kvferry, which begins with KVFSNAP");
   }
   const auto version = get_number<std::uint32_t>(header.data() + 8);
-  if (version != kSnapshotVersion) {
-    return fail(8, "the snapshot has version " + number(version) + "; this program reads version " +
+  if (version < kSnapshotVersionMin || version > kSnapshotVersion) {
+    return fail(8, "the snapshot has version " + number(version) +
+                       "; this program reads versions " + number(kSnapshotVersionMin) + " to " +
                        number(kSnapshotVersion));
   }
   const auto header_bytes = get_number<std::uint32_t>(header.data() + 12);
@@ -205,7 +206,7 @@ bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
   const auto marks = static_cast<std::uint8_t>(head[0]);
   key_bytes_ = static_cast<unsigned char>(head[1]);
   value_left_ = get_number<std::uint32_t>(head.data() + 4);
-  if ((marks & ~kSnapshotMarks) != 0 || get_number<std::uint16_t>(head.data() + 2) != 0) {
+  if ((marks & ~kSnapshotMarks) != 0) {
     return fail(at, "item " + number(items_) + " has marks that this program does not know");
   }
   if (key_bytes_ == 0 || key_bytes_ > kKeyBytesMax) {
@@ -216,11 +217,16 @@ bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
     return fail(at + 4, "the value of item " + number(items_) + " has " + number(value_left_) +
                             " bytes; allowed are up to " + number(kSnapshotValueBytesMax));
   }
+  const auto millis = get_number<std::uint16_t>(head.data() + 2);
+  if (millis >= kMillisPerSecond) {
+    return fail(at + 2, "the exptime of item " + number(items_) + " has " + number(millis) +
+                            " milliseconds; allowed are up to 999");
+  }
   item_ = SnapshotItem{.key = {},
                        .cas = get_number<std::uint64_t>(head.data() + 16),
                        .value_bytes = value_left_,
                        .client_flags = get_number<std::uint32_t>(head.data() + 8),
-                       .exptime = Instant{get_number<std::uint32_t>(head.data() + 12)},
+                       .exptime = Instant{get_number<std::uint32_t>(head.data() + 12), millis},
                        .marks = marks};
   item_phase_ = ItemPhase::Key;
   return true;

@@ -14,7 +14,8 @@ std::uint8_t marks_of(const ItemView& item) {
 
 SnapshotSaver::SnapshotSaver(Store& store, SnapshotSink& sink, Instant now)
     : store_(store),
-      writer_(sink, SnapshotHead{.written_at = now, .last_cas = store.last_cas()}),
+      writer_(sink, SnapshotHead{.written_at = store.wall_offset().to_wall(now),
+                                 .last_cas = store.last_cas()}),
       now_(now) {}
 
 bool SnapshotSaver::step() {
@@ -38,7 +39,7 @@ void SnapshotSaver::on_item(const ItemView& item) {
                          .cas = item.cas,
                          .value_bytes = item.value_bytes,
                          .client_flags = item.client_flags,
-                         .exptime = item.exptime,
+                         .exptime = store_.wall_offset().to_wall(item.exptime),
                          .marks = marks_of(item)},
                 .key_at = bytes_.size(),
                 .key_bytes = item.key.size(),

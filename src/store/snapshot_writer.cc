@@ -18,9 +18,10 @@ void SnapshotWriter::add(const SnapshotItem& item) {
   std::array<char, kSnapshotItemHeadBytes> head{};
   head[0] = static_cast<char>(item.marks);
   head[1] = static_cast<char>(static_cast<unsigned char>(item.key.size()));
+  put_number(head.data() + 2, item.exptime.millis_part());
   put_number(head.data() + 4, item.value_bytes);
   put_number(head.data() + 8, item.client_flags);
-  put_number(head.data() + 12, item.exptime.get());
+  put_number(head.data() + 12, item.exptime.seconds_part());
   put_number(head.data() + 16, item.cas);
   append({head.data(), head.size()});
   append(item.key);

@@ -103,6 +103,14 @@ class Store {
   /// Takes effect as operations and maintain() go on. Returns what was set (at least the minimum).
   std::size_t set_memory_limit(std::size_t limit_bytes);
 
+  /// The store keeps the offset for its users, who convert absolute times with it.
+  WallOffset wall_offset() const noexcept {
+    return {wall_ahead_ms_.load(std::memory_order_relaxed)};
+  }
+  void set_wall_offset(WallOffset offset) noexcept {
+    wall_ahead_ms_.store(offset.ahead_ms, std::memory_order_relaxed);
+  }
+
   /// Whether an item of this size is refused whatever the memory.
   bool is_too_large(std::size_t key_bytes, std::uint64_t value_bytes) const noexcept;
   /// As given; see limit_bytes() for the limit that holds now.
@@ -131,6 +139,7 @@ class Store {
   StoreConfig config_;
   std::size_t shard_count_;
   std::atomic<std::size_t> limit_bytes_;
+  std::atomic<std::int64_t> wall_ahead_ms_{0};
   FramePool frames_;  // Outlives the shards.
   std::vector<std::unique_ptr<Shard>> shards_;
 };

@@ -1,7 +1,5 @@
 """Clients of Redis on the embedded store: replies as recorded from redis-server, and the same keys for memcached's clients."""
 
-import re
-
 import pytest
 
 from support.kvferry import store
@@ -16,7 +14,6 @@ ONLY = """only:
   listen:
    - { address: 127.0.0.1:0, protocol: redis }
 """
-TTL_REPLY = re.compile(rb":(\d+)\r\n")
 
 
 def start_only(kvferry):
@@ -24,16 +21,8 @@ def start_only(kvferry):
     return kvferry(ONLY).port()
 
 
-def is_as_recorded(line: str, got: bytes, wanted: bytes) -> bool:
-    """The store ends items at whole seconds, rounded up (src/local/redis/README.md): a TTL may be one more."""
-    if got == wanted:
-        return True
-    ours, theirs = TTL_REPLY.fullmatch(got), TTL_REPLY.fullmatch(wanted)
-    return bool(line.lower().startswith("ttl ") and ours and theirs and int(ours[1]) == int(theirs[1]) + 1)
-
-
 def check(pairs, replies):
-    wrong = [(line, wanted, got) for (line, wanted), got in zip(pairs, replies) if not is_as_recorded(line, got, wanted)]
+    wrong = [(line, wanted, got) for (line, wanted), got in zip(pairs, replies) if got != wanted]
     assert not wrong, "%d differ: %s" % (len(wrong), "\n".join("%s: wanted %r, got %r" % each for each in wrong[:10]))
     assert len(pairs) > 250
 

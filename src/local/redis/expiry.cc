@@ -1,6 +1,5 @@
 #include "local/redis/expiry.h"
 
-#include <algorithm>
 #include <limits>
 
 #include "protocol/resp/integer.h"
@@ -37,15 +36,6 @@ Expiry read_expiry(std::string_view text, ExpiryForm form, bool is_past_good, st
     number += now_ms;
   }
   return {.at_ms = number};
-}
-
-store::Instant instant_of(std::int64_t at_ms) noexcept {
-  constexpr std::int64_t kLast = std::numeric_limits<std::uint32_t>::max();
-  if (at_ms <= 0) {
-    return store::kLongAgo;
-  }
-  const std::int64_t seconds = at_ms / kPerSecond + (at_ms % kPerSecond != 0 ? 1 : 0);
-  return store::Instant{static_cast<std::uint32_t>(std::min(seconds, kLast))};
 }
 
 }  // namespace kvferry::local

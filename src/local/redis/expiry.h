@@ -1,6 +1,6 @@
 // Exptimes as Redis writes them, and as the store keeps them.
 //
-// Units:     milliseconds of the UNIX calendar in what Redis says, whole seconds in the store.
+// Units:     Times are Unix times of the wall clock, in milliseconds.
 // Source:    redis.io, EXPIRE, SET; redis-server 7.0.
 // Threads:   pure functions.
 #pragma once
@@ -33,11 +33,12 @@ struct Expiry {
 /// does not.
 Expiry read_expiry(std::string_view text, ExpiryForm form, bool is_past_good, std::int64_t now_ms);
 
-/// The instant at which an item that is to end at `at_ms` is gone: the next whole second, and the
-/// last one that the store knows for what lies behind it.
-store::Instant instant_of(std::int64_t at_ms) noexcept;
-inline std::int64_t milliseconds_of(store::Instant instant) noexcept {
-  return std::int64_t{instant.get()} * 1000;
+/// Converts a time of the wall clock to the store's clock, and back.
+inline store::Instant instant_of(std::int64_t at_ms, store::WallOffset offset) noexcept {
+  return offset.to_store(store::Instant::from_millis(at_ms));
+}
+inline std::int64_t milliseconds_of(store::Instant instant, store::WallOffset offset) noexcept {
+  return offset.to_wall(instant).total_millis();
 }
 
 }  // namespace kvferry::local

@@ -43,17 +43,16 @@ std::string read_conditions(std::span<const std::string_view> words, Conditions&
   return {};
 }
 
-/// Whether an item with `exptime` may get that of `at_ms`. One without counts as never ending.
-bool do_hold(const Conditions& conditions, store::Instant exptime, std::int64_t at_ms) {
+/// Whether an item with `exptime` may get `wanted`. One without counts as never ending.
+bool do_hold(const Conditions& conditions, store::Instant exptime, store::Instant wanted) {
   const bool has_exptime = exptime != store::kNever;
   if ((conditions.if_none && has_exptime) || (conditions.if_any && !has_exptime)) {
     return false;
   }
-  const std::int64_t old_ms = milliseconds_of(exptime);
-  if (conditions.if_later && (!has_exptime || at_ms <= old_ms)) {
+  if (conditions.if_later && (!has_exptime || wanted <= exptime)) {
     return false;
   }
-  return !conditions.if_earlier || !has_exptime || at_ms < old_ms;
+  return !conditions.if_earlier || !has_exptime || wanted < exptime;
 }
 
 constexpr std::int64_t kNoKey = -2;
@@ -80,16 +79,17 @@ void StoreCommands::expire(Request& request) {
     write_error(request, expiry.error);
     return;
   }
+  const store::Instant wanted = instant_of(expiry.at_ms, request.offset);
   bool is_set = false;
   const bool is_done = edit(request, request.args[1], [&](ItemCopy& copy, EditOptions& stored) {
-    is_set = copy.is_found && do_hold(conditions, copy.exptime, expiry.at_ms);
+    is_set = copy.is_found && do_hold(conditions, copy.exptime, wanted);
     if (!is_set) {
       return Edit::Keep;
     }
     if (expiry.at_ms <= request.now_ms) {
       return Edit::Remove;
     }
-    stored.exptime = instant_of(expiry.at_ms);
+    stored.exptime = wanted;
     return Edit::SetExptime;
   });
   if (is_done) {
@@ -104,7 +104,7 @@ void StoreCommands::time_to_live(Request& request) {
     return;
   }
   const std::int64_t left_ms =
-      std::max<std::int64_t>(milliseconds_of(look.exptime) - request.now_ms, 0);
+      std::max<std::int64_t>(milliseconds_of(look.exptime, request.offset) - request.now_ms, 0);
   request.reply.integer(request.command == "ttl" ? seconds_of(left_ms) : left_ms);
 }
 
@@ -114,7 +114,7 @@ void StoreCommands::expire_time(Request& request) {
     request.reply.integer(look.is_found ? kNoExpiry : kNoKey);
     return;
   }
-  const std::int64_t at_ms = milliseconds_of(look.exptime);
+  const std::int64_t at_ms = milliseconds_of(look.exptime, request.offset);
   request.reply.integer(request.command == "expiretime" ? seconds_of(at_ms) : at_ms);
 }
 

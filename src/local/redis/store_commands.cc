@@ -143,10 +143,12 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
     reply.error(fmt::format("ERR kvferry: a key has 1 to {} bytes", store::kKeyBytesMax));
     return Outcome::Refused;
   }
+  const store::WallOffset offset = store_.wall_offset();
   Request request{.command = command->name,
                   .args = args,
-                  .now_ms = now_ms,
-                  .now = store::Instant{static_cast<std::uint32_t>(now_ms / 1000)},
+                  .now_ms = now_ms + offset.ahead_ms,
+                  .now = store::Instant::from_millis(now_ms),
+                  .offset = offset,
                   .reply = reply};
   (this->*command->handler)(request);
   for (std::string* const scratch : {&value_, &old_value_}) {

@@ -39,7 +39,7 @@ class StoreCommands {
   };
 
   /// Runs the command that args[0] names, in any letter case, and writes its one reply. `now_ms` is
-  /// the UNIX time in milliseconds.
+  /// the time of the store's clock.
   Outcome run(std::span<const std::string_view> args, std::int64_t now_ms,
               resp::ReplyWriter& reply);
   /// Adds where the items are that run() would touch.
@@ -50,8 +50,9 @@ class StoreCommands {
   struct Request {
     std::string_view command;  // In small letters.
     std::span<const std::string_view> args;
-    std::int64_t now_ms;
-    store::Instant now;
+    std::int64_t now_ms;  // By the wall clock.
+    store::Instant now;   // By the store's clock.
+    store::WallOffset offset;
     resp::ReplyWriter& reply;
     Outcome outcome = Outcome::Answered;
   };

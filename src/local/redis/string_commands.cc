@@ -140,7 +140,7 @@ void StoreCommands::set(Request& request) {
       write_error(request, expiry.error);
       return;
     }
-    exptime = instant_of(expiry.at_ms);
+    exptime = instant_of(expiry.at_ms, request.offset);
   }
   if (!options.if_absent && !options.if_present && !options.returns_old && !options.keeps_expiry) {
     if (store_value(request, request.args[1], request.args[2], exptime)) {
@@ -216,7 +216,7 @@ void StoreCommands::get_expire(Request& request) {
     if (!options.persists && expiry.at_ms <= request.now_ms) {
       return Edit::Remove;
     }
-    stored.exptime = options.persists ? store::kNever : instant_of(expiry.at_ms);
+    stored.exptime = options.persists ? store::kNever : instant_of(expiry.at_ms, request.offset);
     return Edit::SetExptime;
   });
   if (is_done && was_found) {
@@ -250,7 +250,8 @@ void StoreCommands::set_expire(Request& request) {
     write_error(request, expiry.error);
     return;
   }
-  if (store_value(request, request.args[1], request.args[3], instant_of(expiry.at_ms))) {
+  if (store_value(request, request.args[1], request.args[3],
+                  instant_of(expiry.at_ms, request.offset))) {
     request.reply.simple("OK");
   }
 }

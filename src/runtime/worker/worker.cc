@@ -477,11 +477,10 @@ void Worker::read_clock() {
   room_->store->memcache_server().set_now(setup_.clock->now());
 }
 
-/// The store's clock counts whole seconds: it is set at the beginning of each.
+/// memcached requests use whole seconds, so the worker reads the clock at the start of each.
 void Worker::tick_clock() {
+  const auto into_second = base::Millis(setup_.clock->now_ms()) % base::Seconds(1);
   read_clock();
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  const auto into_second = std::chrono::duration_cast<base::Millis>(now) % base::Seconds(1);
   loop_->timers().arm(room_->clock_timer, loop_->now() + base::Seconds(1) - into_second);
 }
 

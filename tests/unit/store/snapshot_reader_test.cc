@@ -188,7 +188,7 @@ TEST(Snapshot, BlocksCannotChangePlacesOrBeLeftOut) {
 
 TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
   std::string old = header();
-  put_number(old.data() + 8, std::uint32_t{2});
+  put_number(old.data() + 8, std::uint32_t{3});
   std::string long_header = header();
   put_number(long_header.data() + 12, std::uint32_t{41});
   std::string kind(block(SnapshotBlock::Items, 0, "x"));
@@ -205,13 +205,15 @@ TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
     std::string error;
   } cases[] = {
       {std::string(100, 'x'), 0, "this is no snapshot of kvferry, which begins with KVFSNAP"},
-      {old, 8, "the snapshot has version 2; this program reads version 1"},
+      {old, 8, "the snapshot has version 3; this program reads versions 1 to 2"},
       {long_header, 12, "the header says that it has 41 bytes; allowed are 40"},
       {header() + kind, 40, "block 0 is of kind 3; allowed are 1 (items) and 2 (the end)"},
       {header() + huge, 44, "block 0 says that it has 262145 bytes; allowed are 1 to 262144"},
       {header() + empty, 44, "block 0 says that it has 0 bytes; allowed are 1 to 262144"},
       {header() + block(SnapshotBlock::End, 0, "x"), 44,
        "block 0 says that it has 1 bytes; allowed are 16 to 16"},
+      {items(item_head(0, 1, 0).replace(2, 2, "\xe8\x03") + "k"), 58,
+       "the exptime of item 0 has 1000 milliseconds; allowed are up to 999"},
       {items(item_head(16, 1, 0) + "k"), 56, "item 0 has marks that this program does not know"},
       {items(item_head(0, 1, 0) + "k" + item_head(0, 0, 0)), 82,
        "the key of item 1 has 0 bytes; allowed are 1 to 250"},

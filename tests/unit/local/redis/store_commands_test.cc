@@ -155,15 +155,41 @@ TEST_F(StoreCommandsTest, WorksOnValuesInPieces) {
 TEST_F(StoreCommandsTest, EndsItemsInTimeButNotBefore) {
   now_ms_ = kNow + 300;
   EXPECT_EQ(ask("set k v px 500"), "+OK\r\n");
-  EXPECT_EQ(ask("pttl k"), ":700\r\n") << "up to the next whole second";
-  now_ms_ = kNow + 999;
+  EXPECT_EQ(ask("pttl k"), ":500\r\n");
+  now_ms_ = kNow + 799;
   EXPECT_EQ(ask("exists k"), ":1\r\n");
-  now_ms_ = kNow + 1'000;
+  now_ms_ = kNow + 800;
   EXPECT_EQ(ask("get k"), "$-1\r\n");
   EXPECT_EQ(ask("ttl k"), ":-2\r\n");
   EXPECT_EQ(ask("set k v nx"), "+OK\r\n");
   EXPECT_EQ(ask("expireat k 99999999999"), ":1\r\n");
   EXPECT_EQ(ask("expiretime k"), ":4294967295\r\n") << "the last second that the store knows";
+}
+
+TEST_F(StoreCommandsTest, GivesMillisecondsToAnItemOfAnyShape) {
+  for (const std::size_t size : {0U, 1U, 2U, 3U, 100'000U}) {
+    const std::string value(size, 'v');
+    ask_words({"set", "k", value});
+    for (const std::string left : {"5000", "5001", "6000", "6999"}) {
+      EXPECT_EQ(ask("pexpire k " + left), ":1\r\n");
+      EXPECT_EQ(ask("pttl k"), ":" + left + "\r\n");
+      EXPECT_EQ(ask("get k"), bulk(value));
+    }
+    ask("append k x");
+    EXPECT_EQ(ask("pttl k"), ":6999\r\n");
+    EXPECT_EQ(ask("pexpire k 6998 gt"), ":0\r\n");
+    EXPECT_EQ(ask("persist k"), ":1\r\n");
+    EXPECT_EQ(ask("pttl k"), ":-1\r\n");
+  }
+}
+
+TEST_F(StoreCommandsTest, AStepOfTheWallClockMovesOnlyAbsoluteTimes) {
+  ask("set k v px 1500");
+  store_.set_wall_offset({.ahead_ms = 3'600'000});
+  EXPECT_EQ(ask("pttl k"), ":1500\r\n");
+  EXPECT_EQ(ask("pexpiretime k"), ":1800003601500\r\n");
+  EXPECT_EQ(ask("pexpireat k 1800003600007"), ":1\r\n");
+  EXPECT_EQ(ask("pttl k"), ":7\r\n");
 }
 
 TEST_F(StoreCommandsTest, SeesWhatClientsOfMemcachedHaveStored) {
