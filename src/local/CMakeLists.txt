@@ -15,6 +15,7 @@ kvferry_library(local
     store_reports.cc
     store_target.cc
     store_transfers.cc
+    redis/bit_commands.cc
     redis/connection_commands.cc
     redis/expiry.cc
     redis/expiry_commands.cc

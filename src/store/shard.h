@@ -74,8 +74,8 @@ class alignas(64) Shard {
   void watch(KeyWatch& watch, Instant now);
   void unwatch(KeyWatch& watch);
   bool has_changed(const KeyWatch& watch, Instant now);
-  /// Keeps all but this thread out until let_go().
-  void hold() { lock_.hold(); }
+  /// Keeps all but this thread out until let_go(). Returns false if it does so already.
+  bool hold() { return lock_.hold(); }
   void let_go() { lock_.let_go(); }
   void set_observer(EvictionObserver* observer);
 

@@ -31,9 +31,14 @@ class KVF_CAPABILITY("mutex") ShardLock {
     }
   }
   /// Keeps others out until let_go(), while this thread may lock and unlock it (store_hold.h).
-  void hold() {
+  /// Returns false, and does nothing, if this thread already holds it.
+  bool hold() {
+    if (is_held_here()) {
+      return false;
+    }
     mutex_.lock();
     holder_.store(this_thread(), std::memory_order_relaxed);
+    return true;
   }
   void let_go() {
     holder_.store(nullptr, std::memory_order_relaxed);

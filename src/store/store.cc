@@ -172,7 +172,7 @@ StoreHold::StoreHold(Store& store, const ShardSet& shards) : store_(store) {
   }
   for (std::size_t i = 0; i < store.shard_count_; ++i) {
     if (held_.test(i)) {
-      store.shards_[i]->hold();
+      held_.set(i, store.shards_[i]->hold());
     }
   }
 }

@@ -2,7 +2,8 @@
 // happens at one moment to all others, who wait.
 //
 // The holder uses the store as always, and touches no shard that is not in its set. Shards are
-// locked in one order, so holders do not wait for each other in a circle.
+// locked in one order, so holders do not wait for each other in a circle. A nested hold must name
+// only shards of the outer one, and then has no effect.
 // Threads: made, used and ended by one thread, within one piece of work.
 #pragma once
 

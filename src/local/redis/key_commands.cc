@@ -1,4 +1,5 @@
 // Commands about keys, one and all.
+#include <algorithm>
 #include <charconv>
 #include <string>
 #include <system_error>
@@ -67,14 +68,33 @@ struct KeyCollector {
   const ScanOptions& options;
   std::vector<std::string> keys;
   std::int64_t seen = 0;
+  std::size_t key_bytes = 0;
 
   void on_item(const store::ItemView& item) {
     ++seen;
     if (options.has_strings && resp::matches_glob(options.pattern, item.key)) {
       keys.emplace_back(item.key);
+      key_bytes += sizeof(std::string) + item.key.size();
     }
   }
 };
+
+/// Parses the options of COPY. Returns the error, or an empty text.
+std::string_view read_copy_options(std::span<const std::string_view> words, bool& may_replace) {
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    std::int64_t database = 0;
+    if (is_word(words[i], "replace")) {
+      may_replace = true;
+    } else if (!is_word(words[i], "db") || i + 1 == words.size()) {
+      return kSyntaxError;
+    } else if (!resp::read_integer(words[++i], database)) {
+      return kNoIntegerError;
+    } else if (database != 0) {
+      return "ERR DB index is out of range";
+    }
+  }
+  return {};
+}
 
 /// Chooses one of the items that it is shown, each as likely as the others.
 struct KeyChooser {
@@ -127,6 +147,76 @@ void StoreCommands::count_existing(Request& request) {
 void StoreCommands::type(Request& request) {
   const bool is_found = look_at(request, request.args[1], Access::DoesNot).is_found;
   request.reply.simple(is_found ? "string" : "none");
+}
+
+StoreCommands::Duplication StoreCommands::duplicate(Request& request, bool may_replace) {
+  store_.copy(store::Key(request.args[1]), request.now, copy_);
+  if (!copy_.is_found) {
+    return Duplication::NoSource;
+  }
+  if (!may_replace && look_at(request, request.args[2], Access::DoesNot).is_found) {
+    return Duplication::TargetExists;
+  }
+  if (request.args[1] == request.args[2]) {
+    return Duplication::Done;
+  }
+  load_value(copy_);
+  const store::EditOptions options{.client_flags = copy_.client_flags, .exptime = copy_.exptime};
+  return replace_value(request, request.args[2], value_, options) ? Duplication::Done
+                                                                  : Duplication::Failed;
+}
+
+void StoreCommands::rename(Request& request) {
+  const bool may_replace = request.command == "rename";
+  const Duplication result = duplicate(request, may_replace);
+  if (result == Duplication::Done && request.args[1] != request.args[2]) {
+    store_.remove(store::Key(request.args[1]), {}, request.now);
+  }
+  if (result == Duplication::Failed) {
+    return;
+  }
+  if (result == Duplication::NoSource) {
+    request.reply.error("ERR no such key");
+  } else if (may_replace) {
+    request.reply.simple("OK");
+  } else {
+    request.reply.integer(result == Duplication::Done ? 1 : 0);
+  }
+}
+
+void StoreCommands::copy(Request& request) {
+  bool may_replace = false;
+  if (const std::string_view error = read_copy_options(request.args.subspan(3), may_replace);
+      !error.empty()) {
+    request.reply.error(error);
+  } else if (request.args[1] == request.args[2]) {
+    request.reply.error("ERR source and destination objects are the same");
+  } else if (const Duplication result = duplicate(request, may_replace);
+             result != Duplication::Failed) {
+    request.reply.integer(result == Duplication::Done ? 1 : 0);
+  }
+}
+
+void StoreCommands::keys(Request& request) {
+  const ScanOptions options{.pattern = request.args[1]};
+  KeyCollector found{.options = options, .keys = {}};
+  store::WalkPlace place;
+  for (bool goes_on = true; goes_on;) {
+    goes_on =
+        store_.walk(place, request.now, store::ItemVisitor::to<&KeyCollector::on_item>(&found));
+    if (found.key_bytes > kKeysBytesMax) {
+      request.reply.error("ERR kvferry: too many keys match for one reply; use SCAN");
+      request.outcome = Outcome::Refused;
+      return;
+    }
+  }
+  // A walk meets a key twice if the index grows meanwhile.
+  std::ranges::sort(found.keys);
+  found.keys.erase(std::ranges::unique(found.keys).begin(), found.keys.end());
+  request.reply.array(found.keys.size());
+  for (const std::string& key : found.keys) {
+    request.reply.bulk(key);
+  }
 }
 
 void StoreCommands::scan(Request& request) {

@@ -23,17 +23,15 @@ bool is_word(std::string_view word, std::string_view lower) noexcept {
                             [](char byte, char wanted) { return small(byte) == wanted; });
 }
 
-const StoreCommands::Command* StoreCommands::find(std::string_view word) {
-  if (word.size() > kNameBytesMax) {
-    return nullptr;
-  }
-  std::array<char, kNameBytesMax> letters{};
-  const auto* const end = std::ranges::transform(word, letters.begin(), small).out;
-  const std::string_view name(letters.data(), static_cast<std::size_t>(end - letters.begin()));
+std::span<const StoreCommands::Command> StoreCommands::commands() {
   using C = StoreCommands;
   // In the order of their names.
   static constexpr std::array kCommands = {
       Command{"append", 3, &C::append},
+      Command{"bitcount", -2, &C::count_bits},
+      Command{"bitop", -4, &C::combine_bits, 2, -1, 1, true},
+      Command{"bitpos", -3, &C::find_bit},
+      Command{"copy", -3, &C::copy, 1, 2, 1, true},
       Command{"dbsize", 1, &C::count_all, 0},
       Command{"decr", 2, &C::decrement},
       Command{"decrby", 3, &C::decrement_by},
@@ -46,6 +44,7 @@ const StoreCommands::Command* StoreCommands::find(std::string_view word) {
       Command{"flushall", -1, &C::flush, 0},
       Command{"flushdb", -1, &C::flush, 0},
       Command{"get", 2, &C::get},
+      Command{"getbit", 3, &C::get_bit},
       Command{"getdel", 2, &C::get_delete},
       Command{"getex", -2, &C::get_expire},
       Command{"getrange", 4, &C::get_range},
@@ -53,10 +52,11 @@ const StoreCommands::Command* StoreCommands::find(std::string_view word) {
       Command{"incr", 2, &C::increment},
       Command{"incrby", 3, &C::increment_by},
       Command{"incrbyfloat", 3, &C::increment_by_float},
+      Command{"keys", 2, &C::keys, 0},
       Command{"lolwut", -1, &C::lolwut, -1},
       Command{"mget", -2, &C::get_many, 1, -1},
       Command{"mset", -3, &C::set_many, 1, -1, 2},
-      Command{"msetnx", -3, &C::set_many_if_absent, 1, -1, 2},
+      Command{"msetnx", -3, &C::set_many_if_absent, 1, -1, 2, true},
       Command{"persist", 2, &C::persist},
       Command{"pexpire", -3, &C::expire},
       Command{"pexpireat", -3, &C::expire},
@@ -65,9 +65,12 @@ const StoreCommands::Command* StoreCommands::find(std::string_view word) {
       Command{"psetex", 4, &C::set_expire},
       Command{"pttl", 2, &C::time_to_live},
       Command{"randomkey", 1, &C::random_key, 0},
+      Command{"rename", 3, &C::rename, 1, 2, 1, true},
+      Command{"renamenx", 3, &C::rename, 1, 2, 1, true},
       Command{"scan", -2, &C::scan, 0},
       Command{"select", 2, &C::select, -1},
       Command{"set", -3, &C::set},
+      Command{"setbit", 4, &C::set_bit},
       Command{"setex", 4, &C::set_expire},
       Command{"setnx", 3, &C::set_if_absent},
       Command{"setrange", 4, &C::set_range},
@@ -81,8 +84,19 @@ const StoreCommands::Command* StoreCommands::find(std::string_view word) {
       Command{"unwatch", 1, &C::unwatch, -1},
   };
   static_assert(std::ranges::is_sorted(kCommands, {}, &Command::name));
-  const auto* const found = std::ranges::lower_bound(kCommands, name, {}, &Command::name);
-  return found != kCommands.end() && found->name == name ? found : nullptr;
+  return kCommands;
+}
+
+const StoreCommands::Command* StoreCommands::find(std::string_view word) {
+  if (word.size() > kNameBytesMax) {
+    return nullptr;
+  }
+  std::array<char, kNameBytesMax> letters{};
+  const auto* const end = std::ranges::transform(word, letters.begin(), small).out;
+  const std::string_view name(letters.data(), static_cast<std::size_t>(end - letters.begin()));
+  const std::span<const Command> all = commands();
+  const auto found = std::ranges::lower_bound(all, name, {}, &Command::name);
+  return found != all.end() && found->name == name ? &*found : nullptr;
 }
 
 bool StoreCommands::has_good_count(const Command& command, std::size_t count) {
@@ -150,7 +164,14 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
                   .now = store::Instant::from_millis(now_ms),
                   .offset = offset,
                   .reply = reply};
-  (this->*command->handler)(request);
+  if (command->is_atomic) [[unlikely]] {
+    store::ShardSet shards;
+    add_shards(args, shards);
+    const store::StoreHold hold(store_, shards);
+    (this->*command->handler)(request);
+  } else {
+    (this->*command->handler)(request);
+  }
   for (std::string* const scratch : {&value_, &old_value_}) {
     if (scratch->capacity() > kScratchBytesKept) [[unlikely]] {
       std::string().swap(*scratch);
@@ -173,6 +194,18 @@ store::EditStatus StoreCommands::carry_out(Request& request, const store::Key& k
       return store_.set_exptime(key, copy_, options.exptime, request.now);
   }
   return store::EditStatus::Done;
+}
+
+bool StoreCommands::replace_value(Request& request, std::string_view key, std::string_view value,
+                                  const store::EditOptions& options) {
+  // Although the shard is held, making room for the value may evict the old item.
+  store::EditStatus status = store::EditStatus::Changed;
+  for (int i = 0; i < kEditTries && status == store::EditStatus::Changed; ++i) {
+    store_.copy(store::Key(key), request.now, copy_);
+    status = store_.replace(store::Key(key), copy_, options, value, request.now);
+  }
+  write_error(request, status);
+  return status == store::EditStatus::Done;
 }
 
 void StoreCommands::load_value(store::ItemCopy& copy) {

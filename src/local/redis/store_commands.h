@@ -24,6 +24,8 @@ inline constexpr int kEditTries = 10'000;
 inline constexpr std::int64_t kScanCountDefault = 10;
 inline constexpr std::int64_t kScanPlacesPerItem = 10;
 inline constexpr std::int64_t kScanPlacesMax = 1'000'000;
+/// KEYS fails rather than collect more than this.
+inline constexpr std::size_t kKeysBytesMax = std::size_t{64} << 20;
 /// A buffer that has grown beyond this is given back after the command.
 inline constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
 
@@ -66,7 +68,9 @@ class StoreCommands {
     int first_key = 1;
     int last_key = 1;
     int key_step = 1;
+    bool is_atomic = false;  // Whether the shards of its keys are held while it runs.
   };
+  static std::span<const Command> commands();
   /// Null when it is none of them.
   static const Command* find(std::string_view word);
   static bool has_good_count(const Command& command, std::size_t count);
@@ -95,6 +99,12 @@ class StoreCommands {
   void decrement(Request& request);
   void decrement_by(Request& request);
   void increment_by_float(Request& request);
+  // Bits.
+  void get_bit(Request& request);
+  void set_bit(Request& request);
+  void count_bits(Request& request);
+  void find_bit(Request& request);
+  void combine_bits(Request& request);
   // Exptimes.
   void expire(Request& request);
   void time_to_live(Request& request);
@@ -104,6 +114,9 @@ class StoreCommands {
   void remove(Request& request);
   void count_existing(Request& request);
   void type(Request& request);
+  void rename(Request& request);
+  void copy(Request& request);
+  void keys(Request& request);
   void scan(Request& request);
   void count_all(Request& request);
   void random_key(Request& request);
@@ -149,6 +162,13 @@ class StoreCommands {
   void write_value(Request& request, std::string_view key);
   bool store_value(Request& request, std::string_view key, std::string_view value,
                    store::Instant exptime);
+  /// Stores `value` under `key`. Unlike store_value(), a failure leaves the old item in place.
+  /// The shard of `key` must be held. Returns false if it has written an error.
+  bool replace_value(Request& request, std::string_view key, std::string_view value,
+                     const store::EditOptions& options);
+  enum class Duplication : std::uint8_t { Done, NoSource, TargetExists, Failed };
+  /// Copies the item of args[1] to args[2], with its expiry and flags. Failed has written an error.
+  Duplication duplicate(Request& request, bool may_replace);
   static void write_error(Request& request, ExpiryError error);
   static void write_error(Request& request, store::EditStatus status);
   /// What is asked of an item without its value.

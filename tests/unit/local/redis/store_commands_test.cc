@@ -1,5 +1,6 @@
 #include "local/redis/store_commands.h"
 
+#include <atomic>
 #include <fstream>
 #include <set>
 #include <sstream>
@@ -299,6 +300,61 @@ TEST_F(StoreCommandsTest, TakesAnyCursor) {
     EXPECT_TRUE(ask_words({"scan", cursor}).starts_with("*2\r\n")) << cursor;
   }
   EXPECT_EQ(ask("scan 18446744073709551616"), "-ERR invalid cursor\r\n");
+}
+
+TEST_F(StoreCommandsTest, ReadsAndWritesBitsOfValuesInPieces) {
+  for (const std::string offset : {"800000", "0", "65343", "65344", "799999"}) {
+    EXPECT_EQ(ask("getbit k " + offset), ":0\r\n") << offset;
+    EXPECT_EQ(ask("setbit k " + offset + " 1"), ":0\r\n") << offset;
+    EXPECT_EQ(ask("getbit k " + offset), ":1\r\n") << offset;
+  }
+  EXPECT_EQ(ask("bitcount k"), ":5\r\n");
+  EXPECT_EQ(ask("bitpos k 1 1"), ":65343\r\n");
+  EXPECT_EQ(ask("setbit k 4294967295 1"),
+            "-ERR kvferry: the value is larger than the store takes\r\n");
+  EXPECT_EQ(ask("strlen k"), ":100001\r\n");
+}
+
+TEST_F(StoreCommandsTest, ARenameThatFindsNoMemoryKeepsBothKeys) {
+  store::Store full(store::StoreConfig{.limit_bytes = store::kLimitBytesMin, .is_evicting = false});
+  StoreCommands commands(full);
+  const auto run = [&commands](const std::vector<std::string_view>& args) {
+    std::string text;
+    resp::ReplyWriter reply(Version::Two, text);
+    commands.run(args, kNow, reply);
+    return text;
+  };
+  ASSERT_EQ(run({"set", "to", "old"}), "+OK\r\n");
+  ASSERT_EQ(run({"set", "from", std::string(600'000, 'v')}), "+OK\r\n");
+  EXPECT_TRUE(run({"rename", "from", "to"}).starts_with("-OOM "));
+  EXPECT_EQ(run({"get", "to"}), bulk("old"));
+  EXPECT_EQ(run({"strlen", "from"}), ":600000\r\n");
+}
+
+TEST_F(StoreCommandsTest, ConcurrentRenamesMoveAnItemOnce) {
+  constexpr int kRounds = 2000;
+  ask("set here v");
+  std::atomic<int> taken{0};
+  const auto take_and_return = [this, &taken](const std::string& own) {
+    StoreCommands commands(store_);
+    const auto rename = [&commands](std::string_view from, std::string_view to) {
+      std::string text;
+      resp::ReplyWriter reply(Version::Two, text);
+      commands.run(std::vector<std::string_view>{"rename", from, to}, kNow, reply);
+      return text == "+OK\r\n";
+    };
+    for (int i = 0; i < kRounds; ++i) {
+      if (rename("here", own)) {
+        EXPECT_EQ(++taken, 1);
+        --taken;
+        EXPECT_TRUE(rename(own, "here"));
+      }
+    }
+  };
+  std::thread other(take_and_return, "theirs");
+  take_and_return("ours");
+  other.join();
+  EXPECT_EQ(ask("keys *"), "*1\r\n" + bulk("here"));
 }
 
 TEST_F(StoreCommandsTest, CountsExactlyForManyClients) {
