@@ -1,12 +1,12 @@
 """Real Redis servers, and what clients of them send and receive as bytes."""
 
 import csv
-import shutil
 import socket
 from pathlib import Path
 
 import pytest
 
+from support import redis_programs
 from support.ports import free_port
 from support.process import Process, is_listening, wait_for
 from support.wire import Wire, pattern_of
@@ -21,11 +21,15 @@ class RedisServer:
     """A redis-server on a port of its own, which it keeps over restarts. It keeps nothing on disk.
 
     `options` are those of its configuration, `--requirepass x` as ("--requirepass", "x").
+    `kind` is a key of redis_programs.CURRENT.
     """
 
-    def __init__(self, folder: Path, *options, port=None):
-        if shutil.which("redis-server") is None:
-            pytest.fail("redis-server is not installed")
+    default_kind = ""  # The fixture `io` sets it for the tests of a module.
+
+    def __init__(self, folder: Path, *options, port=None, kind=""):
+        self._program = redis_programs.program(kind or self.default_kind)
+        if self._program is None:
+            pytest.fail("redis-server, or the server that KVFERRY_REDIS names, is not on the PATH")
         self.port = port or free_port()
         self._folder = Path(folder)
         self._options = [str(option) for option in options]
@@ -38,7 +42,7 @@ class RedisServer:
         return "127.0.0.1:%d" % self.port
 
     def start(self):
-        argv = ["redis-server", "--port", self.port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", self._folder]
+        argv = [self._program, "--port", self.port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", self._folder]
         self.process = Process(argv + self._options, self._log)
         self.process.wait_listening(self.port)
 

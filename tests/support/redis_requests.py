@@ -24,6 +24,9 @@ LARGE_BYTES = (65_535, 65_536, 65_537, 200_000)  # Around the size from which on
 
 # Without those of kvferry's own, which no server knows.
 ROWS = {row["name"]: row for row in command_rows() if row["name"].partition("|")[0] not in ("kvferry", "proxy")}
+# The reference server, Redis 7.0, takes no option after the member.
+ROWS.update({name: {**ROWS[name], "arity": "3"} for name in ("zrank", "zrevrank")})
+NEWER = {name for name, row in ROWS.items() if row["since"] >= "7.2"}  # The reference server does not have these.
 CONTAINERS = {name.partition("|")[0] for name in ROWS if "|" in name}
 # Results by chance: from keys with several elements, or always.
 IS_RANDOM = {"sscan": {"set1"}, "hrandfield": {"hash"}, "spop": {"set"}, "srandmember": {"set"}, "zrandmember": {"zset", "geo"}}
@@ -75,7 +78,7 @@ def with_wrong_counts(name: str):
 def by_chance(name: str, key: str, chosen: random.Random):
     """Any arguments, for commands with keys: the first is `key`, others may be one."""
     row, head = ROWS[name], name.split("|")
-    least = max(abs(int(row["arity"]) or 3), len(head) + 1)
+    least = max(abs(int(row["arity"])), len(head) + 1)
     words = WORDS if row["routing"] == "single-key" else ANY_WORDS
     extra = 0 if int(row["arity"]) > 0 or chosen.random() < 0.5 else chosen.randrange(1, 4)
     made = head + [key] + [chosen.choice(words) for _ in range(least - len(head) - 1 + extra)]
@@ -91,7 +94,8 @@ def has_keys(name: str) -> bool:
 def requests_for(name: str, chosen: random.Random):
     """All that the row is asked. The written ones come first."""
     made = list(WRITTEN[name].requests) if name in WRITTEN else []
-    made += with_wrong_counts(name)
+    # kvferry checks the arity of a newer command, whereas the reference server reports that it is unknown.
+    made += [] if name in NEWER and has_keys(name) else with_wrong_counts(name)
     if has_keys(name):
         made += [by_chance(name, key, chosen) for key in KEYS if key not in IS_RANDOM.get(name, ()) for _ in range(LISTS_BY_CHANCE)]
     for words in made:
@@ -114,7 +118,7 @@ class Mix:
 
     def __init__(self, seed: str):
         self.chosen = random.Random(seed)
-        self.names = [name for name in ROWS if has_keys(name) and int(ROWS[name]["arity"]) and name not in self.BY_CHANCE]
+        self.names = [name for name in ROWS if has_keys(name) and name not in NEWER and name not in self.BY_CHANCE]
         self.count = 0
 
     def next(self, count: int):

@@ -3,6 +3,7 @@
 KVFERRY_BINARY  the program (build/release/kvferry)
 KVFERRY_LOAD    the load generator (compiled into build/tools when not given)
 KVFERRY_IO      engines to test, separated by commas (epoll,uring)
+KVFERRY_REDIS   redis8 or valkey9: the server behind all Redis tests (support/redis_programs.py)
 """
 
 import os
@@ -14,6 +15,7 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from support import kvferry as kvferry_support  # noqa: E402
+from support import redis_programs  # noqa: E402
 from support.fake_backend import FakeBackend  # noqa: E402
 from support.load import Load  # noqa: E402
 from support.memcached import Memcached  # noqa: E402
@@ -30,16 +32,19 @@ def pytest_configure(config):
 def pytest_generate_tests(metafunc):
     if "io" in metafunc.fixturenames:
         engines = os.environ.get("KVFERRY_IO", "epoll,uring").split(",")
-        metafunc.parametrize("io", engines, indirect=True, scope="module")
+        metafunc.parametrize("io", redis_programs.setups(metafunc.module.__name__, engines), indirect=True, scope="module")
 
 
 @pytest.fixture(scope="module")
 def io(request):
     """The I/O engine of a test. Only a kernel that refuses io_uring is a reason to skip."""
-    refusal = kvferry_support.uring_refusal() if request.param == "uring" else ""
+    engine, _, kind = request.param.partition("+")
+    refusal = kvferry_support.uring_refusal() if engine == "uring" else ""
     if refusal:
         pytest.skip("the kernel refuses io_uring (%s)" % refusal)
-    return request.param
+    RedisServer.default_kind = kind
+    yield engine
+    RedisServer.default_kind = ""
 
 
 class Cleanup:

@@ -18,7 +18,7 @@ import pytest
 from support.kvferry import Kvferry, pool
 from support.redis import RedisServer, RedisWire, bulk, inline, request
 from support.redis_comparison import intended_differences, is_alike, parts_of
-from support.redis_requests import CONTENTS, ROWS, WRITTEN, Mix, name_of, requests_for
+from support.redis_requests import CONTENTS, NEWER, ROWS, WRITTEN, Mix, name_of, requests_for
 from support.wire import shorten
 
 SEED = int(os.environ.get("KVFERRY_DIFFERENTIAL_SEED", "1"))
@@ -131,11 +131,11 @@ def test_is_answered_alike(pair, name):
         count += len(some)
         served += sum(not reply.startswith(b"-") for reply in theirs[:-1])
     # Against requests that are all refused and prove nothing.
-    assert served or ROWS[name]["arity"] == "0" or (name in WRITTEN and WRITTEN[name].is_hopeless)
+    assert served or name in NEWER or (name in WRITTEN and WRITTEN[name].is_hopeless)
     judge(name, differences, count)
 
 
-@pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] == "refused"])
+@pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] == "refused" and (name in INTENDED or name not in NEWER)])
 def test_is_refused(pair, name):
     """What would harm a server is not asked of one, unless the count is wrong."""
     head, least = name.split("|"), abs(int(ROWS[name]["arity"]))

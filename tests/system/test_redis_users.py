@@ -103,7 +103,7 @@ def test_replies_to_acl_are_those_of_a_server(port, peer, redis_wire, version):
     asked = [["SETUSER", "u", "reset", rule] for rule in RULES]
     asked += [["SETUSER", "u", "allkeys", "~x"], ["SETUSER", "u", "allchannels", "&x"], ["SETUSER", "a b", "on"], ["SETUSER"],
               ["SETUSER", "bob", "on", ">pw", "~a*", "%R~r*", "&ch*", "+get", "(+del ~d*)", "(~x &y +publish)"], ["GETUSER", "bob"],
-              ["GETUSER", "nosuch"], ["GETUSER", "default"], ["GETUSER"], ["USERS"], ["USERS", "x"], ["WHOAMI"], ["LIST"], ["LIST", "x"], ["CAT"],
+              ["GETUSER", "nosuch"], ["GETUSER", "default"], ["GETUSER"], ["USERS"], ["USERS", "x"], ["WHOAMI"], ["LIST"], ["LIST", "x"],
               ["CAT", "x"], ["CAT", "read", "write"], ["GENPASS", "0"], ["GENPASS", "4097"], ["GENPASS", "x"], ["GENPASS", "1", "2"],
               ["DRYRUN", "bob", "GET", "a1"], ["DRYRUN", "bob", "GET", "b"], ["DRYRUN", "bob", "CLIENT", "LIST"], ["DRYRUN", "bob", "NOSUCH"],
               ["DRYRUN", "nobody", "GET", "a"], ["DRYRUN", "bob", "GET"], ["DRYRUN", "bob", "PUBLISH", "zz", "m"], ["DRYRUN", "bob", "CLIENT", "NOSUCH"],
@@ -111,6 +111,7 @@ def test_replies_to_acl_are_those_of_a_server(port, peer, redis_wire, version):
               ["NOSUCH"], []]
     for words in asked:
         assert ours.command("ACL", *words) == theirs.command("ACL", *words), words
+    assert [name for name in ours.value("ACL", "CAT") if name in CATEGORIES] == theirs.value("ACL", "CAT")
     for category in CATEGORIES:
         both = [set(client.value("ACL", "CAT", category)) for client in (theirs, ours)]
         assert both[0] <= both[1], "later servers have more commands: %s" % category
