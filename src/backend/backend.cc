@@ -101,7 +101,7 @@ void Backend::start_upload(Call& call, std::string_view line) {
   call.body_waits = true;
   waiting_.push_back(call);
   if (!wait_timer_.is_armed()) {
-    loop_.timers().arm(wait_timer_, loop_.now() + upload_wait_max());
+    arm_wait_timer();
   }
 }
 
@@ -143,12 +143,32 @@ void Backend::start_waiting_uploads() {
   wait_timer_.cancel();
 }
 
+base::Millis Backend::upload_silence_max() const {
+  return std::clamp(upload_wait_max() / 2, base::Millis(1), kUploadSilenceMax);
+}
+
+/// The timer fires when the first waiting request expires, and before that to look for silent
+/// clients.
+void Backend::arm_wait_timer() {
+  constexpr int kLooksPerSilence = 4;
+  const base::Millis waited(static_cast<std::int32_t>(now_ms() - waiting_.front()->sent_at_ms));
+  const base::Millis delay =
+      std::min(upload_wait_max() - waited, upload_silence_max() / kLooksPerSilence);
+  loop_.timers().arm(wait_timer_, loop_.now() + std::max(delay, base::Millis(1)));
+}
+
 void Backend::on_wait_timer() {
+  // Failing a call may start another one, which may add a link, so this loop uses indices.
+  for (std::size_t i = 0; i < uploads_.size() && !waiting_.empty(); ++i) {
+    if (uploads_[i]->abandon_stalled_upload(upload_silence_max())) {
+      start_waiting_uploads();
+    }
+  }
   const auto limit = static_cast<std::int32_t>(upload_wait_max().count());
   while (!waiting_.empty()) {
     const auto waited = static_cast<std::int32_t>(now_ms() - waiting_.front()->sent_at_ms);
     if (waited < limit) {
-      loop_.timers().arm(wait_timer_, loop_.now() + base::Millis(limit - waited));
+      arm_wait_timer();
       return;
     }
     Call& call = *waiting_.pop_front();

@@ -54,6 +54,9 @@ class PoolEvents {
 inline constexpr std::size_t kUploadLinksIdleMax = 1;
 /// How long a streamed request waits for a link when its pool has no timeout.
 inline constexpr base::Millis kUploadWaitMax{10000};
+/// While a streamed request waits for a link, a client that holds one may be silent for this long,
+/// or for half of the pool's timeout if that is less. Then its link goes to the waiting request.
+inline constexpr base::Millis kUploadSilenceMax{1000};
 
 class Backend final : public LinkHost, public call::BodySink {
  public:
@@ -167,6 +170,8 @@ class Backend final : public LinkHost, public call::BodySink {
   void watch_failures();
   void reap();
   void on_wait_timer();
+  void arm_wait_timer();
+  base::Millis upload_silence_max() const;
   base::Millis upload_wait_max() const { return options().timeout.value_or(kUploadWaitMax); }
   std::uint32_t now_ms() const;
 

@@ -93,7 +93,7 @@ std::string reason(const PoolOptions& options, const Failure& failure) {
     case FailureKind::Down:
       return "no usable backend";
     case FailureKind::Draining:
-      return "backend was removed";
+      return failure.detail.empty() ? "backend was removed" : std::string(failure.detail);
     case FailureKind::Handshake:
       return "could not connect to backend: " + std::string(failure.detail);
     case FailureKind::Rejected:

@@ -456,8 +456,18 @@ void Link::on_body_lost(Call& call) {
   shut(FailureKind::Draining);
 }
 
+bool Link::abandon_stalled_upload(base::Millis silence) {
+  if (upload_ == nullptr || is_upload_paused_ || age(upload_->sent_at_ms) < silence) {
+    return false;
+  }
+  fail(Failure{.kind = FailureKind::Draining,
+               .detail = "the rest of the value did not come in time"});
+  return true;
+}
+
 void Link::on_drained() {
   if (upload_ != nullptr && std::exchange(is_upload_paused_, false)) {
+    upload_->sent_at_ms = now_ms();  // The client was not silent by its own choice.
     upload_->body_source->resume_body(*upload_);
   }
 }

@@ -136,6 +136,10 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   /// As commit(), for a streamed request on an exclusive link: the body follows through on_body().
   void commit_upload(call::Call& call);
 
+  /// Fails the streamed request and closes the connection if the request's client has sent nothing
+  /// for `silence`. Returns whether it did. The backend is not blamed.
+  bool abandon_stalled_upload(base::Millis silence);
+
   /// Starts connecting ahead of the first call; does nothing unless Down and not in back-off.
   void preconnect();
   /// Forgets the back-off: the backend is known to be well again.

@@ -285,14 +285,29 @@ TEST_P(BackendTest, MoreUploadsThanLinksWaitForOneToBeFree) {
 
 TEST_P(BackendTest, AnUploadThatWaitsTooLongIsRefused) {
   options_.timeout = base::Millis(50);
+  options_.bulk_lanes = 1;
   make();
-  for (std::size_t i = 0; i < kUploadLinksMax; ++i) {
+  // Each of these holds the link for half of the timeout.
+  for (int i = 0; i < 4; ++i) {
     upload("u");
   }
-  Outcome& ninth = upload("late");
-  ASSERT_TRUE(run_until([&] { return ninth.is_done; }));
-  EXPECT_EQ(ninth.bytes, "SERVER_ERROR kvferry: backend queue is full (pool p, backend b)\r\n");
-  EXPECT_EQ(failed(FailureKind::Overload), 1U);
+  Outcome& last = upload("late");
+  ASSERT_TRUE(run_until([&] { return last.is_done; }));
+  EXPECT_EQ(last.bytes, "SERVER_ERROR kvferry: backend queue is full (pool p, backend b)\r\n");
+  EXPECT_GE(failed(FailureKind::Overload), 1U);
+}
+
+TEST_P(BackendTest, ASilentUploadGivesItsLinkToOneThatWaits) {
+  options_.timeout = base::Millis(200);
+  options_.bulk_lanes = 1;
+  make();
+  const Outcome& silent = upload("silent");
+  const Outcome& next = upload("next");
+  ASSERT_TRUE(run_until([&] { return next.body_resumes == 1; }));
+  EXPECT_EQ(silent.bytes,
+            "SERVER_ERROR kvferry: the rest of the value did not come in time (pool p, backend "
+            "b)\r\n");
+  EXPECT_FALSE(health_->is_down());
 }
 
 TEST_P(BackendTest, AnUploadMayBeLostWhileItWaits) {
