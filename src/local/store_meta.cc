@@ -194,7 +194,7 @@ void StoreTarget::on_meta_get(call::Call& call, const memcache::Request& request
   MetaGetVisit visit{*this, call, flags};
   const store::ReadResult result = store_.read(
       store::Key(key), options, now_, store::ItemVisitor::to<&MetaGetVisit::on_item>(&visit));
-  count_read(result, flags.has('T'));
+  count_read(result, flags.has('T') && result.status != store::ReadStatus::Miss);
   if (result.status == store::ReadStatus::NoMemory) {
     stats_.count(StoreCount::NoMemory);
     call::answer(call, kNoMemory.text, kNoMemory.code);

@@ -36,6 +36,10 @@ store::StoreMode mode_of(Command command) {
   }
 }
 
+bool is_join(store::StoreMode mode) {
+  return mode == store::StoreMode::Append || mode == store::StoreMode::Prepend;
+}
+
 }  // namespace
 
 StoreTarget::StoreTarget(store::Store& store, base::MemoryBudget& budget,
@@ -205,11 +209,11 @@ void StoreTarget::look_up(std::string_view key, Retrieval& retrieval, call::Call
 
 void StoreTarget::count_read(const store::ReadResult& result, bool is_touch) {
   const bool is_hit = result.status == store::ReadStatus::Hit;
-  stats_.count(StoreCount::CmdGet);
   if (is_touch) {
     stats_.count(StoreCount::CmdTouch);
     stats_.count(is_hit ? StoreCount::TouchHits : StoreCount::TouchMisses);
   } else {
+    stats_.count(StoreCount::CmdGet);
     stats_.count(is_hit ? StoreCount::GetHits : StoreCount::GetMisses);
   }
   if (!is_hit && result.miss != store::Miss::Absent) {
@@ -353,7 +357,13 @@ void StoreTarget::answer_stored(call::Call& call, const StorageOrder& order,
 }
 
 ReplyCode StoreTarget::compose_stored(const call::Call& call, const StorageOrder& order,
-                                      const store::StoreResult& result) {
+                                      const store::StoreResult& outcome) {
+  store::StoreResult result = outcome;
+  // For append and prepend, memcached reports "too large" only if the new part alone is.
+  if (result.status == store::StoreStatus::TooLarge && is_join(order.options.mode) &&
+      !store_.is_too_large(order.key.size(), result.value_bytes)) {
+    result.status = store::StoreStatus::NotStored;
+  }
   count_stored(order, result);
   if (events_.wants(watch::Stream::Mutations)) [[unlikely]] {
     report_stored(call, order, result);

@@ -100,9 +100,6 @@ Shard::Decision Shard::decide(const Record* old, const StoreOptions& options) {
     case StoreMode::Append:
     case StoreMode::Prepend:
       if (old == nullptr) {
-        if (compares) {
-          return refuse(StoreStatus::NotFound);
-        }
         return options.vivify.has_value() ? Decision{} : refuse(StoreStatus::NotStored);
       }
       return compares && options.compare_cas != old->cas() ? refuse(StoreStatus::Exists)

@@ -56,16 +56,12 @@ INTENDED = (
         b"set k 0 0 2\r\nabcd\r\n", b"ms k 2 T0\r\nabcd\r\n")),
     # Numbers beyond 32 bits.
     *((line, b"STORED\r\n", SHORT) for line in (b"set k 4294967296 0 1\r\nx\r\n", b"set k 0 4294967296 1\r\nx\r\n")),
-    # A join that would be longer than the largest item.
-    (b"set k 0 0 1048000\r\n" + b"x" * 1048000 + b"\r\nappend k 0 0 1000\r\n" + b"x" * 1000 + b"\r\n", b"STORED\r\nNOT_STORED\r\n",
-     b"STORED\r\nSERVER_ERROR object too large for cache\r\n"),
     (b"delete k 5\r\n", b"CLIENT_ERROR bad command line format.  Usage: delete <key> [noreply]\r\n", b"NOT_FOUND\r\n"),
     # What later releases of memcached do, and kvferry with them.
     (b"ms k 1 E5 c\r\nx\r\n", b"CLIENT_ERROR invalid flag\r\n", b"HD c5\r\n"),
     (b"ms k 1\r\nx\r\nmd k x\r\n", b"HD\r\nCLIENT_ERROR invalid or duplicate flag\r\n", b"HD\r\nHD\r\n"),
     (b"md k z\r\n", b"CLIENT_ERROR invalid or duplicate flag\r\n", b"CLIENT_ERROR invalid flag\r\n"),
     (b"ms k 1 MA N0\r\nx\r\n", b"NS\r\n", b"HD\r\n"),
-    (b"ms k 1 MA C5\r\nx\r\n", b"NS\r\n", b"NF\r\n"),
     (b"ms k 1 Mset\r\nx\r\n", b"CLIENT_ERROR incorrect length for M token\r\n", b"CLIENT_ERROR invalid mode for ms M token\r\n"),
     (b"ma k N0 J5 v q\r\n", b"VA 1\r\n5\r\n", b""),
     (b"ma k N0 q\r\n", b"HD\r\n", b""),
@@ -153,7 +149,7 @@ class Generator:
         verb = self.random.choice((b"set", b"set", b"set", b"add", b"replace", b"append", b"prepend", b"cas"))
         joins = verb in (b"append", b"prepend")
         if key.startswith(b"b") or joins and key[:1] in b"nl":
-            # Numbers stay numbers, and no join goes beyond the largest item: see INTENDED.
+            # Numbers stay numbers, and no join ends near the largest item, whose exact size differs.
             key = b"k0"
         value = self.part() if joins else self.value(key)
         unique = b" " + CAS if verb == b"cas" else b""
@@ -209,8 +205,7 @@ class Generator:
         joins = mode in (b" MA", b" MP")
         if joins and key[:1] in b"nbl":
             key = b"k1"
-        # Joining to an item that is absent, with C: see INTENDED.
-        words = self.flags("TFckOqI" if joins else "TFckOqCI")
+        words = self.flags("TFckOqCI")
         return self.meta(b"ms", key, mode + words, self.part() if joins else self.value(key))
 
     def meta_delete(self) -> Command:

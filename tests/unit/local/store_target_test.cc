@@ -303,7 +303,7 @@ TEST(StoreTarget, CountsAsMemcachedCounts) {
     StoreCount what;
     std::uint64_t expected;
   } cases[] = {
-      {StoreCount::CmdGet, 9},     {StoreCount::GetHits, 2},    {StoreCount::GetMisses, 4},
+      {StoreCount::CmdGet, 6},     {StoreCount::GetHits, 2},    {StoreCount::GetMisses, 4},
       {StoreCount::CmdTouch, 5},   {StoreCount::TouchHits, 3},  {StoreCount::TouchMisses, 2},
       {StoreCount::CmdSet, 4},     {StoreCount::CmdMeta, 6},    {StoreCount::CmdFlush, 1},
       {StoreCount::IncrHits, 2},   {StoreCount::IncrMisses, 2}, {StoreCount::DecrHits, 1},
@@ -325,7 +325,7 @@ TEST(StoreTarget, CountsAsMemcachedCounts) {
     }
     return ~std::uint64_t{0};
   };
-  EXPECT_EQ(value("cmd_get"), 9U);
+  EXPECT_EQ(value("cmd_get"), 6U);
   EXPECT_EQ(value("store_too_large"), 0U);
   EXPECT_EQ(value("limit_maxbytes"), store::kLimitBytesDefault);
   EXPECT_EQ(value("curr_items"), 0U);
