@@ -1,6 +1,6 @@
 #include "front/credentials.h"
 
-#include <utility>
+#include <algorithm>
 
 namespace kvferry::front {
 namespace {
@@ -17,29 +17,47 @@ bool is_same(std::string_view left, std::string_view right) noexcept {
   return difference == 0;
 }
 
+std::string_view without_outer_blanks(std::string_view line) {
+  constexpr std::string_view kOuterBlanks = " \t";
+  line.remove_prefix(std::min(line.find_first_not_of(kOuterBlanks), line.size()));
+  return line.substr(0, line.find_last_not_of(kOuterBlanks) + 1);
+}
+
+/// Turns "user:password" into what a client sends.
+std::string login_of(std::string_view line) {
+  std::string login(line);
+  login[line.find(':')] = ' ';
+  return login;
+}
+
 }  // namespace
 
-std::optional<Credentials> Credentials::parse(std::string_view text) {
+base::Result<Credentials> Credentials::parse(std::string_view text) {
   Credentials made;
-  while (!text.empty()) {
+  for (std::size_t number = 1; !text.empty(); ++number) {
     std::string_view line = text.substr(0, text.find('\n'));
     text.remove_prefix(line.size() == text.size() ? line.size() : line.size() + 1);
     if (line.ends_with('\r')) {
       line.remove_suffix(1);
     }
-    if (line.empty()) {
+    const std::string_view entry = without_outer_blanks(line);
+    if (entry.empty()) {
       continue;
     }
-    const std::size_t colon = line.find(':');
+    const std::size_t colon = entry.find(':');
     if (colon == std::string_view::npos || colon == 0) {
-      return std::nullopt;
+      return base::Error(base::ErrorCode::InvalidInput,
+                         "line " + std::to_string(number) + " must have the form user:password");
     }
-    std::string value(line);
-    value[colon] = ' ';
-    made.values_.push_back(std::move(value));
+    // A password that consists of blanks does not become an empty one.
+    if (entry != line && colon + 1 != entry.size()) {
+      made.values_.push_back(login_of(entry));
+    }
+    made.values_.push_back(login_of(line));
   }
   if (made.values_.empty()) {
-    return std::nullopt;
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "there is no user; add a line of the form user:password");
   }
   return made;
 }

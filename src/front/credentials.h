@@ -5,10 +5,11 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "base/result.h"
 
 namespace kvferry::front {
 
@@ -17,8 +18,12 @@ inline constexpr std::size_t kAuthenticationBytesMax = 1024;
 
 class Credentials {
  public:
-  /// Nothing when a line has no colon, or when there is no line at all.
-  static std::optional<Credentials> parse(std::string_view text);
+  /// Ignores empty lines and blanks around a line. memcached counts such blanks as part of the name
+  /// or password, so that form is allowed too.
+  ///
+  /// Errors: InvalidInput if a line is not user:password, or if there is none. The error gives the
+  /// number of the line, never its content.
+  static base::Result<Credentials> parse(std::string_view text);
 
   /// Whether `value` ("user password") is one of them. Takes the same time wherever they differ.
   bool allow(std::string_view value) const noexcept;

@@ -176,6 +176,7 @@ void Service::keep_house() {
   for (Session* session = sessions_.front(); session != nullptr;) {
     Session* next = sessions_.next(*session);
     if (session->is_idle_since(oldest)) {
+      stats_->idle_kicks.add(1);
       session->abort("idle_timeout");
     }
     session = next;

@@ -49,6 +49,8 @@ struct ServiceStats {
   base::Counter authentications_failed;
   base::Counter logins_late;  // Closed because they did not log in within handshake_timeout.
   base::Counter denials;      // Requests that rules of users, or of the listener, do not allow.
+  base::Counter idle_kicks;   // Closed because they were idle for too long.
+  base::Counter yields;       // A client's requests had to wait for the next event-loop iteration.
   base::Counter parse_errors;
   base::Counter memory_refusals;  // Requests refused because the memory limit was reached.
   base::Counter inflight;         // Gauge.

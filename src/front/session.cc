@@ -9,10 +9,18 @@ namespace kvferry::front {
 
 using call::Call;
 
+namespace {
+
+/// A client that has not logged in cannot make the session buffer more than a login.
+constexpr memcache::ParserLimits kLoginLimits{.value_bytes_max = kAuthenticationBytesMax,
+                                              .close_on_long_line = true};
+
+}  // namespace
+
 Session::Session(Service& service, net::StreamPtr stream, std::uint64_t lane, bool is_counted)
     : service_(service),
       stream_(std::move(stream)),
-      parser_(service.options_.parser),
+      parser_(service.options_.credentials != nullptr ? kLoginLimits : service.options_.parser),
       task_(net::Task::Callback::to<&Session::continue_parsing>(this)),
       lane_(lane),
       last_active_(service.context_.loop.now()),
@@ -208,7 +216,7 @@ bool Session::end_if_ready() {
 }
 
 void Session::on_closed(int error) {
-  die(error == 0 ? "normal" : "error");
+  die(error == 0 && !has_lost_framing_ ? "normal" : "error");
 }
 
 void Session::abort(std::string_view reason) {

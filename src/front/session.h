@@ -131,6 +131,7 @@ class Session final : public net::StreamHandler,
   void answer_with(std::string_view line, memcache::ReplyCode code);
   bool is_sound(const memcache::Request& request);
   void authenticate(const memcache::Request& request);
+  void refuse_before_login(const memcache::ParseFailure& failure);
   void refuse_memory(const memcache::Request& request);
 
   // Of clients that speak the binary protocol.
@@ -230,7 +231,8 @@ class Session final : public net::StreamHandler,
   bool has_ended_ = false;    // The client will send no more.
   bool is_locked_ = false;    // It has not said who it is, and has to.
   bool is_draining_ = false;
-  bool is_counted_;  // By the limits of clients; a rejected one is not.
+  bool has_lost_framing_ = false;  // It is closed because of input that could not be parsed.
+  bool is_counted_;                // By the limits of clients; a rejected one is not.
 };
 
 }  // namespace kvferry::front

@@ -134,6 +134,7 @@ std::size_t Session::consume_packet(std::string_view bytes) {
 std::size_t Session::on_packet_failure(const memcache_binary::ParseFailure& failure) {
   service_.stats_->parse_errors.add(1);
   if (failure.error == RequestError::NoRequest) {
+    has_lost_framing_ = true;
     phase_ = Phase::Ending;
     return failure.size_bytes;
   }
@@ -152,6 +153,7 @@ std::size_t Session::on_packet_failure(const memcache_binary::ParseFailure& fail
   }
   refuse_packet(packet, memcache_binary::status_of(failure.error));
   if (memcache_binary::closes_connection(failure.error)) {
+    has_lost_framing_ = true;
     phase_ = Phase::Ending;
   }
   hold_if_full();

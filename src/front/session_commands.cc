@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::string_view kErrorLine = "ERROR\r\n";
 constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n";
+constexpr std::string_view kUnauthenticatedLine = "CLIENT_ERROR unauthenticated\r\n";
 
 /// The words after the command, blanks at both ends cut off.
 std::string_view arguments_of(const memcache::Request& request) {
@@ -111,12 +112,19 @@ bool Session::administer(const memcache::Request& request) {
   return true;
 }
 
-/// The first request must be a set (of any key) whose value is "user password".
+/// A client logs in with a set (of any key) whose value is "user password". Until then its other
+/// requests get an error, and the connection stays open.
 void Session::authenticate(const memcache::Request& request) {
-  if (request.command != memcache::Command::Set || !request.has_complete_value ||
-      request.value.size() > kAuthenticationBytesMax) {
-    answer_with("CLIENT_ERROR unauthenticated\r\n", ReplyCode::ClientError);
+  if (request.command == memcache::Command::Quit) {
     phase_ = Phase::Ending;
+    return;
+  }
+  if (request.command != memcache::Command::Set) {
+    answer_with(kUnauthenticatedLine, ReplyCode::ClientError);
+    return;
+  }
+  if (request.value.find(' ') == std::string_view::npos) {
+    answer_with("CLIENT_ERROR bad authentication token format\r\n", ReplyCode::ClientError);
     return;
   }
   // A listener may have lost its credentials since; then everybody may.
@@ -127,8 +135,21 @@ void Session::authenticate(const memcache::Request& request) {
     service_.stats_->authentications_failed.add(1);
     answer_with("CLIENT_ERROR authentication failure\r\n", ReplyCode::ClientError);
   } else {
+    parser_ = memcache::RequestParser(service_.options_.parser);
     answer_with(memcache::kStored.text, memcache::kStored.code);
   }
+}
+
+void Session::refuse_before_login(const memcache::ParseFailure& failure) {
+  std::string_view line = kUnauthenticatedLine;
+  if (failure.command == memcache::Command::Set) {
+    if (failure.error == memcache::RequestError::TooLarge) {
+      line = "CLIENT_ERROR auth token too long\r\n";
+    } else if (failure.error == memcache::RequestError::BadDataChunk) {
+      line = "CLIENT_ERROR bad command line termination\r\n";
+    }
+  }
+  answer_with(line, ReplyCode::ClientError);
 }
 
 void Session::answer_stats(std::string_view words) {

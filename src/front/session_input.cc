@@ -1,11 +1,13 @@
 // From bytes to calls: the input side of a session.
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "call/wide_get.h"
 #include "front/binary_refusal.h"
 #include "front/redis/resp_client.h"
 #include "front/session.h"
+#include "protocol/memcache/base64.h"
 #include "protocol/memcache/line_check.h"
 
 namespace kvferry::front {
@@ -21,6 +23,21 @@ constexpr std::string_view kLateBodyLine =
 constexpr std::string_view kLateRequestLine =
     "SERVER_ERROR kvferry: the rest of the request did not come in time\r\n";
 constexpr std::string_view kNoMemoryLine = "SERVER_ERROR out of memory\r\n";
+
+/// An item that a set could not replace must not be found any more. Other commands leave it alone.
+void forget_replaced_item(const memcache::ParseFailure& failure,
+                          const base::Delegate<void(std::string_view)>& forget) {
+  if (failure.command != memcache::Command::Set && failure.command != memcache::Command::Ms) {
+    return;
+  }
+  std::array<char, memcache::kDecodedKeyBytesMax> decoded{};
+  const std::string_view key = failure.base64_key
+                                   ? memcache::decode_base64_key(failure.key, decoded).value_or("")
+                                   : failure.key;
+  if (!key.empty()) {
+    forget(key);
+  }
+}
 
 }  // namespace
 
@@ -72,6 +89,7 @@ std::size_t Session::consume_one(std::string_view bytes) {
     return pass_body(bytes);
   }
   if (turn_requests_ >= service_.options_.requests_per_turn) {
+    service_.stats_->yields.add(1);
     hold(kTurn);
     service_.context_.loop.defer(task_);
     return 0;
@@ -105,8 +123,9 @@ bool Session::begin_wire(char first) {
     wire_ = Wire::Binary;
     return true;
   }
+  // Redis clients have no way to log in with the passwords of memcached's -Y.
   if (const RespOptions& resp = service_.options_.resp;
-      resp.is_served && !is_binary && (first == '*' || resp.is_only)) {
+      resp.is_served && !is_locked_ && !is_binary && (first == '*' || resp.is_only)) {
     wire_ = Wire::Resp;
     resp_ = std::make_unique<RespClient>(*this);
     resp_->begin();
@@ -260,12 +279,12 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
     return failure.size_bytes;  // The rest of a line that was refused before.
   }
   service_.stats_->parse_errors.add(1);
-  // What a set could not replace must not be found any more; other commands leave it alone.
-  const bool is_set = failure.command == memcache::Command::Set ||  //
-                      failure.command == memcache::Command::Ms;
-  if (failure.error == RequestError::TooLarge && is_set && service_.forget_ &&
-      !failure.key.empty()) {
-    service_.forget_(failure.key);
+  if (is_locked_ && !memcache::closes_connection(failure.error)) {
+    refuse_before_login(failure);
+    return failure.size_bytes;
+  }
+  if (failure.error == RequestError::TooLarge && service_.forget_) {
+    forget_replaced_item(failure, service_.forget_);
   }
   if (failure.error == RequestError::NotText && bytes.front() == memcache_binary::kRequestMagic) {
     service_.context_.commands.on_binary_client(stream_->fd());
@@ -278,6 +297,7 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
                                                               : ReplyCode::ClientError);
   }
   if (memcache::closes_connection(failure.error)) {
+    has_lost_framing_ = true;
     phase_ = Phase::Ending;
   }
   hold_if_full();

@@ -1,23 +1,28 @@
 #include "runtime/auth_file.h"
 
-#include <fstream>
-#include <sstream>
+#include <cstddef>
 #include <utility>
 
+#include "base/text_file.h"
+
 namespace kvferry::runtime {
+namespace {
+
+constexpr std::size_t kAuthFileBytesMax = std::size_t{1} << 20;
+
+}  // namespace
 
 base::Result<std::shared_ptr<const front::Credentials>> read_credentials(const std::string& path) {
-  const std::ifstream file(path);
-  std::stringstream text;
-  if (!file || !(text << file.rdbuf())) {
-    return base::Error(base::ErrorCode::System, "cannot read the authentication file " + path);
+  const auto text = base::read_text_file(path, kAuthFileBytesMax);
+  if (!text) {
+    return base::Error(text.error().code(), "authentication file: " + text.error().text());
   }
-  auto credentials = front::Credentials::parse(text.str());
+  auto credentials = front::Credentials::parse(*text);
   if (!credentials) {
     return base::Error(base::ErrorCode::InvalidInput,
-                       "authentication file " + path + " must have lines of user:password");
+                       "authentication file " + path + ": " + credentials.error().text());
   }
-  return std::make_shared<const front::Credentials>(*std::move(credentials));
+  return std::make_shared<const front::Credentials>(std::move(credentials).value());
 }
 
 }  // namespace kvferry::runtime

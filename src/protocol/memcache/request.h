@@ -109,6 +109,7 @@ struct ParseFailure {
   RequestError error = RequestError::None;
   Command command = Command::Unknown;
   bool noreply = false;        // The broken line ended in noreply.
+  bool base64_key = false;     // Meta flag b.
   std::string_view key;        // Where it could be read; a store drops the old item when TooLarge.
   std::size_t size_bytes = 0;  // Bytes of the buffer that belong to the failed request.
   /// Bytes to swallow after those, before the next request begins (an announced value).

@@ -98,7 +98,8 @@ void read_storage(TokenWalker words, Head& head) {
   words.next_short();  // Client flags.
   words.next_short();  // Exptime.
   take_length(words, head);
-  head.request.noreply = ends_in_noreply(words.rest());
+  // The value of such a line is read as a command, so the client must learn of the error.
+  head.request.noreply = head.has_length && ends_in_noreply(words.rest());
 }
 
 void read_meta_flags(TokenWalker words, std::size_t token_count, Head& head) {
@@ -259,6 +260,7 @@ RequestParser::Outcome RequestParser::on_line(std::string_view bytes,
       .error = head.error,
       .command = request.command,
       .noreply = request.noreply,
+      .base64_key = request.base64_key,
       .key = request.key,
       .size_bytes = line_bytes,
       .skip_bytes = head.has_length ? request.value_bytes + kValueEndBytes : 0,

@@ -23,6 +23,15 @@ TEST(Credentials, AnEmptyPasswordIsAPassword) {
   EXPECT_FALSE(credentials->allow("a"));
 }
 
+TEST(Credentials, BlanksAroundALineAreOptional) {
+  const auto credentials = Credentials::parse(" \t\n alice:secret \t\nbob:  \n");
+  ASSERT_TRUE(credentials.has_value());
+  EXPECT_TRUE(credentials->allow("alice secret"));
+  EXPECT_TRUE(credentials->allow(" alice secret \t"));
+  EXPECT_TRUE(credentials->allow("bob   "));
+  EXPECT_FALSE(credentials->allow("bob "));
+}
+
 TEST(Credentials, RefusesAFileThatNamesNobody) {
   for (const char* text : {"", "\n\n", "alice\n", "alice:secret\nbob\n", ":secret\n"}) {
     EXPECT_FALSE(Credentials::parse(text).has_value()) << text;

@@ -131,20 +131,22 @@ TEST_P(SessionAuthenticationTest, OpensToWhomTheFileNames) {
   EXPECT_EQ(target_.held[0].text, "get a\r\n");
 }
 
-TEST_P(SessionAuthenticationTest, ClosesOnAnythingElse) {
-  for (const char* request : {"get a\r\n", "mn\r\n", "stats\r\n", "ms x 12\r\nalice secret\r\n"}) {
-    Peer& client = connect();
+TEST_P(SessionAuthenticationTest, RefusesAnythingElseAndStaysOpen) {
+  Peer& client = connect();
+  for (const char* request :
+       {"get a\r\n", "mn\r\n", "stats\r\n", "nonsense\r\n", "ms x 12\r\nalice secret\r\n"}) {
     client.send(request);
     expect_client(client, "CLIENT_ERROR unauthenticated\r\n");
-    expect_closed(client);
   }
+  client.send("set x 0 0 12\r\nalice secret\r\n");
+  expect_client(client, "STORED\r\n");
   EXPECT_EQ(target_.count(), 0U);
 }
 
-TEST_P(SessionAuthenticationTest, ClosesOnAValueThatIsStreamed) {
+TEST_P(SessionAuthenticationTest, SkipsAValueThatIsTooLongForALogin) {
   Peer& client = connect();
-  client.send("set x 0 0 100000\r\n");
-  expect_client(client, "CLIENT_ERROR unauthenticated\r\n");
+  client.send("set x 0 0 2000\r\n" + std::string(2000, 'x') + "\r\nquit\r\n");
+  expect_client(client, "CLIENT_ERROR auth token too long\r\n");
   expect_closed(client);
 }
 
