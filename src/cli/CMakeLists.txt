@@ -14,6 +14,7 @@ kvferry_library(cli
     memcached_listen.cc
     memcached_mode.cc
     memcached_option_table.cc
+    memcached_port_file.cc
     memcached_tls.cc
     pid_file.cc
     program_name.cc
@@ -42,6 +43,7 @@ kvferry_library(cli
     memcached_mode.h
     memcached_option_table.h
     memcached_options.h
+    memcached_port_file.h
     memcached_tls.h
     pid_file.h
     program_name.h

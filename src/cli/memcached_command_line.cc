@@ -30,11 +30,11 @@ constexpr std::uint32_t kUnixPermissionBits = 0777;
 constexpr std::string_view kBlanks = " \t\r\n";
 
 /// Returns the value of the option `letter` without the blanks that memcached ignores. Debian's
-/// start script passes "-m 64" as one argument. Only numbers may also end in blanks.
+/// start script passes "-m 64" as one argument. Numbers and addresses may also end in blanks.
 std::string_view without_blanks(char letter, std::string_view value) {
-  constexpr std::string_view kNumericOptions = "pUamctRb";
+  constexpr std::string_view kTrimmedOptions = "pUamctRbl";
   value.remove_prefix(std::min(value.find_first_not_of(kBlanks), value.size()));
-  if (kNumericOptions.find(letter) != std::string_view::npos) {
+  if (kTrimmedOptions.find(letter) != std::string_view::npos) {
     value = value.substr(0, value.find_last_not_of(kBlanks) + 1);
   }
   return value;
@@ -98,8 +98,6 @@ class Reader {
   bool take_lua_files(std::string_view text);
   void finish();
   void note_unused_options();
-  void place_tls();
-  void place_listeners();
 
   bool stop(MemcachedCommandLine::Action action, std::string text) {
     line_.action = action;
@@ -112,6 +110,11 @@ class Reader {
   bool refuse_value(std::string_view name, std::string_view allowed, std::string_view value) {
     return refuse(std::string(name) + " must be " + std::string(allowed) + ", found '" +
                   std::string(value) + "'");
+  }
+  /// -1 asks for any free port.
+  bool take_port(std::string_view name, std::string_view text, std::optional<std::uint16_t>& out) {
+    return read_whole(text == "-1" ? "0" : text, out.emplace()) ||
+           refuse_value(name, "a port", text);
   }
   /// memcached has no upper limits, so a number above `max` is lowered with a warning.
   bool take_number(std::string_view name, std::string_view text, std::uint32_t min,
@@ -130,16 +133,9 @@ class Reader {
 
   MemcachedCommandLine line_;
   MemcachedOptions& made_ = line_.options;
-  std::uint16_t port_ = kMemcachedPort;
-  bool has_tcp_ = true;
-  bool is_port_given_ = false;
-  std::uint16_t udp_port_ = 0;
-  bool has_udp_ = false;
-  std::uint32_t backlog_ = 1024;
-  std::string unix_path_;
-  std::uint32_t unix_mode_ = 0700;
+  ListenOptions listen_;
+  std::optional<std::uint16_t> udp_port_;
   std::vector<std::string> tls_suboptions_;  // Those that need -Z.
-  ListenMarks marks_;
 };
 
 bool Reader::read_long(std::span<const std::string> arguments, std::size_t& at) {
@@ -254,38 +250,37 @@ bool Reader::take(const MemcachedOption& option, std::string_view value) {
 bool Reader::take_listening(char letter, std::string_view value) {
   switch (letter) {
     case 'p':
-      is_port_given_ = true;
-      has_tcp_ = value != "0";
-      if (value == "-1") {
-        port_ = 0;  // Any free one.
-        return true;
-      }
-      return read_whole(value, port_) || refuse_value("-p", "a port", value);
+      listen_.has_tcp = value != "0";
+      return take_port("-p", value, listen_.port);
     case 'U':
-      has_udp_ = value != "0";
-      udp_port_ = 0;  // -1 asks for any free port.
-      return value == "-1" || read_whole(value, udp_port_) || refuse_value("-U", "a port", value);
+      udp_port_.reset();
+      return value == "0" || take_port("-U", value, udp_port_);
     case 's':
-      unix_path_ = value;
+      listen_.unix_path = value;
       return !value.empty() || refuse_value("-s", "a path", value);
-    case 'a':
-      return (read_whole(value, unix_mode_, 8) && unix_mode_ <= kUnixModeMax) ||
-             refuse_value("-a", "an access mode in octal, such as 700", value);
+    case 'a': {
+      std::uint32_t mode = 0;
+      const bool is_mode = read_whole(value, mode, 8) && mode <= kUnixModeMax;
+      listen_.unix_mode = mode & kUnixPermissionBits;
+      return is_mode || refuse_value("-a", "an access mode in octal, such as 700", value);
+    }
     case 'b':
       if (value == "-1") {
-        backlog_ = kNumberMax;  // The kernel lowers this to its own limit.
+        listen_.backlog = kNumberMax;  // The kernel lowers this to its own limit.
         return true;
       }
-      return take_number("-b", value, 0, kNumberMax, backlog_);
+      return take_number("-b", value, 0, kNumberMax, listen_.backlog);
     case 'B':
+      listen_.is_protocol_given = true;
       made_.protocol = value == "binary"  ? config::ClientProtocol::Binary
                        : value == "ascii" ? config::ClientProtocol::Ascii
                                           : config::ClientProtocol::Auto;
       return value == "auto" || made_.protocol != config::ClientProtocol::Auto ||
              refuse_value("-B", "auto, ascii or binary", value);
     default: {
-      std::string error;
-      return parse_memcached_listen(value, made_.listeners, marks_, error) || refuse(error);
+      made_.interfaces.append(made_.interfaces.empty() ? "" : ",").append(value);
+      const base::Result<void> parsed = parse_memcached_listen(value, listen_.addresses);
+      return parsed.has_value() || refuse(parsed.error().text());
     }
   }
 }
@@ -438,7 +433,7 @@ bool Reader::take_lua_files(std::string_view text) {
 
 /// Warns of options that are without effect because of other options, or the lack of them.
 void Reader::note_unused_options() {
-  if (has_udp_) {
+  if (udp_port_) {
     made_.warnings.emplace_back("-U opens no port: UDP is not served, so clients must use TCP");
   }
   if (!made_.has_tls) {
@@ -452,56 +447,6 @@ void Reader::note_unused_options() {
   }
 }
 
-/// -Z is about TCP, Unix sockets stay in clear.
-void Reader::place_tls() {
-  if (!made_.has_tls) {
-    return;
-  }
-  for (std::size_t i = 0; i < made_.listeners.size(); ++i) {
-    const bool is_clear =
-        std::find(marks_.clear.begin(), marks_.clear.end(), i) != marks_.clear.end();
-    if (!is_clear && !made_.listeners[i].endpoint.is_unix()) {
-      made_.listeners[i].tls = made_.tls;
-    }
-  }
-}
-
-void Reader::place_listeners() {
-  std::vector<config::ListenerOptions>& listeners = made_.listeners;
-  for (const std::size_t number : marks_.portless) {
-    listeners[number].endpoint.port = port_;
-  }
-  place_tls();
-  const std::vector<std::size_t>& portless = marks_.portless;
-  if (!has_tcp_) {
-    // -p 0 is about listeners that name no port, those of -l included.
-    for (std::size_t i = portless.size(); i > 0; --i) {
-      listeners.erase(listeners.begin() + static_cast<std::ptrdiff_t>(portless[i - 1]));
-    }
-  }
-  if (!unix_path_.empty()) {
-    config::ListenerOptions listener;
-    listener.endpoint.path = unix_path_;
-    listeners.push_back(std::move(listener));
-  }
-  if (listeners.empty() || (listeners.size() == 1 && !unix_path_.empty() && is_port_given_)) {
-    config::ListenerOptions everywhere;
-    everywhere.endpoint.port = port_;
-    if (made_.has_tls) {
-      everywhere.tls = made_.tls;
-    }
-    if (has_tcp_) {
-      listeners.push_back(std::move(everywhere));
-    }
-  }
-  for (config::ListenerOptions& listener : listeners) {
-    listener.backlog = backlog_;
-    if (listener.endpoint.is_unix()) {
-      listener.endpoint.mode = unix_mode_ & kUnixPermissionBits;
-    }
-  }
-}
-
 void Reader::finish() {
   if (made_.wants_sasl && made_.protocol == config::ClientProtocol::Auto) {
     made_.protocol = config::ClientProtocol::Binary;
@@ -509,10 +454,6 @@ void Reader::finish() {
   if (made_.wants_sasl &&
       (made_.protocol != config::ClientProtocol::Binary || !made_.lua_files.empty())) {
     refuse("-S needs the binary protocol, which -B ascii and -o proxy_config turn off");
-    return;
-  }
-  if (made_.protocol == config::ClientProtocol::Binary && !made_.lua_files.empty()) {
-    refuse("-B binary and -o proxy_config do not go together");
     return;
   }
   if (made_.item_bytes_max > made_.memory_bytes / 2) {
@@ -523,14 +464,15 @@ void Reader::finish() {
     refuse("-Z needs a certificate: -o ssl_chain_cert=FILE,ssl_key=FILE");
     return;
   }
-  if (has_udp_ && !is_port_given_) {
-    port_ = udp_port_;  // memcached's TCP port follows -U.
+  if (!listen_.port) {
+    listen_.port = udp_port_;  // memcached's TCP port follows -U.
   }
   note_unused_options();
-  place_listeners();
-  if (made_.listeners.empty()) {
+  if (const auto placed = place_listeners(listen_, made_); !placed) {
+    refuse(placed.error().text());
+  } else if (made_.listeners.empty()) {
     refuse(std::string("there is nowhere to listen: -p 0 needs -s or -l with a port") +
-           (has_udp_ ? ", because UDP (-U) is not served" : ""));
+           (udp_port_ ? ", because UDP (-U) is not served" : ""));
   }
 }
 

@@ -10,8 +10,12 @@ std::string_view memcached_help() noexcept {
 -U, --udp-port=<num>      UDP is not served; without -p, this sets the TCP port
 -s, --unix-socket=<file>  Unix socket to listen on, instead of TCP
 -a, --unix-mask=<mode>    access mode of the Unix socket, octal (default: 700)
--l, --listen=<addr>       where to listen: [notls:][tag_NAME_:]host[:port], several with commas or by
-                          repeating the option (default: every interface)
+-l, --listen=<addr>       where to listen (default: every interface): host[:port] or unix:path;
+                          several with commas or semicolons, or by repeating the option. Prefixes:
+                            notls: btls: mtls:  with -Z: no TLS; no client certificate; one is needed
+                            proto[NAME]:        ascii, binary, negotiating (all three reach the
+                                                store, past any scripts) or proxy
+                            tag_NAME_:          a name by which scripts choose their routes
 -A, --enable-shutdown     allow the command "shutdown"
 -d, --daemon              run in the background
 -u, --user=<user>         become this user (when started by root)

@@ -1,10 +1,11 @@
 #include "cli/memcached_mode.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
+#include <iterator>
 #include <netdb.h>
-#include <netinet/in.h>
 #include <string_view>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 
 #include "cli/change_user.h"
 #include "cli/memcached_command_line.h"
+#include "cli/memcached_port_file.h"
 #include "cli/serve.h"
 #include "net/socket.h"
 #include "net/tls_context.h"
@@ -21,20 +23,21 @@
 namespace kvferry::cli {
 namespace {
 
-bool has_ipv6() {
-  const net::Fd probe(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in6 address{};
-  address.sin6_family = AF_INET6;
-  address.sin6_addr = in6addr_any;
-  return probe.get() >= 0 &&
-         bind(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+/// Whether this machine has the numeric address `host`.
+bool can_bind(const std::string& host) {
+  const auto address = net::Address::from_ip(host, 0);
+  if (!address) {
+    return false;
+  }
+  const net::Fd probe(socket(address->family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  return probe.get() >= 0 && bind(probe.get(), address->get(), address->size()) == 0;
 }
 
-/// The addresses of `host` as text.
+/// Returns the addresses of `host` as text. Those that this machine lacks, such as ::1 without
+/// IPv6, are left out. If it lacks all of them, they are returned so that the error can name one.
 std::vector<std::string> addresses_of(const std::string& host) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_ADDRCONFIG;
   addrinfo* list = nullptr;
   std::vector<std::string> found;
   if (getaddrinfo(host.c_str(), nullptr, &hints, &list) != 0) {
@@ -43,12 +46,15 @@ std::vector<std::string> addresses_of(const std::string& host) {
   for (const addrinfo* each = list; each != nullptr; each = each->ai_next) {
     char text[NI_MAXHOST];
     if (getnameinfo(each->ai_addr, each->ai_addrlen, text, sizeof(text), nullptr, 0,
-                    NI_NUMERICHOST) == 0) {
+                    NI_NUMERICHOST) == 0 &&
+        std::ranges::find(found, std::string_view(text)) == found.end()) {
       found.emplace_back(text);
     }
   }
   freeaddrinfo(list);
-  return found;
+  std::vector<std::string> usable;
+  std::ranges::copy_if(found, std::back_inserter(usable), can_bind);
+  return usable.empty() ? found : usable;
 }
 
 std::vector<std::string> hosts_of(const config::Endpoint& endpoint) {
@@ -60,10 +66,52 @@ std::vector<std::string> hosts_of(const config::Endpoint& endpoint) {
   }
   std::vector<std::string> hosts{"0.0.0.0"};
   // With any free port each family would get another one, so only one is listened on.
-  if (endpoint.port != 0 && has_ipv6()) {
+  if (endpoint.port != 0 && can_bind("::")) {
     hosts.emplace_back("::");
   }
   return hosts;
+}
+
+/// Appends `listener` unless its address is already there. Each request for any free port is new.
+base::Result<void> add_once(config::ListenerOptions listener,
+                            std::vector<config::ListenerOptions>& listeners) {
+  const auto same =
+      std::ranges::find(listeners, listener.endpoint, &config::ListenerOptions::endpoint);
+  if (same == listeners.end() || (!listener.endpoint.is_unix() && listener.endpoint.port == 0)) {
+    listeners.push_back(std::move(listener));
+  } else if (*same != listener) {
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "-l names " + listener.endpoint.to_string() +
+                           " twice with different prefixes; give each its own port");
+  }
+  return {};
+}
+
+/// Reads the certificates before -u takes effect, because often only root may read the key. There
+/// is one context for -Z, and one for each other way in which a listener verifies its clients.
+base::Result<std::vector<net::TlsContextPtr>> preload_tls(const MemcachedOptions& options) {
+  std::vector<net::TlsOptions> wanted;
+  if (options.has_tls) {
+    wanted.push_back(options.tls);
+  }
+  for (const config::ListenerOptions& listener : options.listeners) {
+    if (listener.tls && std::ranges::find(wanted, *listener.tls) == wanted.end()) {
+      wanted.push_back(*listener.tls);
+    }
+  }
+  std::vector<net::TlsContextPtr> contexts;
+  for (const net::TlsOptions& tls : wanted) {
+    auto opened = net::TlsContext::open(tls, "-Z", nullptr);
+    if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
+      return base::Error(base::ErrorCode::InvalidInput, "-Z: " + problem->text);
+    }
+    contexts.push_back(std::get<net::TlsContextPtr>(std::move(opened)));
+  }
+  const std::string warning = contexts.empty() ? "" : contexts.front()->validity_warning();
+  if (!warning.empty()) {
+    static_cast<void>(std::fprintf(stderr, "kvferry: warning: %s\n", warning.c_str()));
+  }
+  return contexts;
 }
 
 base::LogLevel log_level_of(std::uint32_t verbosity) {
@@ -73,7 +121,7 @@ base::LogLevel log_level_of(std::uint32_t verbosity) {
 }
 
 std::string_view environment(const char* name) {
-  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no thread yet
+  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): never changed
   return value == nullptr ? std::string_view{} : std::string_view(value);
 }
 
@@ -83,6 +131,16 @@ void take_test_hooks(runtime::ServerOptions& server) {
     const std::string_view count = environment("KVFERRY_TEST_FAIL_ALLOCATION");
     const char* const begin = count.data();
     std::from_chars(begin, begin + count.size(), server.failing_allocation);
+  }
+}
+
+void report_ports(const runtime::Server& server) {
+  const std::string path(environment("MEMCACHED_PORT_FILENAME"));
+  if (path.empty()) {
+    return;
+  }
+  if (const auto written = write_port_file(path, server.listeners()); !written) {
+    server.log().write(base::LogLevel::Error, "app", written.error().text());
   }
 }
 
@@ -124,6 +182,8 @@ config::MemcachedCompat compat_options_of(const MemcachedOptions& options) {
           .auth_file = options.auth_file,
           .has_tls = options.has_tls,
           .tls = options.tls,
+          .interfaces = options.interfaces,
+          .has_sasl = options.wants_sasl,
           .verbosity = options.verbosity,
           .tls_buffer_kilobytes = options.tls_buffer_kilobytes,
           .wants_kernel_tls = options.wants_kernel_tls};
@@ -141,8 +201,11 @@ base::Result<std::vector<config::ListenerOptions>> resolve_listeners(
                          "cannot listen on '" + listener.endpoint.host + "': unknown host");
     }
     for (const std::string& host : hosts) {
-      resolved.push_back(listener);
-      resolved.back().endpoint.host = host;
+      config::ListenerOptions one = listener;
+      one.endpoint.host = host;
+      if (auto added = add_once(std::move(one), resolved); !added) {
+        return std::move(added).error();
+      }
     }
   }
   return resolved;
@@ -192,25 +255,19 @@ int run_memcached(const std::vector<std::string>& arguments) {
     return fail_start(listeners.error().text());
   }
   options.listeners = std::move(listeners).value();
-  net::TlsContextPtr tls;
-  if (options.has_tls) {
-    auto opened = net::TlsContext::open(options.tls, "-Z", nullptr);
-    if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
-      return fail_start("-Z: " + problem->text);
-    }
-    tls = std::get<net::TlsContextPtr>(std::move(opened));
-    if (const std::string warning = tls->validity_warning(); !warning.empty()) {
-      static_cast<void>(std::fprintf(stderr, "kvferry: warning: %s\n", warning.c_str()));
-    }
+  auto tls = preload_tls(options);
+  if (!tls) {
+    return fail_start(tls.error().text());
   }
   if (auto changed = change_user(options.user); !changed) {
     return fail_start(changed.error().text());
   }
   ServeOptions process{.pid_file = options.pid_file, .is_daemon = options.is_daemon};
   process.server.config.model = memcached_model(options);
-  process.server.preloaded_tls = std::move(tls);
+  process.server.preloaded_tls = std::move(tls).value();
   take_test_hooks(process.server);
   process.warnings = warnings_of(options);
+  process.on_started = report_ports;
   return serve(std::move(process));
 }
 

@@ -13,7 +13,8 @@
 namespace kvferry::cli {
 
 /// Names become addresses and "every interface" becomes 0.0.0.0 and, where the system has IPv6, ::.
-/// Asks the resolver of the system, so it may take a while. Errors: NotFound.
+/// An address that occurs twice is kept once. This asks the system's resolver, so it may block.
+/// Errors: NotFound, InvalidInput.
 base::Result<std::vector<config::ListenerOptions>> resolve_listeners(
     const std::vector<config::ListenerOptions>& listeners);
 

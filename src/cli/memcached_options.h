@@ -18,6 +18,7 @@ inline constexpr std::uint16_t kMemcachedPort = 11211;
 struct MemcachedOptions {
   /// Hosts may be names. An empty host is every interface.
   std::vector<config::ListenerOptions> listeners;
+  std::string interfaces;  // The arguments of -l, joined by commas.
   std::uint64_t memory_bytes = std::uint64_t{64} << 20;
   std::uint64_t item_bytes_max = std::uint64_t{1} << 20;
   std::uint32_t workers = 4;

@@ -62,6 +62,9 @@ int run_server(ServeOptions options, Daemon& daemon) {
     server.log().write(base::LogLevel::Error, "app", "cannot write the pid file",
                        {{"error", pid_file.problem()}});
   }
+  if (options.on_started) {
+    options.on_started(server);
+  }
   if (options.is_daemon) {
     server.log().flush();
     errors.flush();

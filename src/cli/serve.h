@@ -3,6 +3,7 @@
 // Threads: the main thread.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@ struct ServeOptions {
       log_file{};  // From the command line. It gets the errors of an unusable configuration.
   bool is_daemon = false;
   std::vector<std::string> warnings{};  // About the command line; each becomes a line of the log.
+  std::function<void(const runtime::Server&)> on_started{};  // Runs once the listeners are bound.
 };
 
 /// Serves until a signal or the `shutdown` command ends the server. Returns the exit status.

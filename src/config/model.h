@@ -63,6 +63,9 @@ enum class ListenerProtocol : std::uint8_t { Memcache, Redis, Auto };
 /// What a client is told that asks for version 3 of the Redis protocol where it is not spoken.
 enum class HelloReject : std::uint8_t { NoProto, Unknown };
 
+/// The memcached protocols that clients may use (-B).
+enum class ClientProtocol : std::uint8_t { Auto, Ascii, Binary };
+
 struct ListenerOptions {
   Endpoint endpoint;
   std::uint32_t backlog = 512;
@@ -73,6 +76,9 @@ struct ListenerOptions {
   bool reuse_port = false;               // False: starting fails when someone else listens.
   std::string tag{};                     // Lua routes may be for listeners of one name only.
   std::optional<net::TlsOptions> tls{};  // None: clients speak in clear.
+  /// Only memcached's command line sets this (-l proto[NAME]:). It takes precedence over -B, and
+  /// the embedded store then serves the listener even if there are scripts.
+  std::optional<ClientProtocol> store_protocol{};
   // Commands of Redis, beside those of the pool.
   std::vector<std::string> allow{};
   std::vector<std::string> deny{};
@@ -227,9 +233,6 @@ struct UserLine {
   }
 };
 
-/// The memcached protocols that clients may use (-B).
-enum class ClientProtocol : std::uint8_t { Auto, Ascii, Binary };
-
 /// The options of a server that stands in for memcached. They apply to the listeners of the model's
 /// one pool, the embedded store. If the model has scripts, those handle that pool's requests. The
 /// defaults are memcached's.
@@ -242,6 +245,8 @@ struct MemcachedCompat {
   net::TlsOptions tls{.has_session_cache = false};
 
   // `stats settings` reports these. Nothing else reads them.
+  std::string interfaces;  // The arguments of -l.
+  bool has_sasl = false;   // -S
   std::uint32_t verbosity = 0;
   std::uint32_t tls_buffer_kilobytes = 16;
   bool wants_kernel_tls = false;

@@ -119,19 +119,32 @@ front::OutputLimit limit_of(const config::ClientOutputLimit& limit) {
       .hard_bytes = limit.hard_bytes, .soft_bytes = limit.soft_bytes, .soft_time = limit.soft_time};
 }
 
-/// memcached's -R counts only requests with values, whereas our limit for one event-loop iteration
-/// counts all requests. Our limit is therefore this multiple of -R.
-constexpr std::uint32_t kRequestsPerEventFactor = 16;
+/// Returns the number of one client's requests that an event-loop iteration serves. An iteration
+/// costs more here than in memcached, so this is a multiple of -R. A value below memcached's
+/// default asks for fairness rather than throughput, and is used as it is.
+std::uint32_t requests_per_iteration(const config::MemcachedCompat& memcached) {
+  constexpr std::uint32_t kRequestsPerEventFactor = 16;
+  const std::uint32_t asked = memcached.requests_per_event;
+  return asked < config::MemcachedCompat{}.requests_per_event ? asked
+                                                              : asked * kRequestsPerEventFactor;
+}
+
+/// Whether the scripts of memcached's -o proxy_config serve `listener`.
+bool is_memcached_proxy(const config::Model& model, const config::ListenerOptions& listener) {
+  return model.process.memcached && model.process.lua && !listener.store_protocol;
+}
 
 /// Makes a listener of the embedded store behave like memcached, or like its proxy if there are
 /// scripts.
-void imitate_memcached(const config::MemcachedCompat& memcached, bool has_scripts,
+void imitate_memcached(const config::MemcachedCompat& memcached,
+                       const config::ListenerOptions& listener, bool has_scripts,
                        front::ServiceOptions& options) {
   options.allows_watch = memcached.allows_watch;
   options.quits_with_words = true;
-  options.serves_text = memcached.protocol != config::ClientProtocol::Binary;
-  options.serves_binary = memcached.protocol != config::ClientProtocol::Ascii;
-  options.requests_per_turn = memcached.requests_per_event * kRequestsPerEventFactor;
+  const config::ClientProtocol protocol = listener.store_protocol.value_or(memcached.protocol);
+  options.serves_text = has_scripts || protocol != config::ClientProtocol::Binary;
+  options.serves_binary = protocol != config::ClientProtocol::Ascii;
+  options.requests_per_turn = requests_per_iteration(memcached);
   if (!has_scripts) {
     return;
   }
@@ -168,7 +181,8 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.reply_buffer_bytes = pool.options.reply_buffer;
   options.idle_timeout = std::chrono::ceil<base::Seconds>(pool.client_idle_timeout);
   if (model.process.memcached) {
-    imitate_memcached(*model.process.memcached, model.process.lua.has_value(), options);
+    imitate_memcached(*model.process.memcached, listener, is_memcached_proxy(model, listener),
+                      options);
   }
   return options;
 }
@@ -246,9 +260,11 @@ base::Result<void> secure(const config::ListenerOptions& listener, const Listene
     return {};
   }
   const std::string label = "listener " + listener.endpoint.to_string();
-  if (sources.preloaded_tls != nullptr && sources.preloaded_tls->options() == *listener.tls) {
-    service.tls = sources.preloaded_tls->for_place(label, sources.tls_monitor);
-    return {};
+  for (const net::TlsContextPtr& preloaded : sources.preloaded_tls) {
+    if (preloaded->options() == *listener.tls) {
+      service.tls = preloaded->for_place(label, sources.tls_monitor);
+      return {};
+    }
   }
   auto opened = net::TlsContext::open(*listener.tls, label, sources.tls_monitor);
   if (auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
@@ -269,19 +285,17 @@ struct WantedListener {
   std::string owner{};  // Names the pool or the routes in an error about the password.
 };
 
-std::vector<WantedListener> wanted_listeners(const config::Model& model,
-                                             const ListenerSources& sources) {
+std::vector<WantedListener> wanted_listeners(const config::Model& model) {
   std::vector<WantedListener> wanted;
   for (const config::PoolConfig& pool : model.pools) {
     for (const config::ListenerOptions& listener : pool.listeners) {
       front::ServiceOptions service = service_options(model, pool, listener);
-      service.credentials = sources.credentials;
       const config::Secret password =
           service.resp.passes_logins ? config::Secret() : pool.redis_auth;
       wanted.push_back(
           {.options = &listener,
            .pool = pool.protocol == config::PoolProtocol::Store ? std::string{} : pool.name,
-           .has_scripts = model.process.memcached && model.process.lua,
+           .has_scripts = is_memcached_proxy(model, listener),
            .service = std::move(service),
            .password = password,
            .owner = "pool '" + pool.name + "'"});
@@ -322,7 +336,7 @@ ListenSet::~ListenSet() {
 base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t workers,
                                         const ListenSet& before, const ListenerSources& sources) {
   ListenSet made;
-  for (WantedListener& wanted : wanted_listeners(model, sources)) {
+  for (WantedListener& wanted : wanted_listeners(model)) {
     ListenerPlan plan;
     if (auto opened = made.take_or_open(*wanted.options, plan, workers, before); !opened) {
       return std::move(opened).error();

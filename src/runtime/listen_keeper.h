@@ -11,7 +11,6 @@
 
 #include "base/result.h"
 #include "config/model.h"
-#include "front/credentials.h"
 #include "net/tls_context.h"
 #include "runtime/plan.h"
 
@@ -20,10 +19,8 @@ namespace kvferry::runtime {
 /// What listeners need besides the model.
 struct ListenerSources {
   net::TlsMonitor* tls_monitor = nullptr;  // Outlives the plans.
-  /// Listeners with the same TLS options use this context. All others read their certificates.
-  net::TlsContextPtr preloaded_tls{};
-  /// The content of memcached's authentication file, or null if there is none.
-  std::shared_ptr<const front::Credentials> credentials{};
+  /// Listeners with the same TLS options use these contexts. All others read their certificates.
+  std::vector<net::TlsContextPtr> preloaded_tls{};
 };
 
 /// Listeners of one configuration, with the sockets that workers have not been given yet.

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "runtime/auth_file.h"
+
 namespace kvferry::runtime {
 namespace {
 
@@ -24,10 +26,23 @@ void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& opti
 PlanPublisher::PlanPublisher(Setup setup)
     : setup_(std::move(setup)), listeners_(std::make_unique<ListenSet>()) {}
 
+base::Result<void> PlanPublisher::load_credentials() {
+  const auto& memcached = setup_.model.process.memcached;
+  if (!memcached || memcached->auth_file.empty()) {
+    return {};
+  }
+  auto read = read_credentials(memcached->auth_file);
+  if (!read) {
+    return std::move(read).error();
+  }
+  credentials_ = std::move(read).value();
+  return {};
+}
+
 base::Result<ListenSet> PlanPublisher::prepare(const config::Model& model) {
   auto opened =
       ListenSet::open(model, setup_.workers.count(), *listeners_, setup_.listener_sources);
-  setup_.listener_sources.preloaded_tls = nullptr;
+  setup_.listener_sources.preloaded_tls.clear();
   return opened;
 }
 
@@ -47,6 +62,7 @@ void PlanPublisher::publish() {
   plan->routes = routes_;
   plan->listeners = listeners_->plans();
   for (ListenerPlan& listener : plan->listeners) {
+    listener.service.credentials = credentials_;
     describe_backends(listener);
   }
   const auto& workers = setup_.workers.all();

@@ -10,6 +10,7 @@
 
 #include "base/result.h"
 #include "config/model.h"
+#include "front/credentials.h"
 #include "runtime/control_context.h"
 #include "runtime/listen_keeper.h"
 #include "runtime/plan.h"
@@ -36,6 +37,9 @@ class PlanPublisher {
 
   explicit PlanPublisher(Setup setup);
 
+  /// Reads memcached's authentication file, if the model names one. Its passwords are in force from
+  /// the next publish(). After an error the previous passwords remain.
+  base::Result<void> load_credentials();
   /// Binds the listeners that `model` adds and reads all certificates. The running listeners are
   /// not affected.
   base::Result<ListenSet> prepare(const config::Model& model);
@@ -54,6 +58,7 @@ class PlanPublisher {
   void announce(std::uint64_t version);
 
   Setup setup_;
+  std::shared_ptr<const front::Credentials> credentials_;  // Null if clients need no password.
   RoutePlans routes_;
   NearSpaces near_spaces_;
   std::unique_ptr<ListenSet> listeners_;

@@ -8,7 +8,6 @@
 
 #include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
-#include "runtime/auth_file.h"
 #include "runtime/descriptor_plan.h"
 
 namespace kvferry::runtime {
@@ -35,20 +34,11 @@ base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
     return std::move(control).error();
   }
   log_warnings(first->warnings, *control->log);
-  std::shared_ptr<const front::Credentials> credentials;
-  if (process.memcached && !process.memcached->auth_file.empty()) {
-    auto read = read_credentials(process.memcached->auth_file);
-    if (!read) {
-      return std::move(read).error();
-    }
-    credentials = std::move(read).value();
-  }
-  return std::unique_ptr<Server>(new Server(std::move(options), std::move(first).value(),
-                                            std::move(control).value(), std::move(credentials)));
+  return std::unique_ptr<Server>(
+      new Server(std::move(options), std::move(first).value(), std::move(control).value()));
 }
 
-Server::Server(ServerOptions options, Configuration first, ControlContext control,
-               std::shared_ptr<const front::Credentials> credentials)
+Server::Server(ServerOptions options, Configuration first, ControlContext control)
     : options_(std::move(options)),
       running_(std::move(first)),
       control_(std::move(control)),
@@ -70,8 +60,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .ring = ring_,
               .registry = registry_,
               .listener_sources = {.tls_monitor = control_.tls.get(),
-                                   .preloaded_tls = std::move(options_.preloaded_tls),
-                                   .credentials = std::move(credentials)}}),
+                                   .preloaded_tls = std::move(options_.preloaded_tls)}}),
       scripts_(make_scripts()),
       stats_({.control = control_,
               .settings = config(),
@@ -217,6 +206,9 @@ base::Result<void> Server::start_parts() {
   if (auto fits = workers_.check_memory_limit(config().process.memory_limit_bytes); !fits) {
     return fits;
   }
+  if (auto loaded = plans_.load_credentials(); !loaded) {
+    return loaded;
+  }
   if (auto loaded = store_.load_snapshot(); !loaded) {
     return loaded;
   }
@@ -335,28 +327,56 @@ std::string Server::reload() {
   if (status_.is_draining) {
     return status_.last_reload_error;
   }
-  // memcached's proxy reloads only its scripts.
-  const bool is_scripts_only = config().process.memcached && scripts_ != nullptr;
-  if (!is_scripts_only) {
-    if (auto applied = load_and_apply(); !applied) {
-      ++status_.reloads_failed;
-      status_.last_reload_error = applied.error().text();
-      log().write(base::LogLevel::Error, "app", "reload failed, the running configuration stays",
-                  {{"error", status_.last_reload_error}});
+  const bool is_memcached = config().process.memcached.has_value();
+  if (auto applied = is_memcached ? reload_secrets() : load_and_apply(); !applied) {
+    ++status_.reloads_failed;
+    status_.last_reload_error = applied.error().text();
+    log().write(base::LogLevel::Error, "app", "reload failed, the running configuration stays",
+                {{"error", status_.last_reload_error}});
+    if (!is_memcached) {
       return status_.last_reload_error;
     }
+  } else {
     ++status_.reloads_ok;
     status_.last_reload_error.clear();
   }
   if (scripts_ != nullptr) {
     scripts_->reload(workers_.all());  // This finishes later, and logs its own failure.
   }
+  return status_.last_reload_error;
+}
+
+/// memcached's command line cannot change, so only the files that it names are read again. They are
+/// independent of each other: an unreadable key must not keep a revoked password in force.
+base::Result<void> Server::reload_secrets() {
+  const auto& memcached = config().process.memcached;
+  if (!memcached || (memcached->auth_file.empty() && !memcached->has_tls)) {
+    return {};
+  }
+  base::Result<void> passwords = plans_.load_credentials();
+  if (auto renewed = renew_certificates(); !renewed) {
+    plans_.publish();
+    return renewed;
+  }
+  return passwords;
+}
+
+/// Gives the running listeners new TLS contexts and publishes them. Settings that commands have
+/// changed, such as `cache_memlimit`, are left alone.
+base::Result<void> Server::renew_certificates() {
+  auto listeners = plans_.prepare(config());
+  if (!listeners) {
+    return std::move(listeners).error();
+  }
+  plans_.commit(std::move(listeners).value());
+  stats_.on_certificates_loaded();
+  plans_.publish();
   return {};
 }
 
 /// Unlike reload(), this leaves the scripts and the reload counters alone.
 void Server::reload_certificates() {
-  if (auto applied = load_and_apply(); !applied) {
+  if (auto applied = renew_certificates(); !applied) {
     log().write(base::LogLevel::Error, "app", "cannot take over new certificates",
                 {{"error", applied.error().text()}});
   }

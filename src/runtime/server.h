@@ -18,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "admin/report_port.h"
 #include "base/log.h"
@@ -60,7 +61,7 @@ struct ServerOptions {
   /// requests. Returning true abandons the snapshot.
   std::function<bool()> is_interrupted = [] { return false; };
   /// Certificates for the first configuration, read before the process gave up its privileges.
-  net::TlsContextPtr preloaded_tls{};
+  std::vector<net::TlsContextPtr> preloaded_tls{};
   /// If set, nutcracker's statistics are served there.
   std::optional<net::Address> nutcracker_stats{};
   bool has_test_hooks = false;  // Clients may move the store's clock.
@@ -97,14 +98,15 @@ class Server {
 
   /// Returns the running configuration.
   const config::Model& config() const { return running_.model; }
+  /// Returns the listeners with the addresses to which they are bound.
+  const std::vector<ListenerPlan>& listeners() const { return plans_.listeners(); }
   base::Log& log() const { return *control_.log; }
   /// Returns the control thread's loop, on which the caller may watch descriptors of its own. Such
   /// a watch must be destroyed before the server.
   net::Loop& control_loop() const { return *control_.loop; }
 
  private:
-  Server(ServerOptions options, Configuration first, ControlContext control,
-         std::shared_ptr<const front::Credentials> credentials);
+  Server(ServerOptions options, Configuration first, ControlContext control);
 
   std::unique_ptr<ScriptControl> make_scripts();
   base::Result<void> start_parts();
@@ -114,6 +116,8 @@ class Server {
   base::Result<void> load_and_apply();
   base::Result<void> apply(Configuration next);
   std::string reload();
+  base::Result<void> reload_secrets();
+  base::Result<void> renew_certificates();
   void reload_certificates();
   void drain();
   void tick();

@@ -1,5 +1,6 @@
 #include "cli/memcached_command_line.h"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -107,9 +108,11 @@ TEST(MemcachedCommandLine, PlacesListeners) {
        {"abcdefgh=h:1", "h:2", "h:3"}},
       {{"-l", "proxyhost:4"}, {"proxyhost:4"}},
       {{"-s", "/s"}, {"/s"}},
-      {{"-s", "/s", "-p", "5"}, {"/s", ":5"}},
+      {{"-s", "/s", "-p", "5"}, {"/s"}},
       {{"-s", "/s", "-p", "0"}, {"/s"}},
-      {{"-s", "/s", "-l", "h:5"}, {"h:5", "/s"}},
+      {{"-s", "/s", "-l", "h:5,unix:/t"}, {"/t", "/s"}},
+      {{"-l", "h:1;g:-1,,f;"}, {"h:1", "g:0", "f:11211"}},
+      {{"-l", "notls:proto[ascii]:tag_a_:h:1"}, {"a=h:1"}},
       {{"-l", "unix:/s,h"}, {"/s", "h:11211"}},
       {{"-l", "h,g:5", "-p", "0"}, {"g:5"}},
   };
@@ -119,11 +122,28 @@ TEST(MemcachedCommandLine, PlacesListeners) {
 }
 
 TEST(MemcachedCommandLine, GivesListenersBacklogAndMode) {
-  const MemcachedOptions options = accepted({"-s", "/s", "-l", "h:1", "-a", "0660", "-b", "9"});
+  const MemcachedOptions options = accepted({"-l", "h:1,unix:/s", "-a", "0660", "-b", "9"});
   ASSERT_EQ(options.listeners.size(), 2U);
   EXPECT_EQ(options.listeners[0].backlog, 9U);
   EXPECT_EQ(options.listeners[0].endpoint.mode, std::nullopt);
   EXPECT_EQ(options.listeners[1].endpoint.mode, 0660U);
+}
+
+TEST(MemcachedCommandLine, AProtocolLeadsPastTheScripts) {
+  using config::ClientProtocol;
+  const auto protocols = [](const std::vector<std::string>& words) {
+    std::vector<std::optional<ClientProtocol>> found;
+    for (const config::ListenerOptions& listener : accepted(words).listeners) {
+      found.push_back(listener.store_protocol);
+    }
+    return found;
+  };
+  EXPECT_THAT(protocols({"-l", "proto[ascii]:a,proto[binary]:b,proto[negotiating]:c,d"}),
+              ElementsAre(ClientProtocol::Ascii, ClientProtocol::Binary, ClientProtocol::Auto,
+                          std::nullopt));
+  EXPECT_THAT(protocols({"-o", "proxy_config=a", "-B", "binary", "-l", "proto[proxy]:a,b"}),
+              ElementsAre(std::nullopt, ClientProtocol::Binary));
+  EXPECT_THAT(protocols({"-o", "proxy_config=a", "-B", "ascii"}), ElementsAre(std::nullopt));
 }
 
 TEST(MemcachedCommandLine, TakesExtendedOptions) {
@@ -221,6 +241,11 @@ TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
       {{"-Z"}, "-o ssl_chain_cert=FILE"},
       {{"-Z", "-o", "ssl_chain_cert=x,ssl_verify_mode=4"}, "-o ssl_verify_mode must be 0 (none)"},
       {{"-l", ""}, "-l must be"},
+      {{"-l", ";"}, "-l must be"},
+      {{"-l", "proto[http]:h:1"}, "-l must be"},
+      {{"-l", "proto[proxy]:h:1"}, "needs -o proxy_config"},
+      {{"-l", "mtls:h:1"}, "need -Z"},
+      {{"-l", "btls:h:1"}, "need -Z"},
       {{"-l", "h:"}, "-l must be"},
       {{"-l", "h:65536"}, "-l must be"},
       {{"-l", "[::1"}, "-l must be"},

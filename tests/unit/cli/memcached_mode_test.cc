@@ -34,6 +34,20 @@ TEST(MemcachedMode, ResolvesWhereToListen) {
   EXPECT_EQ(any_port->size(), 1U);
 }
 
+TEST(MemcachedMode, KeepsARepeatedAddressOnce) {
+  const auto once = resolve_listeners({listener("127.0.0.1", 5), listener("127.0.0.1", 5)});
+  ASSERT_TRUE(once.has_value());
+  EXPECT_EQ(once->size(), 1U);
+
+  const auto any_ports = resolve_listeners({listener("127.0.0.1", 0), listener("127.0.0.1", 0)});
+  ASSERT_TRUE(any_ports.has_value());
+  EXPECT_EQ(any_ports->size(), 2U);
+
+  config::ListenerOptions tagged = listener("127.0.0.1", 5);
+  tagged.tag = "red";
+  EXPECT_FALSE(resolve_listeners({listener("127.0.0.1", 5), tagged}).has_value());
+}
+
 TEST(MemcachedMode, MakesOneStoreOfTheOptions) {
   MemcachedOptions options;
   options.workers = 2;

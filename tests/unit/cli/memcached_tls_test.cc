@@ -96,7 +96,7 @@ TEST(MemcachedTls, RefusesOtherValues) {
 TEST(MemcachedTls, IsForTcpUnlessTheAddressSaysNot) {
   const MemcachedOptions options =
       accepted({"-Z", "-o", "ssl_chain_cert=c", "-l", "a:1,notls:b:2,notls:tag_x_:c:3,unix:/s",
-                "-l", "d", "-s", "/t"});
+                "-l", "d,unix:/t"});
   std::vector<bool> is_tls;
   for (const config::ListenerOptions& listener : options.listeners) {
     is_tls.push_back(listener.tls.has_value());
