@@ -32,6 +32,20 @@ bool is_number(std::string_view word) {
   return memcache::read_number(word, value);
 }
 
+/// Returns memcached's reply to `slabs automove SETTING [VALUE]`, which has no effect here.
+std::string_view check_automove(std::string_view setting, std::string_view value) {
+  if (is_one_of(setting, {"ratio", "freeratio"})) {
+    return value.empty() ? kError : kOkLine;
+  }
+  if (setting == "window") {
+    return is_number(value) ? kOkLine : kBadLine;
+  }
+  if (!is_number(setting)) {
+    return kBadLine;
+  }
+  return is_one_of(setting, {"0", "1", "2"}) ? kOkLine : kError;
+}
+
 }  // namespace
 
 bool Administration::run(const memcache::Request& request, std::string& out) {
@@ -103,9 +117,8 @@ void Administration::slabs(std::string_view text, std::string& out) {
     const bool is_good = memcache::read_number(token_at(text, 2), from) &&
                          memcache::read_number(token_at(text, 3), to);
     out += is_good ? kOkLine : kBadLine;
-  } else if (word == "automove") {
-    const std::string_view value = token_at(text, 2);
-    out += is_number(value) || is_one_of(value, {"ratio", "freeratio"}) ? kOkLine : kError;
+  } else if (word == "automove" && !token_at(text, 2).empty()) {
+    out += check_automove(token_at(text, 2), token_at(text, 3));
   } else {
     out += kError;
   }

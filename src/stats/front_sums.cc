@@ -13,6 +13,8 @@ FrontSums sum_fronts(StatsRegistry& registry) {
     sums.bytes_sent += stats.bytes_sent.get();
     sums.authentications += stats.authentications.get();
     sums.authentications_failed += stats.authentications_failed.get();
+    sums.idle_kicks += stats.idle_kicks.get();
+    sums.yields += stats.yields.get();
     sums.parse_errors += stats.parse_errors.get();
     sums.memory_refusals += stats.memory_refusals.get();
     sums.inflight += stats.inflight.get();

@@ -25,6 +25,8 @@ struct FrontSums {
   std::uint64_t bytes_sent = 0;
   std::uint64_t authentications = 0;
   std::uint64_t authentications_failed = 0;
+  std::uint64_t idle_kicks = 0;
+  std::uint64_t yields = 0;
   std::uint64_t parse_errors = 0;
   std::uint64_t memory_refusals = 0;
   std::uint64_t inflight = 0;

@@ -4,7 +4,10 @@
 #include <array>
 #include <charconv>
 #include <dirent.h>
+#include <limits>
 #include <memory>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include "local/prefix_stats.h"
@@ -88,6 +91,42 @@ std::string_view protocol_name(config::ClientProtocol protocol) {
   return "auto-negotiate";
 }
 
+std::string_view text_or_null(std::string_view text) {
+  return text.empty() ? "NULL" : text;
+}
+
+void append_listen_settings(const std::vector<config::ListenerOptions>& listeners,
+                            const config::MemcachedCompat& options, std::string& out) {
+  constexpr std::uint32_t kUsualUnixMode = 0700;
+  config::Endpoint tcp;
+  config::Endpoint local;
+  for (const config::ListenerOptions& listener : listeners) {
+    config::Endpoint& first = listener.endpoint.is_unix() ? local : tcp;
+    if (first == config::Endpoint{}) {
+      first = listener.endpoint;
+    }
+  }
+  std::array<char, std::numeric_limits<std::uint32_t>::digits> mode{};
+  const char* const mode_end =
+      std::to_chars(mode.begin(), mode.end(), local.mode.value_or(kUsualUnixMode), 8).ptr;
+  stat_line(out, "tcpport", tcp.port);
+  stat_line(out, "udpport", 0);
+  stat_line(out, "inter", text_or_null(options.interfaces));
+  stat_line(out, "domain_socket", text_or_null(local.path));
+  stat_line(out, "umask", std::string_view(mode.data(), mode_end));
+}
+
+/// The kernel knows this of TCP connections only.
+void append_idle_time(int fd, std::string& out) {
+  constexpr std::uint32_t kMillisPerSecond = 1000;
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0) {
+    stat_line(out, std::to_string(fd) + ":secs_since_last_cmd",
+              info.tcpi_last_data_recv / kMillisPerSecond);
+  }
+}
+
 }  // namespace
 
 std::string_view find_stats_list(std::string_view word) noexcept {
@@ -110,14 +149,10 @@ void append_settings(const StatsSources& sources, std::string& out) {
   const store::StoreConfig& store = sources.store.config();
   stat_line(out, "maxbytes", sources.store.limit_bytes());
   stat_line(out, "maxconns", sources.clients.max());
-  stat_line(out, "tcpport", pool.listeners.empty() ? 0U : pool.listeners.front().endpoint.port);
-  stat_line(out, "udpport", 0);
-  stat_line(out, "inter", std::string_view("NULL"));
+  append_listen_settings(pool.listeners, options, out);
   stat_line(out, "verbosity", options.verbosity);
   stat_line(out, "oldest", 0);
   stat_line(out, "evictions", std::string_view(store.is_evicting ? "on" : "off"));
-  stat_line(out, "domain_socket", std::string_view("NULL"));
-  stat_line(out, "umask", std::string_view("700"));
   stat_line(out, "chunk_size", store::Record::kHeadBytes);
   stat_line(out, "growth_factor", std::string_view("1.00"));
   stat_line(out, "num_threads", sources.threads);
@@ -128,8 +163,8 @@ void append_settings(const StatsSources& sources, std::string& out) {
   flag(out, "cas_enabled", store.has_cas);
   stat_line(out, "tcp_backlog", pool.listeners.empty() ? 0U : pool.listeners.front().backlog);
   stat_line(out, "binding_protocol", protocol_name(options.protocol));
-  flag(out, "auth_enabled_sasl", false);
-  flag(out, "auth_enabled_ascii", !options.auth_file.empty());
+  flag(out, "auth_enabled_sasl", options.has_sasl);
+  flag(out, "auth_enabled_ascii", !options.auth_file.empty() && !options.has_sasl);
   stat_line(out, "item_size_max", store.item_bytes_max);
   flag(out, "maxconns_fast", true);
   stat_line(out, "hashpower_init", 0);
@@ -152,6 +187,8 @@ void append_settings(const StatsSources& sources, std::string& out) {
   flag(out, "inline_ascii_response", false);
   flag(out, "shutdown_command", process.allows_shutdown);
   flag(out, "watch_enabled", options.allows_watch);
+  stat_line(out, "memory_file",
+            text_or_null(is_memcached ? process.store.snapshot : std::string_view()));
   append_tls_settings(options, out);
   flag(out, "proxy_enabled", is_memcached && process.lua);
   flag(out, "proxy_uring_enabled", is_memcached && process.io == config::IoEngine::Uring);
@@ -250,6 +287,7 @@ void append_connections(const StatsSources& sources, std::string& out) {
         stat_line(out, number + ":addr", std::string_view(name_of(peer, peer_size)));
         stat_line(out, number + ":listen_addr", std::string_view(local));
         stat_line(out, number + ":state", std::string_view("conn_read"));
+        append_idle_time(fd, out);
       }
     } else {
       stat_line(out, number + ":addr", std::string_view(local));
@@ -260,7 +298,9 @@ void append_connections(const StatsSources& sources, std::string& out) {
 
 void answer_detail(const StatsSources& sources, std::string_view words, std::string& out) {
   const std::string_view word = memcache::token_at(words, 1);
-  if (word == "on" || word == "off") {
+  if (!sources.settings.process.store.allows_dump) {
+    out += "CLIENT_ERROR stats detail not allowed\r\n";
+  } else if (word == "on" || word == "off") {
     sources.prefixes.turn(word == "on");
     out += "OK\r\n";
   } else if (word == "dump") {

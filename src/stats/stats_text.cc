@@ -50,6 +50,8 @@ void general(const StatsSources& sources, std::string& out) {
   stat_line(out, "rejected_connections", sums.rejected);
   stat_line(out, "auth_cmds", sums.authentications);
   stat_line(out, "auth_errors", sums.authentications_failed);
+  stat_line(out, "idle_kicks", sums.idle_kicks);
+  stat_line(out, "conn_yields", sums.yields);
   stat_line(out, "bytes_read", sums.bytes_received);
   stat_line(out, "bytes_written", sums.bytes_sent);
   stat_line(out, "accepting_conns", 1);
@@ -92,7 +94,6 @@ void idle(std::string& out) {
                                  "reserved_fds",
                                  "listen_disabled_num",
                                  "time_in_listen_disabled_us",
-                                 "conn_yields",
                                  "slab_reassign_rescues",
                                  "slab_reassign_chunk_rescues",
                                  "slab_reassign_inline_reclaim",

@@ -1,6 +1,14 @@
 """What `kvferry memcached` reports to operators through `stats`, `watch` and its port file."""
 
+import re
+
+from support.ports import free_port
 from support.process import wait_for
+
+
+def stats(client, words: bytes = b"") -> dict:
+    client.send(b"stats %s\r\n" % words)
+    return dict(line.decode().rstrip().split(" ", 2)[1:] for line in iter(client.receive_line, b"END\r\n"))
 
 
 def test_the_flash_tier_has_an_empty_list(memcached_mode, wire):
@@ -21,3 +29,61 @@ end
 function mcp_config_routes() end
 """ % result)
     assert wait_for(lambda: result.exists() and result.read_text(), 10, "the cron function has run") == "true"
+
+
+def test_settings_show_the_command_line(memcached_mode, wire, tmp_path):
+    port = free_port()
+    addresses = "unix:%s,127.0.0.1:%d" % (tmp_path / "socket", port)
+    memcached_mode("-l", addresses, "-a", "660", "-e", tmp_path / "items")
+    wanted = {"tcpport": str(port), "inter": addresses, "domain_socket": str(tmp_path / "socket"), "umask": "660",
+              "memory_file": str(tmp_path / "items")}
+    assert wanted.items() <= stats(wire(port), b"settings").items()
+
+
+def test_idle_clients_that_are_closed_are_counted(memcached_mode, wire):
+    port = memcached_mode("-l", "127.0.0.1:0", "-o", "idle_timeout=1").port()
+    idle = wire(port)
+    assert stats(idle)["idle_kicks"] == "0"
+    idle.expect_closed()
+    assert stats(wire(port))["idle_kicks"] == "1"
+
+
+def test_a_pipeline_yields_after_as_many_requests_as_r_allows(memcached_mode, wire):
+    client = wire(memcached_mode("-l", "127.0.0.1:0", "-R", 2).port())
+    client.ask(b"get k\r\n" * 10, b"END\r\n" * 10)
+    assert stats(client)["conn_yields"] == "4"
+
+
+def test_gets_are_the_sum_of_hits_and_misses(memcached_mode, wire):
+    client = wire(memcached_mode("-l", "127.0.0.1:0").port())
+    client.ask(b"ms k 0\r\n\r\ngat 0 absent\r\nmg k T0\r\nmg absent T0\r\nmg k\r\n", b"HD\r\nEND\r\nHD\r\nEN\r\nHD\r\n")
+    wanted = {"cmd_get": "2", "get_hits": "1", "get_misses": "1", "cmd_touch": "2", "touch_hits": "1", "touch_misses": "1"}
+    assert wanted.items() <= stats(client).items()
+
+
+def test_connections_show_their_idle_time(memcached_mode, wire):
+    port = memcached_mode("-l", "127.0.0.1:0").port()
+    wire(port).ask(b"mn\r\n", b"MN\r\n")
+    client = wire(port)
+    assert len([name for name in stats(client, b"conns") if name.endswith(":secs_since_last_cmd")]) == 2
+
+
+def test_x_hides_the_prefixes_of_keys(memcached_mode, wire):
+    wire(memcached_mode("-l", "127.0.0.1:0", "-X", "-D", ":").port()).ask(b"stats detail dump\r\n", b"CLIENT_ERROR stats detail not allowed\r\n")
+
+
+def test_a_protocol_error_is_the_reason_of_a_close(memcached_mode, wire):
+    port = memcached_mode("-l", "127.0.0.1:0").port()
+    watcher = wire(port)
+    watcher.ask(b"watch connevents\r\n", b"OK\r\n")
+    for request, reason in ((b"GET / HTTP/1.1\r\n", b"error"), (b"quit\r\n", b"normal")):
+        wire(port).send(request)
+        closed = next(line for line in iter(watcher.receive_line, None) if b"type=conn_close" in line)
+        assert re.search(rb"reason=(\w+)", closed).group(1) == reason
+
+
+def test_the_port_file_names_the_port_that_was_free(memcached_mode, tmp_path):
+    file = tmp_path / "ports"
+    server = memcached_mode("-l", "127.0.0.1", "-p", "-1", env={"MEMCACHED_PORT_FILENAME": str(file)})
+    wait_for(file.exists, 5, "the port file appears")
+    assert file.read_text() == "TCP INET: %d\n" % server.port()

@@ -60,6 +60,8 @@ TEST_F(AdministrationTest, AnswersInTheWordsOfMemcached) {
       {"slabs reassign 1 x", bad},
       {"slabs automove 1", "OK\r\n"},
       {"slabs automove", "ERROR\r\n"},
+      {"slabs automove 3", "ERROR\r\n"},
+      {"slabs automove x", "CLIENT_ERROR bad command line format\r\n"},
       {"slabs", "ERROR\r\n"},
       {"cache_memlimit", "ERROR\r\n"},
       {"cache_memlimit x", "ERROR\r\n"},
