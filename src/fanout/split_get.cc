@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "call/wide_get.h"
 #include "fanout/merge_failure.h"
 
 namespace kvferry::fanout {
@@ -28,24 +27,26 @@ std::string_view head_of_get(const memcache::Request& request) {
 }  // namespace
 
 void SplitGet::start(call::CallPool& calls, Call& call, const memcache::Request& request,
-                     call::Target& target) {
-  launch(calls, call, request, target, nullptr);
+                     call::Target& target, std::uint32_t window_keys) {
+  launch(calls, call, request, target, nullptr, window_keys);
 }
 
 void SplitGet::start(call::CallPool& calls, Call& call, const memcache::Request& request,
                      std::unique_ptr<call::Target> target) {
   call::Target& borrowed = *target;
-  launch(calls, call, request, borrowed, std::move(target));
+  launch(calls, call, request, borrowed, std::move(target), call::kGetWindowKeys);
 }
 
 void SplitGet::launch(call::CallPool& calls, Call& call, const memcache::Request& request,
-                      call::Target& target, std::unique_ptr<call::Target> owned_target) {
+                      call::Target& target, std::unique_ptr<call::Target> owned_target,
+                      std::uint32_t window_keys) {
   if (head_of_get(request).size() > kHeadBytesMax) {
     call::answer(call, kMalformedLine, ReplyCode::ClientError);
     return;
   }
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): it owns itself until the last answer.
   auto* const split = new SplitGet(calls, call, request, target, std::move(owned_target));
+  split->window_keys_ = window_keys;
   split->advance();
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the calls in flight hold it
 }
@@ -67,7 +68,7 @@ void SplitGet::advance() {
   if (std::exchange(is_sending_, true)) {
     return;
   }
-  while (next_part_ < parts_.size() && inflight_ < call::kGetWindowKeys) {
+  while (next_part_ < parts_.size() && inflight_ < window_keys_) {
     send_next();
   }
   is_sending_ = false;

@@ -5,7 +5,7 @@
 // puts its error line in its place, and one END closes the whole. The merged reply then carries the
 // failure of the first part that failed.
 //
-// At most call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
+// By default call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
 //
 // Source:    docs/protocols.md, "Multi-key gets".
 // Lifetime:  owns itself until the last part is answered.
@@ -19,6 +19,7 @@
 
 #include "call/call.h"
 #include "call/target.h"
+#include "call/wide_get.h"
 #include "protocol/memcache/token_walker.h"
 
 namespace kvferry::fanout {
@@ -29,9 +30,9 @@ class SplitGet final : public call::ReplySink {
   static constexpr std::size_t kHeadBytesMax = 20;
 
   /// Answers `call` when all parts, each sent to `target`, are answered. `target` must live until
-  /// then.
+  /// then. At most `window_keys` parts are in flight; it must not be below the default.
   static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
-                    call::Target& target);
+                    call::Target& target, std::uint32_t window_keys = call::kGetWindowKeys);
   /// The same with a target that exists for this get alone. It is destroyed before `call` is
   /// answered.
   static void start(call::CallPool& calls, call::Call& call, const memcache::Request& request,
@@ -50,7 +51,8 @@ class SplitGet final : public call::ReplySink {
            call::Target& target, std::unique_ptr<call::Target> owned_target);
   ~SplitGet() = default;
   static void launch(call::CallPool& calls, call::Call& call, const memcache::Request& request,
-                     call::Target& target, std::unique_ptr<call::Target> owned_target);
+                     call::Target& target, std::unique_ptr<call::Target> owned_target,
+                     std::uint32_t window_keys);
   /// Fills the window, and finishes when no part is left. This object may be gone afterwards.
   void advance();
   void send_next();
@@ -66,6 +68,7 @@ class SplitGet final : public call::ReplySink {
   std::string line_;          // The request of the part that is being sent.
   std::size_t head_bytes_;    // The length of the text before the key in line_.
   std::vector<Part> parts_;
+  std::uint32_t window_keys_ = 0;
   std::uint32_t next_part_ = 0;
   std::uint32_t inflight_ = 0;
   bool is_sending_ = false;  // advance() is on the stack and sees replies that arrive meanwhile.

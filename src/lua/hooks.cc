@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "call/wide_get.h"
 #include "fanout/redis_parts.h"
 #include "fanout/split_get.h"
 #include "protocol/redis_commands/command_table.h"
@@ -199,7 +200,10 @@ void Hooks::send_wide(Call& call, const memcache::Request& request, Hookable& ho
   const bool is_within_limits =
       limits_.active_max == 0 || stats_.active.get() + request.key_count <= limits_.active_max;
   if (!is_within_limits || !passed_gets_.start(call, request, hook)) {
-    fanout::SplitGet::start(calls_, call, request, target);
+    // A depth limit admits or refuses a batch as a whole. If the keys came in several batches, the
+    // later ones would be refused because of the earlier ones.
+    const std::uint32_t window_keys = has_depth_limits_ ? UINT32_MAX : call::kGetWindowKeys;
+    fanout::SplitGet::start(calls_, call, request, target, window_keys);
   }
 }
 

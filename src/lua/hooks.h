@@ -72,6 +72,8 @@ class Hooks {
   /// Records that scripts have pools. Hooks outlive their load, so this is never undone. It takes
   /// effect with the next apply().
   void note_pools() { has_pools_ = true; }
+  /// Records, for good, that some backend of a script has a depth limit.
+  void note_depth_limit() { has_depth_limits_ = true; }
 
   /// The hooks of Redis commands that are in force for listeners with `tag`.
   const RedisHooks& redis_hooks(const std::string& tag);
@@ -111,6 +113,7 @@ class Hooks {
   std::map<std::string, RedisAttachments> redis_attached_;
   ChannelPools channels_;
   bool has_pools_ = false;
+  bool has_depth_limits_ = false;
   std::map<std::string, std::unique_ptr<TagTarget>> targets_;
 };
 

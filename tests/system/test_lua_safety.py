@@ -150,7 +150,7 @@ def test_a_pattern_that_backtracks_is_stopped(scripted, wire):
     proxy.wait_log("instruction budget of this request is used up")
 
 
-@pytest.mark.parametrize("route", ["native", "function"])
+@pytest.mark.parametrize("route", ["native", "function", "named"])
 def test_a_wide_get_through_a_failover_returns_every_hit(tmp_path, scripted, kvferry, memcached, wire, route):
     first, second = memcached(), memcached()
     keys = ["k%d" % number for number in range(20000)]

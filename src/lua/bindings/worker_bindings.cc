@@ -366,6 +366,9 @@ void WorkerState::push_pool(const ConfigValue::Pool& pool) {
     if (backend->logging.is_on) {
       logged_.insert(target.get());
     }
+    if (backend->depth_limit != 0) {
+      hooks_.note_depth_limit();
+    }
   }
   PoolBox& box = push_pool_box(main());
   box.child.target = target.get();
