@@ -16,9 +16,11 @@ memcache::ReplyCode RespReader::code_of(char first, char second) noexcept {
   return call::redis_reply_code(first, second);
 }
 
-/// A line is looked at as a whole by those who get it, so it stays in one piece.
+/// Receivers inspect a line as a whole, so it stays in one piece. Only a script returns a line that
+/// is too long for that.
 bool RespReader::may_pass_on(std::size_t bytes) const noexcept {
-  return is_begun_ || (bytes >= kReplyPartBytesMin && !is_line(scanner_.type()));
+  return is_begun_ || (bytes >= kReplyPartBytesMin &&
+                       (!is_line(scanner_.type()) || bytes > resp::kReplyLineBytesMax));
 }
 
 RespReader::Outcome RespReader::scan(std::string_view bytes) noexcept {

@@ -2,7 +2,8 @@
 //
 // A reply that has come whole is one chunk. What has come of a reply that has not stays with the
 // caller until it is kReplyPartBytesMin long, and is passed on in chunks from then on. So small
-// replies are never in pieces, and the first chunk of a big one has its first line whole.
+// replies are never in pieces, and the first chunk of a big one has its first line whole, or at
+// least resp::kReplyLineBytesMax of it.
 // Lifetime:  keeps no bytes; the caller gives those again that no chunk has taken, with more
 // behind. Threads:   one user at a time.
 #pragma once

@@ -55,8 +55,8 @@ LIES = {
     "a length beyond 64 bits": b"$99999999999999999999\r\nv\r\n",
     "a value longer than its length": b"$2\r\nvalue\r\n",
     "a count that is none": b"*x\r\n",
-    "arrays without end": b"*1\r\n" * 1000,
-    "a line without end": b"+" + b"x" * 100_000,
+    "a push inside an array": b"*1\r\n>1\r\n",
+    "a line without a carriage return": b"+OK\n",
 }
 
 

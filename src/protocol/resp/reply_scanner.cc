@@ -1,6 +1,7 @@
 #include "protocol/resp/reply_scanner.h"
 
 #include <algorithm>
+#include <limits>
 
 #include "base/line_end.h"
 #include "protocol/resp/integer.h"
@@ -65,14 +66,13 @@ ReplyScanner::Step ReplyScanner::take_bulk_end(char byte) noexcept {
 ReplyScanner::Step ReplyScanner::take_type(char byte) noexcept {
   is_between_ = false;
   element_type_ = byte;
-  if (depth_ == 0) {
+  if (is_outermost()) {
     type_ = byte;
   } else if (byte == '>') {
     return Step::Bad;
   }
   if (kLineTypes.find(byte) != std::string_view::npos) {
     phase_ = Phase::Line;
-    line_bytes_ = 0;
     last_byte_ = 0;
     return Step::Go;
   }
@@ -87,10 +87,6 @@ ReplyScanner::Step ReplyScanner::take_type(char byte) noexcept {
 
 ReplyScanner::Step ReplyScanner::take_line(std::string_view bytes, std::size_t& at) noexcept {
   const std::size_t end = std::min(bytes.find('\n', at), bytes.size());
-  line_bytes_ += end - at;
-  if (line_bytes_ > kReplyLineBytesMax) {
-    return Step::Bad;
-  }
   if (end > at) {
     last_byte_ = bytes[end - 1];
   }
@@ -141,32 +137,25 @@ ReplyScanner::Step ReplyScanner::on_count(std::int64_t count) noexcept {
     return count == -1 && element_type_ == '*' ? on_element() : Step::Bad;
   }
   const std::int64_t factor = is_attribute || element_type_ == '%' ? 2 : 1;
-  if (count > kElementsMax / factor) {
+  if (count > kElementsMax / factor ||
+      elements_left_ > std::numeric_limits<std::int64_t>::max() - kElementsMax) {
     return Step::Bad;
   }
+  // An aggregate is replaced by its elements. An attribute only adds its own, because the element
+  // that it describes is still to come.
+  is_in_aggregate_ = is_in_aggregate_ || (is_outermost() && !is_attribute);
+  elements_left_ += count * factor;
   phase_ = Phase::Type;
-  if (count == 0) {
-    return is_attribute ? Step::Go : on_element();
-  }
-  if (depth_ == levels_.size()) {
-    return Step::Bad;
-  }
-  levels_[depth_++] = Level{.left = count * factor, .is_attribute = is_attribute};
-  return Step::Go;
+  return is_attribute ? Step::Go : on_element();
 }
 
 ReplyScanner::Step ReplyScanner::on_element() noexcept {
   phase_ = Phase::Type;
-  while (depth_ != 0) {
-    Level& level = levels_[depth_ - 1];
-    if (--level.left != 0) {
-      return Step::Go;
-    }
-    --depth_;
-    if (level.is_attribute) {
-      return Step::Go;  // What it describes follows.
-    }
+  if (--elements_left_ != 0) {
+    return Step::Go;
   }
+  elements_left_ = 1;
+  is_in_aggregate_ = false;
   is_between_ = true;
   return Step::End;
 }

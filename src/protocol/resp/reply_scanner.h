@@ -4,7 +4,8 @@
 // on at once. An attribute (RESP3) counts as the begin of the reply that it describes. A push is a
 // reply of its own, with type() '>', which answers no request.
 // Source:    redis.io, "Redis serialization protocol specification".
-// Memory:    a counter for each level of nesting, at most kNestingMax.
+// Memory:    constant. A script can return any nesting depth and a line of any length, so neither
+//            is limited here.
 // Threads:   one user at a time.
 #pragma once
 
@@ -15,8 +16,7 @@
 
 namespace kvferry::resp {
 
-inline constexpr std::size_t kNestingMax = 128;
-/// A simple string, an error, a number. Bulk strings are as long as they say.
+/// Readers keep a simple string, an error or a number in one piece up to this length.
 inline constexpr std::size_t kReplyLineBytesMax = std::size_t{64} * 1024;
 /// Elements of one array, set or push; half as many pairs of a map.
 inline constexpr std::int64_t kElementsMax = (std::int64_t{1} << 31) - 1;
@@ -43,13 +43,10 @@ class ReplyScanner {
 
  private:
   enum class Phase : std::uint8_t { Type, Line, Number, Bulk, BulkEnd };
-  /// An aggregate that has begun.
-  struct Level {
-    std::int64_t left;  // Elements that have not ended.
-    bool is_attribute;
-  };
   enum class Step : std::uint8_t { Go, End, Bad };
 
+  /// Whether the current element is the reply itself, or an attribute in front of it.
+  bool is_outermost() const noexcept { return elements_left_ == 1 && !is_in_aggregate_; }
   Step take(std::string_view bytes, std::size_t& at) noexcept;
   Step take_type(char byte) noexcept;
   Step take_line(std::string_view bytes, std::size_t& at) noexcept;
@@ -68,13 +65,13 @@ class ReplyScanner {
   char element_type_ = 0;
   char last_byte_ = 0;  // Of the line so far.
   bool is_between_ = true;
+  bool is_in_aggregate_ = false;  // The reply is an aggregate, and its count has been read.
   std::uint8_t number_bytes_ = 0;
   /// A sign, 19 digits and the "\r".
   std::array<char, 21> number_{};
-  std::size_t line_bytes_ = 0;
   std::uint64_t bulk_left_ = 0;
-  std::size_t depth_ = 0;
-  std::array<Level, kNestingMax> levels_{};
+  /// The elements that the reply still needs, summed over all levels of nesting.
+  std::int64_t elements_left_ = 1;
 };
 
 }  // namespace kvferry::resp

@@ -116,17 +116,26 @@ TEST(ReplyScanner, RefusesWhatIsNoReply) {
   }
 }
 
-TEST(ReplyScanner, BoundsNestingAndLines) {
+TEST(ReplyScanner, AcceptsAnyNestingAndLinesOfAnyLength) {
+  constexpr std::size_t kDepth = 10'000;
   std::string nested;
-  for (std::size_t i = 0; i < kNestingMax; ++i) {
-    nested += "*1\r\n";
+  for (std::size_t i = 0; i < kDepth; ++i) {
+    nested += "*2\r\n";
   }
-  EXPECT_THAT(scan({nested + "+x\r\n"}), ElementsAre("* " + std::to_string(nested.size() + 4)));
-  EXPECT_THAT(scan({nested + "*1\r\n"}), ElementsAre("bad"));
-  const std::string longest = "+" + std::string(kReplyLineBytesMax - 1, 'x') + "\r\n";
-  EXPECT_THAT(scan({longest}), ElementsAre("+ " + std::to_string(longest.size())));
-  const std::string too_long = "+" + std::string(kReplyLineBytesMax, 'x') + "\r\n";
-  EXPECT_THAT(scan({too_long}), ElementsAre("bad"));
+  for (std::size_t i = 0; i < kDepth; ++i) {
+    nested += ":1\r\n";
+  }
+  EXPECT_THAT(scan({nested}), ElementsAre("more"));
+  EXPECT_THAT(scan({nested + "+x\r\n:1\r\n"}),
+              ElementsAre("* " + std::to_string(nested.size() + 4), ": 4"));
+  const std::string line = "+" + std::string(2 * kReplyLineBytesMax, 'x') + "\r\n";
+  EXPECT_THAT(scan({line}), ElementsAre("+ " + std::to_string(line.size())));
+}
+
+TEST(ReplyScanner, TakesTheTypeFromTheOutermostElement) {
+  expect_for_all_cuts("*1\r\n*1\r\n+x\r\n", {"* 12"});
+  expect_for_all_cuts("|1\r\n+a\r\n*1\r\n:1\r\n~1\r\n+x\r\n", {"~ 24"});
+  expect_for_all_cuts("*1\r\n>1\r\n", {"bad"});
 }
 
 TEST(ReplyScanner, PassesLongStringsOnAsTheyCome) {

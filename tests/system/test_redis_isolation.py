@@ -1,0 +1,22 @@
+"""What one Redis client does has no cost for the clients that share its backend connection."""
+
+import pytest
+
+from support.kvferry import one_worker, pool
+from support.redis import request
+
+UNUSUAL_REPLIES = {
+    "deep nesting": "local t = {1} for i = 2, 1000 do t = {t} end return t",
+    "a long status": "return redis.status_reply(string.rep('x', 300000))",
+    "a long error": "return redis.error_reply('ERR ' .. string.rep('x', 300000))",
+    "a long status in an array": "return {redis.status_reply(string.rep('x', 300000)), 1}",
+}
+
+
+@pytest.mark.parametrize("script", UNUSUAL_REPLIES.values(), ids=UNUSUAL_REPLIES.keys())
+def test_any_valid_reply_is_passed_on(kvferry, redis_server, redis_wire, script):
+    server = redis_server()
+    client = redis_wire(kvferry(one_worker(pool("main", [server.port], protocol="redis", timeout="30s"))).port())
+    client.send(request("EVAL", script, 0) + request("INCR", "n"))
+    assert client.receive_reply() == redis_wire(server.port).command("EVAL", script, 0)
+    assert client.receive_reply() == b":1\r\n"
