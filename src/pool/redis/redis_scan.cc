@@ -20,6 +20,8 @@ using redis::Request;
 
 namespace {
 
+static_assert(ScanPositions::kNumberBits == ScanCursor::kFingerprintShift);
+
 constexpr std::string_view kOver = "*2\r\n$1\r\n0\r\n*0\r\n";
 constexpr std::string_view kBadCursor = "-ERR invalid cursor\r\n";
 
@@ -57,7 +59,7 @@ std::string_view bulk_text(std::string_view bulk) {
 void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared& shared,
                       Call& parent, const Request& request) {
   const auto number = request.args.size() > 1 ? ScanCursor::read(request.args[1]) : std::nullopt;
-  if (!number) {
+  if (!number || *number > ScanCursor::kNumberMax) {
     call::answer(parent, kBadCursor, ReplyCode::ServerError);
     return;
   }

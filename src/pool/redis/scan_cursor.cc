@@ -15,8 +15,8 @@ std::optional<std::uint64_t> ScanCursor::read(std::string_view text) noexcept {
 
 ScanCursor ScanCursor::of(std::uint64_t number) noexcept {
   return {.backend_cursor = number & kBackendCursorMax,
-          .shard = static_cast<std::uint32_t>((number >> 48U) & (kShardsMax - 1)),
-          .fingerprint = static_cast<std::uint32_t>((number >> 58U) & 31U)};
+          .shard = static_cast<std::uint32_t>((number >> kShardShift) & (kShardsMax - 1)),
+          .fingerprint = static_cast<std::uint32_t>(number >> kFingerprintShift)};
 }
 
 }  // namespace kvferry::pool

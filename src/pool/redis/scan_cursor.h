@@ -1,12 +1,13 @@
 // ScanCursor: what a client of a pool of several shards gets as the cursor of SCAN.
 //
-//   bit  63 62..................58 57.............48 47........................0
-//         0  fingerprint (0 to 30)  shard ordinal     the backend's own cursor
-//         0  31                     number of a position that is kept here (scan_positions.h)
+//   bit  52..................48 47.............38 37........................0
+//        fingerprint (0 to 30)  shard ordinal     the backend's own cursor
+//        31                     number of a position that is kept here (scan_positions.h)
 //
 // Shards are visited one after another, in the order of their labels, so that all proxies agree.
 // The fingerprint is that of the list of labels: a cursor that was made for another list is told
-// apart. 0 begins, and ends. Bit 63 stays 0, since some clients keep cursors in signed numbers.
+// apart. 0 begins, and ends. A cursor stays below 2^53, because JavaScript clients hold it
+// in a double.
 // Source:    our own layout.
 // Threads:   values and pure functions.
 #pragma once
@@ -18,10 +19,13 @@
 namespace kvferry::pool {
 
 struct ScanCursor {
-  static constexpr std::uint64_t kBackendCursorMax = (std::uint64_t{1} << 48) - 1;
-  static constexpr std::uint32_t kShardsMax = 1 << 10;
+  static constexpr unsigned kShardShift = 38;
+  static constexpr unsigned kFingerprintShift = 48;
+  static constexpr std::uint64_t kNumberMax = (std::uint64_t{1} << 53U) - 1;
+  static constexpr std::uint64_t kBackendCursorMax = (std::uint64_t{1} << kShardShift) - 1;
+  static constexpr std::uint32_t kShardsMax = 1U << (kFingerprintShift - kShardShift);
   static constexpr std::uint32_t kFingerprints = 31;
-  /// In the place of a fingerprint: the other 58 bits are the number of a position.
+  /// In the place of a fingerprint: the other bits are the number of a position.
   static constexpr std::uint32_t kKept = 31;
 
   std::uint64_t backend_cursor = 0;
@@ -30,10 +34,10 @@ struct ScanCursor {
 
   /// Reads a cursor as a server does: all of `text`, up to 64 bits without a sign.
   static std::optional<std::uint64_t> read(std::string_view text) noexcept;
-  /// Of what was read. Bit 63 is not looked at: nobody has given out such cursors.
+  /// Decodes `number`, which is at most kNumberMax.
   static ScanCursor of(std::uint64_t number) noexcept;
   static std::uint64_t of_kept(std::uint64_t position) noexcept {
-    return position | (std::uint64_t{kKept} << 58U);
+    return position | (std::uint64_t{kKept} << kFingerprintShift);
   }
 
   /// Whether the layout has room for these.
@@ -42,8 +46,12 @@ struct ScanCursor {
   }
   bool is_kept() const noexcept { return fingerprint == kKept; }
   /// Of one that is_kept().
-  std::uint64_t position() const noexcept { return backend_cursor | (std::uint64_t{shard} << 48U); }
-  std::uint64_t number() const noexcept { return position() | (std::uint64_t{fingerprint} << 58U); }
+  std::uint64_t position() const noexcept {
+    return backend_cursor | (std::uint64_t{shard} << kShardShift);
+  }
+  std::uint64_t number() const noexcept {
+    return position() | (std::uint64_t{fingerprint} << kFingerprintShift);
+  }
   friend bool operator==(const ScanCursor&, const ScanCursor&) = default;
 };
 

@@ -29,7 +29,7 @@ class ScanPositions {
   static constexpr std::size_t kEntriesMax = 10'000;
   static constexpr base::Seconds kLifetime{600};
   /// Numbers have so many bits.
-  static constexpr unsigned kNumberBits = 58;
+  static constexpr unsigned kNumberBits = 48;
 
   ScanPositions();
 

@@ -13,11 +13,11 @@ TEST(ScanCursor, IsReadAsItWasWritten) {
         ScanCursor{.backend_cursor = 7, .shard = 1023, .fingerprint = 30}}) {
     EXPECT_EQ(ScanCursor::of(cursor.number()), cursor);
     EXPECT_FALSE(ScanCursor::of(cursor.number()).is_kept());
-    EXPECT_LT(cursor.number(), std::uint64_t{1} << 63U);
+    EXPECT_LT(cursor.number(), std::uint64_t{1} << 53U);
   }
-  for (const std::uint64_t position : {std::uint64_t{0}, (std::uint64_t{1} << 58U) - 1}) {
+  for (const std::uint64_t position : {std::uint64_t{0}, (std::uint64_t{1} << 48U) - 1}) {
     const std::uint64_t number = ScanCursor::of_kept(position);
-    EXPECT_LT(number, std::uint64_t{1} << 63U);
+    EXPECT_LT(number, std::uint64_t{1} << 53U);
     EXPECT_TRUE(ScanCursor::of(number).is_kept());
     EXPECT_EQ(ScanCursor::of(number).position(), position);
   }
@@ -112,6 +112,7 @@ TEST_P(RedisScanTest, ABigStepFlowsAndMayBePausedAndDiscarded) {
 TEST_P(RedisScanTest, CursorsThatAreNoneAreRefused) {
   make(2);
   EXPECT_EQ(send({"SCAN", "x"}).bytes, "-ERR invalid cursor\r\n");
+  EXPECT_EQ(send({"SCAN", "9007199254740992"}).bytes, "-ERR invalid cursor\r\n");
 }
 
 TEST_P(RedisScanTest, ACursorOfAShardThatIsGoneEnds) {
@@ -123,7 +124,7 @@ TEST_P(RedisScanTest, ACursorOfAShardThatIsGoneEnds) {
 TEST_P(RedisScanTest, ABackendCursorThatDoesNotFitIsKeptHere) {
   make(2);
   std::string cursor = "0";
-  for (const std::string own : {"281474976710656", "18446744073709551615", "281474976710655"}) {
+  for (const std::string own : {"274877906944", "18446744073709551615", "274877906943"}) {
     Outcome& scan = send({"SCAN", cursor});
     ASSERT_TRUE(run_until([&] { return !fakes_[0]->received().empty(); }));
     fakes_[0]->peers.back()->take();
