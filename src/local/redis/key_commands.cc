@@ -8,22 +8,20 @@
 #include "local/redis/store_commands.h"
 #include "protocol/resp/glob.h"
 #include "protocol/resp/integer.h"
+#include "store/store_hold.h"
 
 namespace kvferry::local {
 
 namespace {
 
-/// A cursor of SCAN has the shard in its top bits. The place where a walk begins is 0, and no later
-/// one is.
-constexpr unsigned kShardShift = 48;
-
+/// A cursor of SCAN has the shard in its low bits. That keeps it far below 2^53, as JavaScript
+/// clients need. A walk begins at cursor 0, and no later place has that cursor.
 std::uint64_t cursor_of(const store::WalkPlace& place) {
-  return std::uint64_t{place.shard} << kShardShift | place.bucket;
+  return place.bucket * store::kShardsMax + place.shard;
 }
 
 store::WalkPlace place_of(std::uint64_t cursor) {
-  return {.shard = static_cast<std::size_t>(cursor >> kShardShift),
-          .bucket = static_cast<std::size_t>(cursor & ((std::uint64_t{1} << kShardShift) - 1))};
+  return {.shard = cursor % store::kShardsMax, .bucket = cursor / store::kShardsMax};
 }
 
 bool read_cursor(std::string_view text, std::uint64_t& cursor) {
