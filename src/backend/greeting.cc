@@ -56,6 +56,10 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
     const bool is_waiting = line.starts_with("-LOADING") || line.starts_with("-MASTERDOWN");
     return is_waiting ? GreetingRefusal::NotReady : GreetingRefusal::None;
   }
+  if (step == Greeting::Step::Auth &&
+      (says("without any password configured") || says("no password is set"))) {
+    return GreetingRefusal::None;  // The server needs no login, and twemproxy uses it too.
+  }
   if (line.starts_with("-NOPERM")) {
     return GreetingRefusal::Permission;
   }
