@@ -15,6 +15,7 @@ kvferry_library(pool
     memcache/gutter.cc
     memcache/pool.cc
     memcache/pool_gets.cc
+    redis/database_numbers.cc
     redis/pubsub/pubsub_replies.cc
     redis/pubsub/push_reader.cc
     redis/pubsub/redis_hub.cc
@@ -66,6 +67,7 @@ kvferry_library(pool
     memcache/gutter.h
     memcache/pool.h
     memcache/pool_gets.h
+    redis/database_numbers.h
     redis/known_scripts.h
     redis/pubsub/pubsub_replies.h
     redis/pubsub/pubsub_stats.h

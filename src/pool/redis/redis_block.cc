@@ -5,12 +5,11 @@
 #include <string_view>
 #include <utility>
 
-#include "base/check.h"
 #include "fanout/merge_text.h"
+#include "pool/redis/database_numbers.h"
 #include "pool/redis/redis_pin.h"
+#include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_table.h"
-#include "protocol/resp/integer.h"
-#include "protocol/resp/request_parser.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::pool {
@@ -52,14 +51,6 @@ std::string error_line(std::string_view begin, std::string_view reply, std::stri
 
 }  // namespace
 
-std::string shifted_select(std::string_view bytes, std::uint32_t db_base) {
-  resp::RequestParser parser({});
-  const auto parsed = parser.parse(bytes);
-  std::int64_t database = 0;
-  KVF_CHECK(parsed.is_done() && resp::read_integer(parsed.value().args[1], database));
-  return select_request(db_base + static_cast<std::uint32_t>(database));
-}
-
 void RedisBlock::start(const PoolContext& context, backend::Backend& lane, Call& parent,
                        const Block& block) {
   backend::Failure why;
@@ -91,22 +82,23 @@ void RedisBlock::write(const Block& block, bool has_select) {
     link_.write(bytes);
   };
   put(kMulti);
-  if (!has_select) [[likely]] {
+  const backend::RedisOptions& options = lane_.options().redis;
+  const auto needs_translation = [](const QueuedCommand& queued) {
+    return reaches_other_databases(*queued.command);
+  };
+  if (std::ranges::none_of(block.commands, needs_translation)) [[likely]] {
     put(block.bytes);
-    put(kExec);
-    return;
-  }
-  const std::uint32_t db_base = lane_.options().redis.db_base;
-  for (const QueuedCommand& queued : block.commands) {
-    const std::string_view bytes = block.bytes.substr(queued.begin, queued.size_bytes);
-    if (is_select(queued)) {
-      put(shifted_select(bytes, db_base));
-    } else {
-      put(bytes);
-    }
+  } else {
+    redis::for_each_request(block, [&](const redis::Request& request) {
+      const std::string translated = translate_databases(request, options);
+      put(translated.empty() ? request.bytes : std::string_view(translated));
+      return true;
+    });
   }
   put(kExec);
-  put(select_request(db_base + block.database));
+  if (has_select) {
+    put(select_request(options.db_base + block.database));
+  }
 }
 
 void RedisBlock::send(std::uint32_t replies) {

@@ -27,10 +27,6 @@ namespace kvferry::pool {
 
 class RedisPin;
 
-/// `bytes` are those of a SELECT whose database the session has found to be one that there is; the
-/// same one as the backend has it.
-std::string shifted_select(std::string_view bytes, std::uint32_t db_base);
-
 class RedisBlock final : public call::Relay {
  public:
   /// The link that a block is written to, which takes it.

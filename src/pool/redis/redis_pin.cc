@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "pool/redis/database_numbers.h"
 #include "pool/redis/redis_block.h"
 #include "pool/redis/redis_lift.h"
 #include "pool/redis/redis_pins.h"
@@ -98,13 +99,11 @@ void RedisPin::send(Call& call, const Request& request) {
     begin_to_wait(redis::waiting_of(request.command, request.args));
   }
   note_effect(request);
-  if (request.command.id == effects().select) {
-    write(call, shifted_select(request.bytes, lane_.options().redis.db_base));
-  } else {
-    const std::string eval = spell_out(request);
-    write(RedisLift::over(context_, lane_, call, request),
-          eval.empty() ? request.bytes : std::string_view(eval));
-  }
+  const std::string rewritten = reaches_other_databases(request.command)
+                                    ? translate_databases(request, lane_.options().redis)
+                                    : spell_out(request);
+  write(RedisLift::over(context_, lane_, call, request),
+        rewritten.empty() ? request.bytes : std::string_view(rewritten));
   if (use_ == PinUse::Waiting) {
     link_.set_reply_time(wait_max_.value_or(base::Millis(0)));
   }

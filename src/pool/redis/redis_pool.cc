@@ -5,6 +5,7 @@
 #include <string>
 
 #include "backend/failure_text.h"
+#include "pool/redis/database_numbers.h"
 #include "pool/redis/pubsub/pubsub_replies.h"
 #include "pool/redis/redis_block.h"
 #include "pool/redis/redis_broadcast.h"
@@ -33,6 +34,7 @@ constexpr std::string_view kSortByError = "ERR BY option of SORT denied in Clust
 constexpr std::string_view kSortGetError = "ERR GET option of SORT denied in Cluster mode.";
 constexpr std::string_view kKeylessError =
     "ERR kvferry: a script without keys is refused by the proxy";
+constexpr std::uint32_t kKeyspaceCategory = redis::category_bit("keyspace");
 constexpr std::uint32_t kScripting = redis::category_bit("scripting");
 
 /// Messages go to the shard of their channel.
@@ -63,6 +65,28 @@ void RedisPool::send(Call& call, const Request& request) {
   if (!has_database(call, request.database)) [[unlikely]] {
     return;
   }
+  if ((request.command.categories & kKeyspaceCategory) != 0 &&
+      reaches_other_databases(request.command)) [[unlikely]] {
+    send_translated(call, request);
+    return;
+  }
+  route(call, request);
+}
+
+/// Only the bytes are translated. A gutter pool gets the client's own numbers, because it has a
+/// `db_base` of its own.
+void RedisPool::send_translated(Call& call, const Request& request) {
+  const bool is_for_gutter = request.command.routing != Routing::Broadcast &&
+                             request.args.size() > 1 &&
+                             place(request.args[1]) == placement::kNoServer;
+  const std::string bytes =
+      is_for_gutter ? std::string() : translate_databases(request, options().redis);
+  Request translated = request;
+  translated.bytes = bytes.empty() ? request.bytes : std::string_view(bytes);
+  route(call, translated);
+}
+
+void RedisPool::route(Call& call, const Request& request) {
   switch (request.command.routing) {
     case Routing::SingleKey:
       send_single(call, request);

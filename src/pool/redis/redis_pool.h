@@ -108,6 +108,8 @@ class RedisPool final : public call::Target {
   std::uint32_t place(std::string_view key) {
     return kept_.snapshot().placement->select(key, kept_.random_state());
   }
+  void send_translated(call::Call& call, const redis::Request& request);
+  void route(call::Call& call, const redis::Request& request);
   void send_single(call::Call& call, const redis::Request& request);
   void send_split(call::Call& call, const redis::Request& request);
   void send_together(call::Call& call, const redis::Request& request);
