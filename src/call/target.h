@@ -26,6 +26,9 @@ class Target;
 /// Where the keys of a Redis transaction are, as far as its target has seen them.
 struct BlockPlace {
   bool is_known = false;  // The transaction has named a key.
+  /// Set by join() if one server holds all keys and can run the command, so that a command about
+  /// the whole server, such as DBSIZE, is atomic there.
+  bool is_sole_server = false;
   std::uint32_t shard = 0;
   std::uint64_t slot = 0;  // All keys of the transaction must have this slot.
   /// The target that a route has chosen, kept only for comparison. Null until it has chosen one.

@@ -131,6 +131,12 @@ std::string_view RedisDivider::find_one_way(const redis::Request& request, Targe
 
 std::string_view RedisDivider::join(const redis::Request& request, call::BlockPlace& place) {
   Target* way = nullptr;
+  if (request.command.in_multi == redis::InMulti::Refused) {
+    // A command about a whole server can join only if all transactions go to one target.
+    std::vector<Target*> targets;
+    ways_.list_ways(request::exec_command(), targets);
+    way = targets.size() == 1 ? targets.front() : nullptr;
+  }
   if (const std::string_view error = find_one_way(request, way); !error.empty() || way == nullptr) {
     return error;
   }

@@ -8,6 +8,7 @@
 #include "call/target.h"
 #include "local/redis_store_target.h"
 #include "local/store_target.h"
+#include "protocol/redis_commands/request.h"
 
 namespace kvferry::local {
 
@@ -26,6 +27,10 @@ class EmbeddedStore final : public call::Target {
   }
   void execute(call::Call& call, const redis::Block& block) override {
     redis_.execute(call, block);
+  }
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
+    place.is_sole_server = request.command.routing == redis::Routing::Broadcast;  // Not INFO.
+    return {};
   }
   call::Explanation explain(const redis::Request& request) override {
     return redis_.explain(request);

@@ -45,6 +45,17 @@ bool is_queued(const Command& command) {
   return command.in_multi == InMulti::Queued || command.in_multi == InMulti::NoEffect;
 }
 
+/// Whether `request`, which the command table refuses inside a transaction, is about the whole
+/// server and `target` has only one. PUBSUB stays refused, because its reply needs correction.
+bool runs_on_sole_server(call::Target& target, const redis::Request& request) {
+  const Command& command = request.command;
+  const bool is_about_server = command.routing == Routing::Broadcast
+                                   ? (command.flags & redis::kPubSub) == 0
+                                   : command.name == "info";
+  call::BlockPlace place;
+  return is_about_server && target.join(request, place).empty() && place.is_sole_server;
+}
+
 }  // namespace
 
 call::Target& RespClient::target() const {
@@ -91,9 +102,14 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
     return;
   }
   if (transaction_ != nullptr && command.in_multi == InMulti::Refused) [[unlikely]] {
-    reject(command, std::string("ERR kvferry: ")
-                        .append(command.name)
-                        .append(" is not allowed inside a transaction"));
+    const redis::Request request = request_of(command, args, bytes);
+    if (runs_on_sole_server(target(), request)) {
+      queue(request);
+    } else {
+      reject(command, std::string("ERR kvferry: ")
+                          .append(command.name)
+                          .append(" is not allowed inside a transaction"));
+    }
     return;
   }
   const bool is_ours = command.routing == Routing::Local || command.routing == Routing::Session;

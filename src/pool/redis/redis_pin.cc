@@ -111,7 +111,7 @@ void RedisPin::send(Call& call, const Request& request) {
 
 /// A script by its name in full; empty when `request` can go as it is.
 std::string RedisPin::spell_out(const Request& request) {
-  if (scripts_ == nullptr || request.command.key_rule != redis::KeyRule::Script) [[likely]] {
+  if (scripts_ == nullptr || script_use(request.command) == ScriptUse::None) [[likely]] {
     return {};
   }
   scripts_->note(request);

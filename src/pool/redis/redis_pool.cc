@@ -30,6 +30,9 @@ namespace {
 
 constexpr std::string_view kCrossSlotError =
     "CROSSSLOT Keys in request don't hash to the same slot";
+constexpr std::string_view kSeveralServersError =
+    "ERR kvferry: a command for all servers cannot run inside a transaction, because the pool has "
+    "several";
 constexpr std::string_view kSortByError = "ERR BY option of SORT denied in Cluster mode.";
 constexpr std::string_view kSortGetError = "ERR GET option of SORT denied in Cluster mode.";
 constexpr std::string_view kKeylessError =
@@ -318,7 +321,14 @@ void RedisPool::ask_who_listens(Call& call, const Request& request) {
 
 std::string_view RedisPool::join(const Request& request, call::BlockPlace& place) {
   const placement::Placement& placement = *kept_.snapshot().placement;
-  if (has_one_shard() || !placement.is_stable()) {
+  place.is_sole_server = has_one_shard();
+  if (has_one_shard()) {
+    return {};
+  }
+  if (request.command.routing == Routing::Broadcast) {
+    return kSeveralServersError;
+  }
+  if (!placement.is_stable()) {
     return {};
   }
   redis::KeyOutcome outcome = redis::KeyOutcome::Found;
@@ -371,7 +381,7 @@ void RedisPool::execute(Call& call, const Block& block) {
 }
 
 std::string_view RedisPool::place_block(const Block& block, std::uint32_t& index) {
-  if (has_one_shard() || !kept_.snapshot().placement->is_stable()) {
+  if (has_one_shard()) {
     index = place({});
     return {};
   }
@@ -382,7 +392,9 @@ std::string_view RedisPool::place_block(const Block& block, std::uint32_t& index
     error = join(request, place);
     return error.empty();
   });
-  if (error.empty()) {
+  if (!kept_.snapshot().placement->is_stable()) {
+    index = this->place({});
+  } else {
     index = place.is_known ? place.shard : first_up();
   }
   return error;

@@ -209,14 +209,16 @@ std::string RedisScripts::spell_out(const Request& request) {
 }
 
 bool RedisScripts::spell_out(const Block& block, SpelledBlock& spelled) {
-  const auto names_script = [](const QueuedCommand& queued) {
-    return script_use(*queued.command) == ScriptUse::EvalSha;
+  const auto uses_cache = [](const QueuedCommand& queued) {
+    const ScriptUse use = script_use(*queued.command);
+    return use != ScriptUse::None && use != ScriptUse::Eval;
   };
-  if (std::ranges::none_of(block.commands, names_script)) [[likely]] {
+  if (std::ranges::none_of(block.commands, uses_cache)) [[likely]] {
     return false;
   }
   std::vector<ScriptDigest> done;
   redis::for_each_request(block, [&](const Request& request) {
+    note(request);
     const std::size_t begin = spelled.bytes.size();
     const redis::Command* command = &request.command;
     const std::optional<ScriptDigest> digest = script_use(*command) == ScriptUse::EvalSha
