@@ -90,6 +90,8 @@ struct RespOptions {
   std::shared_ptr<const std::vector<bool>> hooked{};
   /// The pool behind the listener; empty: the embedded store.
   std::string pool;
+  /// Routes or scripts decide where each command goes.
+  bool is_routed = false;
   /// The listener belongs to a ring, and `pool` is the store of this node.
   bool is_ring = false;
   /// Operators may ask single servers.

@@ -10,6 +10,7 @@ kvferry_library(route
     near_route.cc
     passing_routes.cc
     rename_route.cc
+    replicated_pin.cc
     replicating_routes.cc
     route_factory.cc
     route_spec.cc
@@ -32,6 +33,7 @@ kvferry_library(route
     near_route.h
     passing_routes.h
     rename_route.h
+    replicated_pin.h
     replicating_routes.h
     route_child.h
     route_event.h

@@ -87,6 +87,7 @@ class NativeRoute : public RoutingTarget {
   /// The default is the first child.
   call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
+  const RouteSetup& setup() const { return setup_; }
   net::Loop& loop() const { return setup_.loop; }
   call::CallPool& calls() const { return setup_.calls; }
   RouteHost& host() const { return setup_.host; }

@@ -1,7 +1,6 @@
 #include "route/replicating_routes.h"
 
 #include "request/key_effect.h"
-#include "store/key.h"
 
 namespace kvferry::route {
 
@@ -58,11 +57,7 @@ void SplitRoute::start(RouteRun& run) {
 }
 
 bool SplitRoute::is_copied(const request::RouteRequest& request) const {
-  constexpr std::uint64_t kHundred = 100;
-  if (options_.percent < kHundred && store::hash_of(request.key()) % kHundred >= options_.percent) {
-    return false;
-  }
-  return !options_.writes_only || request::may_change(request);
+  return replication().covers(request.key()) && (!writes_only_ || request::may_change(request));
 }
 
 void SplitRoute::on_wait_over(RouteRun& run) {

@@ -33,7 +33,7 @@ class RoutingTarget : public call::Target {
   /// Follows the first key of `request`.
   call::Explanation explain(const redis::Request& request) final;
   /// Requires all keys to have the same next target. The keys of a transaction are routed as EXEC.
-  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) final;
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
   /// Follows PUBLISH, with the channel as its key.
   call::SubscriptionHub* hub(std::string_view channel) final;
 

@@ -217,6 +217,7 @@ front::ServiceOptions service_options(const config::Model& model,
     options.resp.streams_values = false;  // The same.
     options.resp.databases = fewest_databases(model, routes.spec);
     options.resp.pool = routes.name;
+    options.resp.is_routed = true;
   }
   return options;
 }
@@ -235,6 +236,7 @@ front::ServiceOptions service_options(const config::Model& model,
   options.parser.stream_bytes_min = memcache::kValueBytesMax;  // Scripts see requests whole.
   options.parser.close_on_long_line = false;
   options.resp.limits = limits_of(config::PoolConfig(), listener);
+  options.resp.is_routed = true;
   return options;
 }
 

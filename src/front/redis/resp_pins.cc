@@ -10,6 +10,7 @@
 #include "front/redis/unblocking.h"
 #include "front/session.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/waiting.h"
 
 namespace kvferry::front {
@@ -146,7 +147,9 @@ void RespClient::send_pinned(const Request& request) {
   RespPins& pins = *pins_;
   redis::KeyPlaces& keys = session_.service_.resp_keys_;
   redis::find_keys(request.command, request.args, keys);
-  const bool can_be_there = !keys.is_empty() && !has_lost_pin();
+  // A pin leads to one server, but a route may send a write to others as well.
+  const bool needs_route = options().is_routed && !redis::is_always_read(request.command);
+  const bool can_be_there = !keys.is_empty() && !has_lost_pin() && !needs_route;
   call::BlockPlace place = pins.place;
   if (can_be_there && target().join(request, place).empty()) {
     if (can_afford(request.command)) {

@@ -54,7 +54,8 @@ void RespClient::multi(Args /*args*/, ReplyWriter& reply) {
       session_.service_.context_.loop, options().transactions,
       net::Timer::Callback::to<&RespClient::drop_transaction>(this));
   if (pins_ != nullptr && pins_->is_bound()) {
-    transaction_->place() = pins_->place;
+    // A lost pin binds the transaction to nothing. EXEC reports the loss.
+    transaction_->place() = has_lost_pin() ? call::BlockPlace{} : pins_->place;
     pins_->idle_timer.cancel();  // The transaction has one of its own.
   }
   rules_at_multi_ = access_.changes();

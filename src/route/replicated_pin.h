@@ -1,0 +1,39 @@
+// Pins behind a route that replicates writes.
+//
+// A pin is a connection to one server, so it belongs to the route's first child. That child decides
+// whether a transaction after WATCH runs, and the other children then receive it without the
+// condition:
+//
+//   EXEC --> first child --ran--> other children --> reply
+//                 \--null or error------------------> reply
+//
+// A blocking write such as BLPOP cannot be replicated, because each child might pop another
+// element. It is refused.
+//
+// Lifetime:  the pin holds its route (RouteHost::hold()) until it is released.
+// Threads:   one worker.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "call/call.h"
+#include "call/redis_pin.h"
+#include "protocol/redis_commands/request.h"
+#include "route/native_route.h"
+
+namespace kvferry::route {
+
+/// Which writes a route sends to its other children, and whether the client waits for them.
+struct Replication {
+  std::uint32_t percent = 100;  // Of keys.
+  bool is_awaited = false;      // The first error of a child then replaces the reply.
+
+  bool covers(std::string_view key) const noexcept;
+};
+
+/// Implements call::Target::pin() for the route with `setup`.
+call::RedisPinPtr pin_replicated(const RouteSetup& setup, const Replication& replication,
+                                 call::Call& call, const redis::Request& request, call::PinUse use);
+
+}  // namespace kvferry::route

@@ -1,0 +1,72 @@
+"""Behind a route that replicates writes, what a client does after WATCH reaches every child."""
+
+import pytest
+
+from support.process import wait_for
+
+ROUTES = {
+    "allsync": "{allsync: {children: [a, b]}}",
+    "allfastest": "{allfastest: {children: [a, b]}}",
+    "split": "{split: {child_a: a, child_b: b, writes_only: true}}",
+    "nested": "{readwrite: {read: a, write: {failover: {children: [{allsync: {children: [a, b]}}, a]}}}}",
+}
+
+
+def config(route: str, servers) -> str:
+    pools = "".join("%s: {protocol: redis, restart_wait: 0s, servers: [%s]}\n" % (name, server.address) for name, server in zip("ab", servers))
+    return "kvferry:\n  routes:\n    - {listen: 127.0.0.1:0, name: front, protocol: redis, default: %s}\n%s" % (route, pools)
+
+
+def commit(client, *words) -> bytes:
+    assert [client.value("MULTI"), client.value(*words)] == [b"OK", b"QUEUED"]
+    return client.command("EXEC")
+
+
+@pytest.fixture(name="servers")
+def fixture_servers(redis_server):
+    return [redis_server() for _ in range(2)]
+
+
+@pytest.mark.parametrize("route", ROUTES.values(), ids=ROUTES.keys())
+def test_writes_after_watch_reach_all_children(kvferry, servers, redis_wire, route):
+    port = kvferry(config(route, servers)).port()
+    client, first, second = redis_wire(port), redis_wire(servers[0].port), redis_wire(servers[1].port)
+    assert client.value("WATCH", "n") == b"OK"
+    assert first.value("SET", "n", 0) == b"OK"
+    assert commit(client, "INCRBY", "n", 100) == b"*-1\r\n"
+    assert client.value("WATCH", "n") == b"OK"
+    assert client.value("SET", "beside", "x") == b"OK"
+    assert commit(client, "INCR", "n") == b"*1\r\n:1\r\n"
+    for direct in (first, second):
+        wait_for(lambda direct=direct: direct.value("MGET", "n", "beside") == [b"1", b"x"], 10, "the child has both writes")
+
+
+@pytest.mark.parametrize("route", ROUTES.values(), ids=ROUTES.keys())
+def test_blocking_writes_are_refused_and_blocking_reads_are_served(kvferry, servers, redis_wire, route):
+    client = redis_wire(kvferry(config(route, servers)).port())
+    assert client.value("RPUSH", "jobs", "one") == 1
+    assert b"cannot replicate" in client.command("BLPOP", "jobs", 1)
+    assert client.value("XREAD", "BLOCK", 1, "STREAMS", "s", "$") is None
+
+
+def test_a_sampling_split_serves_blocking_writes(kvferry, servers, redis_wire):
+    client = redis_wire(kvferry(config("{split: {child_a: a, child_b: b, percent: 5}}", servers)).port())
+    assert client.value("RPUSH", "jobs", "one") == 1
+    assert client.value("BLPOP", "jobs", 1) == [b"jobs", b"one"]
+
+
+def test_allsync_reports_a_child_that_missed_the_transaction(kvferry, servers, redis_wire):
+    client = redis_wire(kvferry(config(ROUTES["allsync"], servers)).port())
+    servers[1].kill()
+    assert client.value("WATCH", "n") == b"OK"
+    assert commit(client, "INCR", "n").startswith(b"-UNAVAIL")
+
+
+def test_a_watching_client_outlives_its_route(kvferry, servers, redis_wire):
+    proxy = kvferry(config(ROUTES["allsync"], servers))
+    client, idle = redis_wire(proxy.port()), redis_wire(proxy.port())
+    assert [client.value("WATCH", "n"), idle.value("WATCH", "n")] == [b"OK", b"OK"]
+    proxy.reload(config(ROUTES["split"], servers))
+    proxy.wait_log("configuration applied version=2")
+    assert commit(client, "INCR", "n") == b"*-1\r\n"
+    proxy.stop()
