@@ -20,6 +20,7 @@ kvferry_library(front
     redis/commands/resp_acl_commands.cc
     redis/commands/resp_client_commands.cc
     redis/commands/resp_cluster_commands.cc
+    redis/commands/resp_config_get.cc
     redis/commands/resp_handlers.cc
     redis/commands/resp_info_command.cc
     redis/commands/resp_latency_commands.cc
@@ -65,6 +66,7 @@ kvferry_library(front
     redis/commands/resp_client_commands.h
     redis/commands/resp_cluster_commands.h
     redis/commands/resp_command_context.h
+    redis/commands/resp_config_get.h
     redis/commands/resp_handlers.h
     redis/commands/resp_info_command.h
     redis/commands/resp_latency_commands.h
@@ -84,6 +86,7 @@ kvferry_library(front
     redis/resp_transaction.h
     redis/resp_words.h
     redis/server_login.h
+    redis/server_settings.h
     redis/shown_request.h
     redis/slow_lane.h
     redis/slow_log.h

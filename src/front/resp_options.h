@@ -101,6 +101,10 @@ struct RespOptions {
   // What clients read of the server that they think they talk to.
   std::string server_name = "redis";
   std::string server_version = "7.0.15";
+  base::Seconds idle_timeout{0};  // ServiceOptions::idle_timeout, for CONFIG GET.
+
+  /// Whether the embedded store holds all data of this listener.
+  bool serves_store() const noexcept { return pool.empty() && !is_routed; }
 };
 
 }  // namespace kvferry::front

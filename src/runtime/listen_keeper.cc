@@ -180,6 +180,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.body_timeout = pool.options.body_timeout;
   options.reply_buffer_bytes = pool.options.reply_buffer;
   options.idle_timeout = std::chrono::ceil<base::Seconds>(pool.client_idle_timeout);
+  options.resp.idle_timeout = options.idle_timeout;
   if (model.process.memcached) {
     imitate_memcached(*model.process.memcached, listener, is_memcached_proxy(model, listener),
                       options);
@@ -211,6 +212,7 @@ front::ServiceOptions service_options(const config::Model& model,
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
   options.parser.close_on_long_line = false;
   options.idle_timeout = std::chrono::ceil<base::Seconds>(routes.client_idle_timeout);
+  options.resp.idle_timeout = options.idle_timeout;
   if (routes.is_redis) {
     options.serves_text = options.serves_binary = false;
     options.resp.is_served = options.resp.is_only = true;

@@ -74,23 +74,26 @@ void memory(const Sources& sources, std::string& out) {
   const store::StoreStats store = sources.store.snapshot();
   const std::uint64_t used = store.allocated_bytes + sources.budget.used_bytes();
   const std::uint64_t resident = base::read_process_usage().resident_bytes;
-  const std::uint64_t most = sources.serves_store() ? store.limit_maxbytes : 0;
   figure_line(out, "used_memory", used);
   figure_line(out, "used_memory_human", human(used));
   figure_line(out, "used_memory_rss", resident);
   figure_line(out, "used_memory_rss_human", human(resident));
-  figure_line(out, "used_memory_dataset", store.bytes);
-  figure_line(out, "maxmemory", most);
-  figure_line(out, "maxmemory_human", human(most));
-  figure_line(out, "maxmemory_policy", sources.serves_store() ? "allkeys-lru" : "noeviction");
+  if (sources.serves_store()) {
+    figure_line(out, "used_memory_dataset", store.bytes);
+    figure_line(out, "maxmemory", store.limit_maxbytes);
+    figure_line(out, "maxmemory_human", human(store.limit_maxbytes));
+    figure_line(out, "maxmemory_policy", "allkeys-lru");
+  }
   figure_line(out, "mem_clients_normal", sources.budget.used_bytes());
 }
 
-void persistence(const Sources& /*sources*/, std::string& out) {
+void persistence(const Sources& sources, std::string& out) {
   figure_line(out, "loading", 0);
   figure_line(out, "async_loading", 0);
   figure_line(out, "rdb_bgsave_in_progress", 0);
-  figure_line(out, "aof_enabled", 0);
+  if (sources.serves_store()) {
+    figure_line(out, "aof_enabled", 0);
+  }
 }
 
 void stats(const Sources& sources, std::string& out) {
@@ -117,7 +120,9 @@ void stats(const Sources& sources, std::string& out) {
   figure_line(out, "instantaneous_input_kbps", kilobytes(rates[1]));
   figure_line(out, "instantaneous_output_kbps", kilobytes(rates[2]));
   figure_line(out, "rejected_connections", fronts.connections_rejected);
-  figure_line(out, "evicted_keys", sources.store.snapshot().evictions);
+  if (sources.serves_store()) {
+    figure_line(out, "evicted_keys", sources.store.snapshot().evictions);
+  }
   const PubsubSums pubsub = sum_pubsubs(sources.registry);
   figure_line(out, "pubsub_channels", pubsub.heard[0]);
   figure_line(out, "pubsub_patterns", pubsub.heard[1]);
@@ -163,10 +168,12 @@ void cluster(const Sources& sources, std::string& out) {
   figure_line(out, "cluster_enabled", sources.asker.cluster == nullptr ? 0 : 1);
 }
 
-/// Of a pool the servers know; the line is there because tools look for it.
+/// For a pool, `info_keyspace: sum` fills this section later.
 void keyspace(const Sources& sources, std::string& out) {
-  const std::uint64_t keys = sources.serves_store() ? sources.store.snapshot().curr_items : 0;
-  figure_line(out, "db0", fmt::format("keys={},expires=0,avg_ttl=0", keys));
+  if (sources.serves_store()) {
+    figure_line(out, "db0",
+                fmt::format("keys={},expires=0,avg_ttl=0", sources.store.snapshot().curr_items));
+  }
 }
 
 struct Section {

@@ -1,5 +1,7 @@
 // Replies to INFO of Redis, under the names that its tools read.
 //
+// Lines about the data, such as maxmemory_policy, appear only if the embedded store holds it.
+//
 // Source:    redis.io, INFO; the names of redis-server 7.0. Sections of our own: pools, backends,
 // slowlog, latency, serverlatency.
 // Threads:   workers call it; it only reads counters, under the registry's lock.
@@ -39,7 +41,7 @@ struct RedisInfoSources {
   const std::vector<backend::LatencyMonitor>& monitors;
 
   /// The embedded store answers the asker.
-  bool serves_store() const noexcept { return asker.pool.empty(); }
+  bool serves_store() const noexcept { return asker.serves_store(); }
 };
 
 /// Appends the sections that `names` name, in any case ("default", "all" and "everything" are lists

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "config/scalar.h"
+#include "front/redis/server_settings.h"
 
 namespace kvferry::stats {
 namespace {
@@ -83,9 +84,6 @@ std::string change_clients(const Place& place, std::string_view value, bool appl
 std::string change_memory(const Place& place, std::string_view value, bool applies) {
   constexpr std::int64_t kLeast = 1 << 20;
   const WholeNumber bytes = config::parse_bytes(value);
-  if (!place.asker.pool.empty()) {
-    return "kvferry: a pool has no memory of its own";
-  }
   if (bytes.state != WholeNumber::State::Good || bytes.value < kLeast) {
     return "argument must be a memory value of 1mb or more";
   }
@@ -141,15 +139,9 @@ constexpr Setting kSettings[] = {
      change_number<0, kInt32Max, take_latency_threshold>},
     {"loglevel", log_level, change_log_level},
     {"maxclients", [](const Place& place) { return text(place.clients.max()); }, change_clients},
-    {"maxmemory",
-     [](const Place& place) {
-       return text(place.asker.pool.empty() ? place.store.snapshot().limit_maxbytes : 0);
-     },
+    {"maxmemory", [](const Place& place) { return text(place.store.snapshot().limit_maxbytes); },
      change_memory},
-    {"maxmemory-policy",
-     [](const Place& place) {
-       return text(place.asker.pool.empty() ? "allkeys-lru" : "noeviction");
-     }},
+    {"maxmemory-policy", [](const Place&) { return text("allkeys-lru"); }},
     {"monitor-rate",
      [](const Place& place) { return text(std::uint64_t{place.console.monitor_rate()}); },
      change_number<1, kInt32Max, take_monitor_rate>},
@@ -163,12 +155,16 @@ constexpr Setting kSettings[] = {
     {"slowlog-max-len",
      [](const Place& place) { return text(place.console.slow_log.length_max()); },
      change_number<0, front::kSlowLogLengthMax, take_slow_length>},
-    {"timeout", [](const Place&) { return text("0"); }},
+    {"timeout",
+     [](const Place& place) { return std::to_string(place.asker.idle_timeout.count()); }},
 };
 
 /// What is wrong with one change; empty when nothing is. A fixed setting may be set to what it is.
 std::string try_change(const Place& place, const Setting& setting, std::string_view value,
                        bool applies) {
+  if (!place.asker.pool.empty() && front::is_server_setting(setting.name)) {
+    return "kvferry: this is a setting of the servers; use KVFERRY BACKEND <label> CONFIG SET";
+  }
   if (setting.change != nullptr) {
     return setting.change(place, value, applies);
   }
@@ -180,7 +176,9 @@ std::string try_change(const Place& place, const Setting& setting, std::string_v
 RedisSettings redis_settings(const SettingsPlace& place) {
   RedisSettings all;
   for (const Setting& setting : kSettings) {
-    all.emplace_back(setting.name, setting.value(place));
+    if (place.asker.serves_store() || !front::is_server_setting(setting.name)) {
+      all.emplace_back(setting.name, setting.value(place));
+    }
   }
   return all;
 }

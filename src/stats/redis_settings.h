@@ -30,7 +30,8 @@ struct SettingsPlace {
   const front::RespOptions& asker;  // Of the listener whose client asks.
 };
 
-/// All settings, names in small letters, by name.
+/// Returns kvferry's own settings, sorted by their lower-case names. Those of
+/// front::kServerSettings are among them only if the embedded store serves the listener.
 RedisSettings redis_settings(const SettingsPlace& place);
 /// Takes all of `changes` over, whose names are in small letters, or none. Gives the error.
 std::string change_redis_settings(const SettingsPlace& place, const RedisSettings& changes);

@@ -57,8 +57,8 @@ constexpr Key<Pool> kGuardKeys[] = {
     {{.name = "info_keyspace",
       .type = ValueType::Enum,
       .default_text = "none",
-      .doc = "What `INFO` tells Redis clients of the keys of a pool. none: `db0:keys=0`, without "
-             "asking anybody. sum: what all servers have together, which they are asked for each "
+      .doc = "What `INFO` tells Redis clients of the keys of a pool. none: nothing. "
+             "sum: what all servers have together, which they are asked for each "
              "time.",
       .choices = kInfoKeyspaceWords,
       .scope = Scope::RedisServers},

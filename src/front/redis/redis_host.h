@@ -70,6 +70,12 @@ class RedisHost {
   /// an error when there is none of that name.
   virtual void ask_backend(const RespOptions& asker, std::string_view label, call::Call& call,
                            const redis::Request& request) = 0;
+  /// Sends `request` to the listener's own pool, past any ring or script. Returns false, and leaves
+  /// `call` alone, if there is no such pool.
+  virtual bool ask_pool(const RespOptions& /*asker*/, call::Call& /*call*/,
+                        const redis::Request& /*request*/) {
+    return false;
+  }
   /// Returns whether the listener belongs to a ring whose store is exactly one Redis server.
   virtual bool has_sole_store_server(const RespOptions& /*asker*/) { return false; }
   /// Sends the RESP2 `request` to that server. Requires has_sole_store_server().

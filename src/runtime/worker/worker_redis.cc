@@ -42,6 +42,15 @@ void WorkerRedis::ask_backend(const front::RespOptions& asker, std::string_view 
       .forward(call, request.bytes);
 }
 
+bool WorkerRedis::ask_pool(const front::RespOptions& asker, call::Call& call,
+                           const redis::Request& request) {
+  pool::RedisPool* const pool = pools_.find(asker.pool);
+  if (pool != nullptr) {
+    pool->send(call, request);
+  }
+  return pool != nullptr;
+}
+
 bool WorkerRedis::has_sole_store_server(const front::RespOptions& asker) {
   const pool::RedisPool* const pool = asker.is_ring ? pools_.find(asker.pool) : nullptr;
   return pool != nullptr && pool->backends().size() == 1;

@@ -39,6 +39,8 @@ class WorkerRedis final : public front::RedisHost {
   }
   void ask_backend(const front::RespOptions& asker, std::string_view label, call::Call& call,
                    const redis::Request& request) override;
+  bool ask_pool(const front::RespOptions& asker, call::Call& call,
+                const redis::Request& request) override;
   bool has_sole_store_server(const front::RespOptions& asker) override;
   void ask_store_server(const front::RespOptions& asker, call::Call& call,
                         std::string_view request) override;

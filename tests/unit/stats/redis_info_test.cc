@@ -70,7 +70,8 @@ TEST_F(RedisInfoTest, HasWhatToolsLookFor) {
   asker_.cluster = std::make_shared<const front::ClusterFace>(std::vector<std::string>{});
   asker_.pool = "main";
   EXPECT_TRUE(has(ask({}), "redis_mode:cluster"));
-  EXPECT_TRUE(has(ask({"MEMORY"}), "maxmemory_policy:noeviction"));
+  EXPECT_EQ(ask({"MEMORY"}).find("maxmemory"), std::string::npos) << "only the servers know it";
+  EXPECT_EQ(ask({"keyspace"}), "# Keyspace\r\n");
   EXPECT_EQ(ask({"nosuch"}), "");
 }
 

@@ -84,11 +84,12 @@ TEST_F(RedisSettingsTest, SaysWhatIsWrongAsAServerDoes) {
   EXPECT_EQ(change({{"appendonly", "no"}, {"save", ""}}), "") << "they are so already";
 }
 
-TEST_F(RedisSettingsTest, APoolHasNoMemoryOfItsOwn) {
+TEST_F(RedisSettingsTest, LeavesTheSettingsOfServersToThem) {
   asker_.pool = "main";
-  EXPECT_EQ(value("maxmemory"), "0");
-  EXPECT_EQ(value("maxmemory-policy"), "noeviction");
-  EXPECT_NE(change({{"maxmemory", "100mb"}}).find("a pool has no memory"), std::string::npos);
+  for (const char* const name : {"appendonly", "maxmemory", "maxmemory-policy", "save"}) {
+    EXPECT_EQ(value(name), "none");
+    EXPECT_NE(change({{name, ""}}).find("a setting of the servers"), std::string::npos);
+  }
 }
 
 }  // namespace

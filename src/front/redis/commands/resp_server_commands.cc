@@ -7,12 +7,12 @@
 #include <utility>
 #include <vector>
 
+#include "front/redis/commands/resp_config_get.h"
 #include "front/redis/commands/resp_info_command.h"
 #include "front/redis/redis_host.h"
 #include "protocol/redis_commands/command_help.h"
 #include "protocol/redis_commands/command_replies.h"
 #include "protocol/redis_commands/command_table.h"
-#include "protocol/resp/glob.h"
 #include "protocol/resp/words.h"
 
 namespace kvferry::front {
@@ -74,23 +74,6 @@ std::string to_lower_case(std::string_view word) {
   return text;
 }
 
-void config_get(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
-  RedisHost::Settings found;
-  if (context.worker.redis_host != nullptr) {
-    found = context.worker.redis_host->settings(context.options);
-  }
-  std::erase_if(found, [&](const auto& setting) {
-    return std::ranges::none_of(args.subspan(2), [&](std::string_view pattern) {
-      return resp::matches_glob(pattern, setting.first, resp::LetterCase::Ignored);
-    });
-  });
-  reply.map(found.size());
-  for (const auto& [name, value] : found) {
-    reply.bulk(name);
-    reply.bulk(value);
-  }
-}
-
 void config_set(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   if (args.size() % 2 != 0 || context.worker.redis_host == nullptr) {
     reply.error("ERR syntax error");
@@ -139,7 +122,7 @@ constexpr CommandHandler kServerHandlers[] = {
     {"command|help", command_info},
     {"command|info", command_info, HookAccess::Allowed},
     {"command|list", command_info, HookAccess::Allowed},
-    {"config|get", config_get, HookAccess::Allowed},
+    {"config|get", answer_config_get, HookAccess::Allowed},
     {"config|help", subcommand_help, HookAccess::Allowed},
     {"config|resetstat", config_reset, HookAccess::Allowed},
     {"config|rewrite", config_rewrite, HookAccess::Allowed},

@@ -1,0 +1,18 @@
+// The settings of CONFIG GET that describe whatever holds the data. Behind a pool only its servers
+// know their values.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+namespace kvferry::front {
+
+inline constexpr std::array<std::string_view, 5> kServerSettings = {
+    "appendonly", "maxmemory", "maxmemory-policy", "notify-keyspace-events", "save"};
+
+inline bool is_server_setting(std::string_view name) {
+  return std::ranges::find(kServerSettings, name) != kServerSettings.end();
+}
+
+}  // namespace kvferry::front
