@@ -67,7 +67,7 @@ struct RedisOptions {
   OnGap on_gap = OnGap::Resubscribe;
   base::Millis broadcast_timeout{5000};                     // Start to the last part.
   std::uint64_t max_merge_bytes = std::uint64_t{64} << 20;  // Kept of one merged reply.
-  std::uint32_t max_pins = 64;    // Connections for one client each, per backend and worker.
+  std::uint32_t max_pins = 4096;  // Connections for one client each, per backend and worker.
   std::uint32_t max_blocked = 0;  // Those of them on which a client may wait; 0: all.
   std::vector<LatencyMonitor> latency_monitors{};  // Beside the one for all commands.
   std::uint32_t split_batch = 0;  // Keys of one part of a command that is split; 0: any number.

@@ -376,7 +376,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Int,
       .least = 1,
       .most = kMillion,
-      .default_text = "64",
+      .default_text = "4096",
       .doc = "Connections to a Redis server, per worker, that belong to one client each: to those "
              "that watch keys, and to those that wait (`BLPOP` and its kin). Further clients are "
              "refused.",
