@@ -44,6 +44,10 @@ enum class KeylessScripts : std::uint8_t { First, Any, All, Refuse };
 /// What becomes of subscribed clients when messages may have been missed: their channels are asked
 /// for again, or they are closed, so that they know.
 enum class OnGap : std::uint8_t { Resubscribe, Disconnect };
+/// Where a channel is subscribed: on all servers, or only on the one that PUBLISH sends it to.
+enum class SubscribeOn : std::uint8_t { All, Owner };
+/// Whether the subscribers of a worker share its connections to the servers, or each has its own.
+enum class SubscriberConnections : std::uint8_t { Shared, Dedicated };
 /// What the parenthesis at the end of an error line for clients of Redis tells.
 enum class ErrorDetail : std::uint8_t { None, Pool, Full };
 
@@ -65,6 +69,8 @@ struct RedisOptions {
   SameSlot same_slot = SameSlot::Backend;
   ErrorDetail error_detail = ErrorDetail::Pool;
   OnGap on_gap = OnGap::Resubscribe;
+  SubscribeOn subscribe_on = SubscribeOn::All;
+  SubscriberConnections subscriber_connections = SubscriberConnections::Shared;
   base::Millis broadcast_timeout{5000};                     // Start to the last part.
   std::uint64_t max_merge_bytes = std::uint64_t{64} << 20;  // Kept of one merged reply.
   std::uint32_t max_pins = 4096;  // Connections for one client each, per backend and worker.

@@ -4,6 +4,7 @@
 // Threads: one worker.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <functional>
 #include <memory>
@@ -31,6 +32,9 @@ class ChannelTable {
   void erase(ChannelType& channel) {
     Names& names = of(channel.kind);
     names.erase(names.find(std::string_view(channel.name)));
+  }
+  bool is_empty() const {
+    return std::ranges::all_of(names_, [](const Names& names) { return names.empty(); });
   }
   void clear() {
     for (Names& names : names_) {

@@ -21,6 +21,9 @@ inline constexpr std::array<std::string_view, 2> kOnReturnWords = {"serve", "flu
 inline constexpr std::array<std::string_view, 2> kOnBadSnapshotWords = {"refuse", "start_empty"};
 inline constexpr std::array<std::string_view, 3> kOnPartialWords = {"error", "element", "null"};
 inline constexpr std::array<std::string_view, 2> kOnGapWords = {"resubscribe", "disconnect"};
+inline constexpr std::array<std::string_view, 2> kSubscribeOnWords = {"all", "owner"};
+inline constexpr std::array<std::string_view, 2> kSubscriberConnectionsWords = {"shared",
+                                                                                "dedicated"};
 inline constexpr std::array<std::string_view, 2> kSameSlotWords = {"backend", "strict"};
 inline constexpr std::array<std::string_view, 3> kTransactionWords = {"buffered", "session", "off"};
 inline constexpr std::array<std::string_view, 2> kPresentWords = {"standalone", "cluster"};

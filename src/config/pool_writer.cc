@@ -27,7 +27,8 @@ constexpr std::string_view kPoolKeyOrder[] = {
     "reply_buffer", "max_queue_bytes", "on_partial", "error_style",
     // Redis servers.
     "redis_auth", "redis_user", "databases", "db_base", "same_slot", "error_detail",
-    "broadcast_timeout", "max_merge_bytes", "max_pins", "max_blocked", "on_gap", "auth_mode",
+    "broadcast_timeout", "max_merge_bytes", "max_pins", "max_blocked", "on_gap", "subscribe_on",
+    "subscriber_connections", "auth_mode",
     "max_user_lanes", "slow_lane", "info_keyspace", "commands", "unknown_commands", "emulate",
     "max_args", "max_bulk", "max_request_bytes", "split_batch", "split_msetnx", "keyless_scripts",
     "script_cache_bytes", "sync_functions", "wait", "wait_max", "scan_strict",

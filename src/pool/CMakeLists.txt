@@ -20,6 +20,7 @@ kvferry_library(pool
     redis/pubsub/push_reader.cc
     redis/pubsub/redis_hub.cc
     redis/pubsub/redis_hub_places.cc
+    redis/pubsub/redis_hubs.cc
     redis/pubsub/subscriber_feed.cc
     redis/pubsub/subscription_counts.cc
     redis/redis_backend.cc
@@ -73,6 +74,7 @@ kvferry_library(pool
     redis/pubsub/pubsub_stats.h
     redis/pubsub/push_reader.h
     redis/pubsub/redis_hub.h
+    redis/pubsub/redis_hubs.h
     redis/pubsub/subscriber_feed.h
     redis/pubsub/subscription_counts.h
     redis/redis_backend.h

@@ -239,11 +239,12 @@ def test_a_server_dies_and_comes_back(kvferry, redis_server, redis_wire, cleanup
         return sum(reply[:1] == b":" and reply != b":0\r\n" for reply in [publisher.receive_reply() for _ in channels])
 
     def connections():
-        """How many connections of kvferry have subscribed, over all channels: one a worker that has listeners."""
+        """How many connections of kvferry have subscribed, over all channels and servers: one for each worker that has listeners."""
         return sum(sum(server.client().value("PUBSUB", "NUMSUB", *channels)[1::2]) for server in servers)
 
     before = connections()
-    assert before in (len(channels), 2 * len(channels))
+    workers = before // (len(channels) * len(servers))
+    assert workers in (1, 2) and before == workers * len(channels) * len(servers)
     for _ in range(20):
         assert publish_round() == len(channels)
     servers[0].kill()
@@ -258,7 +259,7 @@ def test_a_server_dies_and_comes_back(kvferry, redis_server, redis_wire, cleanup
     listeners.join(HEARD_SECONDS)
     assert not listeners.is_alive() and listeners.error is None, listeners.error
     assert all(last == number - 1 for each in listeners.last for last in each.values())
-    assert metric(admin, "kvferry_pubsub_gaps_total") == before // len(channels)
+    assert metric(admin, "kvferry_pubsub_gaps_total") == workers
 
 
 def test_clients_are_closed_after_a_loss_where_the_pool_says_so(kvferry, redis_server, redis_wire):

@@ -509,6 +509,25 @@ constexpr Key<Pool> kOurKeys[] = {
       .choices = kOnGapWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::on_gap>},
+    {{.name = "subscribe_on",
+      .type = ValueType::Enum,
+      .default_text = "all",
+      .doc =
+          "Where a channel is subscribed. all: on every server, so that subscribers also receive "
+          "what scripts and direct clients publish. owner: only on the server that `PUBLISH` "
+          "sends it to, which costs less in a large pool.",
+      .choices = kSubscribeOnWords,
+      .scope = Scope::RedisServers},
+     kRedisField<&backend::RedisOptions::subscribe_on>},
+    {{.name = "subscriber_connections",
+      .type = ValueType::Enum,
+      .default_text = "shared",
+      .doc = "shared: the subscribers of a worker share one connection to each server. dedicated: "
+             "each subscriber has its own, so that `PUBLISH` and `PUBSUB NUMSUB` count the "
+             "subscribers of all proxies.",
+      .choices = kSubscriberConnectionsWords,
+      .scope = Scope::RedisServers},
+     kRedisField<&backend::RedisOptions::subscriber_connections>},
     {{.name = "client_output_limit",
       .type = ValueType::Text,
       .most = 256,

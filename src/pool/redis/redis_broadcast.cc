@@ -35,7 +35,7 @@ RedisBroadcast::RedisBroadcast(const PoolContext& context, const Kept& kept, Cal
       command_(command),
       merge_(merging.merge),
       expected_(std::move(merging.expected)),
-      revise_(std::move(merging.revise)),
+      combine_(std::move(merging.combine)),
       timer_(net::Timer::Callback::to<&RedisBroadcast::on_timeout>(this)),
       resume_task_(net::Task::Callback::to<&RedisBroadcast::pass_on>(this)) {}
 
@@ -176,10 +176,9 @@ void RedisBroadcast::answer_merged() {
     return;
   }
   std::string merged;
-  const bool is_merged = fanout::merge_replies(merge_, replies_, merged) &&
-                         (expected_.empty() || merged == expected_) &&
-                         (revise_ == nullptr || revise_(merged));
-  if (is_merged) {
+  const bool is_merged = combine_ != nullptr ? combine_(replies_, merged)
+                                             : fanout::merge_replies(merge_, replies_, merged);
+  if (is_merged && (expected_.empty() || merged == expected_)) {
     answer(std::move(merged), {});
   } else {
     answer(fanout::bad_part_line(options()), fanout::kBadPart);

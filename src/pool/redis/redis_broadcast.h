@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,14 +33,14 @@ inline constexpr std::size_t kMergedPartBytes = std::size_t{64} * 1024;
 class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
  public:
   using Kept = KeptBackends<RedisBackend>;
-  /// Changes a merged reply before it is passed on. False: it is not what it should be.
-  using Revise = std::function<bool(std::string& reply)>;
+  /// Merges whole replies in place of fanout::merge_replies(), with the same contract.
+  using Combine = std::function<bool(std::span<const std::string> replies, std::string& merged)>;
 
   /// How the replies become one.
   struct Merging {
     redis::Merge merge;
     std::string expected{};  // Unless empty: another merged reply is an error.
-    Revise revise{};
+    Combine combine{};
   };
 
   /// Sends `request`, which is complete, to all backends of `kept` and answers `parent` with their
@@ -77,7 +78,7 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   const redis::Command& command_;
   redis::Merge merge_;
   std::string expected_;
-  const Revise revise_;
+  const Combine combine_;
   net::Timer timer_;
   net::Task resume_task_;
   std::vector<std::string> replies_;     // Of each backend; empty while it has none.

@@ -314,8 +314,7 @@ void RedisPool::ask_who_listens(Call& call, const Request& request) {
   } else {
     RedisBroadcast::start(
         context_, kept_, call, request,
-        {.merge = request.command.merge,
-         .revise = pubsub_revision(hub_.shared_counts(), request, backends().size())});
+        {.merge = request.command.merge, .combine = pubsub_merger(hub_.shared_counts(), request)});
   }
 }
 

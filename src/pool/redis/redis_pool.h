@@ -37,7 +37,7 @@
 #include "call/target.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
-#include "pool/redis/pubsub/redis_hub.h"
+#include "pool/redis/pubsub/redis_hubs.h"
 #include "pool/redis/redis_backend.h"
 #include "pool/redis/redis_gutter.h"
 #include "pool/redis/redis_scripts.h"
@@ -69,7 +69,7 @@ class RedisPool final : public call::Target {
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
   call::Explanation explain(const redis::Request& request) override;  // redis_explain.cc
   call::SubscriptionHub* hub(std::string_view /*channel*/) override { return &hub_; }
-  RedisHub* hub() { return &hub_; }
+  RedisHubs* hub() { return &hub_; }
 
   // redis_pool_life.cc
   /// As those of Pool.
@@ -148,7 +148,7 @@ class RedisPool final : public call::Target {
   PoolContext context_;
   KeptBackends<RedisBackend> kept_;
   std::shared_ptr<RedisShared> shared_;
-  RedisHub hub_;
+  RedisHubs hub_;
   RedisGutter gutter_;
   RedisSplits splits_;
   RedisScripts scripts_;

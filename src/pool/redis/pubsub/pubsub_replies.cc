@@ -80,43 +80,53 @@ bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std:
 }
 
 /// PUBSUB NUMSUB: names, and the number behind each.
-bool revise_counts(const SubscriptionCounts& counts, ChannelKind kind, std::string& reply) {
+bool merge_channel_counts(const SubscriptionCounts& counts, ChannelKind kind,
+                          std::span<const std::string> replies, std::string& merged) {
   std::vector<std::string_view> elements;
-  if (!fanout::read_elements(reply, elements) || elements.size() % 2 != 0) {
-    return false;
-  }
-  std::string revised;
-  ReplyWriter writer(resp::Version::Two, revised);
-  writer.array(elements.size());
-  for (std::size_t i = 0; i < elements.size(); i += 2) {
-    std::int64_t number = 0;
-    if (!fanout::read_number_reply(elements[i + 1], number)) {
+  std::vector<std::int64_t> largest;
+  for (const std::string& reply : replies) {
+    elements.clear();
+    if (!fanout::read_elements(reply, elements) || elements.size() % 2 != 0 ||
+        (&reply != replies.data() && elements.size() != 2 * largest.size())) {
       return false;
     }
-    const std::string_view name = text_of(elements[i]);
+    largest.resize(elements.size() / 2);
+    for (std::size_t i = 0; i < largest.size(); ++i) {
+      std::int64_t number = 0;
+      if (!fanout::read_number_reply(elements[2 * i + 1], number)) {
+        return false;
+      }
+      largest[i] = std::max(largest[i], number);
+    }
+  }
+  ReplyWriter writer(resp::Version::Two, merged);
+  writer.array(elements.size());
+  for (std::size_t i = 0; i < largest.size(); ++i) {
+    const std::string_view name = text_of(elements[2 * i]);
     const Row row = counts.find(kind, name);
     writer.bulk(name);
-    writer.integer(std::max<std::int64_t>(number - row.taps, 0) + row.sessions);
+    writer.integer(std::max<std::int64_t>(largest[i] - row.taps, 0) + row.sessions);
   }
-  reply = std::move(revised);
   return true;
 }
 
-/// PUBSUB NUMPAT: a server counts a pattern once, however many hear it, and we hear each of ours at
-/// all of them.
-bool revise_patterns(const SubscriptionCounts& counts, std::size_t backends, std::string& reply) {
-  std::int64_t number = 0;
-  if (!fanout::read_number_reply(reply, number)) {
-    return false;
+/// PUBSUB NUMPAT: a server counts a pattern once, however many clients have subscribed to it.
+bool merge_pattern_counts(const SubscriptionCounts& counts, std::span<const std::string> replies,
+                          std::string& merged) {
+  std::int64_t largest = 0;
+  for (const std::string& reply : replies) {
+    std::int64_t number = 0;
+    if (!fanout::read_number_reply(reply, number)) {
+      return false;
+    }
+    largest = std::max(largest, number);
   }
   std::int64_t ours = 0;
   counts.for_each(ChannelKind::Pattern,
                   [&](std::string_view, const Row& row) { ours += row.taps != 0 ? 1 : 0; });
-  const std::int64_t others =
-      std::max<std::int64_t>(number - ours * static_cast<std::int64_t>(backends), 0);
-  reply.clear();
-  ReplyWriter(resp::Version::Two, reply)
-      .integer(others + static_cast<std::int64_t>(counts.heard(ChannelKind::Pattern)));
+  ReplyWriter(resp::Version::Two, merged)
+      .integer(std::max<std::int64_t>(largest - ours, 0) +
+               static_cast<std::int64_t>(counts.heard(ChannelKind::Pattern)));
   return true;
 }
 
@@ -146,9 +156,8 @@ std::string pubsub_error(std::span<const std::string_view> args) {
       .append("'. Try PUBSUB HELP.");
 }
 
-std::function<bool(std::string& reply)> pubsub_revision(
-    std::shared_ptr<SharedSubscriptionCounts> shared, const redis::Request& request,
-    std::size_t backends) {
+std::function<bool(std::span<const std::string> replies, std::string& merged)> pubsub_merger(
+    std::shared_ptr<SharedSubscriptionCounts> shared, const redis::Request& request) {
   const Merge merge = request.command.merge;
   const bool has_pattern = merge == Merge::Union && request.args.size() > kPatternIndex;
   const ChannelKind kind = kind_of(request.command);
@@ -156,17 +165,18 @@ std::function<bool(std::string& reply)> pubsub_revision(
   if (merge == Merge::Union) {
     left = names_being_left(*shared, kind);
   }
-  return [shared = std::move(shared), backends, merge, has_pattern, kind, left = std::move(left),
+  return [shared = std::move(shared), merge, has_pattern, kind, left = std::move(left),
           pattern = std::string(has_pattern ? request.args[kPatternIndex] : std::string_view())](
-             std::string& reply) {
+             std::span<const std::string> replies, std::string& merged) {
     const std::lock_guard lock(shared->mutex);
     switch (merge) {
       case Merge::Union:
-        return revise_names(shared->counts, kind, has_pattern ? &pattern : nullptr, left, reply);
+        return fanout::merge_replies(merge, replies, merged) &&
+               revise_names(shared->counts, kind, has_pattern ? &pattern : nullptr, left, merged);
       case Merge::SumByName:
-        return revise_counts(shared->counts, kind, reply);
+        return merge_channel_counts(shared->counts, kind, replies, merged);
       default:
-        return revise_patterns(shared->counts, backends, reply);
+        return merge_pattern_counts(shared->counts, replies, merged);
     }
   };
 }

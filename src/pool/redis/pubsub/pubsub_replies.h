@@ -1,7 +1,8 @@
 // Answers to PUBSUB: who hears what, as a client of a plain server would be told.
 //
 // The servers of a pool know our own connections only. What they say is merged; then what we added
-// to it ourselves is taken off, and the sessions of all workers are put in.
+// to it ourselves is taken off, and the sessions of all workers are put in. A proxy subscribes
+// on every server, so a count is the largest that a server reports, and not the sum.
 //
 // Source:    redis-server 7.0.
 // Threads:   any; counts are read under their lock.
@@ -24,10 +25,9 @@ namespace kvferry::pool {
 /// nothing.
 std::string pubsub_error(std::span<const std::string_view> args);
 
-/// Corrects the merged reply of `backends` servers to `request`, which is a PUBSUB.
-std::function<bool(std::string& reply)> pubsub_revision(
-    std::shared_ptr<SharedSubscriptionCounts> shared, const redis::Request& request,
-    std::size_t backends);
+/// Returns the function that merges the servers' replies to `request`, which is a PUBSUB.
+std::function<bool(std::span<const std::string> replies, std::string& merged)> pubsub_merger(
+    std::shared_ptr<SharedSubscriptionCounts> shared, const redis::Request& request);
 
 /// Answers `command`, a PUBSUB with good arguments, where `counts` know everybody.
 void write_pubsub_reply(const SubscriptionCounts& counts, const redis::Command& command,

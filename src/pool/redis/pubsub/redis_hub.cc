@@ -26,14 +26,15 @@ void sort_out_doubles(std::vector<Item*>& items) {
 
 }  // namespace
 
-RedisHub::RedisHub(const PoolContext& context, Kept& kept)
+RedisHub::RedisHub(const PoolContext& context, Kept& kept, const Counters& counters,
+                   std::function<void()> on_idle)
     : context_(context),
       kept_(kept),
-      shared_(kept.snapshot().subscriptions != nullptr
-                  ? kept.snapshot().subscriptions
-                  : std::make_shared<SharedSubscriptionCounts>()),
-      stats_(std::make_shared<PubsubStats>()),
-      timer_(net::Timer::Callback::to<&RedisHub::on_timer>(this)) {
+      shared_(counters.subscriptions),
+      stats_(counters.stats),
+      timer_(net::Timer::Callback::to<&RedisHub::on_timer>(this)),
+      other_servers_timer_(net::Timer::Callback::to<&RedisHub::on_other_servers_late>(this)),
+      on_idle_(std::move(on_idle)) {
   follow();
 }
 
@@ -65,6 +66,9 @@ void RedisHub::subscribe(Subscriber& subscriber, ChannelKind kind,
     finish(request);
   } else {
     arm_timer();
+    if (!other_servers_timer_.is_armed()) {
+      context_.loop.timers().arm(other_servers_timer_, request.since + other_servers_wait());
+    }
   }
 }
 
@@ -215,7 +219,7 @@ std::size_t RedisHub::on_feed_message(ChannelKind kind, std::string_view name,
 }
 
 void RedisHub::on_tap_present(Tap& tap) {
-  if (!std::exchange(tap.is_counted, true)) {
+  if (!std::exchange(tap.is_counted, true) && channel_of(tap).counted_taps++ == 0) {
     const std::lock_guard lock(shared_->mutex);
     shared_->counts.tap(tap.channel.kind, tap.channel.name);
   }
@@ -223,7 +227,7 @@ void RedisHub::on_tap_present(Tap& tap) {
 }
 
 void RedisHub::uncount(Tap& tap) {
-  if (std::exchange(tap.is_counted, false)) {
+  if (std::exchange(tap.is_counted, false) && --channel_of(tap).counted_taps == 0) {
     const std::lock_guard lock(shared_->mutex);
     shared_->counts.untap(tap.channel.kind, tap.channel.name);
   }
@@ -238,6 +242,11 @@ void RedisHub::on_tap_absent(Tap& tap) {
 
 void RedisHub::on_tap_refused(Tap& tap, std::string_view error) {
   Channel& channel = channel_of(tap);
+  if (!tap.is_required) {
+    tap.is_awaited = false;
+    look_at(channel);
+    return;
+  }
   const std::vector<Request*> requests = channel.waiting;
   // Those who heard it before the connection was lost cannot any more.
   const std::vector<Subscriber*> subscribers = channel.subscribers;
@@ -253,7 +262,8 @@ void RedisHub::on_tap_refused(Tap& tap, std::string_view error) {
 }
 
 void RedisHub::on_feed_lost(SubscriberFeed& feed, const backend::Failure& failure) {
-  std::vector<Channel*> all;
+  std::vector<Channel*> owned;
+  std::vector<Channel*> others;
   std::vector<Channel*> heard;  // By sessions that miss messages from now on.
   std::vector<Request*> requests;
   for (Tap* tap = feed.taps().front(); tap != nullptr; tap = feed.taps().next(*tap)) {
@@ -261,13 +271,17 @@ void RedisHub::on_feed_lost(SubscriberFeed& feed, const backend::Failure& failur
     if (tap->is_counted && !channel.subscribers.empty()) {
       heard.push_back(&channel);
     }
-    all.push_back(&channel);
-    if (!feed.awaits_return()) {
+    (tap->is_required ? owned : others).push_back(&channel);
+    tap->is_awaited = false;
+    if (tap->is_required && !feed.awaits_return()) {
       requests.insert(requests.end(), channel.waiting.begin(), channel.waiting.end());
     }
     uncount(*tap);
   }
-  for (Channel* const channel : all) {
+  // The other channels may become present now. That must not complete a request which also names a
+  // channel of this server, so those are looked at first.
+  owned.insert(owned.end(), others.begin(), others.end());
+  for (Channel* const channel : owned) {
     look_at(*channel);
   }
   // From here on channels may go.
@@ -284,8 +298,8 @@ void RedisHub::on_feed_lost(SubscriberFeed& feed, const backend::Failure& failur
 std::string RedisHub::refusal_of(const Channel& channel) const {
   bool has_home = false;
   for (const auto& tap : channel.taps) {
-    has_home = has_home || tap->is_wanted;
-    const auto refusal = tap->is_wanted && tap->phase != Tap::Phase::Present
+    has_home = has_home || tap->is_required;
+    const auto refusal = tap->is_required && tap->phase != Tap::Phase::Present
                              ? tap->feed.refusal()
                              : std::optional<backend::Failure>();
     if (refusal) {
@@ -306,6 +320,30 @@ void RedisHub::arm_timer() {
   const auto timeout = options().timeout;
   if (timeout && !requests_.empty() && !timer_.is_armed()) {
     context_.loop.timers().arm(timer_, requests_.front().since + *timeout);
+  }
+}
+
+base::Millis RedisHub::other_servers_wait() const {
+  const auto timeout = options().timeout;
+  return timeout ? std::min(kOtherServersWait, *timeout / 2) : kOtherServersWait;
+}
+
+/// Requests that have waited long enough go on without the servers that do not own their channels.
+void RedisHub::on_other_servers_late() {
+  std::vector<Channel*> channels;
+  for (const Request& request : requests_) {
+    const base::SteadyTime deadline = request.since + other_servers_wait();
+    if (deadline > context_.loop.now()) {
+      context_.loop.timers().arm(other_servers_timer_, deadline);
+      break;
+    }
+    channels.insert(channels.end(), request.channels.begin(), request.channels.end());
+  }
+  for (Channel* const channel : channels) {
+    for (const auto& tap : channel->taps) {
+      tap->is_awaited = false;
+    }
+    look_at(*channel);
   }
 }
 

@@ -2,12 +2,16 @@
 //
 //   sessions --channel--> RedisHub --tap--> SubscriberFeed --> server     once for all its sessions
 //
-// A channel, and a shard channel, is heard at the server that PUBLISH sends its messages to, which
-// is that of a key of the same name. Patterns, and the channels of keyspace notifications, are
-// heard at all servers: each message comes from one of them only, so nobody gets it twice.
+// A channel is subscribed on all servers, because a script publishes on whichever server runs it.
+// Each message comes from one server, so no subscriber receives it twice. The owner of a channel is
+// the server that PUBLISH sends it to, which is that of a key with the same name. Patterns and
+// keyspace notifications have all servers as owners.
 //
-// SUBSCRIBE is answered once the servers have confirmed all that it names, so that what others
-// publish after the answer is heard. When a server is lost its channels stay subscribed and are
+// SUBSCRIBE is answered once the servers have confirmed all that it names, so that the client
+// receives what is published after the reply. It fails without the owners, and waits for the other
+// servers for at most kOtherServersWait.
+//
+// When a server is lost its channels stay subscribed and are
 // asked for again (on_gap: resubscribe), or their sessions are closed (disconnect). Messages of the
 // time between are gone, as with a server.
 //
@@ -15,6 +19,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <list>
 #include <memory>
 #include <span>
@@ -35,12 +40,23 @@
 
 namespace kvferry::pool {
 
+/// How long SUBSCRIBE waits for a server that does not own the channel.
+inline constexpr base::Millis kOtherServersWait{500};
+
 class RedisHub final : public call::SubscriptionHub, private FeedHost {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
-  /// `kept` outlives it.
-  RedisHub(const PoolContext& context, Kept& kept);
+  /// Where the hubs of a pool count together.
+  struct Counters {
+    std::shared_ptr<SharedSubscriptionCounts> subscriptions;
+    std::shared_ptr<PubsubStats> stats;
+  };
+
+  /// `kept` outlives it. `on_idle`, if given, is called when the last channel is gone, and must not
+  /// destroy the hub.
+  RedisHub(const PoolContext& context, Kept& kept, const Counters& counters,
+           std::function<void()> on_idle = {});
   ~RedisHub();
   RedisHub(const RedisHub&) = delete;
   RedisHub& operator=(const RedisHub&) = delete;
@@ -58,10 +74,7 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   void retire();
 
   /// Nobody hears or asks for anything.
-  bool is_idle() const { return requests_.empty() && all_channels().empty(); }
-
-  const std::shared_ptr<SharedSubscriptionCounts>& shared_counts() const { return shared_; }
-  const std::shared_ptr<PubsubStats>& shared_stats() const { return stats_; }
+  bool is_idle() const { return requests_.empty() && channels_.is_empty(); }
 
  private:
   struct Request;
@@ -71,7 +84,8 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
 
     std::vector<std::unique_ptr<Tap>> taps;  // One for each feed; some may be on their way out.
     std::vector<Request*> waiting;           // That name it.
-    bool is_present = false;                 // All taps that are wanted are, and there are some.
+    std::size_t counted_taps = 0;
+    bool is_present = false;  // It has an owner, and no tap has to be waited for.
   };
   /// A SUBSCRIBE that waits for servers.
   struct Request {
@@ -81,6 +95,11 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
     base::SteadyTime since;
   };
   using Requests = std::list<Request>;
+  /// A server on which a channel is to be subscribed.
+  struct Home {
+    SubscriberFeed* feed;
+    bool is_owner;
+  };
 
   // FeedHost
   std::size_t on_feed_message(call::ChannelKind kind, std::string_view name,
@@ -94,7 +113,9 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   static Channel& channel_of(const Tap& tap) { return static_cast<Channel&>(tap.channel); }
 
   // Where channels are heard.
-  std::vector<SubscriberFeed*> homes_of(const Channel& channel);
+  std::vector<Home> homes_of(const Channel& channel);
+  void find_aliases();
+  static bool update_tap(Tap& tap, const Home* home);
   bool place(Channel& channel);
   void sweep(Channel& channel);
   void look_at(Channel& channel);
@@ -113,6 +134,8 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   void fail_all(std::vector<Request*> requests, std::string_view line);
   void arm_timer();
   void on_timer();
+  base::Millis other_servers_wait() const;
+  void on_other_servers_late();
 
   // Subscribers.
   bool leave(Channel& channel, call::Subscriber& subscriber);
@@ -124,10 +147,14 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   std::shared_ptr<SharedSubscriptionCounts> shared_;
   std::shared_ptr<PubsubStats> stats_;
   std::vector<std::unique_ptr<SubscriberFeed>> feeds_;  // Beside the backends of `kept`.
+  /// For each feed, the index of the first one with the same address. It is filled on demand.
+  std::vector<std::size_t> first_aliases_;
   call::ChannelTable<Channel> channels_;
   Requests requests_;  // The oldest first.
   std::unordered_map<call::Subscriber*, Requests::iterator> requests_by_subscriber_;
-  net::Timer timer_;     // Until the oldest request has waited for too long.
+  net::Timer timer_;  // Until the oldest request has waited for too long.
+  net::Timer other_servers_timer_;
+  std::function<void()> on_idle_;
   std::string scratch_;  // Of MessageText.
   bool is_retired_ = false;
 };

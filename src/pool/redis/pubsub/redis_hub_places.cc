@@ -1,5 +1,7 @@
 // RedisHub: at which servers channels are heard, and what a new snapshot of the pool changes.
 #include <algorithm>
+#include <string>
+#include <unordered_map>
 #include <utility>
 
 #include "placement/placement.h"
@@ -22,51 +24,75 @@ bool is_of_keyspace(std::string_view name) {
 
 }  // namespace
 
-/// The feeds of all servers that may have messages of `channel`.
-std::vector<SubscriberFeed*> RedisHub::homes_of(const Channel& channel) {
-  const placement::Placement& placement = *kept_.snapshot().placement;
-  const bool is_everywhere = channel.kind == ChannelKind::Pattern || !placement.is_stable() ||
-                             (channel.kind == ChannelKind::Channel && is_of_keyspace(channel.name));
-  std::vector<SubscriberFeed*> homes;
-  if (!is_everywhere) {
-    const std::uint32_t index = placement.select(channel.name, kept_.random_state());
-    if (index != placement::kNoServer) {
-      homes.push_back(feeds_[index].get());
-    }
-    return homes;
+/// A pool may list one server under several names. Subscribing once for each name would deliver
+/// every message several times.
+void RedisHub::find_aliases() {
+  std::unordered_map<std::string, std::size_t> first_by_address;
+  for (std::size_t i = 0; i < feeds_.size(); ++i) {
+    const RedisBackend& backend = feeds_[i]->backend();
+    const bool is_usable = backend.address().is_set() && !backend.shared_health()->is_down();
+    first_aliases_.push_back(
+        is_usable ? first_by_address.try_emplace(backend.address().to_string(), i).first->second
+                  : i);
   }
-  for (const auto& feed : feeds_) {
+}
+
+/// Returns the servers on which `channel` is to be subscribed.
+std::vector<RedisHub::Home> RedisHub::homes_of(const Channel& channel) {
+  if (first_aliases_.empty()) {
+    find_aliases();
+  }
+  const placement::Placement& placement = *kept_.snapshot().placement;
+  const bool do_all_own = channel.kind == ChannelKind::Pattern || !placement.is_stable() ||
+                          (channel.kind == ChannelKind::Channel && is_of_keyspace(channel.name));
+  const std::uint32_t index =
+      do_all_own ? placement::kNoServer : placement.select(channel.name, kept_.random_state());
+  const bool wants_others = options().redis.subscribe_on == backend::SubscribeOn::All;
+  std::vector<Home> homes;
+  for (std::size_t i = 0; i < feeds_.size(); ++i) {
     // An ejected server gets no messages of this pool's clients.
-    const bool is_ejected =
-        options().on_down != backend::OnDown::Keep && feed->backend().shared_health()->is_down();
-    if (!is_ejected) {
-      homes.push_back(feed.get());
+    const bool is_ejected = options().on_down != backend::OnDown::Keep &&
+                            feeds_[i]->backend().shared_health()->is_down();
+    if (index != placement::kNoServer && first_aliases_[index] == i) {
+      homes.push_back({.feed = feeds_[i].get(), .is_owner = true});
+    } else if ((do_all_own || wants_others) && !is_ejected && first_aliases_[i] == i) {
+      homes.push_back({.feed = feeds_[i].get(), .is_owner = do_all_own});
     }
   }
   return homes;
 }
 
+/// Makes `tap` follow `home`, which is null if the channel is not wanted from its server. Returns
+/// true if that server has sent the channel's messages and owns it no longer.
+bool RedisHub::update_tap(Tap& tap, const Home* home) {
+  const bool was_required = std::exchange(tap.is_required, home != nullptr && home->is_owner);
+  const bool was_wanted = std::exchange(tap.is_wanted, home != nullptr);
+  if (tap.is_wanted && !was_wanted) {
+    tap.is_awaited = !tap.feed.refusal();
+  }
+  const bool has_changed = tap.is_wanted != was_wanted || tap.is_required != was_required;
+  if (has_changed && (tap.is_wanted || tap.phase != Tap::Phase::Absent)) {
+    tap.feed.update(tap);
+  }
+  return was_required && !tap.is_required && tap.is_counted;
+}
+
 /// Makes its taps those of its homes. True: it has left a server that has sent its messages.
 bool RedisHub::place(Channel& channel) {
-  const std::vector<SubscriberFeed*> homes = homes_of(channel);
+  std::vector<Home> homes = homes_of(channel);
   bool has_left = false;
   for (const auto& tap : channel.taps) {
-    const bool is_home = std::ranges::find(homes, &tap->feed) != homes.end();
-    has_left = has_left || (!is_home && tap->is_counted);
-    if (tap->is_wanted != is_home) {
-      tap->is_wanted = is_home;
-      if (is_home || tap->phase != Tap::Phase::Absent) {
-        tap->feed.update(*tap);
-      }
+    const auto home = std::ranges::find(homes, &tap->feed, &Home::feed);
+    has_left = update_tap(*tap, home == homes.end() ? nullptr : &*home) || has_left;
+    if (home != homes.end()) {
+      homes.erase(home);
     }
   }
   sweep(channel);
-  for (SubscriberFeed* const home : homes) {
-    const auto is_there = [home](const auto& tap) { return &tap->feed == home; };
-    if (std::ranges::none_of(channel.taps, is_there)) {
-      channel.taps.push_back(std::make_unique<Tap>(channel, *home));
-      home->update(*channel.taps.back());
-    }
+  for (const Home& home : homes) {
+    Tap& tap = *channel.taps.emplace_back(std::make_unique<Tap>(channel, *home.feed));
+    tap.is_wanted = false;
+    update_tap(tap, &home);
   }
   look_at(channel);
   return has_left;
@@ -86,10 +112,11 @@ void RedisHub::sweep(Channel& channel) {
 /// Tells those who wait for `channel` when it has become present, or is so no longer.
 void RedisHub::look_at(Channel& channel) {
   const auto is_missing = [](const std::unique_ptr<Tap>& tap) {
-    return tap->is_wanted && tap->phase != Tap::Phase::Present;
+    return tap->is_wanted && tap->phase != Tap::Phase::Present &&
+           (tap->is_required || tap->is_awaited);
   };
-  const auto is_wanted = [](const std::unique_ptr<Tap>& tap) { return tap->is_wanted; };
-  const bool is_present = std::ranges::any_of(channel.taps, is_wanted) &&
+  const auto is_required = [](const std::unique_ptr<Tap>& tap) { return tap->is_required; };
+  const bool is_present = std::ranges::any_of(channel.taps, is_required) &&
                           std::ranges::none_of(channel.taps, is_missing);
   if (is_present == channel.is_present) {
     return;
@@ -118,14 +145,15 @@ void RedisHub::settle(Channel& channel) {
     return;
   }
   for (const auto& tap : channel.taps) {
-    if (std::exchange(tap->is_wanted, false) && tap->phase != Tap::Phase::Absent) {
-      tap->feed.update(*tap);
-    }
+    update_tap(*tap, nullptr);
   }
   channel.is_present = false;
   sweep(channel);
   if (channel.taps.empty()) {
     channels_.erase(channel);
+    if (on_idle_ != nullptr && channels_.is_empty()) {
+      on_idle_();
+    }
   }
 }
 
@@ -143,6 +171,7 @@ std::vector<std::unique_ptr<SubscriberFeed>> RedisHub::renew_feeds() {
                                                  backend::next_random(kept_.random_state())));
   }
   std::erase(before, nullptr);
+  first_aliases_.clear();
   return before;
 }
 
@@ -172,7 +201,7 @@ void RedisHub::follow() {
     if (place(*channel) && !channel->subscribers.empty()) {
       moved.push_back(channel);
     }
-    if (channel->taps.empty()) {
+    if (std::ranges::none_of(channel->taps, [](const auto& tap) { return tap->is_required; })) {
       homeless.insert(homeless.end(), channel->waiting.begin(), channel->waiting.end());
     }
   }
@@ -189,6 +218,7 @@ void RedisHub::retire() {
     return;
   }
   timer_.cancel();
+  other_servers_timer_.cancel();
   while (!requests_.empty()) {
     fail(requests_.front(),
          failure_line(nullptr, backend::Failure{.kind = call::FailureKind::Draining}));

@@ -67,8 +67,11 @@ struct Tap : base::ListHook<TapTag>, base::ListHook<TapWorkTag> {
   SubscriberFeed& feed;
   Phase phase = Phase::Absent;
   bool is_wanted = true;
-  bool is_alone = false;    // It was refused among others: it gets a command of its own.
-  bool is_counted = false;  // The host's: in SubscriptionCounts::Row::taps.
+  bool is_alone = false;  // It was refused among others: it gets a command of its own.
+  // The remaining fields are the host's.
+  bool is_counted = false;   // The server has confirmed it, as far as the host knows.
+  bool is_required = false;  // PUBLISH can send to this server, so SUBSCRIBE fails without it.
+  bool is_awaited = true;    // SUBSCRIBE waits for it even if it is not required.
 };
 
 /// Whose feed it is. Within its functions it may destroy taps that are Absent, and call update();

@@ -27,7 +27,7 @@ class SubscriptionCounts {
   using Kind = call::ChannelKind;
   struct Row {
     std::uint32_t sessions = 0;
-    std::uint32_t taps = 0;     // Subscriptions of our own connections at the servers of a pool.
+    std::uint32_t taps = 0;     // Our own connections that each server of the pool counts.
     std::uint64_t workers = 0;  // A bit for each worker that has some of the sessions.
   };
 
@@ -35,9 +35,9 @@ class SubscriptionCounts {
   void join(Kind kind, std::string_view name, std::size_t worker = 0);
   /// It does not any more; `is_last`: nor does any other on that worker.
   void leave(Kind kind, std::string_view name, bool is_last, std::size_t worker = 0);
-  /// A server sends messages of `name` to one more of our connections.
+  /// One more hub has subscribed to `name` at the servers.
   void tap(Kind kind, std::string_view name);
-  /// To one less.
+  /// One such hub has unsubscribed.
   void untap(Kind kind, std::string_view name);
 
   /// Zeros when there is none.

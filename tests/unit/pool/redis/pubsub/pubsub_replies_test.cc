@@ -25,12 +25,14 @@ std::string answer(const SubscriptionCounts& counts, const Words& words) {
 }
 
 std::string revised(const std::shared_ptr<SharedSubscriptionCounts>& shared, const Words& words,
-                    std::string merged, std::size_t backends = 2) {
+                    const std::string& reply) {
   const redis::Request request{.command = command_of(words),
                                .args = words,
                                .arg_count = static_cast<std::uint32_t>(words.size()),
                                .bytes = {}};
-  return pubsub_revision(shared, request, backends)(merged) ? merged : "refused";
+  const std::vector<std::string> replies = {reply, reply};  // Two servers report the same.
+  std::string merged;
+  return pubsub_merger(shared, request)(replies, merged) ? merged : "refused";
 }
 
 TEST(SubscriptionCounts, KnowWhoHearsWhatAndForget) {
@@ -86,7 +88,6 @@ TEST(PubsubReplies, PutsSessionsInThePlaceOfOurOwnConnections) {
   for (int worker = 0; worker < 2; ++worker) {  // Each has connections of its own.
     counts.tap(Kind::Channel, "a");
     counts.tap(Kind::Pattern, "p*");
-    counts.tap(Kind::Pattern, "p*");
   }
   for (int i = 0; i < 5; ++i) {
     counts.join(Kind::Channel, "a");
@@ -101,8 +102,8 @@ TEST(PubsubReplies, PutsSessionsInThePlaceOfOurOwnConnections) {
       "*2\r\n$1\r\na\r\n$5\r\nother\r\n");
   EXPECT_EQ(revised(shared, {"PUBSUB", "CHANNELS", "o*"}, "*1\r\n$5\r\nother\r\n"),
             "*1\r\n$5\r\nother\r\n");
-  // One pattern of others at one of the two servers, and ours at both.
-  EXPECT_EQ(revised(shared, {"PUBSUB", "NUMPAT"}, ":3\r\n"), ":2\r\n");
+  // Each server has one pattern of another proxy, and ours.
+  EXPECT_EQ(revised(shared, {"PUBSUB", "NUMPAT"}, ":2\r\n"), ":2\r\n");
   EXPECT_EQ(revised(shared, {"PUBSUB", "SHARDNUMSUB", "a"}, "*2\r\n$1\r\na\r\n:4\r\n"),
             "*2\r\n$1\r\na\r\n:4\r\n");
   EXPECT_EQ(revised(shared, {"PUBSUB", "NUMSUB", "a"}, ":1\r\n"), "refused");
@@ -115,10 +116,11 @@ TEST(PubsubReplies, ForgetsWhatOurConnectionsLeftWhileTheServersWereAsked) {
   const Words words{"pubsub", "channels"};
   const redis::Request request{
       .command = command_of(words), .args = words, .arg_count = 2, .bytes = {}};
-  const auto revise = pubsub_revision(shared, request, 1);
+  const auto merge = pubsub_merger(shared, request);
   shared->counts.untap(Kind::Channel, "left");
-  std::string reply = "*2\r\n$4\r\nleft\r\n$5\r\nother\r\n";
-  ASSERT_TRUE(revise(reply));
+  const std::vector<std::string> replies = {"*2\r\n$4\r\nleft\r\n$5\r\nother\r\n"};
+  std::string reply;
+  ASSERT_TRUE(merge(replies, reply));
   EXPECT_EQ(reply, "*1\r\n$5\r\nother\r\n");
 }
 

@@ -39,6 +39,8 @@ class Listener final : public call::Subscriber {
 
 class RedisHubTest : public RedisPoolRig {
  protected:
+  RedisHubTest() { options_.redis.subscribe_on = backend::SubscribeOn::Owner; }
+
   void subscribe(Listener& listener, const Words& names, ChannelKind kind = ChannelKind::Channel) {
     listener.hub = pool_->hub();
     const std::vector<std::string_view> views(names.begin(), names.end());
@@ -88,6 +90,24 @@ TEST_P(RedisHubTest, AnswersWhenTheServerHasConfirmed) {
   EXPECT_EQ(one.joined, key(1) + " " + key(1, 1) + " ");
   EXPECT_EQ(one.heard, message(key(1), "x"));
   EXPECT_TRUE(fakes_[0]->peers.empty());
+}
+
+TEST_P(RedisHubTest, WaitsForTheOtherServersButDoesNotNeedThem) {
+  options_.redis.subscribe_on = backend::SubscribeOn::All;
+  options_.timeout.reset();
+  make(3);
+  fakes_[2]->stop();
+  Listener one;
+  subscribe(one, {key(0)});
+  for (const std::size_t i : {0U, 1U}) {
+    expect_received(i, resp({"SUBSCRIBE", key(0)}));
+  }
+  reply(0, joined("subscribe", {key(0)}));
+  ASSERT_TRUE(run_until([&] { return one.answers == 1; })) << "one is silent, and one is down";
+  EXPECT_EQ(one.error, "");
+  reply(1, joined("subscribe", {key(0)}) + message(key(0), "x"));
+  ASSERT_TRUE(run_until([&] { return !one.heard.empty(); }));
+  EXPECT_EQ(counts(key(0)).taps, 1U);
 }
 
 TEST_P(RedisHubTest, OneConnectionServesAllWhoListen) {
