@@ -362,6 +362,9 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
 
 /// A paused link is reported as stalled after this.
 inline constexpr base::Millis kStallNotice{200};
+/// The same for a Redis link that has stalled before, where several clients that do not read may be
+/// queued one behind the other.
+inline constexpr base::Millis kRepeatedStallNotice{20};
 /// Unsent bytes of a streamed request from which its sender is paused.
 inline constexpr std::size_t kUploadWindowBytes = std::size_t{256} * 1024;
 /// A backend that has refused our credentials is not asked again before this.

@@ -184,7 +184,8 @@ void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bo
   if (flow == Flow::Pause && phase_ == Phase::Up) {
     obstacles_ |= kPaused;
     stream_->pause_reading();
-    loop_.timers().arm(timer_, loop_.now() + kStallNotice);
+    const bool has_stalled = resp_ != nullptr && use_ == Use::Shared && !is_timed_;
+    loop_.timers().arm(timer_, loop_.now() + (has_stalled ? kRepeatedStallNotice : kStallNotice));
   }
 }
 

@@ -76,6 +76,7 @@ kvferry_library(front
     redis/console.h
     redis/latency_events.h
     redis/later_reply.h
+    redis/pipeline_window.h
     redis/redis_host.h
     redis/request_log.h
     redis/resp_access.h
@@ -111,6 +112,7 @@ kvferry_library(front
     redis/commands/resp_handlers_test.cc
     redis/commands/resp_server_commands_test.cc
     redis/latency_events_test.cc
+    redis/pipeline_window_test.cc
     redis/resp_client_test.cc
     redis/resp_console_test.cc
     redis/resp_pins_test.cc

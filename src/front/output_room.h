@@ -23,6 +23,11 @@ namespace kvferry::front {
 inline constexpr base::Millis kRoomLookInterval{50};
 /// The most that one client may leave unread where memory has no limit.
 inline constexpr std::size_t kOutputRoomBytesMax = std::size_t{256} << 20;
+/// While more than this part of the memory limit is in use, every client has only its window. The
+/// rest of the limit thus stays free for clients that read, however many others do not.
+inline constexpr std::size_t kRoomMemoryPercent = 50;
+/// Up to this part of the limit, replies that were already requested are still buffered.
+inline constexpr std::size_t kSpillMemoryPercent = 75;
 
 class OutputRoom {
  public:

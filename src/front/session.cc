@@ -114,6 +114,9 @@ void Session::after_input() {
   if (end_if_ready() || !guard_unfinished()) {
     return;
   }
+  if (room_.bytes() > kOutputWindowBytes && is_memory_above(kRoomMemoryPercent)) [[unlikely]] {
+    room_.reset();
+  }
   if (stream_->output_bytes() > room_.bytes()) {
     hold(kOutput);
     guard_output();

@@ -179,6 +179,8 @@ class Session final : public net::StreamHandler,
   void on_output_look();
   std::size_t output_bytes_max() const;
   std::size_t spill_bytes_max() const;
+  bool starts_spilling();
+  bool is_memory_above(std::size_t percent) const;
   void discard_paused();
   bool is_in_body() const;
   bool is_input_over() const;

@@ -52,8 +52,22 @@ bool Session::hoards_memory() const {
 /// one that does not come. Together they get a client's share of memory; while there is none, one
 /// window.
 bool Session::hoards_early_replies() const {
-  const bool is_exhausted = service_.context_.budget.is_exhausted();
-  return early_bytes_ > (is_exhausted ? service_.options_.reply_buffer_bytes : output_bytes_max());
+  if (early_bytes_ == 0) [[likely]] {
+    return false;
+  }
+  const bool is_short = wire_ == Wire::Resp ? is_memory_above(kSpillMemoryPercent)
+                                            : service_.context_.budget.is_exhausted();
+  return early_bytes_ > (is_short ? service_.options_.reply_buffer_bytes : output_bytes_max());
+}
+
+/// A Redis client with more of its pipeline waiting may not read before it has sent all of it.
+/// Its replies are buffered at once, because a pause would block the other clients of the link.
+bool Session::starts_spilling() {
+  if (wire_ != Wire::Resp || carry_.empty() || stream_->output_bytes() > spill_bytes_max()) {
+    return false;
+  }
+  is_spilling_ = true;
+  return true;
 }
 
 Flow Session::on_front_reply(Call& call, const ReplyPart& part) {
@@ -66,7 +80,7 @@ Flow Session::on_front_reply(Call& call, const ReplyPart& part) {
       pass_stash_whole(call);
       write(part.bytes);
     }
-    if (phase_ != Phase::Dead && stream_->output_bytes() > output_window()) {
+    if (phase_ != Phase::Dead && stream_->output_bytes() > output_window() && !starts_spilling()) {
       pause(call);
       return Flow::Pause;
     }
@@ -222,7 +236,8 @@ void Session::on_answered() {
   if (stream_ != nullptr) {
     stream_->set_corked(!queue_.empty());
   }
-  if ((holds_ & kInflight) != 0 && inflight_ <= service_.options_.inflight_max / 2) {
+  if ((holds_ & kInflight) != 0 && inflight_ <= service_.options_.inflight_max / 2 &&
+      (resp_ == nullptr || !resp_->window().is_full(2 * inflight_))) {
     unhold(kInflight);
   }
   if (!queue_.empty()) {
@@ -334,13 +349,14 @@ void Session::on_output_look() {
     return;
   }
   const bool is_sending = !carry_.empty() || stream_->has_waiting_input();
-  if (room_.look(stream_->output_bytes(), is_sending, output_bytes_max())) {
+  const std::size_t bytes_max = is_memory_above(kRoomMemoryPercent) ? 0 : output_bytes_max();
+  if (room_.look(stream_->output_bytes(), is_sending, bytes_max)) {
     if (stall_timer_ != nullptr) {
       arm_stall_timer();  // It sends, so it is not gone.
     }
     unhold(kOutput);
     resume_front();
-  } else if (is_sending && room_.bytes() >= output_bytes_max() && stall_timer_ == nullptr) {
+  } else if (is_sending && room_.bytes() >= bytes_max && stall_timer_ == nullptr) {
     arm_stall_timer();  // It has had all that it can get.
   }
   watch_output();
@@ -355,8 +371,17 @@ std::size_t Session::output_bytes_max() const {
 /// What it may have waiting so that others need not wait behind it. Values of Redis are large, and
 /// a server keeps all of a reply.
 std::size_t Session::spill_bytes_max() const {
-  return wire_ == Wire::Resp ? std::max(call::kSpillBytesMax, output_bytes_max())
-                             : call::kSpillBytesMax;
+  if (wire_ != Wire::Resp) {
+    return call::kSpillBytesMax;
+  }
+  return is_memory_above(kSpillMemoryPercent) ? kOutputWindowBytes
+                                              : std::max(call::kSpillBytesMax, output_bytes_max());
+}
+
+bool Session::is_memory_above(std::size_t percent) const {
+  constexpr std::size_t kWhole = 100;
+  const base::MemoryBudget& budget = service_.context_.budget;
+  return budget.limit_bytes() != 0 && budget.used_bytes() > budget.limit_bytes() / kWhole * percent;
 }
 
 void Session::on_drained() {

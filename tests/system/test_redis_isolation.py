@@ -1,9 +1,12 @@
 """What one Redis client does has no cost for the clients that share its backend connection."""
 
+import contextlib
+import re
+
 import pytest
 
 from support.kvferry import one_worker, pool
-from support.process import wait_for
+from support.process import IS_SANITIZED, wait_for
 from support.redis import request, value_of
 
 UNUSUAL_REPLIES = {
@@ -33,3 +36,35 @@ def test_hundreds_of_clients_block_with_the_default_settings(kvferry, redis_serv
     wait_for(lambda: b"blocked_clients:%d\r\n" % count in direct.value("INFO", "clients"), 30, "all consumers block")
     assert redis_wire(port).value("RPUSH", "jobs", *range(count)) == count
     assert sorted(int(value_of(consumer.receive_reply())[1]) for consumer in consumers) == list(range(count))
+
+
+@pytest.mark.parametrize("value_bytes", [1000, 20_000, 200_000])
+def test_clients_that_never_read_leave_memory_for_others(kvferry, redis_server, redis_wire, value_bytes):
+    limit_kb, count = 64 << 10, 8
+    # Without timeouts, a client that waited for the others to be closed would wait for ever.
+    proxy = kvferry("kvferry: {workers: 1, memory_limit: 64mb}\n"
+                    + pool("main", [redis_server().port], protocol="redis", timeout=0, slow_client_timeout="1h"))
+    other = redis_wire(proxy.port(), seconds=60)
+    assert other.value("SET", "large", b"v" * value_bytes) == b"OK"
+    before_kb = proxy.process.rss_kb()
+    sockets = [redis_wire(proxy.port()).socket for _ in range(count)]
+    unsent = {each: memoryview(request("GET", "large") * 50_000) for each in sockets}
+    for each in sockets:
+        each.setblocking(False)
+    answered = 0
+
+    def is_served_beside_them() -> bool:
+        nonlocal answered
+        for each in sockets:
+            with contextlib.suppress(BlockingIOError, ConnectionError):
+                unsent[each] = unsent[each][each.send(unsent[each]):]
+        answered += 1
+        assert other.value("INCR", "n") == answered
+        return int(re.search(rb"mem_clients_normal:(\d+)", other.value("INFO", "memory")).group(1)) > limit_kb * 1024 // 2
+
+    wait_for(is_served_beside_them, 60, "the clients that do not read have used half of the memory limit")
+    for _ in range(500):
+        is_served_beside_them()
+    assert IS_SANITIZED or proxy.process.peak_rss_kb() - before_kb < limit_kb
+    for each in sockets:
+        each.close()

@@ -44,7 +44,8 @@ std::string local_address_of(int fd) {
 RespClient::RespClient(Session& session)
     : session_(session),
       parser_(session.service_.options_.resp.parser),
-      access_(*session.service_.context_.users) {
+      access_(*session.service_.context_.users),
+      window_(session.service_.context_.budget.limit_bytes()) {
   const ServiceContext& context = session_.service_.context_;
   if (context.clients != nullptr) {
     card_ = context.clients->enter(context.loop.mailbox(), steady_ms(context.loop.now()));
@@ -151,6 +152,9 @@ std::size_t RespClient::consume(std::string_view bytes) {
     ++session_.turn_requests_;
     dispatch(run.args, run.is_inline ? std::string_view{} : bytes.substr(0, run.size_bytes));
     session_.hold_if_full();
+    if (window_.is_full(session_.inflight_)) [[unlikely]] {
+      session_.hold(Session::kInflight);
+    }
     was_put_off_ = std::exchange(is_put_off_, false);
     if (was_put_off_) [[unlikely]] {
       parser_.rewind();
@@ -313,6 +317,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   if (part.is_first) {
     call.is_hidden = call.quiet != call::Quiet::No;
   }
+  window_.on_reply_part(part.bytes.size(), part.is_last);
   if (part.is_last) {
     if (pins_ != nullptr) [[unlikely]] {
       take_pinned_reply(call, part);

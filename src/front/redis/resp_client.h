@@ -31,6 +31,7 @@
 #include "call/redis_pin.h"
 #include "call/target.h"
 #include "front/output_limit.h"
+#include "front/redis/pipeline_window.h"
 #include "front/redis/resp_access.h"
 #include "front/redis/resp_transaction.h"
 #include "front/service.h"
@@ -94,6 +95,7 @@ class RespClient final : public call::ReplySink {
   /// It hears nothing any more, without being told.
   void leave_hub();
   bool may_get_more(std::size_t unread_bytes);
+  const PipelineWindow& window() const { return window_; }
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -273,6 +275,7 @@ class RespClient final : public call::ReplySink {
   Session& session_;
   resp::RequestParser parser_;
   RespAccess access_;
+  PipelineWindow window_;
   call::Target* own_target_ = nullptr;         // The pool of its user, for this request; or none.
   std::unique_ptr<SlowLane> slow_lane_;        // Since the first slow request.
   std::unique_ptr<ServerLogin> server_login_;  // Null: kvferry knows the users. Pins and channels
