@@ -41,7 +41,8 @@ def test_a_redis_client_sees_its_mistake_but_not_the_state_of_a_server(kvferry, 
     assert redis_wire(second.port).value("GET", "other") == b"1"
 
 
-@pytest.mark.parametrize("child", ["{commands: {set: {error: {text: closed}}, get: a}}", "{ratelim: {child: a, limit: 1, fillrate: 1, tickrate: 1h}}"])
+@pytest.mark.parametrize("child", ["{commands: {set: {error: {text: closed}}, get: a}}",
+                                   "{ratelim: {child: a, limit: 1, fillrate: 1, tickrate: 1h}}"])
 def test_a_configured_refusal_is_a_reason_to_fail_over(kvferry, redis_server, redis_wire, child):
     first, second = redis_server(), redis_server()
     client = redis_wire(kvferry(config("{failover: {children: [%s, b]}}" % child, "redis", first.port, second.port)).port())
@@ -60,7 +61,8 @@ def test_a_burst_that_fills_the_queue_gets_errors_and_no_misses(kvferry, memcach
 def test_a_queue_that_is_full_because_the_backend_hangs_is_a_reason_to_fail_over(kvferry, memcached, wire):
     first = memcached()
     first.freeze()
-    text = config("{failover: {children: [a, b], wait: 10ms}}", "memcache", first.port, memcached().port, "timeout: 1h, max_inflight: 1")
+    route = "{failover: {children: [a, b], wait: 10ms}}"
+    text = config(route, "memcache", first.port, memcached().port, "timeout: 1h, max_inflight: 1")
     client = wire(kvferry(text).port())
     client.ask(b"get fills-the-queue\r\n", b"END\r\n")
     wait_for(lambda: client.ask_line(b"get k\r\n") == b"END\r\n", 20, "the second child answers")
