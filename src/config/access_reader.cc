@@ -25,9 +25,8 @@ constexpr std::size_t kShownRuleBytesMax = 80;
 /// Users that a warning names before it only counts the rest.
 constexpr std::size_t kNamesShownMax = 8;
 
-/// "unknown command 'gett'; did you mean 'get'?" `name` may have an @.
-std::string unknown_command_text(std::string_view name) {
-  const bool is_category = name.starts_with('@');
+/// Returns the command or category (with its @) that `name` was probably meant to be, or nothing.
+std::string nearest_command(std::string_view name) {
   std::vector<std::string> known;
   for (const std::string_view category : redis::kCategoryNames) {
     known.push_back(std::string("@").append(category));
@@ -36,48 +35,90 @@ std::string unknown_command_text(std::string_view name) {
     known.emplace_back(command.name);
   }
   const std::vector<std::string_view> words(known.begin(), known.end());
-  const std::string_view near = suggest(name, words);
-  return fmt::format("unknown {} '{}'{}", is_category ? "category" : "command",
+  return std::string(suggest(name, words));
+}
+
+/// "unknown command 'gett'; did you mean 'get'?" `name` may have an @.
+std::string unknown_command_text(std::string_view name) {
+  const std::string near = nearest_command(name);
+  return fmt::format("unknown {} '{}'{}", name.starts_with('@') ? "category" : "command",
                      printable(name, kShownRuleBytesMax),
                      near.empty() ? "" : fmt::format("; did you mean '{}'?", near));
 }
 
-/// Rules that hold passwords show their kind only.
-std::string shown_rule(std::string_view rule) {
-  constexpr std::string_view kSecretSigns = "><#!";
-  return !rule.empty() && kSecretSigns.find(rule.front()) != std::string_view::npos
-             ? std::string(rule.substr(0, 1)).append("***")
-             : printable(rule, kShownRuleBytesMax);
+/// If the name or the space behind it was forgotten, the name holds a password.
+std::string shown_user_name(std::string_view name) {
+  const std::size_t sign = name.find_first_of("><#!");
+  const std::string shown = printable(name.substr(0, sign), kShownRuleBytesMax);
+  return sign == std::string_view::npos ? shown : shown + "***";
 }
 
-std::string rule_problem_text(const std::string& rule, RuleError error) {
-  const std::string shown = shown_rule(rule);
+/// Returns "word 5" for `rule` of `line`. A wrong rule is never quoted, because it may be a
+/// password without its '>', or the second half of one with a space.
+std::string place_of_rule(std::string_view rule, std::string_view line) {
+  constexpr std::size_t kFirstRule = 2;
+  const std::vector<std::string_view> words = acl::split_words(line);
+  const std::string_view first_word = rule.substr(0, rule.find(' '));
+  for (std::size_t at = kFirstRule; at < words.size(); ++at) {
+    if (words[at] == first_word) {
+      return fmt::format("word {}", at + 1);
+    }
+  }
+  return "a word";
+}
+
+std::string rule_problem_text(std::string_view rule, RuleError error, std::string_view line) {
+  const std::string place = place_of_rule(rule, line);
   switch (error) {
     case RuleError::None:
     case RuleError::Syntax:
       break;
     case RuleError::UnknownCommand:
-      // Of a rule in parentheses the one that is wrong is not known.
-      return rule.starts_with('(') ? fmt::format("unknown command or category in '{}'", shown)
-                                   : unknown_command_text(std::string_view(rule).substr(1));
+      // A name that is close to a known one is a typing error, and not a password.
+      return rule.starts_with('(') || nearest_command(rule.substr(1)).empty()
+                 ? place + " names an unknown command or category"
+                 : unknown_command_text(rule.substr(1));
     case RuleError::FirstArgumentOfSubcommand:
-      return fmt::format("'{}' names an argument of a subcommand, which rules cannot", shown);
+      return place + " names an argument of a subcommand, which rules cannot";
     case RuleError::KeysAfterAll:
-      return fmt::format("'{}' follows ~*, which allows all keys already", shown);
+      return place + " follows ~*, which allows all keys already";
     case RuleError::ChannelsAfterAll:
-      return fmt::format("'{}' follows &*, which allows all channels already", shown);
+      return place + " follows &*, which allows all channels already";
     case RuleError::BadHash:
-      return fmt::format(
-          "'{}' must have 64 hexadecimal digits in small letters, the SHA-256 of a password",
-          shown);
+      return place + " must have 64 hexadecimal digits in small letters, the SHA-256 of a password";
     case RuleError::NoSuchPassword:
-      return fmt::format("'{}' takes a password away that was not given", shown);
+      return place + " takes a password away that was not given";
     case RuleError::BadRole:
-      return fmt::format("'{}' must be role=read, role=write or role=admin", shown);
+      return place + " must be role=read, role=write or role=admin";
     case RuleError::BadNumber:
-      return fmt::format("'{}' must have a number from 0 to 1000000000", shown);
+      return place + " must have a number from 0 to 1000000000";
   }
-  return fmt::format("'{}' is no rule; rules are those of ACL SETUSER", shown);
+  return place + " is not a rule of ACL SETUSER; a password begins with > and has no spaces";
+}
+
+std::string problem_text(const ListProblem& problem, std::string_view line) {
+  const std::string user = fmt::format("user '{}'", shown_user_name(problem.user));
+  switch (problem.kind) {
+    case ListProblem::Kind::NotAUser:
+      return "a line must be 'user NAME RULE...', with 'user' in small letters";
+    case ListProblem::Kind::Twice:
+      return user + " is there twice";
+    case ListProblem::Kind::OpenSelector:
+      return fmt::format("{}: the parenthesis of {} is not closed", user,
+                         place_of_rule(problem.word, line));
+    case ListProblem::Kind::Rule:
+      break;
+  }
+  return fmt::format("{}: {}", user, rule_problem_text(problem.word, problem.error, line));
+}
+
+/// Describes what is wrong with `line`, without quoting anything that may be a secret.
+std::string user_problem_text(const ListProblem& problem, std::string_view line) {
+  std::string text = problem_text(problem, line);
+  if (const std::optional<base::Lookalike> lookalike = base::find_lookalike(line)) {
+    text += fmt::format("; the line has {}", lookalike->name);
+  }
+  return text;
 }
 
 /// Checks one entry of `allow` or `deny`. False: it was told what is wrong.
@@ -136,29 +177,35 @@ base::Result<std::string> with_secrets(const UserLine& line) {
   return out;
 }
 
-Problem file_problem(const std::string& path, const ListProblem& problem) {
+Problem file_problem(const std::string& path, const ListProblem& problem, std::string_view line) {
   Problem out;
   out.code = "E-acl";
   out.where = {path, problem.line, 1};
   out.key = "acl_file";
-  out.message = user_problem_text(problem);
+  out.message = user_problem_text(problem, line);
   return out;
 }
 
 /// Reads a file of users; what is wrong with its lines goes to `problems`.
 base::Result<acl::UserList> read_user_file(const std::string& path,
-                                           std::vector<ListProblem>& problems) {
+                                           std::vector<Problem>& problems) {
   base::Result<std::string> text = base::read_text_file(path, kUserFileBytesMax);
   if (!text) {
     return std::move(text).error();
   }
-  return acl::UserList::read(*text, problems);
+  std::vector<ListProblem> found;
+  acl::UserList users = acl::UserList::read(*text, found);
+  const Source lines(path, std::move(*text));
+  for (const ListProblem& problem : found) {
+    problems.push_back(file_problem(path, problem, lines.raw_line(problem.line)));
+  }
+  return users;
 }
 
 std::string shown_names(const std::vector<std::string>& names) {
   std::string out;
   for (std::size_t at = 0; at < names.size() && at < kNamesShownMax; ++at) {
-    out += fmt::format("{}'{}'", out.empty() ? "" : ", ", names[at]);
+    out += fmt::format("{}'{}'", out.empty() ? "" : ", ", shown_user_name(names[at]));
   }
   if (names.size() > kNamesShownMax) {
     out += fmt::format(" and {} more", names.size() - kNamesShownMax);
@@ -197,7 +244,7 @@ class UserCheck {
 };
 
 std::optional<acl::UserList> UserCheck::load_file() {
-  std::vector<ListProblem> problems;
+  std::vector<Problem> problems;
   auto users = read_user_file(model_.process.acl_file, problems);
   if (!users) {
     Problem problem = place();
@@ -206,8 +253,8 @@ std::optional<acl::UserList> UserCheck::load_file() {
     state_.problems.add(std::move(problem));
     return std::nullopt;
   }
-  for (const ListProblem& problem : problems) {
-    state_.problems.add(file_problem(model_.process.acl_file, problem));
+  for (const Problem& problem : problems) {
+    state_.problems.add(problem);
   }
   return problems.empty() ? std::optional(std::move(users).value()) : std::nullopt;
 }
@@ -241,8 +288,8 @@ void UserCheck::check_pool(const acl::User& user) {
   }
   Problem problem = place();
   problem.code = "E-missing";
-  problem.message = fmt::format("user '{}': there is no pool '{}' of Redis servers", user.name(),
-                                printable(name, kShownRuleBytesMax));
+  problem.message = fmt::format("user '{}': there is no pool '{}' of Redis servers",
+                                shown_user_name(user.name()), printable(name, kShownRuleBytesMax));
   state_.problems.add(std::move(problem));
 }
 
@@ -372,38 +419,22 @@ void read_users(const Value& value, Reader& reader, std::vector<UserLine>& out) 
     std::vector<ListProblem> problems;
     seen.read_line(item->text, item->start.line, problems);
     for (const ListProblem& problem : problems) {
-      reader.fail(*item, "E-acl", "users", user_problem_text(problem));
+      reader.fail(*item, "E-acl", "users", user_problem_text(problem, item->text));
     }
     out.push_back({.text = item->text, .where = reader.position(*item)});
   }
 }
 
-std::string user_problem_text(const ListProblem& problem) {
-  const std::string user = problem.user.empty() ? "" : fmt::format("user '{}': ", problem.user);
-  switch (problem.kind) {
-    case ListProblem::Kind::NotAUser:
-      return fmt::format("a line must be 'user NAME RULE...', found '{}'",
-                         shown_rule(problem.word));
-    case ListProblem::Kind::Twice:
-      return fmt::format("user '{}' is there twice", problem.word);
-    case ListProblem::Kind::OpenSelector:
-      return fmt::format("{}the parenthesis of '{}' is not closed", user, shown_rule(problem.word));
-    case ListProblem::Kind::Rule:
-      break;
-  }
-  return user + rule_problem_text(problem.word, problem.error);
-}
-
 base::Result<acl::UserList> load_user_file(const std::string& path) {
-  std::vector<ListProblem> problems;
+  std::vector<Problem> problems;
   auto users = read_user_file(path, problems);
   if (!users || problems.empty()) {
     return users;
   }
   std::string text;
-  for (const ListProblem& problem : problems) {
-    text += fmt::format("{}{}:{}: {}", text.empty() ? "" : "; ", path, problem.line,
-                        user_problem_text(problem));
+  for (const Problem& problem : problems) {
+    text += fmt::format("{}{}: {}", text.empty() ? "" : "; ", problem.where.to_string(),
+                        problem.message);
   }
   return base::Error(base::ErrorCode::InvalidInput, text);
 }
@@ -421,10 +452,10 @@ base::Result<acl::UserList> load_users(const ProcessOptions& process) {
                          line.where.to_string() + ": users: " + text.error().text());
     }
     users.read_line(*text, line.where.line, problems);
-  }
-  if (!problems.empty()) {
-    return base::Error(base::ErrorCode::InvalidInput,
-                       "users: " + user_problem_text(problems.front()));
+    if (!problems.empty()) {
+      return base::Error(base::ErrorCode::InvalidInput,
+                         "users: " + user_problem_text(problems.front(), *text));
+    }
   }
   return users;
 }

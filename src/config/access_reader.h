@@ -35,9 +35,6 @@ void read_users(const Value& value, Reader& reader, std::vector<UserLine>& out);
 /// The rules that `names`, which were read above, make.
 acl::CommandRules command_rules(const std::vector<std::string>& names);
 
-/// What is wrong with a line of users, without the line and without a secret.
-std::string user_problem_text(const acl::ListProblem& problem);
-
 /// All users of a configuration.
 base::Result<acl::UserList> load_users(const ProcessOptions& process);
 /// Those of a file alone. The error names each line that is wrong.

@@ -43,14 +43,10 @@ class Loading {
       return;
     }
     Source source(file.name, file.text);
-    TreeOutcome outcome = parse_tree(source);
-    if (!outcome.tree) {
-      state_.problems.add(std::move(outcome.problem).value_or(Problem{}));
-      return;
+    if (const std::optional<Tree> tree = read_document(source, state_.problems)) {
+      Reader reader(source, state_);
+      read_root(*tree, source, reader);
     }
-    hide_long_secrets(*outcome.tree, source);
-    Reader reader(source, state_);
-    read_root(*outcome.tree, source, reader);
   }
 
   void fail_file(const std::string& path, std::string message) {
@@ -110,19 +106,6 @@ class Loading {
     problem.message = fmt::format("others may read the secret in '{}'", secret.text);
     problem.hint = fmt::format("chmod 600 {}", secret.text);
     state_.problems.add(std::move(problem));
-  }
-
-  /// The value of a secret may continue on lines that do not name its key.
-  static void hide_long_secrets(const Tree& tree, Source& source) {
-    for (const Node& node : tree.nodes()) {
-      for (const Node::Entry& entry : node.entries) {
-        // A pool may be called "users"; secrets are never mappings.
-        if (is_secret_key(entry.key->text) && !entry.value->is_mapping() &&
-            entry.value->end.line > entry.key->start.line) {
-          source.hide_lines(entry.key->start.line + 1, entry.value->end.line);
-        }
-      }
-    }
   }
 
   void read_root(const Tree& tree, const Source& source, Reader& reader) {

@@ -135,7 +135,32 @@ Problem Reader::make_problem(Severity severity, const Node& node, std::string_vi
   problem.message = std::move(message);
   problem.hint = std::string(hint);
   problem.source_line = source_.line(node.start.line);
+  // Messages quote values, and parts of them. Only those about secret keys are written not to.
+  if (severity == Severity::Error && !problem.message.empty() && !is_secret_key(key) &&
+      holds_secret(node.text)) {
+    problem.key = key == node.text ? "***" : key;
+    problem.message =
+        "this text is not valid here, and is not shown because it may hold a password";
+    problem.hint =
+        "check the indentation and the space behind each colon; an address cannot hold a password";
+    problem.source_line = "***";
+  }
   return problem;
+}
+
+/// An unknown key may be a misspelt secret key, so its value is hidden. If it follows a secret on
+/// its line, it may be the rest of a password with a comma, so its name is hidden too.
+void Reader::fail_key(const Node& key, std::string_view advice) {
+  const std::string line = source_.line(key.start.line);
+  const std::size_t place = line.find(key.text);
+  const std::string name = place == std::string::npos ? "***" : found(key.text);
+  Problem problem = make_problem(Severity::Error, key, "E-unknown", name,
+                                 fmt::format("unknown key '{}'; {}", name, advice), {});
+  const std::size_t colon = place == std::string::npos ? place : line.find(':', place);
+  if (colon != std::string::npos && colon + 1 < problem.source_line.size()) {
+    problem.source_line.replace(colon + 1, std::string::npos, " ***");
+  }
+  state_.problems.add(std::move(problem));
 }
 
 void Reader::note(Severity severity, const Node& node, std::string_view code, std::string_view key,
@@ -215,19 +240,11 @@ void Reader::fail_unknown(const Node& key, std::span<const KeyInfo* const> infos
   }
   const std::string_view near = suggest(key.text, names);
   if (!near.empty()) {
-    Problem problem = make_problem(
-        Severity::Error, key, "E-unknown", key.text,
-        fmt::format("unknown key '{}'; did you mean '{}'?", found(key.text), near), {});
-    if (is_secret_key(near)) {
-      problem.source_line = "***";  // A misspelt name does not make the password public.
-    }
-    state_.problems.add(std::move(problem));
+    fail_key(key, fmt::format("did you mean '{}'?", near));
     return;
   }
   std::sort(names.begin(), names.end());
-  fail(key, "E-unknown", key.text,
-       fmt::format("unknown key '{}'; the keys of {} are {}", found(key.text), shape.noun,
-                   join(names)));
+  fail_key(key, fmt::format("the keys of {} are {}", shape.noun, join(names)));
 }
 
 bool Reader::fail_reserved(const Node& key, const MappingShape& shape) {

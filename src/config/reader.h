@@ -128,6 +128,7 @@ class Reader {
                       std::map<std::string_view, std::uint32_t>& seen);
   void fail_unknown(const Node& key, std::span<const KeyInfo* const> infos,
                     const MappingShape& shape);
+  void fail_key(const Node& key, std::string_view advice);
   bool fail_reserved(const Node& key, const MappingShape& shape);
   bool check_node_kind(const KeyInfo& info, const Node& value_node);
   bool convert(const KeyInfo& info, Value& value);

@@ -28,20 +28,17 @@ class Source {
   void hide_lines(std::uint32_t first, std::uint32_t last);
 
  private:
-  bool continues_secret(std::uint32_t number) const;
-
-  struct Span {
-    std::uint32_t first = 0;
-    std::uint32_t last = 0;
-  };
-
   std::string name_;
   std::string text_;
   std::vector<std::size_t> line_starts_;
-  std::vector<Span> hidden_;
+  std::vector<std::size_t> line_ends_;
+  std::vector<std::size_t> secret_starts_;  // By line: the offset from which it is hidden, or npos.
 };
 
 /// True for keys whose value is a secret in any dialect, available yet or not.
 bool is_secret_key(std::string_view key) noexcept;
+
+/// Returns true if `text` contains a secret key with a value, or has the form "user:password@host".
+bool holds_secret(std::string_view text);
 
 }  // namespace kvferry::config

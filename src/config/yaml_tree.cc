@@ -58,6 +58,24 @@ class Scanner {
   bool is_ready_ = false;
 };
 
+/// The value of a secret may be on lines that do not name its key: below it, or at an anchor.
+void hide_secret_values(const Tree& tree, Source& source) {
+  for (const Node& node : tree.nodes()) {
+    for (const Node::Entry& entry : node.entries) {
+      // A pool may be called "users"; secrets are never mappings.
+      if (!is_secret_key(entry.key->text) || entry.value->is_mapping()) {
+        continue;
+      }
+      const std::uint32_t key_line = entry.key->start.line;
+      if (entry.value->start.line < key_line) {
+        source.hide_lines(entry.value->start.line, entry.value->end.line);
+      } else if (entry.value->end.line > key_line) {
+        source.hide_lines(key_line + 1, entry.value->end.line);
+      }
+    }
+  }
+}
+
 }  // namespace
 
 std::string_view Node::kind_text() const noexcept {
@@ -168,7 +186,11 @@ class TreeBuilder {
     const Mark mark = to_mark(event->start_mark);
     const auto width = static_cast<std::uint32_t>(name.size() + 1);
     if (found == anchors_.end()) {
-      return fail(mark, fmt::format("alias '*{}' has no anchor that ends before it", name), width);
+      // The name is not repeated, because it may be a password that begins with an asterisk.
+      return fail(mark,
+                  "this alias has no anchor that ends before it; put a value that begins with * in "
+                  "quotes",
+                  width);
     }
     if (open_.size() + found->second->depth > kDepthMax) {
       return fail_depth(mark);
@@ -319,6 +341,17 @@ class TreeBuilder {
 
 TreeOutcome parse_tree(const Source& source) {
   return TreeBuilder(source).build();
+}
+
+std::optional<Tree> read_document(Source& source, ProblemList& problems) {
+  TreeOutcome outcome = parse_tree(source);
+  if (outcome.tree) {
+    hide_secret_values(*outcome.tree, source);
+  }
+  if (outcome.problem) {
+    problems.add(*std::move(outcome.problem));
+  }
+  return std::move(outcome.tree);
 }
 
 }  // namespace kvferry::config

@@ -83,4 +83,8 @@ struct TreeOutcome {
 /// Reads the one document of `source`.
 TreeOutcome parse_tree(const Source& source);
 
+/// Calls parse_tree(), adds what is wrong with the text to `problems`, and hides the lines of
+/// `source` that belong to secrets. Every loader reads its files this way.
+std::optional<Tree> read_document(Source& source, ProblemList& problems);
+
 }  // namespace kvferry::config

@@ -240,14 +240,13 @@ void check_buckets(const NodeDraft& draft, Reader& reader) {
 class NodesLoading {
  public:
   void read(std::string name, std::string text) {
-    const Source source(std::move(name), std::move(text));
-    TreeOutcome outcome = parse_tree(source);
-    if (!outcome.tree) {
-      state_.problems.add(std::move(outcome.problem).value_or(Problem{}));
+    Source source(std::move(name), std::move(text));
+    const std::optional<Tree> tree = read_document(source, state_.problems);
+    if (!tree) {
       return;
     }
     Reader reader(source, state_);
-    const Node* const root = outcome.tree->root();
+    const Node* const root = tree->root();
     if (root != nullptr && root->is_mapping()) {
       read_pools(*root, reader);
     }

@@ -71,7 +71,7 @@ TEST_F(AccessReader, NamesTheLinesOfAFileThatAreWrong) {
   const std::string first =
       path + ":1:1: error: user 'a': unknown command 'gett'; did you mean 'get'?\n";
   EXPECT_EQ(loaded.text().substr(0, first.size()), first);
-  EXPECT_NE(loaded.text().find(path + ":3:1: error: user 'b': '#***' must have 64"),
+  EXPECT_NE(loaded.text().find(path + ":3:1: error: user 'b': word 3 must have 64"),
             std::string::npos)
       << loaded.text();
   const auto users = load_user_file(path);

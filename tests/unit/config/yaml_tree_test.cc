@@ -74,7 +74,8 @@ TEST(YamlTree, RefusesWhatIsNotUnderstood) {
             "cannot read YAML: merge keys (<<) are not supported; write the keys out");
   EXPECT_EQ(problem_of("[a]: 1\n"), "cannot read YAML: a key must be text, found a list");
   EXPECT_EQ(problem_of("a: &x [*x]\n"),
-            "cannot read YAML: alias '*x' has no anchor that ends before it");
+            "cannot read YAML: this alias has no anchor that ends before it; put a value that "
+            "begins with * in quotes");
 }
 
 TEST(YamlTree, AcceptsADepthOf16AndRefusesOneMore) {
