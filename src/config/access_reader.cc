@@ -154,17 +154,9 @@ bool is_cut_by_hash(const Node& item, const Source& source) {
 base::Result<std::string> with_secrets(const UserLine& line) {
   std::string out;
   for (const std::string_view word : acl::split_words(line.text)) {
-    Secret secret;
-    if (word.starts_with('>')) {
-      const std::string_view rest = word.substr(1);
-      if (rest.starts_with(kFilePrefix)) {
-        secret = {Secret::Kind::File, std::string(rest.substr(kFilePrefix.size()))};
-      } else if (rest.starts_with(kEnvironmentPrefix)) {
-        secret = {Secret::Kind::Environment, std::string(rest.substr(kEnvironmentPrefix.size()))};
-      }
-    }
+    const Secret secret = word.starts_with('>') ? parse_secret(word.substr(1)) : Secret();
     out += out.empty() ? "" : " ";
-    if (!secret.is_set()) {
+    if (!secret.is_set() || secret.kind == Secret::Kind::Text) {
       out += word;
       continue;
     }

@@ -57,9 +57,12 @@ on, in our own dialect only.
 
 ## Values
 
-YAML 1.2 in block and flow style with quotes, comments, anchors and aliases; UTF-8; one document of at most 1 MiB, nested at most
+YAML 1.2 in block and flow style with quotes, comments, anchors and aliases; one document of at most 1 MiB, nested at most
 16 deep. Tabs for indentation, tags, merge keys and further documents are refused. Values are taken as they are written: `yes` is no
 boolean and `1e3` no number. A key given twice, a key without a value and an unknown key are errors.
+
+Configuration, password, user, seed and script files may be UTF-8, with or without a byte order mark, or UTF-16 with one. Lines may end
+in LF or CRLF. Empty lines around the secret in a file are ignored; spaces on its line belong to it.
 
 | type | is written |
 |---|---|
@@ -67,7 +70,7 @@ boolean and `1e3` no number. A key given twice, a key without a value and an unk
 | number | decimal digits, in the range of the key |
 | ms | milliseconds (`400`), or with a unit (`400ms`, `2s`, `5m`, `1h`) |
 | duration | with a unit: `250ms`, `2s`, `5m`, `1h` |
-| size | bytes, or with a unit of 1024: `16kb`, `16mb`, `2gb` |
+| size | bytes, or with a unit of 1024: `16kb`, `16mb`, `2GB` |
 | address | `host:port`, `[v6]:port`, `/path`, `/path 0660` |
 | route | the name of a pool, or a mapping with one key: `{failover: {children: [a, b]}}` |
 | server | `host:port:weight`, `/path:weight`, either with a blank and a name behind it |
@@ -90,6 +93,9 @@ redis.yml:7:12: error: pool 'beta': 'timeout' must be a number of milliseconds f
 `kvferry check --json FILE` prints them as an array of objects with file, line, column, severity, code, pool, key, message and
 hint. Warnings and notices do not keep a configuration from being used.
 
+No message quotes a secret. Lines show `***` in place of passwords and of the values of unknown keys, and a wrong rule of a user is
+named by its position in the line.
+
 | code | what it is about |
 |---|---|
 | E-yaml | the file is not YAML, or uses what is not understood |
@@ -108,6 +114,8 @@ hint. Warnings and notices do not keep a configuration from being used.
 | E-tls | a certificate, key, authority or list of ciphers that cannot be used |
 | W10 | a server whose weight is so small that it gets no keys |
 | W11 | a ketama ring that spreads keys more than 20 % off the weights |
+| W12 | a no-break space, a typographic quote or a similar character outside a comment |
+| W14 | a file in a configuration directory that is skipped because it ends with `.yaml` or `.YML` |
 | W24 | a key of a ring node that has no effect with the node's other settings |
 | W25 | `ordering_datacenter: local` in a ring that has a datacenter named `local` |
 | W26 | clients of the store's own listeners can select `version_db` |
@@ -117,6 +125,7 @@ hint. Warnings and notices do not keep a configuration from being used.
 | W43 | users are given, and a listener serves clients of memcached, who have none |
 | W44 | users with limits may run scripts, inside of which servers do not know them |
 | W60 | an entry of `commands` for a command that kvferry knows, which has no effect |
+| W45 | a secret from a file or variable that has a line break or a space at either end, or a password that is `***` |
 | N01 | client_connections is honoured here; twemproxy ignores it |
 | N02 | a pool without a timeout: a silent server blocks its clients for ever, as with twemproxy |
 )";

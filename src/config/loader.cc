@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <map>
 #include <set>
+#include <strings.h>
 #include <system_error>
 
 #include "base/result.h"
@@ -57,18 +58,31 @@ class Loading {
     state_.problems.add(std::move(problem));
   }
 
-  /// W40. Looks at the files that hold secrets, so load_text() leaves it out.
-  void warn_of_exposed_secrets() {
-    if (model_.process.admin) {
-      warn_if_exposed(model_.process.admin->token, "", "token",
-                      state_.process_keys_seen["admin.token"]);
+  /// W40 and W45. This reads the files that hold secrets, so load_text() leaves it out.
+  void warn_of_secrets() {
+    for (SecretUse& use : secrets_of(model_)) {
+      if (use.key == "token") {
+        use.where = state_.process_keys_seen["admin.token"];
+      }
+      if (is_exposed(use.secret)) {
+        warn(use, "W40", fmt::format("others may read the secret in '{}'", use.secret.text),
+             fmt::format("chmod 600 {}", use.secret.text));
+      }
+      if (std::string flaw = find_secret_flaw(use.secret); !flaw.empty()) {
+        warn(use, "W45", std::move(flaw), {});
+      }
     }
-    for (const PoolConfig& pool : model_.pools) {
-      warn_if_exposed(pool.redis_auth, pool.name, "redis_auth", pool.where);
-    }
-    for (const RouteConfig& entry : model_.process.routes) {
-      warn_if_exposed(entry.redis_auth, "", "redis_auth", entry.where);
-    }
+  }
+
+  /// W14.
+  void warn_of_skipped_file(const std::string& path) {
+    Problem problem;
+    problem.severity = Severity::Warning;
+    problem.code = "W14";
+    problem.where.file = path;
+    problem.message = "this file is not read, because its name does not end with .yml";
+    problem.hint = "rename it, or move it out of the directory";
+    state_.problems.add(std::move(problem));
   }
 
   /// Looks at the files of certificates and keys, so load_text() leaves it out.
@@ -92,19 +106,15 @@ class Loading {
   }
 
  private:
-  void warn_if_exposed(const Secret& secret, const std::string& pool, std::string_view key,
-                       const Position& where) {
-    if (!is_exposed(secret)) {
-      return;
-    }
+  void warn(const SecretUse& use, std::string_view code, std::string message, std::string hint) {
     Problem problem;
     problem.severity = Severity::Warning;
-    problem.code = "W40";
-    problem.where = where;
-    problem.pool = pool;
-    problem.key = std::string(key);
-    problem.message = fmt::format("others may read the secret in '{}'", secret.text);
-    problem.hint = fmt::format("chmod 600 {}", secret.text);
+    problem.code = code;
+    problem.where = use.where;
+    problem.pool = use.pool;
+    problem.key = use.key;
+    problem.message = std::move(message);
+    problem.hint = std::move(hint);
     state_.problems.add(std::move(problem));
   }
 
@@ -325,7 +335,7 @@ class Loading {
 };
 
 /// The *.yml files of a directory, sorted; the path itself for anything else.
-std::vector<std::string> expand(const std::string& path) {
+std::vector<std::string> expand(const std::string& path, Loading& loading) {
   std::error_code error;
   if (!std::filesystem::is_directory(path, error)) {
     return {path};
@@ -333,8 +343,12 @@ std::vector<std::string> expand(const std::string& path) {
   std::vector<std::string> files;
   std::filesystem::directory_iterator entry(path, error);
   for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
-    if (entry->path().extension() == ".yml") {
+    const std::string extension = entry->path().extension().string();
+    if (extension == ".yml") {
       files.push_back(entry->path().string());
+    } else if (::strcasecmp(extension.c_str(), ".yml") == 0 ||
+               ::strcasecmp(extension.c_str(), ".yaml") == 0) {
+      loading.warn_of_skipped_file(entry->path().string());
     }
   }
   std::sort(files.begin(), files.end());
@@ -344,7 +358,7 @@ std::vector<std::string> expand(const std::string& path) {
 Loaded load_files(const std::vector<std::string>& paths, Loading loading) {
   std::vector<std::string> files;
   for (const std::string& path : paths) {
-    const std::vector<std::string> expanded = expand(path);
+    const std::vector<std::string> expanded = expand(path, loading);
     if (expanded.empty()) {
       loading.fail_file(path, fmt::format("no file in directory '{}' ends with .yml", path));
     }
@@ -358,7 +372,7 @@ Loaded load_files(const std::vector<std::string>& paths, Loading loading) {
       }
     }
   }
-  loading.warn_of_exposed_secrets();
+  loading.warn_of_secrets();
   loading.check_tls();
   Loaded loaded = loading.finish(true);
   loaded.files = std::move(files);

@@ -16,13 +16,6 @@ namespace {
 /// Longest part of a source line that is shown; a generated file may have one line of a megabyte.
 constexpr std::size_t kShownBytesMax = 200;
 
-/// Number of characters of UTF-8 text: every byte but the continuation ones.
-std::size_t character_count(std::string_view text) {
-  return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), [](char byte) {
-    return (static_cast<unsigned char>(byte) & 0xc0U) != 0x80U;
-  }));
-}
-
 std::string in_quotes(std::string_view text) {
   std::string out;
   base::append_json_string(out, text);
@@ -43,6 +36,12 @@ std::string marked_line(const Problem& problem) {
 }
 
 }  // namespace
+
+std::size_t character_count(std::string_view text) {
+  return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), [](char byte) {
+    return (static_cast<unsigned char>(byte) & 0xc0U) != 0x80U;
+  }));
+}
 
 std::string printable(std::string_view text, std::size_t bytes_max) {
   std::string out;
@@ -100,6 +99,19 @@ std::string to_text(const Problem& problem) {
   }
   if (!problem.hint.empty()) {
     out += "  hint: " + problem.hint + "\n";
+  }
+  return out;
+}
+
+std::string errors_text(const std::vector<Problem>& problems) {
+  if (std::ranges::count(problems, Severity::Error, &Problem::severity) == 0) {
+    return {};
+  }
+  std::string out;
+  for (const Problem& problem : problems) {
+    if (problem.severity == Severity::Error || problem.code == kLookalikeCode) {
+      out += to_text(problem);
+    }
   }
   return out;
 }

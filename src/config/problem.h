@@ -16,6 +16,10 @@ namespace kvferry::config {
 /// Errors collected before the reader gives up.
 inline constexpr std::size_t kErrorsMax = 20;
 
+/// The code of the warning about a no-break space or a similar character, which is often the cause
+/// of the errors in its file.
+inline constexpr std::string_view kLookalikeCode = "W12";
+
 enum class Severity : std::uint8_t { Error, Warning, Notice };
 
 /// "error", "warning" or "notice".
@@ -46,6 +50,9 @@ struct Problem {
   std::string source_line;  // Empty when there is no line to show.
 };
 
+/// Returns the number of characters in UTF-8 text.
+std::size_t character_count(std::string_view text);
+
 /// `text` as it may be shown: control bytes as blanks, bytes that are not UTF-8 as question marks,
 /// cut after `bytes_max` bytes without breaking a character.
 std::string printable(std::string_view text, std::size_t bytes_max);
@@ -55,6 +62,10 @@ std::string headline(const Problem& problem);
 
 /// All lines for people, each with its line end.
 std::string to_text(const Problem& problem);
+
+/// Returns the lines of all errors, for tools that leave warnings and notices to `check`. If there
+/// is an error, warnings with kLookalikeCode are included.
+std::string errors_text(const std::vector<Problem>& problems);
 
 /// A JSON array of objects with file, line, column, severity, code, pool, key, message, hint.
 std::string to_json(const std::vector<Problem>& problems);

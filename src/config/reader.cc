@@ -427,23 +427,15 @@ bool Reader::convert_enum(const KeyInfo& info, Value& value) {
 }
 
 bool Reader::convert_secret(Value& value) {
-  std::string_view text = value.text;
-  Secret::Kind kind = Secret::Kind::Text;
-  if (text.starts_with(kFilePrefix)) {
-    kind = Secret::Kind::File;
-    text.remove_prefix(kFilePrefix.size());
-  } else if (text.starts_with(kEnvironmentPrefix)) {
-    kind = Secret::Kind::Environment;
-    text.remove_prefix(kEnvironmentPrefix.size());
-  }
-  const auto size = static_cast<std::int64_t>(text.size());
+  Secret secret = parse_secret(value.text);
+  const auto size = static_cast<std::int64_t>(secret.text.size());
   if (size < value.info->least || size > value.info->most) {
     fail_value(value, "E-range",
                fmt::format("'{}' must have {} to {} bytes, found {}", value.info->name,
                            value.info->least, value.info->most, size));
     return false;
   }
-  value.secret = {kind, std::string(text)};
+  value.secret = std::move(secret);
   return true;
 }
 

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <limits>
 #include <ranges>
-#include <span>
+#include <strings.h>
 
 namespace kvferry::config {
 namespace {
@@ -33,17 +33,6 @@ WholeNumber scale(WholeNumber number, std::int64_t factor) noexcept {
   return number;
 }
 
-WholeNumber parse_with_unit(std::string_view text, std::span<const Unit> units,
-                            bool unit_required) noexcept {
-  for (const Unit& unit : units) {
-    if (text.ends_with(unit.suffix)) {
-      text.remove_suffix(unit.suffix.size());
-      return scale(parse_whole(text), unit.factor);
-    }
-  }
-  return unit_required ? WholeNumber{} : parse_whole(text);
-}
-
 }  // namespace
 
 WholeNumber parse_whole(std::string_view text) noexcept {
@@ -68,11 +57,24 @@ std::optional<bool> parse_bool(std::string_view text) noexcept {
 }
 
 WholeNumber parse_millis(std::string_view text, bool unit_required) noexcept {
-  return parse_with_unit(text, kTimeUnits, unit_required);
+  for (const Unit& unit : kTimeUnits) {
+    if (text.ends_with(unit.suffix)) {
+      text.remove_suffix(unit.suffix.size());
+      return scale(parse_whole(text), unit.factor);
+    }
+  }
+  return unit_required ? WholeNumber{} : parse_whole(text);
 }
 
 WholeNumber parse_bytes(std::string_view text) noexcept {
-  return parse_with_unit(text, kByteUnits, false);
+  for (const Unit& unit : kByteUnits) {
+    const std::size_t size = unit.suffix.size();
+    if (text.size() > size &&
+        ::strncasecmp(&text[text.size() - size], unit.suffix.data(), size) == 0) {
+      return scale(parse_whole(text.substr(0, text.size() - size)), unit.factor);
+    }
+  }
+  return parse_whole(text);
 }
 
 std::string millis_text(std::int64_t millis) {

@@ -28,7 +28,7 @@ std::optional<bool> parse_bool(std::string_view text) noexcept;
 /// Milliseconds of "400ms", "2s", "5m" or "1h"; without a unit only when `unit_required` is false.
 WholeNumber parse_millis(std::string_view text, bool unit_required) noexcept;
 
-/// Bytes of "65536", "16kb", "16mb" or "2gb" (units of 1024).
+/// Bytes of "65536", "16kb", "16mb" or "2gb" (units of 1024, in either letter case).
 WholeNumber parse_bytes(std::string_view text) noexcept;
 
 /// The shortest text that parse_millis(..., true) reads as `millis`.

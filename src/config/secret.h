@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "config/model.h"
@@ -17,8 +18,30 @@ inline constexpr std::size_t kSecretBytesMax = 512;
 inline constexpr std::string_view kFilePrefix = "file:";
 inline constexpr std::string_view kEnvironmentPrefix = "env:";
 
-/// The secret itself; empty when none is set. One line end at the end of a file is left out.
+/// What `config show` prints in place of a secret.
+inline constexpr std::string_view kHiddenSecret = "***";
+
+/// Returns the secret itself, which is empty if none is set. Empty lines around the secret of a
+/// file are left out, and so is its line end.
 base::Result<std::string> read_secret(const Secret& secret);
+
+/// Describes what is legal but almost surely a mistake in `secret`, such as a space at its end.
+/// Returns an empty text if there is nothing, or if the secret cannot be read.
+std::string find_secret_flaw(const Secret& secret);
+
+/// A secret of a configuration, and the place that names it.
+struct SecretUse {
+  Secret secret;
+  std::string pool{};  // Empty outside pools.
+  std::string_view key{};
+  Position where{};
+};
+
+/// Returns the passwords and tokens of `model`, including those in the entries of `users`.
+std::vector<SecretUse> secrets_of(const Model& model);
+
+/// Returns the secret that `text` names: "file:PATH", "env:NAME", or else the secret itself.
+Secret parse_secret(std::string_view text);
 
 /// True when `secret` stands in a file that users other than its owner may read or write.
 bool is_exposed(const Secret& secret);

@@ -1,6 +1,8 @@
 #include "config/suggest.h"
 
 #include <algorithm>
+#include <cctype>
+#include <string>
 #include <vector>
 
 namespace kvferry::config {
@@ -38,6 +40,9 @@ std::size_t edit_distance(std::string_view left, std::string_view right) {
 }
 
 std::string_view suggest(std::string_view text, std::span<const std::string_view> words) {
+  std::string lower(text);
+  std::ranges::transform(lower, lower.begin(),
+                         [](unsigned char byte) { return static_cast<char>(std::tolower(byte)); });
   std::string_view best;
   std::size_t best_distance = kSuggestDistanceMax + 1;
   // Of equally near words the one of the same length: people replace more than they forget.
@@ -46,7 +51,7 @@ std::string_view suggest(std::string_view text, std::span<const std::string_view
            (distance == best_distance && word.size() == text.size() && best.size() != text.size());
   };
   for (const std::string_view word : words) {
-    const std::size_t distance = edit_distance(text, word);
+    const std::size_t distance = std::min(edit_distance(text, word), edit_distance(lower, word));
     if (distance <= kSuggestDistanceMax && 2 * distance < word.size() &&
         is_better(word, distance)) {
       best = word;

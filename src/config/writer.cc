@@ -24,7 +24,7 @@ YamlValue Writer::value(const Secret& secret) const {
     case Secret::Kind::Environment:
       return yaml_scalar(std::string(kEnvironmentPrefix) + secret.text);
     case Secret::Kind::Text:
-      return yaml_scalar(secrets_ == Secrets::Kept ? std::string_view(secret.text) : "***");
+      return yaml_scalar(secrets_ == Secrets::Kept ? std::string_view(secret.text) : kHiddenSecret);
     case Secret::Kind::None:
       break;
   }

@@ -6,6 +6,8 @@
 #include <utility>
 #include <yaml.h>
 
+#include "base/text_file.h"
+
 namespace kvferry::config {
 namespace {
 
@@ -73,6 +75,38 @@ void hide_secret_values(const Tree& tree, Source& source) {
         source.hide_lines(key_line + 1, entry.value->end.line);
       }
     }
+  }
+}
+
+/// Returns `line` without its comment. A '#' inside quotes may be taken for one.
+std::string_view without_comment(std::string_view line) {
+  return line.starts_with('#') ? std::string_view() : line.substr(0, line.find(" #"));
+}
+
+/// W12. Such a character causes errors that name something else, or silently changes a name.
+void warn_of_lookalikes(const Source& source, ProblemList& problems) {
+  constexpr std::size_t kWarningsMax = 5;
+  const std::uint32_t last_line = source.line_of(source.text().size());
+  std::size_t count = 0;
+  for (std::uint32_t number = 1; number <= last_line && count < kWarningsMax; ++number) {
+    const std::string_view line = without_comment(source.raw_line(number));
+    const std::optional<base::Lookalike> lookalike = base::find_lookalike(line);
+    if (!lookalike) {
+      continue;
+    }
+    const std::size_t column = character_count(line.substr(0, lookalike->offset)) + 1;
+    Problem problem;
+    problem.severity = Severity::Warning;
+    problem.code = kLookalikeCode;
+    problem.where = {source.name(), number, static_cast<std::uint32_t>(column)};
+    problem.message =
+        fmt::format("this line has {}, which YAML reads as part of a word", lookalike->name);
+    problem.hint =
+        "type the line again; if the character is meant, write it as a \\u escape in "
+        "double quotes";
+    problem.source_line = source.line(number);
+    problems.add(std::move(problem));
+    ++count;
   }
 }
 
@@ -348,6 +382,7 @@ std::optional<Tree> read_document(Source& source, ProblemList& problems) {
   if (outcome.tree) {
     hide_secret_values(*outcome.tree, source);
   }
+  warn_of_lookalikes(source, problems);
   if (outcome.problem) {
     problems.add(*std::move(outcome.problem));
   }

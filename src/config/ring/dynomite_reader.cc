@@ -481,13 +481,7 @@ void check_node(NodeDraft& draft, Reader& reader) {
 }
 
 std::string LoadedNodes::errors_text() const {
-  std::string out;
-  for (const Problem& problem : problems) {
-    if (problem.severity == Severity::Error) {
-      out += to_text(problem);
-    }
-  }
-  return out;
+  return config::errors_text(problems);
 }
 
 LoadedNodes load_node_text(std::string name, std::string text) {

@@ -124,6 +124,9 @@ LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
   }
   if (nodes.nodes.size() == 1) {
     server.loaded = load_beside_ring(paths, ring_pool(nodes.nodes.front()));
+    // Both loaders have read the text.
+    std::erase_if(nodes.problems,
+                  [](const Problem& problem) { return problem.code == kLookalikeCode; });
   } else {
     server.loaded.problems.clear();  // They only say that this is a node of a ring.
   }

@@ -44,7 +44,7 @@ TEST(Scalar, ReadsSizesInUnitsOf1024) {
   EXPECT_EQ(parse_bytes("16kb").value, 16384);
   EXPECT_EQ(parse_bytes("16mb").value, 16777216);
   EXPECT_EQ(parse_bytes("2gb").value, 2147483648);
-  EXPECT_EQ(parse_bytes("2GB").state, State::NotNumber);
+  EXPECT_EQ(parse_bytes("2GB").value, 2147483648);
   EXPECT_EQ(parse_bytes("2gib").state, State::NotNumber);
   EXPECT_EQ(parse_bytes("9223372036854775807kb").state, State::TooLarge);
 }

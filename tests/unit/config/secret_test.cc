@@ -33,8 +33,19 @@ TEST_F(SecretFile, IsReadWithoutItsLineEnd) {
   EXPECT_EQ(*read_secret(secret()), "hunter2");
   write("hunter2\r\n");
   EXPECT_EQ(*read_secret(secret()), "hunter2");
-  write("two\n\n");
-  EXPECT_EQ(*read_secret(secret()), "two\n");
+}
+
+TEST_F(SecretFile, IsReadWithoutEmptyLinesAndAByteOrderMark) {
+  write("\ufeff\r\n \r\ntwo\r\n\r\n\t\r\n");
+  EXPECT_EQ(*read_secret(secret()), "two");
+  EXPECT_EQ(find_secret_flaw(secret()), "");
+}
+
+TEST_F(SecretFile, KeepsSpacesAndReportsThem) {
+  write("two \n\n");
+  EXPECT_EQ(*read_secret(secret()), "two ");
+  EXPECT_EQ(find_secret_flaw(secret()), "the secret from file:" + path_ +
+                                            " has a space at its end, which counts as part of it");
 }
 
 TEST_F(SecretFile, MayHaveUpTo512Bytes) {

@@ -25,6 +25,7 @@ TEST(Suggest, PrefersTheNearestThenTheSameLength) {
   constexpr std::array<std::string_view, 4> kWords = {"murmur", "murmur3", "md5", "hsieh"};
   EXPECT_EQ(suggest("murmur4", kWords), "murmur3");
   EXPECT_EQ(suggest("murmr", kWords), "murmur");
+  EXPECT_EQ(suggest("MURMUR", kWords), "murmur");
   EXPECT_EQ(suggest("hseih", kWords), "hsieh");
 }
 
