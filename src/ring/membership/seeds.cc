@@ -9,6 +9,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/text_file.h"
 #include "protocol/dnode/gossip.h"
 
 namespace kvferry::ring {
@@ -189,6 +190,11 @@ Result<std::vector<Seed>> parse_seed_file(std::string_view text) {
   for (std::size_t number = 1; !text.empty(); ++number) {
     std::string_view line = take_part(text, '\n');
     line = line.substr(0, line.find('#'));
+    // Such a character would silently make another host or rack.
+    if (const std::optional<base::Lookalike> lookalike = base::find_lookalike(line)) {
+      return Error(ErrorCode::InvalidInput,
+                   fmt::format("line {}: the line has {}; type it again", number, lookalike->name));
+    }
     if (Result<void> result = append_seeds(line, seeds); !result) {
       return Error(result.error().code(),
                    fmt::format("line {}: {}", number, result.error().text()));
