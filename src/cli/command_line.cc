@@ -10,6 +10,7 @@
 
 #include "admin/nutcracker_stats.h"
 #include "config/address_text.h"
+#include "config/scalar.h"
 #include "stats/version.h"
 
 namespace kvferry::cli {
@@ -85,23 +86,16 @@ std::optional<T> to_number(std::string_view text) {
   return value;
 }
 
-/// "64mb", "1gb", "1024"; units count in 1024.
-std::optional<std::uint64_t> to_bytes(std::string_view text) {
-  std::uint64_t unit = 1;
-  for (const auto& [suffix, bytes] :
-       {std::pair{"kb", std::uint64_t{1} << 10}, std::pair{"mb", std::uint64_t{1} << 20},
-        std::pair{"gb", std::uint64_t{1} << 30}}) {
-    if (text.ends_with(suffix)) {
-      unit = bytes;
-      text.remove_suffix(2);
-      break;
-    }
-  }
-  const auto value = to_number<std::uint64_t>(text);
-  if (!value || *value > (std::uint64_t{1} << 50) / unit) {
+/// Returns nothing for less than the smallest store. Such a number was surely not meant as bytes.
+std::optional<std::uint64_t> to_store_bytes(std::string_view text) {
+  constexpr std::int64_t kStoreBytesMin = std::int64_t{1} << 20;
+  constexpr std::int64_t kStoreBytesMax = std::int64_t{1} << 50;
+  const config::WholeNumber size = config::parse_bytes(text);
+  if (size.state != config::WholeNumber::State::Good || size.value < kStoreBytesMin ||
+      size.value > kStoreBytesMax) {
     return std::nullopt;
   }
-  return *value * unit;
+  return static_cast<std::uint64_t>(size.value);
 }
 
 base::LogLevel to_level(unsigned verbosity) {
@@ -201,10 +195,11 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
                  : std::nullopt;
     }
     case kMemory:
-      line.server.store_memory_bytes = to_bytes(optarg);
+      line.server.store_memory_bytes = to_store_bytes(optarg);
       return line.server.store_memory_bytes
                  ? std::nullopt
-                 : std::optional(refuse_option("--memory", optarg, "a size such as 64mb or 2gb"));
+                 : std::optional(
+                       refuse_option("--memory", optarg, "at least 1mb, such as 256mb or 2gb"));
     case kWorkers:
       line.server.workers = to_number<std::uint32_t>(optarg);
       return line.server.workers && *line.server.workers <= 256
