@@ -53,7 +53,8 @@ A pool has a dialect, which sets its defaults. `dialect:` names it; without that
 - every other pool is in nutcracker's.
 
 Our keys may be used in nutcracker pools. The weight of a server may be left out, and port 0 (any free port) may be listened
-on, in our own dialect only.
+on, in our own dialect only. In nutcracker pools, a number that twemproxy accepts but that is outside the range of its key is
+clamped with a warning.
 
 ## Values
 
@@ -115,6 +116,7 @@ named by its position in the line.
 | W10 | a server whose weight is so small that it gets no keys |
 | W11 | a ketama ring that spreads keys more than 20 % off the weights |
 | W12 | a no-break space, a typographic quote or a similar character outside a comment |
+| W13 | a value of a nutcracker pool that twemproxy accepts and that is outside our range; the nearest one is used |
 | W14 | a file in a configuration directory that is skipped because it ends with `.yaml` or `.YML` |
 | W24 | a key of a ring node that has no effect with the node's other settings |
 | W25 | `ordering_datacenter: local` in a ring that has a datacenter named `local` |

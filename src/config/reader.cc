@@ -52,6 +52,13 @@ WholeNumber parse_number(const KeyInfo& info, std::string_view text) {
   }
 }
 
+/// twemproxy reads each number into an int, and knows no units.
+bool is_valid_for_twemproxy(const KeyInfo& info, std::string_view text) {
+  const WholeNumber number = parse_whole(text);
+  return info.origin == Origin::Twemproxy && number.state == WholeNumber::State::Good &&
+         number.value >= info.twemproxy_least && number.value <= kInt32Max;
+}
+
 std::string_view dialect_text(Dialect dialect) {
   switch (dialect) {
     case Dialect::Nutcracker:
@@ -385,6 +392,13 @@ bool Reader::convert_number(const KeyInfo& info, Value& value) {
                          number.value <= info.most;
   if (is_inside) {
     value.number = number.value;
+    return true;
+  }
+  if (dialect_ == Dialect::Nutcracker && is_valid_for_twemproxy(info, value.text)) {
+    value.number = std::clamp(number.value, info.least, info.most);
+    note(Severity::Warning, *value.node, "W13", info.name,
+         fmt::format("'{}' is {}, but kvferry supports {} to {}; it uses {}", info.name,
+                     number.value, info.least, info.most, value.number));
     return true;
   }
   const std::string_view code = is_number ? "E-range" : "E-num";

@@ -70,6 +70,20 @@ AGREED = {
     "empty tag": pool("  hash_tag: \"\"\n"),
     "server_connections 0": pool("  server_connections: 0\n"),
     "server_connections 8": pool("  server_connections: 8\n"),
+    "backlog 0": pool("  backlog: 0\n"),
+    "backlog too large": pool("  backlog: 100000\n"),
+    "server_retry_timeout 0": pool("  server_retry_timeout: 0\n"),
+    "server_retry_timeout 2^31-1": pool("  server_retry_timeout: 2147483647\n"),
+    "server_failure_limit 0": pool("  server_failure_limit: 0\n"),
+    "server_failure_limit 2^31-1": pool("  server_failure_limit: 2147483647\n"),
+    "server_connections 10000": pool("  server_connections: 10000\n"),
+    "timeout beyond a day": pool("  timeout: 99999999\n"),
+    "timeout 2^31": pool("  timeout: 2147483648\n"),
+    "client_connections 2^31-1": pool("  client_connections: 2147483647\n"),
+    "redis_db 2^31-1": pool("  redis: true\n  redis_db: 2147483647\n"),
+    "empty redis_auth": pool("  redis: true\n  redis_auth: \"\"\n"),
+    "empty redis_auth without redis": pool("  redis_auth: \"\"\n"),
+    "byte order mark": "\ufeff" + pool() + pool(name="b", listen="  listen: 127.0.0.1:22122\n"),
     "client_connections": pool("  client_connections: 10\n"),
     "redis": pool("  redis: true\n"),
     "redis with a password": pool("  redis: true\n  redis_auth: x\n"),
@@ -116,12 +130,6 @@ WIDER = {
 
 # Ours is stricter: what nutcracker reads and then wraps, ignores or trips over.
 STRICTER = {
-    "backlog 0": pool("  backlog: 0\n"),
-    "backlog too large": pool("  backlog: 100000\n"),
-    "server_retry_timeout 0": pool("  server_retry_timeout: 0\n"),
-    "server_failure_limit 0": pool("  server_failure_limit: 0\n"),
-    "server_connections 65": pool("  server_connections: 65\n"),
-    "timeout beyond a day": pool("  timeout: 99999999\n"),
     "weight that wraps": with_server("127.0.0.1:11211:99999999999"),
     "server without a host": with_server(":11211:1"),
     "mode that is not octal": pool(listen="  listen: /tmp/kvferry-peer.sock 0888\n"),
@@ -144,7 +152,7 @@ def kvferry_accepts(file):
 def write(tmp_path):
     def write_text(text):
         file = tmp_path / "peer.yml"
-        file.write_text(text)
+        file.write_text(text, encoding="utf-8")
         return str(file)
     return write_text
 

@@ -81,6 +81,9 @@ struct KeyInfo {
   std::span<const std::string_view> choices = {};        // Of an Enum.
   std::span<const std::string_view> later_choices = {};  // Known, and not available yet.
   Scope scope = Scope::All;                              // Of a key of a pool.
+  /// The smallest number that twemproxy accepts. In nutcracker pools, a number from here up to
+  /// kInt32Max that is outside our range is clamped with a warning.
+  std::int64_t twemproxy_least = 0;
 };
 
 /// A value that passed the checks of its KeyInfo.
