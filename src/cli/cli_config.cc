@@ -38,16 +38,21 @@ int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::
 }
 
 int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
-  const config::Loaded loaded = config::load(paths);
+  const auto [loaded, node] = config::load_server_files(paths);
   if (!loaded.model) {
     fmt::print(err, "{}", loaded.text());
     return 1;
   }
   for (const config::Problem& problem : loaded.problems) {
-    fmt::print(out, "# {} {}\n", problem.code, config::headline(problem));
+    // A line break in a name would end the comment.
+    const std::string line = config::headline(problem);
+    fmt::print(out, "# {} {}\n", problem.code, config::printable(line, line.size()));
   }
+  constexpr auto kForm = config::YamlForm::Changes;
+  constexpr auto kSecrets = config::Secrets::Kept;
   fmt::print(out, "{}",
-             config::to_yaml(*loaded.model, config::YamlForm::Changes, config::Secrets::Kept));
+             node ? config::node_to_yaml(*node, *loaded.model, kForm, kSecrets)
+                  : config::to_yaml(*loaded.model, kForm, kSecrets));
   return 0;
 }
 

@@ -156,6 +156,9 @@ void check_gutter(const PoolDraft& pool, Reader& reader) {
                 "write on_down: keep, rehash or next");
   } else if (gutter != nullptr) {
     reader.refer_to_pool(*gutter->value, pool.config.is_redis(), PoolUse::Gutter);
+  } else if (pool.config.options.gutter.ttl != backend::GutterOptions().ttl) {
+    reader.note(Severity::Warning, key_or_name(pool, "gutter_ttl"), "W15", "gutter_ttl",
+                "'gutter_ttl' has no effect without 'gutter'");
   }
 }
 

@@ -4,6 +4,8 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "base/json_text.h"
+#include "base/text_file.h"
 
 namespace kvferry::config {
 namespace {
@@ -12,6 +14,26 @@ bool is_plain(char byte) {
   constexpr std::string_view kOtherBytes = "_./-:";
   return (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') ||
          (byte >= '0' && byte <= '9') || kOtherBytes.find(byte) != std::string_view::npos;
+}
+
+/// Appends one UTF-8 character as it must be written between double quotes. YAML refuses control
+/// characters and folds line breaks, and the loader warns of characters that look like others.
+void append_escaped(std::string& out, std::string_view character) {
+  std::uint32_t code = static_cast<unsigned char>(character.front());
+  if (character.size() > 1) {
+    code &= 0x7fU >> character.size();
+    for (const char byte : character.substr(1)) {
+      code = (code << 6U) | (static_cast<unsigned char>(byte) & 0x3fU);
+    }
+  }
+  const bool is_special = code == 0x2028 || code == 0x2029 || code == 0xfffe || code == 0xffff;
+  if (code < 0x20 || (code >= 0x7f && code < 0xa0)) {
+    out += fmt::format("\\x{:02x}", code);
+  } else if (is_special || base::find_lookalike(character)) {
+    out += fmt::format("\\u{:04x}", code);
+  } else {
+    out.append(code == '"' || code == '\\' ? "\\" : "").append(character);
+  }
 }
 
 /// Puts `first` before the first line of a block, and two spaces before each further one.
@@ -35,15 +57,10 @@ YamlValue yaml_scalar(std::string_view text) {
     return yaml_plain(text);
   }
   std::string out = "\"";
-  for (const char byte : text) {
-    if (byte == '"' || byte == '\\') {
-      out.push_back('\\');
-    }
-    if (static_cast<unsigned char>(byte) < 0x20 || byte == 0x7f) {
-      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
-    } else {
-      out.push_back(byte);
-    }
+  while (!text.empty()) {
+    const std::size_t size = std::max<std::size_t>(base::utf8_character_bytes(text), 1);
+    append_escaped(out, text.substr(0, size));
+    text.remove_prefix(size);
   }
   out.push_back('"');
   return {.text = std::move(out)};

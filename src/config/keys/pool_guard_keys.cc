@@ -26,12 +26,7 @@ constexpr Key<Pool> kGuardKeys[] = {
       .doc =
           "What is written to the pool that `gutter` names lives no longer than this, so that it "
           "is gone before the server fails again."},
-     {read_field<Pool, &PoolConfig::options, &backend::PoolOptions::gutter,
-                 &backend::GutterOptions::ttl>,
-      [](const PoolConfig& pool, const Writer& writer) {
-        const backend::GutterOptions& gutter = pool.options.gutter;
-        return gutter.pool.empty() ? YamlValue() : writer.value(gutter.ttl);
-      }}},
+     kOptionField<&backend::PoolOptions::gutter, &backend::GutterOptions::ttl>},
     {{.name = "auth_mode",
       .type = ValueType::Enum,
       .default_text = "proxy",

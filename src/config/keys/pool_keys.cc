@@ -344,7 +344,7 @@ constexpr Key<Pool> kOurKeys[] = {
      kRedisField<&backend::RedisOptions::databases>},
     {{.name = "db_base",
       .type = ValueType::Int,
-      .most = kInt32Max - 1024,
+      .most = kInt32Max,
       .default_text = "0",
       .doc = "Database of the servers that is database 0 of clients; further ones follow it.",
       .scope = Scope::RedisServers},

@@ -39,7 +39,7 @@ void remove_idle_defaults(const RingNodeFile& file, const Model& model,
 
 }  // namespace
 
-std::string node_to_yaml(const RingNodeFile& file, Model model) {
+std::string node_to_yaml(const RingNodeFile& file, Model model, YamlForm form, Secrets secrets) {
   std::vector<Key<NodeDraft>> keys(node_keys().begin(), node_keys().end());
   if (!file.node.store_pool.empty()) {
     std::erase_if(keys, [](const Key<NodeDraft>& key) {
@@ -47,11 +47,11 @@ std::string node_to_yaml(const RingNodeFile& file, Model model) {
     });
   }
   remove_idle_defaults(file, model, keys);
-  const Writer writer(YamlForm::Everything, Secrets::Hidden);
+  const Writer writer(form, secrets);
   const YamlValue node = writer.block_mapping<NodeDraft>(keys, file);
   std::erase_if(model.pools, [](const PoolConfig& pool) { return pool.is_ring(); });
   return fmt::format("{}\n{}", yaml_block_mapping({{file.node.name, node}}).text,
-                     to_yaml(model, YamlForm::Everything));
+                     to_yaml(model, form, secrets));
 }
 
 YamlValue write_node_address(const ring::NodeAddress& address) {

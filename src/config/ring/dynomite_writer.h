@@ -12,9 +12,10 @@
 
 namespace kvferry::config {
 
-/// Writes every setting of the node, with passwords hidden, and then the rest of its file. `model`
-/// is that of load_server_files(); the pool that stands for the node is left out.
-std::string node_to_yaml(const RingNodeFile& file, Model model);
+/// Writes the node, and then the rest of its file. `model` is that of load_server_files(); the pool
+/// that stands for the node is left out.
+std::string node_to_yaml(const RingNodeFile& file, Model model,
+                         YamlForm form = YamlForm::Everything, Secrets secrets = Secrets::Hidden);
 
 // Values of single keys.
 YamlValue write_node_address(const ring::NodeAddress& address);
