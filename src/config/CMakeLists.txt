@@ -20,6 +20,7 @@ kvferry_library(config
     secret.cc
     show.cc
     source.cc
+    spread_check.cc
     suggest.cc
     text_file.cc
     tls_reader.cc
@@ -65,6 +66,7 @@ kvferry_library(config
     secret.h
     show.h
     source.h
+    spread_check.h
     suggest.h
     text_file.h
     tls_reader.h
@@ -96,6 +98,7 @@ kvferry_library(config
     secret_test.cc
     show_test.cc
     source_test.cc
+    spread_check_test.cc
     suggest_test.cc
     tls_test.cc
     yaml_text_test.cc

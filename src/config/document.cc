@@ -119,6 +119,7 @@ named by its position in the line.
 | W13 | a value of a nutcracker pool that twemproxy accepts and that is outside our range; the nearest one is used |
 | W14 | a file in a configuration directory that is skipped because it ends with `.yaml` or `.YML` |
 | W15 | `gutter_ttl` without `gutter` |
+| W16 | a hash with too few bits for a ring, such as `crc32` with `ketama`: nearly all keys go to one server |
 | W24 | a key of a ring node that has no effect with the node's other settings |
 | W25 | `ordering_datacenter: local` in a ring that has a datacenter named `local` |
 | W26 | clients of the store's own listeners can select `version_db` |

@@ -102,6 +102,7 @@ class Loading {
       loaded.model = std::move(model_);
     }
     loaded.problems = state_.problems.take();
+    loaded.rings_built = taken_.spread.rings_built();
     return loaded;
   }
 

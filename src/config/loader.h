@@ -4,6 +4,7 @@
 // Threads:  any thread; load() reads files and so belongs to the control thread.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <utility>
@@ -19,6 +20,7 @@ struct Loaded {
   std::optional<Model> model;
   std::vector<Problem> problems;   // Errors, warnings and notices, in the order of the files.
   std::vector<std::string> files;  // What was read, directories replaced by their files.
+  std::size_t rings_built = 0;     // Ketama rings that were built to check how keys spread.
 
   /// The lines of all problems, for logs and terminals.
   std::string text() const;

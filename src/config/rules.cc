@@ -1,22 +1,15 @@
 #include "config/rules.h"
 
 #include <algorithm>
-#include <cmath>
 #include <fmt/format.h>
 #include <utility>
 
 #include "config/choices.h"
 #include "config/keys/key_table.h"
-#include "placement/placement.h"
 #include "placement/server_label.h"
 
 namespace kvferry::config {
 namespace {
-
-/// Share of keys a server may be off its weight before W11 says so.
-constexpr double kSpreadTolerance = 0.20;
-/// Servers that W10 and W11 name before they only count the rest.
-constexpr std::size_t kSharesShownMax = 8;
 
 const Node& key_or_name(const PoolDraft& pool, std::string_view key) {
   const Node::Entry* entry = pool.node->find(key);
@@ -188,53 +181,6 @@ void check_jump(const PoolDraft& pool, Reader& reader) {
   }
 }
 
-std::string shares_text(const std::vector<placement::ServerOptions>& servers,
-                        const std::vector<placement::Placement::Share>& shares) {
-  std::string out;
-  for (std::size_t index = 0; index < shares.size() && index < kSharesShownMax; ++index) {
-    out +=
-        fmt::format("{}{} {:.2f} % (weight asks for {:.2f} %)", out.empty() ? "" : ", ",
-                    servers[index].label, shares[index].actual * 100, shares[index].expected * 100);
-  }
-  if (shares.size() > kSharesShownMax) {
-    out += fmt::format(" and {} more", shares.size() - kSharesShownMax);
-  }
-  return out;
-}
-
-/// W10 and W11. Makes the ring as traffic will see it, so the numbers are the real ones.
-void check_spread(const PoolDraft& pool, Reader& reader) {
-  const backend::PoolOptions& options = pool.config.options;
-  if (options.placement.distribution != placement::DistributionKind::Ketama ||
-      options.servers.empty()) {
-    return;
-  }
-  const auto placement = placement::Placement::make(
-      options.placement, options.servers, std::vector<bool>(options.servers.size(), true));
-  const Node& where = key_or_name(pool, "servers");
-  if (!placement) {
-    reader.fail(where, "E-range", "servers", placement.error().text());
-    return;
-  }
-  const std::vector<placement::Placement::Share> shares = (*placement)->shares();
-  const bool is_starved = std::any_of(shares.begin(), shares.end(),
-                                      [](const auto& share) { return share.points == 0; });
-  const bool is_uneven = std::any_of(shares.begin(), shares.end(), [](const auto& share) {
-    return std::abs(share.actual - share.expected) > kSpreadTolerance * share.expected;
-  });
-  if (options.servers.size() > 1 && is_starved) {
-    reader.note(Severity::Warning, where, "W10", "servers",
-                fmt::format("weights are so uneven that a server gets no keys: {}",
-                            shares_text(options.servers, shares)),
-                "make the weights more alike, or use distribution: rendezvous");
-  } else if (options.servers.size() > 1 && is_uneven) {
-    reader.note(Severity::Warning, where, "W11", "servers",
-                fmt::format("the ketama ring spreads keys more than 20 % off the weights: {}",
-                            shares_text(options.servers, shares)),
-                "more servers, or distribution: rendezvous, spread better; both move keys");
-  }
-}
-
 void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
   if (pool.config.options.timeout || pool.config.protocol == PoolProtocol::Store) {
     return;
@@ -329,7 +275,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_jump(pool, reader);
   // Advice about a pool that is broken would only hide what is broken.
   if (reader.error_count() == pool.errors_before) {
-    check_spread(pool, reader);
+    taken.spread.check(pool.config.options, key_or_name(pool, "servers"), reader);
     note_missing_timeout(pool, reader);
   }
   for (ListenerDraft& listener : pool.listeners) {

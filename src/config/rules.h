@@ -10,6 +10,7 @@
 
 #include "config/pool_draft.h"
 #include "config/reader.h"
+#include "config/spread_check.h"
 
 namespace kvferry::config {
 
@@ -21,6 +22,7 @@ struct TakenNames {
     Position where;
   };
   std::map<std::string, Address, std::less<>> addresses;
+  SpreadCheck spread;
 };
 
 /// What listeners have that do not say it themselves.

@@ -14,6 +14,7 @@ kvferry_library(placement
     hash_bytewise.h
     hash_crc.h
     hash_md5.h
+    hash_range.h
     hash_ring.h
     key_hash.h
     little_endian.h
