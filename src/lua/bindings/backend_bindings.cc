@@ -10,6 +10,7 @@
 #include "lua/bindings/redis_pools.h"
 #include "lua/config_state.h"
 #include "lua/stack.h"
+#include "placement/hash_range.h"
 #include "placement/key_hash.h"
 
 namespace kvferry::lua {
@@ -357,6 +358,16 @@ ScriptBackend& check_backend(lua_State* lua) {
   return **backend;
 }
 
+void warn_of_narrow_hash(lua_State* lua, const placement::PlacementOptions& placement,
+                         lua_Integer backend_count) {
+  const std::string_view warning =
+      placement::narrow_hash_warning(placement, static_cast<std::size_t>(backend_count));
+  if (!warning.empty()) {
+    config_state_of(lua).host().on_warning(
+        std::string("PROXY WARNING: mcp.pool: ").append(warning).append("\n"));
+  }
+}
+
 int collect_redis_pool(lua_State* lua) {
   std::destroy_at(static_cast<ConfigValue::RedisPool*>(lua_touserdata(lua, 1)));
   return 0;
@@ -387,6 +398,7 @@ int make_redis_pool(lua_State* lua) {
   if (options.placement.distribution == placement::DistributionKind::RingMemcached) {
     read_ring(lua, options.placement);
   }
+  warn_of_narrow_hash(lua, options.placement, count);
   return 1;
 }
 
@@ -418,6 +430,7 @@ int make_pool(lua_State* lua) {
     lua_pop(lua, 1);
   }
   read_pool_options(lua, *options);
+  warn_of_narrow_hash(lua, options->placement, count);
   return 1;
 }
 
