@@ -4,6 +4,7 @@ kvferry_library(net
     dns_tracker.cc
     epoll_engine.cc
     epoll_sources.cc
+    listen_address.cc
     loop.cc
     mailbox.cc
     resolver.cc
@@ -20,6 +21,7 @@ kvferry_library(net
     address.h
     dns_tracker.h
     epoll_engine.h
+    listen_address.h
     loop.h
     mailbox.h
     resolver.h

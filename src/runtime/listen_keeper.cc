@@ -10,6 +10,7 @@
 #include "config/access_reader.h"
 #include "config/secret.h"
 #include "front/redis/commands/cluster_face.h"
+#include "net/listen_address.h"
 #include "pool/mcp/mcp_failure.h"
 #include "runtime/worker/client_spreader.h"
 
@@ -20,7 +21,7 @@ base::Result<net::Address> listen_address_of(const config::Endpoint& endpoint) {
   if (endpoint.is_unix()) {
     return net::Address::from_path(endpoint.path);
   }
-  return net::Address::from_ip(endpoint.as_bound().host, endpoint.port);
+  return net::resolve_listen_address(endpoint.host, endpoint.port);
 }
 
 net::Address bound_address(int socket) {

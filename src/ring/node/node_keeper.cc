@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "convergence/engine/engine.h"
+#include "net/listen_address.h"
 #include "protocol/dnode/session_key.h"
 #include "ring/node/peer_tls.h"
 #include "ring/peer/throttle.h"
@@ -51,7 +52,7 @@ NodeState shown_state(NodeState state, const NodePlan& plan) {
 }
 
 base::Result<net::Address> address_of(const NodeAddress& address) {
-  return address.path.empty() ? net::Address::from_ip(address.host, address.port)
+  return address.path.empty() ? net::resolve_listen_address(address.host, address.port)
                               : net::Address::from_path(address.path);
 }
 

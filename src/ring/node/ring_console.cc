@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "net/listen_address.h"
 #include "ring/node/ring_info.h"
 #include "ring/topology/consistency.h"
 
@@ -207,7 +208,7 @@ base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
     net::Loop& loop, base::Log& log, NodeKeeper& node,
     const std::function<admin::MetricsModel()>& collect, ConvergenceControl* convergence) {
   const NodeAddress& place = node.config().admin_listen;
-  auto address = place.path.empty() ? net::Address::from_ip(place.host, place.port)
+  auto address = place.path.empty() ? net::resolve_listen_address(place.host, place.port)
                                     : net::Address::from_path(place.path);
   if (!address) {
     return base::Error(address.error().code(), "stats_listen: " + address.error().text());

@@ -1,6 +1,7 @@
 #include "runtime/management/admin_endpoint.h"
 
 #include "config/secret.h"
+#include "net/listen_address.h"
 
 namespace kvferry::runtime {
 
@@ -21,7 +22,7 @@ void AdminEndpoint::set_draining() {
 base::Result<void> AdminEndpoint::open(const config::AdminOptions& options) {
   const config::Endpoint& endpoint = options.endpoint;
   auto address = endpoint.is_unix() ? net::Address::from_path(endpoint.path)
-                                    : net::Address::from_ip(endpoint.host, endpoint.port);
+                                    : net::resolve_listen_address(endpoint.host, endpoint.port);
   if (!address) {
     return std::move(address).error();
   }

@@ -35,10 +35,9 @@ void WorkerNode::start(const pool::PoolContext& context, const ring::OwnStore& s
     return;
   }
   const ring::NodeAddress& place = plan_->config.peer_listen;
-  auto address = place.path.empty() ? net::Address::from_ip(place.host, place.port)
-                                    : net::Address::from_path(place.path);
+  // The control thread has bound the socket, so the loop needs no address.
   auto listening =
-      context.loop.listen(*address, {}, node_->peer_port(), std::exchange(socket_, -1));
+      context.loop.listen(net::Address(), {}, node_->peer_port(), std::exchange(socket_, -1));
   if (!listening) {
     log_.write(base::LogLevel::Error, "ring", "cannot serve the port for other nodes",
                {{"address", place.to_string()}, {"error", listening.error().text()}});
