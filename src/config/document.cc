@@ -72,7 +72,7 @@ in LF or CRLF. Empty lines around the secret in a file are ignored; spaces on it
 | ms | milliseconds (`400`), or with a unit (`400ms`, `2s`, `5m`, `1h`) |
 | duration | with a unit: `250ms`, `2s`, `5m`, `1h` |
 | size | bytes, or with a unit of 1024: `16kb`, `16mb`, `2GB` |
-| address | `host:port`, `[v6]:port`, `/path`, `/path 0660` |
+| address | `host:port`, `[v6]:port`, `/path`, `/path 0660`; a listener binds the first address of a host name |
 | route | the name of a pool, or a mapping with one key: `{failover: {children: [a, b]}}` |
 | server | `host:port:weight`, `/path:weight`, either with a blank and a name behind it |
 | secret | the text, or `file:/path`, or `env:NAME`; hidden everywhere except in the output of `config convert` |

@@ -94,6 +94,7 @@ class Loading {
 
   Loaded finish(bool reads_files) {
     check_references();
+    add_ipv4_listeners(taken_, model_);
     if (!state_.problems.has_errors()) {
       check_users(model_, reads_files, state_);
     }

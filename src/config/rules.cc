@@ -238,12 +238,44 @@ void check_addresses(const std::vector<ListenerDraft>& listeners, const std::str
     if (!listener.config.endpoint.is_unix() && listener.config.endpoint.port == 0) {
       continue;  // Each gets a port of its own.
     }
+    if (listener.node->text.starts_with(":::")) {
+      taken.dual_stack_ports.insert(listener.config.endpoint.port);
+    }
     const auto [other, is_new] = taken.addresses.emplace(
         address, TakenNames::Address{owner, reader.position(*listener.node)});
     if (!is_new) {
       reader.fail(*listener.node, "E-dup", "listen",
                   fmt::format("address {} is already used by {} ({})", address, other->second.owner,
                               other->second.where.to_string()));
+    }
+  }
+}
+
+void add_ipv4_listeners(const TakenNames& taken, Model& model) {
+  std::vector<std::vector<ListenerOptions>*> lists;
+  for (PoolConfig& pool : model.pools) {
+    lists.push_back(&pool.listeners);
+  }
+  for (RouteConfig& entry : model.process.routes) {
+    lists.push_back(&entry.listeners);
+  }
+  if (model.process.lua) {
+    lists.push_back(&model.process.lua->listeners);
+  }
+  for (const std::uint16_t port : taken.dual_stack_ports) {
+    const std::string suffix = fmt::format(":{}", port);
+    const bool has_ipv4 = std::ranges::any_of(taken.addresses, [&suffix](const auto& address) {
+      return address.first.ends_with(suffix) && !address.first.starts_with('[');
+    });
+    for (std::vector<ListenerOptions>* const list : lists) {
+      const auto wildcard = std::ranges::find_if(*list, [port](const ListenerOptions& listener) {
+        return listener.endpoint.host == "::" && listener.endpoint.port == port;
+      });
+      if (!has_ipv4 && wildcard != list->end()) {
+        ListenerOptions ipv4 = *wildcard;
+        ipv4.endpoint.host = "0.0.0.0";
+        list->push_back(std::move(ipv4));
+      }
     }
   }
 }

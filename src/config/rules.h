@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ struct TakenNames {
     Position where;
   };
   std::map<std::string, Address, std::less<>> addresses;
+  /// The ports of listeners that are written ":::port". They serve IPv4 clients too.
+  std::set<std::uint16_t> dual_stack_ports;
   SpreadCheck spread;
 };
 
@@ -42,6 +45,10 @@ void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol s
 /// Reports addresses that somebody else listens on; `owner` is "pool 'a'".
 void check_addresses(const std::vector<ListenerDraft>& listeners, const std::string& owner,
                      Reader& reader, TakenNames& taken);
+
+/// twemproxy's listener on ":::port" accepts IPv4 clients too. Our IPv6 sockets never do, so this
+/// adds a listener on 0.0.0.0 beside it, unless the model already uses the port for IPv4.
+void add_ipv4_listeners(const TakenNames& taken, Model& model);
 
 /// Settles what depends on several keys and checks the pool; its model is complete afterwards
 /// unless errors were reported.

@@ -36,7 +36,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .doc =
           "Where clients connect: `host:port`, `[v6]:port`, or the path of a Unix socket with an "
           "optional octal mode (`/run/a.sock 0660`). A list of addresses, or of mappings with the "
-          "keys of the table \"Listeners\", opens several. Required, "
+          "keys of the table \"Listeners\", opens several. `:::port` stands for `[::]:port` and "
+          "`0.0.0.0:port`, as in twemproxy. Required, "
           "unless `routes` name the pool.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) {
