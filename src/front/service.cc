@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "front/session.h"
+#include "net/socket.h"
 
 namespace kvferry::front {
 namespace {
@@ -57,6 +58,9 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
         ::send(stream->fd(), refusal.data(), refusal.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
     refuse_handshake(peer, false);
     return;
+  }
+  if (options_.has_keepalive && !address.is_unix()) {
+    net::set_keepalive(stream->fd());
   }
   auto* session = new (context_.sessions.acquire())
       Session(*this, std::move(stream), next_lane_++, has_entered);

@@ -132,6 +132,8 @@ struct ServiceOptions {
   base::Millis body_timeout{30000};
   /// A client without a request for so long is closed; 0: never.
   base::Seconds idle_timeout{0};
+  /// TCP keepalive is enabled on client connections.
+  bool has_keepalive = false;
   /// Clients speak TLS; null: in clear. New clients get what was configured last.
   net::TlsContextPtr tls{};
   /// Clients say who they are before anything else (ASCII authentication of memcached); null: no.

@@ -177,6 +177,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.resp.hello_refusal = static_cast<front::HelloRefusal>(pool.redis_clients.hello_reject);
   options.resp.output_limits = {.normal = limit_of(pool.client_output_limits.normal),
                                 .pubsub = limit_of(pool.client_output_limits.pubsub)};
+  options.has_keepalive = pool.options.tcpkeepalive;
   options.stall_timeout = pool.options.slow_client_timeout;
   options.body_timeout = pool.options.body_timeout;
   options.reply_buffer_bytes = pool.options.reply_buffer;

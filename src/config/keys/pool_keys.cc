@@ -121,7 +121,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .type = ValueType::Bool,
       .default_text = "true",
       .nutcracker_default_text = "false",
-      .doc = "TCP keepalive on connections to servers.",
+      .doc = "TCP keepalive on the connections of clients and on those to servers.",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::tcpkeepalive>},
     {{.name = "reuseport",
