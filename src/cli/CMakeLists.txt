@@ -16,12 +16,14 @@ kvferry_library(cli
     memcached_option_table.cc
     memcached_port_file.cc
     memcached_tls.cc
+    model_explainer.cc
     pid_file.cc
     program_name.cc
     resource_limits.cc
     ring_command.cc
     ring_operator_command.cc
     ring_status.cc
+    route_paths.cc
     serve.cc
     signals.cc
     standard_error.cc
@@ -45,12 +47,14 @@ kvferry_library(cli
     memcached_options.h
     memcached_port_file.h
     memcached_tls.h
+    model_explainer.h
     pid_file.h
     program_name.h
     resource_limits.h
     ring_command.h
     ring_operator_command.h
     ring_status.h
+    route_paths.h
     serve.h
     signals.h
     standard_error.h

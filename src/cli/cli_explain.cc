@@ -1,21 +1,22 @@
 #include "cli/cli_explain.h"
 
+#include <algorithm>
 #include <cerrno>
-#include <cstdint>
 #include <fmt/format.h>
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "base/result.h"
 #include "cli/exit_status.h"
 #include "cli/key_explainer.h"
+#include "cli/model_explainer.h"
 #include "cli/ring_command.h"
 #include "config/loader.h"
 #include "config/model.h"
 #include "config/ring/dynomite_reader.h"
-#include "placement/key_hash.h"
-#include "placement/placement.h"
+#include "config/ring/server_loader.h"
 
 namespace kvferry::cli {
 namespace {
@@ -26,6 +27,7 @@ constexpr std::string_view kExplainUsage =
     "       kvferry explain -c FILE [--pool NAME] [--hex] --keys FILE\n"
     "Shows for each key the bytes that are hashed, the hash, the point on the ring and the "
     "backend.\n"
+    "Keys follow `routes` to each pool that they can reach, unless --pool names a pool.\n"
     "Files of nodes of a ring (Dynomite's): the nodes that have a copy of it.\n"
     "  -           read keys from standard input, one a line\n"
     "  --hex       keys are written in hexadecimal digits\n"
@@ -33,12 +35,6 @@ constexpr std::string_view kExplainUsage =
     "              server in the file from 0, its label, separated by tabs; - where there is none\n"
     "              (of a ring: key, hashed bytes, place, nodes)\n"
     "  --keys FILE count the keys of a file by backend\n";
-
-/// A pool and the placement its traffic would have.
-struct Explainer {
-  const config::PoolConfig* pool = nullptr;
-  std::shared_ptr<const placement::Placement> placement;  // Null for the embedded store.
-};
 
 int digit_value(char digit) {
   constexpr std::string_view kDigits = "0123456789abcdef";
@@ -63,124 +59,28 @@ std::optional<std::string> from_hex(std::string_view digits) {
   return out;
 }
 
-std::string backend_text(const config::PoolConfig& pool, std::uint32_t index) {
-  if (index == placement::kNoServer) {
-    return "a new choice for every request";
-  }
-  const placement::ServerOptions& server = pool.options.servers[index];
-  const std::string address =
-      server.is_unix ? server.host : fmt::format("{}:{}", server.host, server.port);
-  return fmt::format("{} ({}, weight {}; entry {} of the list, line {})", server.label, address,
-                     server.weight, index, server.line);
-}
-
-/// Says to which backend of each pool a key belongs.
-class PoolExplainer final : public KeyExplainer {
- public:
-  PoolExplainer(std::vector<Explainer> explainers, bool is_tsv, std::FILE* out)
-      : explainers_(std::move(explainers)), is_tsv_(is_tsv), out_(out) {
-    for (const Explainer& explainer : explainers_) {
-      counts_.emplace_back(explainer.pool->options.servers.size());
-    }
-  }
-
-  void show(std::string_view key) override {
-    if (is_tsv_) {
-      print_row(explainers_.front(), key);
-      return;
-    }
-    fmt::print(out_, "key {}\n", shown(key));
-    for (const Explainer& explainer : explainers_) {
-      print_for_people(explainer, key);
-    }
-  }
-
-  void print_counts() override {
-    for (std::size_t which = 0; which < explainers_.size(); ++which) {
-      const Explainer& explainer = explainers_[which];
-      fmt::print(out_, "pool {}: {} keys\n", explainer.pool->name, key_count_);
-      if (explainer.placement == nullptr || !explainer.placement->is_stable()) {
-        fmt::print(out_, "  {}\n",
-                   explainer.placement == nullptr ? "all of them in the embedded store"
-                                                  : "each request chooses its backend anew");
-        continue;
-      }
-      const std::vector<placement::Placement::Share> shares = explainer.placement->shares();
-      fmt::print(out_, "  {:>10} {:>8} {:>8} {:>8}  backend\n", "keys", "share", "ring", "weight");
-      for (std::size_t index = 0; index < shares.size(); ++index) {
-        const double part = key_count_ == 0 ? 0
-                                            : static_cast<double>(counts_[which][index]) /
-                                                  static_cast<double>(key_count_);
-        fmt::print(out_, "  {:>10} {:>6.2f} % {:>6.2f} % {:>6.2f} %  {}\n", counts_[which][index],
-                   part * 100, shares[index].actual * 100, shares[index].expected * 100,
-                   explainer.pool->options.servers[index].label);
-      }
-    }
-  }
-
-  void count(std::string_view key) override {
-    ++key_count_;
-    for (std::size_t which = 0; which < explainers_.size(); ++which) {
-      const auto& placement = explainers_[which].placement;
-      if (placement == nullptr || !placement->is_stable()) {
-        continue;
-      }
-      const std::uint32_t index = placement->select(key, random_state_);
-      if (index != placement::kNoServer) {
-        ++counts_[which][index];
-      }
-    }
-  }
-
- private:
-  void print_row(const Explainer& explainer, std::string_view key) {
-    if (explainer.placement == nullptr) {
-      fmt::print(out_, "{}\t-\t-\t-\t-\n", to_hex(key));
-      return;
-    }
-    const placement::Placement::Explained found = explainer.placement->explain(key);
-    const bool is_found = found.index != placement::kNoServer;
-    fmt::print(out_, "{}\t{}\t{}\t{}\t{}\n", to_hex(key), to_hex(found.hashed_part), found.hash,
-               is_found ? fmt::format("{}", found.index) : "-",
-               is_found ? explainer.pool->options.servers[found.index].label : "-");
-  }
-
-  void print_for_people(const Explainer& explainer, std::string_view key) {
-    const config::PoolConfig& pool = *explainer.pool;
-    fmt::print(out_, "  pool     {}\n", pool.name);
-    if (explainer.placement == nullptr) {
-      fmt::print(out_, "  backend  the embedded store\n");
-      return;
-    }
-    const placement::Placement::Explained found = explainer.placement->explain(key);
-    const bool is_whole = found.hashed_part.size() == key.size();
-    fmt::print(out_, "  hashed   {}{}\n", shown(found.hashed_part),
-               is_whole
-                   ? ", the whole key"
-                   : fmt::format(", the part inside {}", shown(pool.options.placement.hash_tag)));
-    fmt::print(out_, "  hash     {} ({})\n", found.hash,
-               placement::name_of(pool.options.placement.hash));
-    if (found.ring_point) {
-      fmt::print(out_, "  point    {}\n", *found.ring_point);
-    }
-    fmt::print(out_, "  backend  {}\n", backend_text(pool, found.index));
-    fmt::print(out_, "  why      {}\n", found.reason);
-  }
-
-  std::vector<Explainer> explainers_;
-  std::vector<std::vector<std::uint64_t>> counts_;  // By explainer, then by server.
-  std::uint64_t key_count_ = 0;
-  std::uint64_t random_state_ = 1;
-  bool is_tsv_;
-  std::FILE* out_;
-};
-
 /// Hands keys on as `options` ask for it; they come one by one, so a long list
 /// is never held.
 class KeyFeed {
  public:
-  KeyFeed(const ExplainOptions& options, KeyExplainer& explainer, std::FILE* err)
-      : options_(options), explainer_(explainer), err_(err) {}
+  KeyFeed(const ExplainOptions& options, KeyExplainer& explainer, std::FILE* out, std::FILE* err)
+      : options_(options), explainer_(explainer), out_(out), err_(err) {}
+
+  /// Takes one line of a list of keys. The list is too long to decode as a whole, so UTF-16 is
+  /// refused. Returns false after an error.
+  bool on_line(std::string_view line) {
+    if (std::exchange(is_first_line_, false)) {
+      if (line.starts_with("\xff\xfe") || line.starts_with("\xfe\xff")) {
+        fmt::print(err_, "kvferry explain: the list of keys is UTF-16; save it as UTF-8\n");
+        return false;
+      }
+      constexpr std::string_view kByteOrderMark = "\ufeff";
+      line.remove_prefix(line.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
+    }
+    line.remove_suffix(line.ends_with('\r') ? 1 : 0);
+    const bool is_counted = !options_.spread_file.empty();
+    return (line.empty() && is_counted) || on_key(line);
+  }
 
   /// False after a key that cannot be read.
   bool on_key(std::string_view text) {
@@ -195,6 +95,9 @@ class KeyFeed {
     }
     const std::string_view key = options_.hex ? std::string_view(decoded) : text;
     if (options_.spread_file.empty()) {
+      if (!options_.tsv) {
+        fmt::print(out_, "key {}\n", shown(key));
+      }
       explainer_.show(key);
     } else {
       explainer_.count(key);
@@ -205,7 +108,9 @@ class KeyFeed {
  private:
   const ExplainOptions& options_;
   KeyExplainer& explainer_;
+  std::FILE* out_;
   std::FILE* err_;
+  bool is_first_line_ = true;
 };
 
 /// Hands every complete line of `rest` to `feed` and keeps what is left; false
@@ -213,7 +118,7 @@ class KeyFeed {
 bool take_lines(std::string& rest, KeyFeed& feed) {
   std::size_t start = 0;
   for (std::size_t end = rest.find('\n'); end != std::string::npos; end = rest.find('\n', start)) {
-    if (!feed.on_key(std::string_view(rest).substr(start, end - start))) {
+    if (!feed.on_line(std::string_view(rest).substr(start, end - start))) {
       return false;
     }
     start = end + 1;
@@ -236,60 +141,7 @@ bool read_keys(std::FILE* in, KeyFeed& feed) {
       return false;
     }
   }
-  return (rest.empty() || feed.on_key(rest)) && std::ferror(in) == 0;
-}
-
-std::string pool_names(const config::Model& model) {
-  std::string out;
-  for (const config::PoolConfig& pool : model.pools) {
-    out += out.empty() ? "" : ", ";
-    out += pool.name;
-  }
-  return out;
-}
-
-/// The pools that `options` name; empty after a message.
-std::vector<Explainer> choose_pools(const ExplainOptions& options, const config::Model& model,
-                                    std::FILE* err) {
-  std::vector<Explainer> chosen;
-  for (const config::PoolConfig& pool : model.pools) {
-    if (options.pool.empty() || pool.name == options.pool) {
-      chosen.push_back({&pool, nullptr});
-    }
-  }
-  if (chosen.empty()) {
-    fmt::print(err, "kvferry explain: pool '{}' is not defined; pools are: {}\n", options.pool,
-               pool_names(model));
-    return {};
-  }
-  if (options.tsv && chosen.size() > 1) {
-    fmt::print(err, "kvferry explain: --tsv shows one pool; choose it with --pool: {}\n",
-               pool_names(model));
-    return {};
-  }
-  for (Explainer& explainer : chosen) {
-    if (explainer.pool->protocol == config::PoolProtocol::Store) {
-      continue;
-    }
-    const backend::PoolOptions& pool = explainer.pool->options;
-    auto placement = placement::Placement::make(pool.placement, pool.servers,
-                                                std::vector<bool>(pool.servers.size(), true));
-    if (!placement) {
-      fmt::print(err, "kvferry explain: pool '{}': {}\n", pool.name, placement.error().text());
-      return {};
-    }
-    explainer.placement = *placement;
-  }
-  return chosen;
-}
-
-/// Prints what is wrong with a configuration; notices belong to `check`.
-void print_errors(const config::Loaded& loaded, std::FILE* err) {
-  for (const config::Problem& problem : loaded.problems) {
-    if (problem.severity == config::Severity::Error) {
-      fmt::print(err, "{}", config::to_text(problem));
-    }
-  }
+  return (rest.empty() || feed.on_line(rest)) && std::ferror(in) == 0;
 }
 
 bool explain_spread_file(const std::string& path, KeyFeed& feed, std::FILE* err) {
@@ -304,23 +156,43 @@ bool explain_spread_file(const std::string& path, KeyFeed& feed, std::FILE* err)
   return read_keys(file.get(), feed);
 }
 
-/// For files of nodes of a ring that of the ring, else that of the pools; null
-/// after a message.
+/// Returns true if there is more to the file of a ring node than the ring.
+bool needs_pools(const ExplainOptions& options, const config::Model& model) {
+  const config::PoolConfig* const chosen = model.find_pool(options.pool);
+  if (!options.pool.empty()) {
+    return chosen == nullptr || !chosen->is_ring();
+  }
+  const auto has_own_clients = [](const config::PoolConfig& pool) {
+    return !pool.is_ring() && !pool.listeners.empty();
+  };
+  return !options.tsv &&
+         (!model.process.routes.empty() || std::ranges::any_of(model.pools, has_own_clients));
+}
+
+/// Returns null after printing an error.
 std::unique_ptr<KeyExplainer> make_explainer(const ExplainOptions& options, config::Loaded& loaded,
                                              std::FILE* out, std::FILE* err) {
   const config::LoadedNodes nodes = config::load_nodes(options.paths);
+  loaded = config::load_server_files(options.paths).loaded;
+  std::unique_ptr<KeyExplainer> ring;
   if (nodes.has_ring) {
     fmt::print(err, "{}", nodes.errors_text());
-    return nodes.nodes.empty() ? nullptr : explain_ring(nodes, options.tsv, out, err);
+    ring = nodes.nodes.empty() ? nullptr : explain_ring(nodes, options.tsv, out, err);
+    // The files of several nodes describe a ring, but no server.
+    if (ring == nullptr || !loaded.model || !needs_pools(options, *loaded.model)) {
+      return ring;
+    }
   }
-  loaded = config::load(options.paths);
   if (!loaded.model) {
-    print_errors(loaded, err);
+    fmt::print(err, "{}", config::errors_text(loaded.problems));
     return nullptr;
   }
-  std::vector<Explainer> chosen = choose_pools(options, *loaded.model, err);
-  return chosen.empty() ? nullptr
-                        : std::make_unique<PoolExplainer>(std::move(chosen), options.tsv, out);
+  auto made = explain_model(*loaded.model, options, std::move(ring), out);
+  if (!made) {
+    fmt::print(err, "kvferry explain: {}\n", made.error().text());
+    return nullptr;
+  }
+  return std::move(made).value();
 }
 
 /// Options that take the next word.
@@ -361,7 +233,7 @@ int run_explain(const ExplainOptions& options, std::FILE* in, std::FILE* out, st
   if (explainer == nullptr) {
     return 1;
   }
-  KeyFeed feed(options, *explainer, err);
+  KeyFeed feed(options, *explainer, out, err);
   if (!options.spread_file.empty()) {
     if (!explain_spread_file(options.spread_file, feed, err)) {
       return 1;

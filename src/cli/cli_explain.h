@@ -13,7 +13,7 @@ namespace kvferry::cli {
 
 struct ExplainOptions {
   std::vector<std::string> paths{};  // Configuration files and directories.
-  std::string pool{};                // Empty: every pool.
+  std::string pool{};                // Empty: every pool that a key can reach.
   bool tsv = false;                  // One line a key for programs.
   bool hex = false;                  // Keys are given in hexadecimal digits.
   bool keys_from_input = false;      // Also keys from `in`, one a line.

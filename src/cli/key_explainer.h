@@ -15,6 +15,7 @@ class KeyExplainer {
   KeyExplainer& operator=(const KeyExplainer&) = delete;
   virtual ~KeyExplainer() = default;
 
+  /// Prints a row of --tsv, or else the lines that follow the key's own.
   virtual void show(std::string_view key) = 0;
   virtual void count(std::string_view key) = 0;
   /// How the keys that were counted spread.

@@ -191,7 +191,6 @@ class RingExplainer final : public KeyExplainer {
       fmt::print(out_, "\n");
       return;
     }
-    fmt::print(out_, "key {}\n", shown(key));
     fmt::print(out_, "  hashed   {}{}\n", shown(part),
                part.size() == key.size()
                    ? ", the whole key"

@@ -22,7 +22,7 @@ constexpr std::string_view kHead = R"(# Configuration
 
 `kvferry -c FILE` reads YAML. twemproxy's `nutcracker.yml` with memcached pools works unchanged, and our own keys may be
 added to its pools. `kvferry check FILE` says whether a file is right and what is wrong with it; `kvferry explain -c FILE KEY`
-says which server a key belongs to, and why; `kvferry config show -c FILE` prints every setting with its defaults, and
+follows a key through `routes` and says which server it belongs to, and why; `kvferry config show -c FILE` prints every setting with its defaults, and
 `kvferry config convert -c FILE` rewrites a file in our own form.
 
 ## Shape of a file
