@@ -27,6 +27,7 @@ kvferry_library(cli
     serve.cc
     signals.cc
     standard_error.cc
+    start_check.cc
     terminal_text.cc
   HEADERS
     change_user.h
@@ -58,6 +59,7 @@ kvferry_library(cli
     serve.h
     signals.h
     standard_error.h
+    start_check.h
     terminal_text.h
   DEPS base net placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime
   TESTS

@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 #include <string_view>
+#include <utility>
 
 #include "cli/exit_status.h"
+#include "cli/start_check.h"
 #include "config/problem.h"
 #include "config/ring/server_loader.h"
 
@@ -12,12 +14,29 @@ namespace {
 
 constexpr std::string_view kCheckUsage =
     "usage: kvferry check [--json] FILE|DIRECTORY...\n"
-    "Reads the files as one configuration and reports what is wrong with it.\n";
+    "Reads the files as one configuration and reports what is wrong with it.\n"
+    "It also reads the secrets and runs the Lua scripts that the files name.\n";
+
+/// The result has a model only if a start with these files would get as far as binding addresses.
+config::Loaded load_and_check(const std::vector<std::string>& paths) {
+  config::LoadedServer server = config::load_server(paths);
+  config::Loaded& loaded = server.loaded;
+  if (!loaded.model || loaded.files.empty()) {
+    return std::move(loaded);
+  }
+  for (config::Problem& problem : check_start(*loaded.model, server.node, loaded.files.front())) {
+    if (problem.severity == config::Severity::Error) {
+      loaded.model.reset();
+    }
+    loaded.problems.push_back(std::move(problem));
+  }
+  return std::move(loaded);
+}
 
 }  // namespace
 
 int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err) {
-  const config::Loaded loaded = config::load_server(options.paths).loaded;
+  const config::Loaded loaded = load_and_check(options.paths);
   if (options.json) {
     fmt::print(out, "{}", config::to_json(loaded.problems));
     return loaded.model ? 0 : 1;

@@ -1,6 +1,6 @@
 // `kvferry check FILE...`, also reached as `-t -c FILE`: is a configuration right, and if not, why?
 //
-// Reads files only: resolves no name and opens no socket.
+// It loads the files and then tries what they name (start_check.h).
 // Threads: the main thread, before anything is started.
 #pragma once
 

@@ -25,6 +25,10 @@ added to its pools. `kvferry check FILE` says whether a file is right and what i
 follows a key through `routes` and says which server it belongs to, and why; `kvferry config show -c FILE` prints every setting with its defaults, and
 `kvferry config convert -c FILE` rewrites a file in our own form.
 
+`check` also reads the secrets, keys and certificates that the file names, runs its Lua scripts, and looks up the host names of its
+listeners, so run it with the server's user, directory and environment. It binds no address and contacts no server: it cannot tell
+whether a port is free or an address belongs to this host.
+
 ## Shape of a file
 
 A file is one mapping. The key `kvferry` holds what concerns the whole process. Every other key is the name of a pool:
@@ -112,6 +116,7 @@ named by its position in the line.
 | E-unsupported | a key or value that this version does not have yet |
 | E-acl | a rule of a user |
 | E-file | a file that cannot be read |
+| E-lua | a script that does not load, or whose `mcp_config_pools` or `mcp_config_routes` fails (`check` only) |
 | E-tls | a certificate, key, authority or list of ciphers that cannot be used |
 | W10 | a server whose weight is so small that it gets no keys |
 | W11 | a ketama ring that spreads keys more than 20 % off the weights |
@@ -130,6 +135,8 @@ named by its position in the line.
 | W44 | users with limits may run scripts, inside of which servers do not know them |
 | W60 | an entry of `commands` for a command that kvferry knows, which has no effect |
 | W45 | a secret from a file or variable that has a line break or a space at either end, or a password that is `***` |
+| W46 | the directory of a log, a snapshot or a Unix socket does not exist (`check` only) |
+| W47 | a warning about the settings of a script (`check` only) |
 | N01 | client_connections is honoured here; twemproxy ignores it |
 | N02 | a pool without a timeout: a silent server blocks its clients for ever, as with twemproxy |
 )";

@@ -18,6 +18,7 @@ kvferry_library(runtime
     route_plan.cc
     script_control.cc
     script_pools.cc
+    script_trial.cc
     server.cc
     shared_store.cc
     tls_watch.cc
@@ -47,6 +48,7 @@ kvferry_library(runtime
     cpu_quota.h
     descriptor_plan.h
     listen_keeper.h
+    named_pool_kind.h
     plan.h
     plan_publisher.h
     pool_keeper.h
@@ -57,6 +59,7 @@ kvferry_library(runtime
     route_plan.h
     script_control.h
     script_pools.h
+    script_trial.h
     server.h
     shared_store.h
     tls_watch.h

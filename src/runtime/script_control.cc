@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "lua/log_line.h"
+#include "runtime/named_pool_kind.h"
 #include "runtime/worker/worker.h"
 
 namespace kvferry::runtime {
@@ -280,20 +281,8 @@ bool ScriptControl::compose_stats(std::string_view words, std::string& out) {
   return setup_.compose_stats(words, out);
 }
 
-/// Implements mcp.named_pool and mcp.ring. memcached's proxy has no pools that scripts can name.
 lua::NamedPool::Kind ScriptControl::find_pool(const std::string& name) const {
-  using Kind = lua::NamedPool::Kind;
-  const config::PoolConfig* const pool =
-      setup_.model.process.memcached ? nullptr : setup_.model.find_pool(name);
-  if (pool == nullptr) {
-    return Kind::None;
-  }
-  if (pool->is_ring()) {
-    return pool->is_redis() ? Kind::RedisRing : Kind::MemcachedRing;
-  }
-  return pool->protocol == config::PoolProtocol::Store ? Kind::Store
-         : pool->is_redis()                            ? Kind::Redis
-                                                       : Kind::Memcached;
+  return named_pool_kind(setup_.model, name);
 }
 
 void ScriptControl::write_event(std::string_view fields) {

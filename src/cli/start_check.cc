@@ -1,0 +1,174 @@
+#include "cli/start_check.h"
+
+#include <filesystem>
+#include <fmt/format.h>
+#include <memory>
+#include <string_view>
+#include <system_error>
+#include <utility>
+
+#include "base/log.h"
+#include "base/memory_budget.h"
+#include "base/result.h"
+#include "config/secret.h"
+#include "net/listen_address.h"
+#include "net/loop.h"
+#include "protocol/dnode/session_key.h"
+#include "ring/discovery/provider.h"
+#include "ring/node/peer_tls.h"
+#include "runtime/script_trial.h"
+
+namespace kvferry::cli {
+namespace {
+
+using config::Severity;
+
+/// The key that a problem is about.
+struct KeyPlace {
+  std::string_view key;
+  config::Position where{};  // If this has no file, the problem names the first one.
+  std::string pool{};
+};
+
+class StartCheck {
+ public:
+  StartCheck(const config::Model& model, std::string file)
+      : model_(model), file_(std::move(file)) {}
+
+  void check_secrets() {
+    for (const config::SecretUse& use : config::secrets_of(model_)) {
+      require(config::read_secret(use.secret), "E-file", {use.key, use.where, use.pool});
+    }
+  }
+
+  void check_places() {
+    const config::ProcessOptions& process = model_.process;
+    for (const config::PoolConfig& pool : model_.pools) {
+      check_listeners(pool.listeners, pool.name);
+    }
+    for (const config::RouteConfig& entry : process.routes) {
+      check_listeners(entry.listeners, {});
+    }
+    if (process.lua) {
+      check_listeners(process.lua->listeners, {});
+    }
+    if (process.admin) {
+      check_address(process.admin->endpoint, {"admin"});
+    }
+    check_directory_of(process.log.file, {"log"});
+    check_directory_of(process.store.snapshot, {"snapshot"});
+  }
+
+  void check_node(const ring::NodeConfig& node, net::Loop& loop) {
+    const auto place = [&](std::string_view key) {
+      return KeyPlace{key, model_.pools.front().where, node.name};
+    };
+    if (node.peer_listen.is_set()) {
+      check_address(node.peer_listen, place("dyn_listen"));
+    }
+    check_address(node.admin_listen, place("stats_listen"));
+    if (node.secure != ring::SecureOption::None) {
+      require(dnode::RingKey::open(node.pem_key_file), "E-file", place("pem_key_file"));
+    }
+    require(ring::open_peer_tls(node, nullptr), "E-tls", place("peer_tls_cert"));
+    if (node.seed_provider == ring::SeedProvider::Simple) {
+      return;
+    }
+    const auto log = base::Log::open({});
+    if (require(log, "E-file", place("dyn_seed_provider"))) {
+      // A provider asks nobody until it is started.
+      require(ring::Provider::open({.loop = loop, .log = **log, .on_changed = {}}, node), "E-range",
+              place("dyn_seed_provider"));
+    }
+  }
+
+  void check_scripts(const config::LuaOptions& options, net::Loop& loop) {
+    std::vector<std::string> warnings;
+    require(runtime::try_scripts(options, model_, loop, warnings), "E-lua", {"lua"});
+    for (const std::string& warning : warnings) {
+      add(Severity::Warning, "W47", {"lua"}, warning);
+    }
+  }
+
+  /// Reports the error of `result`, if it has one. Returns true if it has none.
+  template <typename Value>
+  bool require(const base::Result<Value>& result, std::string_view code, const KeyPlace& place) {
+    if (!result) {
+      add(Severity::Error, code, place, result.error().text());
+    }
+    return result.has_value();
+  }
+
+  std::vector<config::Problem> take() { return problems_.take(); }
+
+ private:
+  void check_listeners(const std::vector<config::ListenerOptions>& listeners,
+                       const std::string& pool) {
+    for (const config::ListenerOptions& listener : listeners) {
+      check_address(listener.endpoint, {"listen", listener.where, pool});
+    }
+  }
+
+  /// `address` is a config::Endpoint or a ring::NodeAddress.
+  template <typename Address>
+  void check_address(const Address& address, const KeyPlace& place) {
+    if (address.path.empty()) {
+      require(net::resolve_listen_address(address.host, address.port), "E-addr", place);
+    } else {
+      check_directory_of(address.path, place);
+    }
+  }
+
+  /// This is only a warning, because a service manager may create the directory at the start.
+  void check_directory_of(const std::string& path, const KeyPlace& place) {
+    const std::filesystem::path directory = std::filesystem::path(path).parent_path();
+    std::error_code error;
+    if (!directory.empty() && !std::filesystem::is_directory(directory, error)) {
+      add(Severity::Warning, "W46", place,
+          fmt::format("there is no directory '{}'; create it before the start",
+                      directory.string()));
+    }
+  }
+
+  void add(Severity severity, std::string_view code, const KeyPlace& place, std::string_view text) {
+    config::Problem problem;
+    problem.severity = severity;
+    problem.code = code;
+    problem.where = place.where.file.empty() ? config::Position{.file = file_} : place.where;
+    problem.pool = place.pool;
+    problem.key = place.key;
+    problem.message = fmt::format("{}: {}", place.key, text);
+    problems_.add(std::move(problem));
+  }
+
+  const config::Model& model_;
+  std::string file_;
+  config::ProblemList problems_;
+};
+
+}  // namespace
+
+std::vector<config::Problem> check_start(const config::Model& model,
+                                         const std::optional<ring::NodeConfig>& node,
+                                         const std::string& file) {
+  StartCheck check(model, file);
+  check.check_secrets();
+  check.check_places();
+  if (!node && !model.process.lua) {
+    return check.take();
+  }
+  base::MemoryBudget budget(model.process.memory_limit_bytes);
+  const auto loop = net::Loop::open(net::LoopOptions{.io = net::Io::Epoll}, budget);
+  if (!check.require(loop, "E-file", {"io"})) {
+    return check.take();
+  }
+  if (node) {
+    check.check_node(*node, **loop);
+  }
+  if (model.process.lua) {
+    check.check_scripts(*model.process.lua, **loop);
+  }
+  return check.take();
+}
+
+}  // namespace kvferry::cli

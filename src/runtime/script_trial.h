@@ -1,0 +1,23 @@
+// Loads the scripts of a configuration as a start would, but without workers or connections.
+//
+// Threads: the calling thread runs the scripts.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "config/model.h"
+#include "net/loop.h"
+
+namespace kvferry::runtime {
+
+/// Runs the files of `options`, mcp_config_pools and mcp_config_routes once. Appends the warnings
+/// about their settings to `warnings`. `model` has the pools that scripts may name. `loop` need not
+/// run.
+///
+/// Errors: the one with which the start would fail.
+base::Result<void> try_scripts(const config::LuaOptions& options, const config::Model& model,
+                               net::Loop& loop, std::vector<std::string>& warnings);
+
+}  // namespace kvferry::runtime
