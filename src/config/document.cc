@@ -71,7 +71,7 @@ in LF or CRLF. Empty lines around the secret in a file are ignored; spaces on it
 
 | type | is written |
 |---|---|
-| bool | `true` or `false` |
+| bool | `true` or `false`; `True` and `TRUE` are read too |
 | number | decimal digits, in the range of the key |
 | ms | milliseconds (`400`), or with a unit (`400ms`, `2s`, `5m`, `1h`) |
 | duration | with a unit: `250ms`, `2s`, `5m`, `1h` |

@@ -47,10 +47,10 @@ WholeNumber parse_whole(std::string_view text) noexcept {
 }
 
 std::optional<bool> parse_bool(std::string_view text) noexcept {
-  if (text == "true") {
+  if (text == "true" || text == "True" || text == "TRUE") {
     return true;
   }
-  if (text == "false") {
+  if (text == "false" || text == "False" || text == "FALSE") {
     return false;
   }
   return std::nullopt;

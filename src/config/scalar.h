@@ -22,7 +22,7 @@ struct WholeNumber {
 /// Digits with an optional minus sign; nothing else.
 WholeNumber parse_whole(std::string_view text) noexcept;
 
-/// "true" or "false", exactly.
+/// "true" or "false", also capitalised or in capitals, as in YAML 1.2.
 std::optional<bool> parse_bool(std::string_view text) noexcept;
 
 /// Milliseconds of "400ms", "2s", "5m" or "1h"; without a unit only when `unit_required` is false.

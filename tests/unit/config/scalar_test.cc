@@ -18,10 +18,12 @@ TEST(Scalar, ReadsWholeNumbersInDecimalOnly) {
   }
 }
 
-TEST(Scalar, TakesTrueAndFalseExactly) {
+TEST(Scalar, TakesOnlyTheBooleansOfYaml) {
   EXPECT_EQ(parse_bool("true"), true);
   EXPECT_EQ(parse_bool("false"), false);
-  for (const char* text : {"True", "yes", "on", "1", "", "true "}) {
+  EXPECT_EQ(parse_bool("True"), true);
+  EXPECT_EQ(parse_bool("FALSE"), false);
+  for (const char* text : {"tRue", "yes", "on", "1", "", "true "}) {
     EXPECT_EQ(parse_bool(text), std::nullopt) << text;
   }
 }
