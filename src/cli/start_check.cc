@@ -17,6 +17,7 @@
 #include "ring/discovery/provider.h"
 #include "ring/node/peer_tls.h"
 #include "runtime/script_trial.h"
+#include "runtime/worker_set.h"
 
 namespace kvferry::cli {
 namespace {
@@ -39,6 +40,11 @@ class StartCheck {
     for (const config::SecretUse& use : config::secrets_of(model_)) {
       require(config::read_secret(use.secret), "E-file", {use.key, use.where, use.pool});
     }
+  }
+
+  void check_memory_limit() {
+    const runtime::WorkerSet workers(model_.process);  // It starts no thread yet.
+    require(workers.check_memory_limit(model_.process.memory_limit_bytes), "E-range", {"workers"});
   }
 
   void check_places() {
@@ -153,6 +159,7 @@ std::vector<config::Problem> check_start(const config::Model& model,
                                          const std::string& file) {
   StartCheck check(model, file);
   check.check_secrets();
+  check.check_memory_limit();
   check.check_places();
   if (!node && !model.process.lua) {
     return check.take();

@@ -133,10 +133,10 @@ named by its position in the line.
 | W42 | users are given, and clients that do not log in may do everything all the same |
 | W43 | users are given, and a listener serves clients of memcached, who have none |
 | W44 | users with limits may run scripts, inside of which servers do not know them |
-| W60 | an entry of `commands` for a command that kvferry knows, which has no effect |
 | W45 | a secret from a file or variable that has a line break or a space at either end, or a password that is `***` |
 | W46 | the directory of a log, a snapshot or a Unix socket does not exist (`check` only) |
 | W47 | a warning about the settings of a script (`check` only) |
+| W60 | an entry of `commands` for a command that kvferry knows, which has no effect |
 | N01 | client_connections is honoured here; twemproxy ignores it |
 | N02 | a pool without a timeout: a silent server blocks its clients for ever, as with twemproxy |
 )";

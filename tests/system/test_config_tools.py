@@ -57,6 +57,11 @@ def test_check_refuses_a_file_that_names_something_missing(write, tmp_path, text
     assert_check_and_start_fail(write(text), cause)
 
 
+def test_check_refuses_a_memory_limit_that_is_too_small_for_the_workers(write):
+    done = run("check", write("kvferry: {workers: 32, memory_limit: 16mb}\na: {protocol: store, listen: '127.0.0.1:0'}"))
+    assert done.returncode == 1 and "'memory_limit' is too small for 32 workers" in done.stderr
+
+
 def test_check_passes_native_routes_of_a_script(write):
     script = ("pools{ main = { backends = { '127.0.0.1:%d' } } }\n" % free_port()
               + "routes{ default = route_nearcache{ ttl = 1, child = route_coalesce{ child = 'main' } } }\n")
