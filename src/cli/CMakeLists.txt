@@ -3,12 +3,10 @@ kvferry_library(cli
     change_user.cc
     cli_check.cc
     cli_config.cc
-    cli_explain.cc
     command_line.cc
     console_client.cc
     daemon.cc
     job_tracker.cc
-    key_explainer.cc
     memcached_command_line.cc
     memcached_help.cc
     memcached_listen.cc
@@ -16,30 +14,30 @@ kvferry_library(cli
     memcached_option_table.cc
     memcached_port_file.cc
     memcached_tls.cc
-    model_explainer.cc
     pid_file.cc
     program_name.cc
     resource_limits.cc
     ring_command.cc
     ring_operator_command.cc
     ring_status.cc
-    route_paths.cc
     serve.cc
     signals.cc
     standard_error.cc
     start_check.cc
     terminal_text.cc
+    explain/cli_explain.cc
+    explain/key_explainer.cc
+    explain/model_explainer.cc
+    explain/route_paths.cc
   HEADERS
     change_user.h
     cli_check.h
     cli_config.h
-    cli_explain.h
     command_line.h
     daemon.h
     exit_status.h
     console_client.h
     job_tracker.h
-    key_explainer.h
     memcached_command_line.h
     memcached_help.h
     memcached_listen.h
@@ -48,19 +46,21 @@ kvferry_library(cli
     memcached_options.h
     memcached_port_file.h
     memcached_tls.h
-    model_explainer.h
     pid_file.h
     program_name.h
     resource_limits.h
     ring_command.h
     ring_operator_command.h
     ring_status.h
-    route_paths.h
     serve.h
     signals.h
     standard_error.h
     start_check.h
     terminal_text.h
+    explain/cli_explain.h
+    explain/key_explainer.h
+    explain/model_explainer.h
+    explain/route_paths.h
   DEPS base net placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime
   TESTS
     command_line_test.cc

@@ -8,8 +8,8 @@
 
 #include "cli/cli_check.h"
 #include "cli/cli_config.h"
-#include "cli/cli_explain.h"
 #include "cli/command_line.h"
+#include "cli/explain/cli_explain.h"
 #include "cli/memcached_mode.h"
 #include "cli/program_name.h"
 #include "cli/ring_command.h"

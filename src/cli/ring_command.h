@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/key_explainer.h"
+#include "cli/explain/key_explainer.h"
 #include "config/ring/dynomite_reader.h"
 
 namespace kvferry::cli {

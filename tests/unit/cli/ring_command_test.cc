@@ -11,7 +11,7 @@
 #include <gtest/gtest.h>
 
 #include "base/text_file.h"
-#include "cli/cli_explain.h"
+#include "cli/explain/cli_explain.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::cli::ring_command_test {

@@ -1,4 +1,4 @@
-#include "cli/route_paths.h"
+#include "cli/explain/route_paths.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "cli/key_explainer.h"
+#include "cli/explain/key_explainer.h"
 #include "config/route_reader.h"
 #include "protocol/memcache/command.h"
 #include "store/key.h"

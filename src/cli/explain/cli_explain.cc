@@ -1,4 +1,4 @@
-#include "cli/cli_explain.h"
+#include "cli/explain/cli_explain.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -10,8 +10,8 @@
 
 #include "base/result.h"
 #include "cli/exit_status.h"
-#include "cli/key_explainer.h"
-#include "cli/model_explainer.h"
+#include "cli/explain/key_explainer.h"
+#include "cli/explain/model_explainer.h"
 #include "cli/ring_command.h"
 #include "config/loader.h"
 #include "config/model.h"

@@ -1,4 +1,4 @@
-#include "cli/model_explainer.h"
+#include "cli/explain/model_explainer.h"
 
 #include <cstdint>
 #include <fmt/format.h>
@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "cli/route_paths.h"
+#include "cli/explain/route_paths.h"
 #include "placement/key_hash.h"
 #include "placement/placement.h"
 

@@ -7,8 +7,8 @@
 #include <memory>
 
 #include "base/result.h"
-#include "cli/cli_explain.h"
-#include "cli/key_explainer.h"
+#include "cli/explain/cli_explain.h"
+#include "cli/explain/key_explainer.h"
 #include "config/model.h"
 
 namespace kvferry::cli {

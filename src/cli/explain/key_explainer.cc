@@ -1,4 +1,4 @@
-#include "cli/key_explainer.h"
+#include "cli/explain/key_explainer.h"
 
 #include <fmt/format.h>
 
