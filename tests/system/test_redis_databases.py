@@ -35,10 +35,12 @@ def keys_by_database(servers):
     return found
 
 
-@pytest.mark.parametrize("run,mode", [(run_plain, "buffered"), (run_watching, "buffered"), (run_queued, "buffered"), (run_queued, "session")])
+@pytest.mark.parametrize("run,mode", [(run_plain, "buffered"), (run_watching, "buffered"),
+                                      (run_queued, "buffered"), (run_queued, "session")])
 def test_move_and_copy(kvferry, redis_server, redis_wire, run, mode):
     servers = [redis_server() for _ in range(2)]
-    config = pool("main", [server.port for server in servers], protocol="redis", db_base=4, databases=2, hash_tag='"{}"', transactions=mode)
+    config = pool("main", [server.port for server in servers], protocol="redis", db_base=4, databases=2,
+                  hash_tag='"{}"', transactions=mode)
     client = redis_wire(kvferry(config).port())
     assert client.value("SET", "{k}a", "mine") == b"OK"
     assert run(client, "MOVE", "{k}a", 2) == OUT_OF_RANGE
@@ -58,7 +60,8 @@ def test_flushall_empties_only_the_databases_of_the_pool(kvferry, redis_server, 
         with server.client() as direct:
             for database in (0, 3, 4, 5, 6):
                 assert [direct.value("SELECT", database), direct.value("SET", "k", 1)] == [b"OK", b"OK"]
-    client = redis_wire(kvferry(pool("main", [server.port for server in servers], protocol="redis", db_base=4, databases=databases)).port())
+    config = pool("main", [server.port for server in servers], protocol="redis", db_base=4, databases=databases)
+    client = redis_wire(kvferry(config).port())
     assert client.command("FLUSHALL", "nonsense").startswith(b"-ERR syntax error")
     assert client.value("FLUSHALL", "ASYNC") == b"OK"
     assert client.value("SET", "after", 1) == b"OK"

@@ -239,7 +239,7 @@ def test_a_server_dies_and_comes_back(kvferry, redis_server, redis_wire, cleanup
         return sum(reply[:1] == b":" and reply != b":0\r\n" for reply in [publisher.receive_reply() for _ in channels])
 
     def connections():
-        """How many connections of kvferry have subscribed, over all channels and servers: one for each worker that has listeners."""
+        """Counts kvferry's subscriptions over all channels and servers: one for each worker that has listeners."""
         return sum(sum(server.client().value("PUBSUB", "NUMSUB", *channels)[1::2]) for server in servers)
 
     before = connections()

@@ -13,7 +13,8 @@ ROUTES = {
 
 
 def config(route: str, servers) -> str:
-    pools = "".join("%s: {protocol: redis, restart_wait: 0s, servers: [%s]}\n" % (name, server.address) for name, server in zip("ab", servers))
+    pools = "".join("%s: {protocol: redis, restart_wait: 0s, servers: [%s]}\n" % (name, server.address)
+                    for name, server in zip("ab", servers))
     return "kvferry:\n  routes:\n    - {listen: 127.0.0.1:0, name: front, protocol: redis, default: %s}\n%s" % (route, pools)
 
 

@@ -33,7 +33,8 @@ def test_what_a_script_publishes_arrives_once(kvferry, redis_server, redis_wire,
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 def test_a_channel_does_not_depend_on_a_server_that_does_not_own_it(kvferry, redis_server, redis_wire, mode, fault):
     servers = [redis_server() for _ in range(2)]
-    port = kvferry(pool("main", [server.port for server in servers], protocol="redis", subscriber_connections=mode, timeout="30s")).port()
+    config = pool("main", [server.port for server in servers], protocol="redis", subscriber_connections=mode, timeout="30s")
+    port = kvferry(config).port()
     client = redis_wire(port)
     assert client.value("SET", "news", 1) == b"OK"
     getattr(next(server for server in servers if not redis_wire(server.port).value("EXISTS", "news")), fault)()
@@ -45,7 +46,8 @@ def test_a_channel_does_not_depend_on_a_server_that_does_not_own_it(kvferry, red
 @pytest.mark.parametrize("count", [1, 2])
 def test_dedicated_connections_count_the_subscribers_of_all_proxies(kvferry, redis_server, redis_wire, count):
     servers = [redis_server() for _ in range(count)]
-    config = pool("main", [server.port for server in servers], protocol="redis", subscriber_connections="dedicated", timeout="30s")
+    config = pool("main", [server.port for server in servers], protocol="redis", subscriber_connections="dedicated",
+                  timeout="30s")
     ports = [kvferry(config).port() for _ in range(2)]
     subscribers = [subscriber_of(redis_wire, port) for port in ports * 3]
     clients = [redis_wire(port) for port in ports]
