@@ -21,7 +21,7 @@ class RedisServer:
     """A redis-server on a port of its own, which it keeps over restarts. It keeps nothing on disk.
 
     `options` are those of its configuration, `--requirepass x` as ("--requirepass", "x").
-    `kind` is a key of redis_programs.CURRENT.
+    `kind` is a key of redis_programs.CURRENT, or "reference" for the server whose error texts kvferry uses.
     """
 
     default_kind = ""  # The fixture `io` sets it for the tests of a module.

@@ -15,8 +15,7 @@ Server = collections.namedtuple("Server", "title product versions")
 REFERENCE = Server("Redis 7.0", "Redis", ((7, 0), (7, 0)))
 CURRENT = {"redis8": Server("Redis 8.8", "Redis", ((8, 8), (8, 99))), "valkey9": Server("Valkey 9.1", "Valkey", ((9, 1), (9, 99)))}
 # These modules are quick, and depend most on how a server behaves.
-ON_CURRENT_SERVERS = {"test_redis_commands", "test_redis_pins", "test_redis_pool", "test_redis_pubsub", "test_redis_scripts",
-                      "test_redis_transactions"}
+ON_CURRENT_SERVERS = {"test_redis_commands", "test_redis_pool", "test_redis_scripts", "test_redis_transactions"}
 
 
 @functools.cache
@@ -39,9 +38,9 @@ def find(server: Server):
 
 
 def program(name: str = ""):
-    """Returns the path of the current server `name`, or without a name that of the default server. Returns None if it is missing."""
+    """Returns the path of the current server `name`, of the "reference", or of the default server. Returns None if it is missing."""
     name = name or os.environ.get("KVFERRY_REDIS", "")
-    if name:
+    if name not in ("", "reference"):
         assert name in CURRENT, "KVFERRY_REDIS must be one of %s" % ", ".join(CURRENT)
         return find(CURRENT[name])
     return find(REFERENCE) or next((path for path, _, _ in _installed()), None)

@@ -37,7 +37,8 @@ def two(redis_server):
 
 # Commands that are not in the table.
 
-def test_unknown_commands(kvferry, two, redis_wire):
+def test_unknown_commands(kvferry, redis_server, redis_wire):
+    two = [redis_server(kind="reference") for _ in range(2)]
     passing = redis_wire(kvferry(config(two)).port())
     refusing = redis_wire(kvferry(config(two, unknown_commands="refuse")).port())
     direct = two[0].client()
@@ -236,7 +237,8 @@ def test_limits_of_requests(kvferry, two, redis_wire):
 # What clients are told of the servers.
 
 def test_name_and_version(kvferry, two, redis_wire):
-    real = two[0].client(version=3).value("HELLO", 3)[b"version"]
+    # Valkey reports the version of Redis with which it is compatible.
+    real = re.search(rb"redis_version:(\S+)", two[0].client().value("INFO", "server"))[1]
 
     def told(port):
         with RedisWire(port) as client:

@@ -177,7 +177,7 @@ def test_hash_tag(kvferry, two, redis_wire):
 def test_redis_auth(kvferry, redis_server, redis_wire):
     servers = [redis_server("--requirepass", "secret") for _ in range(2)]
     port = kvferry(twemproxy_pool([server.address + ":1" for server in servers], redis_auth="secret")).port()
-    direct = servers[0].client()
+    direct = redis_server("--requirepass", "secret", kind="reference").client()
     client = redis_wire(port)
     for words in (["GET", "a"], ["MGET", "a", "b"], ["AUTH", "wrong"], ["AUTH", "default", "wrong"], ["AUTH", "nobody", "secret"],
                   ["AUTH", "a", "b", "c"], ["AUTH"], ["HELLO", "3"], ["PING"]):
