@@ -325,10 +325,14 @@ TEST_F(StoreCommandsTest, ARenameThatFindsNoMemoryKeepsBothKeys) {
     return text;
   };
   ASSERT_EQ(run({"set", "to", "old"}), "+OK\r\n");
-  ASSERT_EQ(run({"set", "from", std::string(600'000, 'v')}), "+OK\r\n");
+  const std::string value(100'000, 'v');
+  ASSERT_EQ(run({"set", "from", value}), "+OK\r\n");
+  for (int i = 0; run({"set", std::to_string(i), value}) == "+OK\r\n"; ++i) {
+    ASSERT_LT(i, 100);
+  }
   EXPECT_TRUE(run({"rename", "from", "to"}).starts_with("-OOM "));
   EXPECT_EQ(run({"get", "to"}), bulk("old"));
-  EXPECT_EQ(run({"strlen", "from"}), ":600000\r\n");
+  EXPECT_EQ(run({"strlen", "from"}), ":100000\r\n");
 }
 
 TEST_F(StoreCommandsTest, ConcurrentRenamesMoveAnItemOnce) {
