@@ -196,7 +196,10 @@ bool Selector::may_use_channel(std::string_view channel, bool is_pattern) const 
 
 Denial Selector::check_channels(const Ask& ask) const noexcept {
   const std::optional<ChannelUse> use = channel_use(ask.command);
-  const std::size_t end = !use ? 0 : use->has_many ? ask.args.size() : 2;
+  if (!use) {
+    return {};
+  }
+  const std::size_t end = use->has_many ? ask.args.size() : 2;
   for (std::size_t at = 1; at < end && at < ask.args.size(); ++at) {
     if (!may_use_channel(ask.args[at], use->are_patterns)) {
       return {.kind = Denial::Kind::Channel, .argument = static_cast<std::uint32_t>(at)};

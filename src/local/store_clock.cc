@@ -12,10 +12,10 @@ namespace {
 constexpr base::Micros kClockReadingSpanMax{100};
 constexpr int kClockReadingTries = 10;
 
-template <clockid_t kClock>
+template <clockid_t ClockId>
 base::Nanos read_system_clock() {
   timespec time{};
-  const int status = ::clock_gettime(kClock, &time);
+  const int status = ::clock_gettime(ClockId, &time);
   KVF_CHECK(status == 0);
   return base::Seconds(time.tv_sec) + base::Nanos(time.tv_nsec);
 }

@@ -156,6 +156,27 @@ bool is_sound(const KeySpec& spec) {
          (spec.find == KeySpec::Find::Range || spec.last >= 0);
 }
 
+bool read_key_spec_fields(ReplyCursor& reply, CommandDefinition::Keys& keys) {
+  std::int64_t fields = 0;
+  if (!reply.array(fields)) {
+    return false;
+  }
+  for (std::int64_t field = 0; field + 1 < fields; field += 2) {
+    std::string_view name;
+    std::uint32_t access = 0;
+    const bool is_good =
+        reply.text(name) && (name == "flags"          ? read_bits(reply, kAccessNames, "", access)
+                             : name == "begin_search" ? read_begin(reply, keys)
+                             : name == "find_keys"    ? read_find(reply, keys.spec)
+                                                      : reply.skip());
+    if (!is_good) {
+      return false;
+    }
+    keys.spec.access = static_cast<std::uint16_t>(keys.spec.access | access);
+  }
+  return true;
+}
+
 bool read_key_specs(ReplyCursor& reply, Told& told) {
   std::int64_t count = 0;
   if (!reply.array(count)) {
@@ -163,22 +184,8 @@ bool read_key_specs(ReplyCursor& reply, Told& told) {
   }
   for (std::int64_t i = 0; i < count; ++i) {
     CommandDefinition::Keys keys;
-    std::int64_t fields = 0;
-    if (!reply.array(fields)) {
+    if (!read_key_spec_fields(reply, keys)) {
       return false;
-    }
-    for (std::int64_t field = 0; field + 1 < fields; field += 2) {
-      std::string_view name;
-      std::uint32_t access = 0;
-      const bool is_good =
-          reply.text(name) && (name == "flags"          ? read_bits(reply, kAccessNames, "", access)
-                               : name == "begin_search" ? read_begin(reply, keys)
-                               : name == "find_keys"    ? read_find(reply, keys.spec)
-                                                        : reply.skip());
-      if (!is_good) {
-        return false;
-      }
-      keys.spec.access = static_cast<std::uint16_t>(keys.spec.access | access);
     }
     if (keys.spec.access == 0) {
       keys.spec.access = kAccessRw | kAccessAccess | kAccessUpdate;
