@@ -13,7 +13,8 @@ import subprocess
 Server = collections.namedtuple("Server", "title product versions")
 
 REFERENCE = Server("Redis 7.0", "Redis", ((7, 0), (7, 0)))
-CURRENT = {"redis8": Server("Redis 8.8", "Redis", ((8, 8), (8, 99))), "valkey9": Server("Valkey 9.1", "Valkey", ((9, 1), (9, 99)))}
+CURRENT = {"redis8": Server("Redis 8.8", "Redis", ((8, 8), (8, 99))),
+           "valkey9": Server("Valkey 9.1", "Valkey", ((9, 1), (9, 99)))}
 # These modules are quick, and depend most on how a server behaves.
 ON_CURRENT_SERVERS = {"test_redis_commands", "test_redis_pool", "test_redis_scripts", "test_redis_transactions"}
 
@@ -34,11 +35,12 @@ def _installed() -> list:
 def find(server: Server):
     """Returns the path of that server, or None."""
     oldest, newest = server.versions
-    return next((path for path, product, version in _installed() if product == server.product and oldest <= version <= newest), None)
+    return next((path for path, product, version in _installed()
+                 if product == server.product and oldest <= version <= newest), None)
 
 
 def program(name: str = ""):
-    """Returns the path of the current server `name`, of the "reference", or of the default server. Returns None if it is missing."""
+    """Returns the path of the current server `name`, of the "reference", or of the default server, or else None."""
     name = name or os.environ.get("KVFERRY_REDIS", "")
     if name not in ("", "reference"):
         assert name in CURRENT, "KVFERRY_REDIS must be one of %s" % ", ".join(CURRENT)
@@ -51,7 +53,8 @@ def setups(module: str, engines: list) -> list:
 
     The current servers take over the runs of all engines but the first, so that few runs are added.
     """
-    names = [name for name in CURRENT if program(name)] if module in ON_CURRENT_SERVERS and "KVFERRY_REDIS" not in os.environ else []
+    takes_part = module in ON_CURRENT_SERVERS and "KVFERRY_REDIS" not in os.environ
+    names = [name for name in CURRENT if takes_part and program(name)]
     if not names:
         return engines
     return engines[:1] + ["%s+%s" % (engines[(number + 1) % len(engines)], name) for number, name in enumerate(names)]

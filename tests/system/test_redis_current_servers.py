@@ -48,7 +48,8 @@ def test_the_table_has_every_command(redis_server, kind):
 
 REQUESTS = [
     "ZADD z 1.5 m", "ZRANK z m WITHSCORE", "ZREVRANK z none WITHSCORE", "ZRANK z m NEW", "ZRANK z",
-    "SET k v", "SET k w IFEQ v", "SET k x IFEQ v", "DELIFEQ k x", "DELEX k IFEQ x", "DIGEST k", "INCREX n", "MSETEX 2 a 1 b 2 EX 100",
+    "SET k v", "SET k w IFEQ v", "SET k x IFEQ v", "DELIFEQ k x", "DELEX k IFEQ x", "DIGEST k", "INCREX n",
+    "MSETEX 2 a 1 b 2 EX 100",
     "HSETEX h EXAT 4000000000 FIELDS 1 f v", "HEXPIRETIME h FIELDS 1 f", "HEXPIRE h 1", "HGETDEL h FIELDS 1 f",
     "ARSET ar 3 x", "ARGET ar 3", "ARINFO ar", "VADD vs VALUES 2 1 0 e", "VSIM vs ELE e WITHSCORES", "VCARD vs",
     "MULTI", "ZRANK z m WITHSCORE", "HPERSIST h FIELDS 1 f", "EXEC"]
@@ -92,8 +93,8 @@ USERS = {
     "redis8": {"arrays": "~* +@array -arset +vadd +set", "most": "~* +@all -@array -hotkeys|get -vadd"},
     "valkey9": {"all": "~* +@all -commandlog -delifeq", "one": "~* db=1 +@all", "none": "~* resetdbs +@all",
                 "mixed": "~* db=0 +get +select +move (~* db=1,2 +set +select)"}}
-PROBES = ["GET k", "SET k v", "ARGET a 1", "ARSET a 1 x", "VADD v VALUES 1 1 e", "DELIFEQ k x", "SELECT 1", "GET k", "SET k v", "MOVE k 2",
-          "COPY k l DB 0", "SELECT 3", "DBSIZE", "SELECT 0", "PING"]
+PROBES = ["GET k", "SET k v", "ARGET a 1", "ARSET a 1 x", "VADD v VALUES 1 1 e", "DELIFEQ k x", "SELECT 1", "GET k",
+          "SET k v", "MOVE k 2", "COPY k l DB 0", "SELECT 3", "DBSIZE", "SELECT 0", "PING"]
 
 
 def test_an_acl_file_that_the_server_saved_means_the_same(kvferry, redis_server, redis_wire, tmp_path, kind):

@@ -11,7 +11,7 @@ LATER_COMMANDS = b"*1\r\n*6\r\n$6\r\nstrlen\r\n:-2\r\n*1\r\n+readonly\r\n:1\r\n:
 
 
 def later_server(server, seen: list):
-    """Forwards to `server`, but ignores STRLEN's options. It leaves the first SET unanswered, and closes the connection at the second."""
+    """Forwards to `server`, but ignores STRLEN's options. The connection is lost after the first two SETs."""
     def serve(connection):
         with server.client() as real:
             while True:
@@ -80,6 +80,7 @@ def test_an_acl_file_loads_as_an_editor_saves_it(kvferry, redis_server, redis_wi
 def test_database_rules_follow_a_select_within_a_transaction(kvferry, redis_server, redis_wire, tmp_path):
     rules = b"user u on >pw ~* db=0 +@all (~* db=1 +select +get)\n"
     client = redis_wire(kvferry(with_acl_file(tmp_path / "users.acl", rules, redis_server())).port(), "u", "pw")
-    client.ask(request("MULTI") + request("SET", "k", "v") + request("SELECT", 1) + request("GET", "k"), b"+OK\r\n" + b"+QUEUED\r\n" * 3)
+    client.ask(request("MULTI") + request("SET", "k", "v") + request("SELECT", 1) + request("GET", "k"),
+               b"+OK\r\n" + b"+QUEUED\r\n" * 3)
     assert client.command("SET", "k", "v") == b"-NOPERM No permissions to access database\r\n"
     assert client.command("EXEC").startswith(b"-EXECABORT")

@@ -11,9 +11,10 @@ from support.ring import engine_in_turn
 
 KEYS = ("a", "b", "c", "d")
 POSITIONS = (0, 1, 2, 3, 7, 8, 9, 17, 23, 24, 1000, -1, -2, -3, -9, -24, -1000, 2 ** 40, -2 ** 40)
-MISTAKES = ["SETBIT a -1 1", "SETBIT a 4294967296 1", "SETBIT a x 1", "SETBIT a 1 2", "GETBIT a -1", "GETBIT a", "BITCOUNT a 0", "BITCOUNT a x 1",
-            "BITCOUNT a 0 1 WORD", "BITCOUNT a 0 1 BIT x", "BITPOS a 2", "BITPOS a x", "BITPOS a 1 x", "BITPOS a 1 0 1 WORD", "BITOP NOT b a a",
-            "BITOP SOME b a", "COPY a b NEW", "COPY a b DB", "COPY a b DB x", "COPY a b DB 99", "COPY a a", "RENAME none b", "RENAMENX none none", "KEYS"]
+MISTAKES = ["SETBIT a -1 1", "SETBIT a 4294967296 1", "SETBIT a x 1", "SETBIT a 1 2", "GETBIT a -1", "GETBIT a", "BITCOUNT a 0",
+            "BITCOUNT a x 1", "BITCOUNT a 0 1 WORD", "BITCOUNT a 0 1 BIT x", "BITPOS a 2", "BITPOS a x", "BITPOS a 1 x",
+            "BITPOS a 1 0 1 WORD", "BITOP NOT b a a", "BITOP SOME b a", "COPY a b NEW", "COPY a b DB", "COPY a b DB x",
+            "COPY a b DB 99", "COPY a a", "RENAME none b", "RENAMENX none none", "KEYS"]
 
 
 def random_request(chosen: random.Random) -> list:
@@ -26,7 +27,8 @@ def random_request(chosen: random.Random) -> list:
         ["RENAME", key, other], ["RENAMENX", key, other], ["COPY", key, other, *chosen.choice(([], ["REPLACE"], ["DB", 0]))],
         ["SETBIT", key, chosen.randrange(40), bit], ["GETBIT", key, chosen.randrange(48)],
         ["BITCOUNT", key, *bit_range[:chosen.choice((0, 2, 3))]], ["BITPOS", key, bit, *bit_range[:chosen.randrange(4)]],
-        ["BITOP", chosen.choice(("AND", "or", "XOR")), key, *chosen.choices(KEYS, k=chosen.randrange(1, 4))], ["BITOP", "NOT", key, other],
+        ["BITOP", chosen.choice(("AND", "or", "XOR")), key, *chosen.choices(KEYS, k=chosen.randrange(1, 4))],
+        ["BITOP", "NOT", key, other],
         ["KEYS", key]])
 
 
@@ -40,7 +42,7 @@ def test_the_replies_are_those_of_a_server(kvferry, redis_server, redis_wire):
     chosen = random.Random(1)
     batches = [[["SET", "a", "text"]] + [line.split() for line in MISTAKES]]
     batches += [[random_request(chosen) for _ in range(200)] for _ in range(40)]
-    batches += [[["MULTI"], ["SET", "a", "1"], ["RENAME", "a", "b"], ["COPY", "b", "c"], ["BITOP", "OR", "d", "b", "c"], ["EXEC"]]]
+    batches += [[line.split() for line in ("MULTI", "SET a 1", "RENAME a b", "COPY b c", "BITOP OR d b c", "EXEC")]]
     for batch in batches:
         for words, got, wanted in zip(batch, replies_to(ours, batch), replies_to(theirs, batch)):
             assert got == wanted, words
@@ -71,8 +73,8 @@ def test_a_converging_ring_brings_the_results_to_a_node_that_was_down(ring):
         assert client.value("SET", "old", "v", "PXAT", at_ms) == client.value("SET", "new", "replaced") == b"OK"
         ring.wait_stored({"old": b"v", "new": b"replaced"})
         ring.take_down(absent)
-        lines = ["RENAME old new", "COPY new twin", "RENAMENX twin new", "SETBIT bits 1 1", "SETBIT bits 7 1", "BITOP OR both bits new",
-                 "GETBIT bits 7", "BITCOUNT both", "BITPOS bits 1"]
+        lines = ["RENAME old new", "COPY new twin", "RENAMENX twin new", "SETBIT bits 1 1", "SETBIT bits 7 1",
+                 "BITOP OR both bits new", "GETBIT bits 7", "BITCOUNT both", "BITPOS bits 1"]
         assert [client.value(*line.split()) for line in lines] == [b"OK", 1, 0, 0, 0, 1, 1, 6, 1]
         assert sorted(client.value("KEYS", "*")) == [b"bits", b"both", b"new", b"twin"]
     ring.start(absent)

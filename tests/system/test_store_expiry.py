@@ -25,7 +25,8 @@ def with_snapshot(path: Path) -> str:
 def test_redis_clients_get_milliseconds(kvferry, redis_wire, wire):
     port = kvferry(store()).port()
     client = redis_wire(port)
-    client.send(b"".join(request(*line.split()) for line in ("MULTI", "SET a v PX 1500", "PTTL a", "SET b v EX 100", "TTL b", "EXEC")))
+    lines = ("MULTI", "SET a v PX 1500", "PTTL a", "SET b v EX 100", "TTL b", "EXEC")
+    client.send(b"".join(request(*line.split()) for line in lines))
     assert value_of([client.receive_reply() for _ in range(6)][-1]) == [b"OK", 1500, b"OK", 100]
     assert client.value("SET", "far", "v", "PXAT", FAR_MS) == b"OK"
     wire(port).ask(b"append far 0 0 1\r\nw\r\n", b"STORED\r\n")
@@ -40,7 +41,7 @@ def fixture_stepped_clock(tmp_path_factory):
 
 
 @pytest.mark.parametrize("hours", [1, -1])
-def test_a_step_of_the_wall_clock_moves_no_relative_expiry(io, tmp_path, cleanup, monkeypatch, redis_wire, wire, stepped_clock, hours):
+def test_a_clock_step_moves_no_relative_expiry(io, tmp_path, cleanup, monkeypatch, redis_wire, wire, stepped_clock, hours):
     step = tmp_path / "step"
     step.write_bytes(b"..")
 
