@@ -47,7 +47,8 @@ def test_an_address_cannot_have_two_meanings():
 
 def test_each_listener_has_its_own_protocol(memcached_mode, wire):
     text, packets, both = free_port(), free_port(), free_port()
-    memcached_mode("-B", "binary", "-l", "proto[ascii]:127.0.0.1:%d,127.0.0.1:%d,proto[negotiating]:127.0.0.1:%d" % (text, packets, both))
+    memcached_mode("-B", "binary",
+                   "-l", "proto[ascii]:127.0.0.1:%d,127.0.0.1:%d,proto[negotiating]:127.0.0.1:%d" % (text, packets, both))
     for port in (text, both):
         wire(port).ask(b"mn\r\n", b"MN\r\n")
     refused = wire(packets)
@@ -61,7 +62,8 @@ def test_each_listener_has_its_own_protocol(memcached_mode, wire):
 def test_a_listener_with_a_protocol_reaches_the_store_behind_the_scripts(memcached_mode, wire, tmp_path):
     (tmp_path / "routes.lua").write_text(ANSWERS_EVERYTHING)
     proxy, direct = free_port(), free_port()
-    memcached_mode("-o", "proxy_config=%s" % (tmp_path / "routes.lua"), "-l", "proto[proxy]:127.0.0.1:%d,proto[ascii]:127.0.0.1:%d" % (proxy, direct))
+    memcached_mode("-o", "proxy_config=%s" % (tmp_path / "routes.lua"),
+                   "-l", "proto[proxy]:127.0.0.1:%d,proto[ascii]:127.0.0.1:%d" % (proxy, direct))
     wire(proxy).ask(b"mg k\r\n", b"SERVER_ERROR from the script\r\n")
     wire(direct).ask(b"mg k\r\nflush_all\r\n", b"EN\r\nOK\r\n")
 
@@ -80,8 +82,8 @@ def test_tls_prefixes_take_precedence_over_the_verify_mode(memcached_mode, wire,
     authority = Authority(tmp_path)
     own, clients = authority.issue("server"), authority.issue("client")
     ports = {prefix: free_port() for prefix in ("", "btls:", "mtls:", "notls:")}
-    memcached_mode("-Z", "-o", "ssl_chain_cert=%s,ssl_key=%s,ssl_ca_cert=%s,ssl_verify_mode=%d" % (own.cert, own.key, authority.cert, verify_mode),
-                   "-l", ",".join("%s127.0.0.1:%d" % each for each in ports.items()))
+    memcached_mode("-Z", "-o", "ssl_chain_cert=%s,ssl_key=%s,ssl_ca_cert=%s" % (own.cert, own.key, authority.cert),
+                   "-o", "ssl_verify_mode=%d" % verify_mode, "-l", ",".join("%s127.0.0.1:%d" % each for each in ports.items()))
     wire(ports["notls:"]).ask(b"mn\r\n", b"MN\r\n")
     for prefix, serves_anonymous in (("", verify_mode == 0), ("btls:", True), ("mtls:", False)):
         assert is_served(ports[prefix], client_context(authority, clients)), prefix

@@ -41,12 +41,13 @@ def start(request, memcached_mode, passwords, tmp_path):
 
 def test_commands_before_the_login_get_an_error_and_the_connection_stays(start, wire):
     client = wire(start().port())
-    for request in (b"get k\r\n", b"version\r\n", b"flush_all\r\n", b"nonsense\r\n", b"delete k noreply\r\n", b"set k 0 0 2147483646\r\n",
-                    storage("add", "k", b"v" * 100_000)):
+    for request in (b"get k\r\n", b"version\r\n", b"flush_all\r\n", b"nonsense\r\n", b"delete k noreply\r\n",
+                    b"set k 0 0 2147483646\r\n", storage("add", "k", b"v" * 100_000)):
         client.ask(request, UNAUTHENTICATED)
     client.ask(storage("set", "k", b"value"), b"CLIENT_ERROR bad authentication token format\r\n")
     client.ask(storage("set", "k", b"me wrong"), b"CLIENT_ERROR authentication failure\r\n")
-    client.ask(storage("set", "k", b"me old") + b"get k\r\n" + storage("set", "k", b"v" * 100_000), b"STORED\r\nEND\r\nSTORED\r\n")
+    client.ask(storage("set", "k", b"me old") + b"get k\r\n" + storage("set", "k", b"v" * 100_000),
+               b"STORED\r\nEND\r\nSTORED\r\n")
 
 
 def test_an_oversized_set_before_the_login_deletes_nothing(start, wire):
@@ -105,7 +106,8 @@ def test_sighup_keeps_a_memory_limit_that_a_command_has_set(memcached_mode, pass
     client.ask(b"stats settings\r\n", b"STAT maxbytes %d\r\n" % (128 << 20))
 
 
-@pytest.mark.parametrize("content", [codecs.BOM_UTF8 + b"me:one\r\nyou:two\r\n", b"\nme:one \t\n  \n\nyou:two ", "me:one\r\nyou:two".encode("utf-16")],
+@pytest.mark.parametrize("content", [codecs.BOM_UTF8 + b"me:one\r\nyou:two\r\n", b"\nme:one \t\n  \n\nyou:two ",
+                                     "me:one\r\nyou:two".encode("utf-16")],
                          ids=["byte order mark and CRLF", "blanks and empty lines", "UTF-16"])
 def test_files_as_editors_save_them(memcached_mode, passwords, content):
     passwords.write_bytes(content)

@@ -69,7 +69,8 @@ def test_connections_show_their_idle_time(memcached_mode, wire):
 
 
 def test_x_hides_the_prefixes_of_keys(memcached_mode, wire):
-    wire(memcached_mode("-l", "127.0.0.1:0", "-X", "-D", ":").port()).ask(b"stats detail dump\r\n", b"CLIENT_ERROR stats detail not allowed\r\n")
+    client = wire(memcached_mode("-l", "127.0.0.1:0", "-X", "-D", ":").port())
+    client.ask(b"stats detail dump\r\n", b"CLIENT_ERROR stats detail not allowed\r\n")
 
 
 def test_a_protocol_error_is_the_reason_of_a_close(memcached_mode, wire):

@@ -25,7 +25,8 @@ def test_memcached_clients(kvferry, memcached, wire, sent):
     for client in stalled:
         client.send(whole[sent:])
     replies = sorted(client.receive_line() for client in stalled)
-    assert replies[0].startswith(b"SERVER_ERROR kvferry: the rest of the value did not come in time") and replies[1] == b"STORED\r\n"
+    assert replies[0].startswith(b"SERVER_ERROR kvferry: the rest of the value did not come in time")
+    assert replies[1] == b"STORED\r\n"
     for client in stalled:
         client.expect_in_step()
 

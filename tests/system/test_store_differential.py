@@ -8,11 +8,11 @@ import time
 
 import pytest
 
-from support import differential
+from support import differential, edge_requests
 from support.differential import Comparison, Generator, Side
 from support.kvferry import StoreServer
 from support.memcached import Memcached
-from support.wire import Wire
+from support.wire import Wire, shorten
 
 COMMANDS = int(os.environ.get("KVFERRY_DIFFERENTIAL_COMMANDS", "30000"))
 SEED = int(os.environ.get("KVFERRY_DIFFERENTIAL_SEED", "1"))
@@ -42,6 +42,18 @@ def test_odd_lines_are_answered_alike(pair):
     comparison = Comparison(Side("memcached", pair[0]), Side("kvferry", pair[1]))
     for line in differential.ODD:
         comparison.step([differential.Command(line)])
+
+
+@pytest.mark.parametrize("has_item", [True, False], ids=["hit", "miss"])
+def test_malformed_and_near_limit_requests_have_the_same_effect(pair, wire, has_item):
+    controls = [wire(port) for port in pair]
+    differences = []
+    for request in edge_requests.requests():
+        theirs, ours = (edge_requests.outcome_of(control, port, request, has_item) for control, port in zip(controls, pair))
+        if edge_requests.disagreement(request, has_item, theirs, ours):
+            differences.append("%s: memcached %s, then %s; kvferry %s, then %s" % tuple(
+                shorten(each, 100) for each in (request, theirs.reply, theirs.item, ours.reply, ours.item)))
+    assert not differences, "\n".join(differences)
 
 
 def test_what_differs_differs_as_it_is_written(pair):
