@@ -305,8 +305,8 @@ TEST_P(BackendTest, ASilentUploadGivesItsLinkToOneThatWaits) {
   const Outcome& next = upload("next");
   ASSERT_TRUE(run_until([&] { return next.body_resumes == 1; }));
   EXPECT_EQ(silent.bytes,
-            "SERVER_ERROR kvferry: the rest of the value did not come in time (pool p, backend "
-            "b)\r\n");
+            "SERVER_ERROR kvferry: the rest of the value did not come in time; the command may "
+            "have run (pool p, backend b)\r\n");
   EXPECT_FALSE(health_->is_down());
 }
 
