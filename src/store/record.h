@@ -51,11 +51,11 @@ inline constexpr std::uint64_t kWideCasMin = std::uint64_t{1} << 40;
 
 /// What determines the length of a record.
 struct RecordShape {
-  std::size_t key_bytes;
-  std::size_t value_bytes;
-  bool has_flags;
-  bool has_exptime;
-  bool has_wide_cas;
+  std::size_t key_bytes = 0;
+  std::size_t value_bytes = 0;
+  bool has_flags = false;
+  bool has_exptime = false;
+  bool has_wide_cas = false;
   bool has_millis = false;  // It requires has_exptime.
 };
 
