@@ -22,8 +22,6 @@ constexpr auto make_pool_count_rules() {
   return std::to_array<PoolCountRule>({
       {CmdGet, C::Get},
       {CmdGet, C::Gets},
-      {CmdGet, C::Gat},
-      {CmdGet, C::Gats},
       {CmdGet, C::Mg},
       {GetHits, C::Get, Hit},
       {GetHits, C::Gets, Hit},
