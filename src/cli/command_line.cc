@@ -280,7 +280,7 @@ base::Result<ServeOptions> serve_options_of(const CommandLine& line) {
     options.warnings.push_back("these flags of other programs have no effect: " + flags.idle_flags);
   }
   if (flags.stats_port || flags.stats_host) {
-    const auto address = resolve_stats_address(flags.stats_host.value_or("0.0.0.0"),
+    const auto address = resolve_stats_address(flags.stats_host.value_or("127.0.0.1"),
                                                flags.stats_port.value_or(kNutcrackerStatsPort));
     if (!address) {
       return address.error();

@@ -54,6 +54,7 @@ void apply_defaults_of(Program program, ServerFlags& flags) {
   flags.config_paths.erase(flags.config_paths.begin(), flags.config_paths.end() - 1);
   if (program == Program::Nutcracker) {
     flags.stats_port = flags.stats_port.value_or(kNutcrackerStatsPort);
+    flags.stats_host = flags.stats_host.value_or("0.0.0.0");
     // Debian's init script and log rotation rely on these. Without the package the folders are
     // missing, and the defaults are those of a build from source.
     flags.default_log_file = path_if_writable("/var/log/nutcracker", "nutcracker.log");

@@ -220,8 +220,11 @@ base::Result<void> Server::start_parts() {
       return loaded;
     }
   }
-  if (auto opened = open_nutcracker_stats(); !opened) {
-    return opened;
+  // Several processes on one machine may share a command line, and serving matters more.
+  if (const auto opened = open_nutcracker_stats(); !opened) {
+    log().write(base::LogLevel::Error, "admin",
+                "serving without the stats port; choose another with -s",
+                {{"error", opened.error().text()}});
   }
   return apply(running_);
 }

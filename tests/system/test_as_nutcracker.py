@@ -166,12 +166,11 @@ def test_the_stats_port_counts_failures_and_queues(kvferry, memcached, wire):
     wait_for(lambda: total("client_err") == 1, 20, "the reset is counted")
 
 
-def test_a_stats_port_that_is_taken_fails_the_start(tmp_path):
-    file = tmp_path / "pool.yml"
-    file.write_text(pool("main", [1]))
+def test_a_stats_port_that_is_taken_is_logged_and_the_pools_are_served(kvferry, wire):
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        done = run("-c", file, "-s", taken.getsockname()[1], "-a", "127.0.0.1")
-    assert done.returncode == 1 and "stats port (-s, -a)" in done.stderr and "in use" in done.stderr
+        server = kvferry(pool("main", [1]), "-s", taken.getsockname()[1])
+    server.wait_log("serving without the stats port")
+    assert wire(server.port()).ask_line(b"version\r\n").startswith(b"VERSION")
 
 
 def test_signals_of_nutcracker(kvferry, wire):
