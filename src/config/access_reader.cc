@@ -28,6 +28,7 @@ constexpr std::size_t kNamesShownMax = 8;
 /// Returns the command or category (with its @) that `name` was probably meant to be, or nothing.
 std::string nearest_command(std::string_view name) {
   std::vector<std::string> known;
+  known.reserve(redis::kCategoryNames.size() + redis::all_commands().size());
   for (const std::string_view category : redis::kCategoryNames) {
     known.push_back(std::string("@").append(category));
   }
@@ -100,7 +101,7 @@ std::string problem_text(const ListProblem& problem, std::string_view line) {
   const std::string user = fmt::format("user '{}'", shown_user_name(problem.user));
   switch (problem.kind) {
     case ListProblem::Kind::NotAUser:
-      return "a line must be 'user NAME RULE...', with 'user' in small letters";
+      return "a line must be 'user NAME RULE...'";
     case ListProblem::Kind::Twice:
       return user + " is there twice";
     case ListProblem::Kind::OpenSelector:
@@ -210,8 +211,9 @@ bool escapes_by_script(const acl::User& user) {
   static const redis::Command* const kEval = redis::find_command("eval");
   constexpr std::array<std::string_view, 3> kArgs{"eval", "", "0"};
   const redis::KeyPlaces none;
+  const acl::Denial denial = user.check({.command = *kEval, .args = kArgs, .keys = none});
   return user.is_on() && !user.has_everything() &&
-         !user.check({.command = *kEval, .args = kArgs, .keys = none});
+         (!denial || denial.kind == acl::Denial::Kind::Database);
 }
 
 /// One look at the users of a configuration.

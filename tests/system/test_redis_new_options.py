@@ -77,6 +77,13 @@ def test_an_acl_file_loads_as_an_editor_saves_it(kvferry, redis_server, redis_wi
     assert shop.command("SET", "k", "v").startswith(b"-NOPERM")
 
 
+def test_a_select_that_fails_in_a_transaction_opens_no_other_database(kvferry, redis_server, redis_wire, tmp_path):
+    rules = b"user u on >pw ~* db=9 +@all\n"
+    client = redis_wire(kvferry(with_acl_file(tmp_path / "users.acl", rules, redis_server())).port(), "u", "pw")
+    client.ask(request("MULTI") + request("SELECT", 9), b"+OK\r\n+QUEUED\r\n")
+    assert client.command("GET", "k") == b"-NOPERM No permissions to access database\r\n"
+
+
 def test_database_rules_follow_a_select_within_a_transaction(kvferry, redis_server, redis_wire, tmp_path):
     rules = b"user u on >pw ~* db=0 +@all (~* db=1 +select +get)\n"
     client = redis_wire(kvferry(with_acl_file(tmp_path / "users.acl", rules, redis_server())).port(), "u", "pw")

@@ -71,7 +71,12 @@ Denial RespClient::find_denial(const Command& command, Args args, std::uint32_t 
   // A SELECT within a transaction applies to the commands that are queued after it.
   const std::uint32_t database =
       transaction_ == nullptr ? database_ : transaction_->selected().value_or(database_);
-  return user.check({.command = command, .args = args, .keys = keys, .database = database});
+  const acl::Denial denial =
+      user.check({.command = command, .args = args, .keys = keys, .database = database});
+  // That SELECT can still fail during EXEC, which leaves the command in the present database.
+  return denial || database == database_
+             ? denial
+             : user.check({.command = command, .args = args, .keys = keys, .database = database_});
 }
 
 /// False: the client has been told why not, or is being closed.

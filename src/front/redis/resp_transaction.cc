@@ -119,7 +119,7 @@ bool RespClient::is_queued_by_server(const Request& request) {
       transaction_->phase() != RespTransaction::Phase::Open) {
     return false;
   }
-  RespPins& pins = this->pins();
+  const RespPins& pins = this->pins();
   if (has_lost_pin()) {
     return false;  // EXEC tells.
   }

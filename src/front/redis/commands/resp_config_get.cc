@@ -147,7 +147,10 @@ void answer_config_get(const CommandContext& context, CommandArgs args, resp::Re
   const auto& hooked = context.options.hooked;
   const bool may_defer = hooked == nullptr || !(*hooked)[broadcast_config_get().id];
   std::vector<std::string_view> names;
-  if (context.options.has_servers && may_defer) {
+  // The question goes to the listener's pool, with that pool's own login.
+  const bool uses_listeners_pool =
+      !context.is_auth_passthrough && context.access.user().additions().pool.empty();
+  if (context.options.has_servers && may_defer && uses_listeners_pool) {
     std::ranges::copy_if(kServerSettings, std::back_inserter(names), is_wanted);
   }
   if (names.empty()) {
