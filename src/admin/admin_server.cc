@@ -30,8 +30,10 @@ bool is_from_browser(const http::Request& request) noexcept {
   // server. Such a page can avoid Origin, Referer and Sec-Fetch-Site, and some browsers let it set
   // User-Agent, but it cannot remove Accept-Language. Node.js sends that field too, along with a
   // lone Sec-Fetch-Mode, which no page can cause.
+  // PowerShell imitates a browser's User-Agent, but names itself there too.
+  const std::string_view agent = request.field("user-agent").value_or("");
   return request.field("origin") || request.field("referer") || request.field("sec-fetch-site") ||
-         request.field("user-agent").value_or("").starts_with("Mozilla/") ||
+         (agent.starts_with("Mozilla/") && agent.find("PowerShell/") == std::string_view::npos) ||
          (request.field("accept-language") && !request.field("sec-fetch-mode"));
 }
 

@@ -16,6 +16,7 @@ BROWSERS = [
     {"Host": "other.example", "User-Agent": "curl/8.0", "Accept-Language": ""},
 ]
 TOOLS = [{}, {"User-Agent": "curl/8.0"}, {"User-Agent": "Apache-HttpClient/4.5"},
+         {"User-Agent": "Mozilla/5.0 (Windows NT 10.0; en-US) WindowsPowerShell/5.1"},
          {"User-Agent": "node", "Accept-Language": "*", "Sec-Fetch-Mode": "cors"}]
 
 
