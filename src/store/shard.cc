@@ -143,10 +143,16 @@ Slot Shard::give_exptime(const Key& key, Slot slot, Instant exptime, Instant now
   space_.watches().note_change(key);
   if (!slot.record().fits_exptime(exptime)) {
     RecordShape shape = slot.record().shape();
+    const bool had_exptime = shape.has_exptime;
     shape.has_exptime = true;
     shape.has_millis = exptime.millis_part() != 0;
     if (slot = space_.reshape(key, slot, shape, now); !slot) {
-      return slot;
+      // Without room for the milliseconds, the existing field takes the next whole second.
+      slot = had_exptime ? space_.find(key, now) : Slot{};
+      if (!slot) {
+        return slot;
+      }
+      exptime = Instant{exptime.get()};
     }
   }
   slot.record().set_exptime(exptime);

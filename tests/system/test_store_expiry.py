@@ -33,6 +33,16 @@ def test_redis_clients_get_milliseconds(kvferry, redis_wire, wire):
     assert client.value("PEXPIRETIME", "far") == FAR_MS
 
 
+def test_a_full_store_renews_an_expiry_in_whole_seconds(memcached_mode, redis_wire):
+    client = redis_wire(memcached_mode("-M", "-m", "2").port())
+    count = 0
+    while client.command("SET", "key%06d" % count, "v" * 200, "EXAT", FAR_MS // 1000 - HOUR) == b"+OK\r\n":
+        count += 1
+    for key in ("key%06d" % number for number in range(0, count, 50)):
+        assert client.value("PEXPIREAT", key, FAR_MS) == 1
+        assert FAR_MS <= client.value("PEXPIRETIME", key) < FAR_MS + 1000
+
+
 @pytest.fixture(name="stepped_clock", scope="module")
 def fixture_stepped_clock(tmp_path_factory):
     library = tmp_path_factory.mktemp("clock") / "stepped_clock.so"
