@@ -148,21 +148,22 @@ std::size_t RespClient::consume(std::string_view bytes) {
     session_.hold(Session::kBarrier);
     return 0;
   }
-  if (!run.args.empty()) [[likely]] {
-    ++session_.turn_requests_;
-    dispatch(run.args, run.is_inline ? std::string_view{} : bytes.substr(0, run.size_bytes));
-    session_.hold_if_full();
-    if (window_.is_full(session_.inflight_)) [[unlikely]] {
-      session_.hold(Session::kInflight);
-    }
-    was_put_off_ = std::exchange(is_put_off_, false);
-    if (was_put_off_) [[unlikely]] {
-      parser_.rewind();
-      return 0;
-    }
-    if (is_large) [[unlikely]] {
-      begin_lane();
-    }
+  if (run.args.empty()) [[unlikely]] {
+    return run.size_bytes;
+  }
+  ++session_.turn_requests_;
+  dispatch(run.args, run.is_inline ? std::string_view{} : bytes.substr(0, run.size_bytes));
+  session_.hold_if_full();
+  if (window_.is_full(session_.inflight_)) [[unlikely]] {
+    session_.hold(Session::kInflight);
+  }
+  was_put_off_ = std::exchange(is_put_off_, false);
+  if (was_put_off_) [[unlikely]] {
+    parser_.rewind();
+    return 0;
+  }
+  if (is_large) [[unlikely]] {
+    begin_lane();
   }
   return run.size_bytes;
 }
