@@ -6,6 +6,13 @@
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::backend {
+namespace {
+
+bool starts_error(const RespChunk& chunk) {
+  return chunk.is_first && chunk.code == memcache::ReplyCode::ServerError;
+}
+
+}  // namespace
 
 using call::Call;
 
@@ -14,7 +21,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
   std::size_t taken = 0;
   while (taken < bytes.size()) {
     if ((obstacles_ & (kCut | kPaused)) != 0) [[unlikely]] {
-      return (obstacles_ & kCut) != 0 ? bytes.size() : taken;
+      break;
     }
     const std::string_view rest = bytes.substr(taken);
     Call* const call = calls_.front();
@@ -51,11 +58,11 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       continue;
     }
     KVF_CHECK(call != nullptr);  // Without one only pushes begin.
+    if (starts_error(chunk) && fail_if_refused(*call, rest.substr(0, chunk.size_bytes)))
+        [[unlikely]] {
+      return bytes.size();
+    }
     if (chunk.is_first) {
-      if (chunk.code == memcache::ReplyCode::ServerError &&
-          fail_if_refused(*call, rest.substr(0, chunk.size_bytes))) [[unlikely]] {
-        return bytes.size();
-      }
       is_in_reply_ = true;
       is_passed_on_ = false;
     }
@@ -71,7 +78,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       is_in_reply_ = false;
     }
   }
-  return taken;
+  return (obstacles_ & kCut) != 0 ? bytes.size() : taken;
 }
 
 bool Link::fail_if_refused(const Call& call, std::string_view error) {

@@ -58,7 +58,9 @@ void Daemon::report_started() {
   }
   const net::Fd null(open("/dev/null", O_RDWR | O_CLOEXEC));
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
-    static_cast<void>(dup2(null.get(), stream));
+    if (const int source = null.get(); source >= 0) {
+      static_cast<void>(dup2(source, stream));
+    }
   }
   // The server goes on even if the parent has been killed meanwhile.
   [[maybe_unused]] const ssize_t written = write(to_parent_.get(), "s", 1);

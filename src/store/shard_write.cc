@@ -235,7 +235,7 @@ void Shard::begin_join(const Key& key, const StoreOptions& options, Instant now,
   const Record* const old = slot ? &slot.record() : nullptr;
   const Decision decision = decide(old, options);
   base.status = decision.verdict == Verdict::Refuse ? decision.status : StoreStatus::Stored;
-  if (decision.verdict == Verdict::Join) {
+  if (old != nullptr && decision.verdict == Verdict::Join) {
     fill_copy(*old, base.item);
   }
 }
@@ -249,7 +249,7 @@ std::optional<StoreResult> Shard::finish_join(const Key& key, const StoreOptions
   const Slot slot = find(key, now, miss);
   const Record* const old = slot ? &slot.record() : nullptr;
   const Decision decision = decide(old, options);
-  if (decision.verdict != Verdict::Join || !has_same_value(*old, base.item)) {
+  if (old == nullptr || decision.verdict != Verdict::Join || !has_same_value(*old, base.item)) {
     return std::nullopt;
   }
   NewRecord item = new_record(old, options, decision);

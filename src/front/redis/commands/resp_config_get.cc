@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "front/redis/redis_host.h"
+#include "front/redis/resp_access.h"
 #include "front/redis/server_settings.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/glob.h"
