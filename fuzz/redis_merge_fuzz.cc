@@ -81,12 +81,11 @@ void check_merge(Merge merge, std::vector<std::string> replies) {
 
 void check_cursor(std::string_view text) {
   const auto number = ScanCursor::read(text);
-  if (!number) {
+  if (!number || *number > ScanCursor::kNumberMax) {
     return;
   }
-  constexpr std::uint64_t kUsed = ~(std::uint64_t{1} << 63U);
   const ScanCursor cursor = ScanCursor::of(*number);
-  require(cursor.number() == (*number & kUsed));
+  require(cursor.number() == *number);
   require(cursor.is_kept() == (ScanCursor::of_kept(cursor.position()) == cursor.number()));
   require(cursor.is_kept() || cursor.fingerprint < ScanCursor::kFingerprints);
 }

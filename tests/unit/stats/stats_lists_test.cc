@@ -58,9 +58,11 @@ TEST_F(StatsLists, WordsMayBeShortened) {
 }
 
 TEST_F(StatsLists, PlainStatsHaveWhatMonitoringReads) {
+  EXPECT_THAT(stats(""), testing::Not(HasSubstr("curr_items"))) << "the store is unused";
+  set("key", "value", store::kNever);
   const std::string all = stats("");
   for (const char* name : {"max_connections 77", "auth_cmds 0", "accepting_conns 1", "threads 3",
-                           "log_watchers 0", "lru_bumps_dropped 0", "curr_items 0"}) {
+                           "log_watchers 0", "lru_bumps_dropped 0", "curr_items 1"}) {
     EXPECT_THAT(all, HasSubstr("STAT " + std::string(name) + "\r\n"));
   }
   EXPECT_TRUE(all.ends_with("END\r\n"));
