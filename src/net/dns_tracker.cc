@@ -11,7 +11,8 @@ base::Millis DnsIntervals::after(const base::Result<Resolution>& answer) const {
   if (!answer) {
     return after_failure;
   }
-  return std::clamp(answer->ttl ? base::Millis(*answer->ttl) : max, min, max);
+  const auto& ttl = answer->ttl;
+  return std::clamp(ttl ? base::Millis(*ttl) : max, min, max);
 }
 
 DnsTracker::DnsTracker(Loop& loop, Resolver& resolver, std::string host, std::uint16_t port,

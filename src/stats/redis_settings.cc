@@ -56,13 +56,13 @@ std::string read_number(std::string_view value, std::int64_t least, std::int64_t
              : fmt::format("argument must be between {} and {} inclusive", least, most);
 }
 
-/// A change of a number from `kLeast` to `kMost`, which `take(place, number)` carries out.
-template <std::int64_t kLeast, std::int64_t kMost, void (*take)(const Place&, std::int64_t)>
+/// A change of a number from `Least` to `Most`, which `Take(place, number)` carries out.
+template <std::int64_t Least, std::int64_t Most, void (*Take)(const Place&, std::int64_t)>
 std::string change_number(const Place& place, std::string_view value, bool applies) {
   std::int64_t number = 0;
-  std::string error = read_number(value, kLeast, kMost, number);
+  std::string error = read_number(value, Least, Most, number);
   if (error.empty() && applies) {
-    take(place, number);
+    Take(place, number);
   }
   return error;
 }
@@ -82,9 +82,9 @@ std::string change_clients(const Place& place, std::string_view value, bool appl
 }
 
 std::string change_memory(const Place& place, std::string_view value, bool applies) {
-  constexpr std::int64_t kLeast = 1 << 20;
+  constexpr std::int64_t Least = 1 << 20;
   const WholeNumber bytes = config::parse_bytes(value);
-  if (bytes.state != WholeNumber::State::Good || bytes.value < kLeast) {
+  if (bytes.state != WholeNumber::State::Good || bytes.value < Least) {
     return "argument must be a memory value of 1mb or more";
   }
   if (applies) {

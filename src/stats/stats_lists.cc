@@ -65,7 +65,7 @@ std::vector<int> open_descriptors() {
 
 struct ItemList {
   std::string& out;
-  std::size_t left;
+  std::size_t left = 0;
   store::WallOffset offset;
 
   void on_item(const store::ItemView& item) {
