@@ -253,6 +253,7 @@ void check_addresses(const std::vector<ListenerDraft>& listeners, const std::str
 
 void add_ipv4_listeners(const TakenNames& taken, Model& model) {
   std::vector<std::vector<ListenerOptions>*> lists;
+  lists.reserve(model.pools.size() + model.process.routes.size());
   for (PoolConfig& pool : model.pools) {
     lists.push_back(&pool.listeners);
   }

@@ -70,6 +70,7 @@ WholeNumber parse_bytes(std::string_view text) noexcept {
   for (const Unit& unit : kByteUnits) {
     const std::size_t size = unit.suffix.size();
     if (text.size() > size &&
+        // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the size is passed with it
         ::strncasecmp(&text[text.size() - size], unit.suffix.data(), size) == 0) {
       return scale(parse_whole(text.substr(0, text.size() - size)), unit.factor);
     }
