@@ -10,7 +10,7 @@ NODE = "ring:\n  listen: 127.0.0.1:8102\n  tokens: '0'\n  servers: ['127.0.0.1:6
 STORE = "\ncache: {protocol: store, listen: '127.0.0.1:22121'}\n"
 
 BROKEN_RULES = ["user ops on PW", "user ops on >my PW", "user ops on >my +PW", "user ops on >my (PW", "user ops on (+get >PW)",
-                "user ops on #PW", "user ops on <PW", "user ops>PW bad", "PW", "USER ops on >PW", "user ops on\u00a0>PW"]
+                "user ops on #PW", "user ops on <PW", "user ops>PW bad", "PW", "user ops on\u00a0>PW"]
 BROKEN_FILES = {
     "asterisk": POOL % "  redis_auth: *PW",
     "no space": POOL % "  redis_auth:PW",

@@ -78,9 +78,9 @@ def test_an_acl_file_loads_as_an_editor_saves_it(kvferry, redis_server, redis_wi
 
 
 def test_a_select_that_fails_in_a_transaction_opens_no_other_database(kvferry, redis_server, redis_wire, tmp_path):
-    rules = b"user u on >pw ~* db=9 +@all\n"
+    rules = b"user u on >pw ~* db=3 +@all\n"
     client = redis_wire(kvferry(with_acl_file(tmp_path / "users.acl", rules, redis_server())).port(), "u", "pw")
-    client.ask(request("MULTI") + request("SELECT", 9), b"+OK\r\n+QUEUED\r\n")
+    client.ask(request("MULTI") + request("SELECT", 3), b"+OK\r\n+QUEUED\r\n")
     assert client.command("GET", "k") == b"-NOPERM No permissions to access database\r\n"
 
 

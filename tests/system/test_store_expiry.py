@@ -34,7 +34,7 @@ def test_redis_clients_get_milliseconds(kvferry, redis_wire, wire):
 
 
 def test_a_full_store_renews_an_expiry_in_whole_seconds(memcached_mode, redis_wire):
-    client = redis_wire(memcached_mode("-M", "-m", "2").port())
+    client = redis_wire(memcached_mode("-l", "127.0.0.1:0", "-M", "-m", "2").port())
     count = 0
     while client.command("SET", "key%06d" % count, "v" * 200, "EXAT", FAR_MS // 1000 - HOUR) == b"+OK\r\n":
         count += 1
