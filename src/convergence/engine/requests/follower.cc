@@ -136,7 +136,7 @@ class PrepareOperation final : public LockedOperation {
   void run() {
     node_.clock.observe(request_.ballot);
     start(request_.keys, request_.wants_digests ? Detail::WithDigest : Detail::WithExpiry,
-          Admission::Pulled);
+          request_.wants_digests ? Admission::Recovering : Admission::Pulled);
   }
 
  private:
@@ -144,7 +144,9 @@ class PrepareOperation final : public LockedOperation {
     const auto is_unversioned = [](const KeyState& state) {
       return state.version.is_zero() && state.is_present();
     };
-    if (!node_.replica.permits_ballot(request_.ballot, bound())) {
+    // A recovering replica promises nothing, but its content counts when the leader has to choose.
+    const bool is_witness = request_.wants_digests && !vote(true).is_granted();
+    if (is_witness || !node_.replica.permits_ballot(request_.ballot, bound())) {
       finish(vote(false));
     } else if (detail_ != Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
       inspect(Detail::WithDigest);

@@ -51,6 +51,8 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
             reply != nullptr && !poll->is_over() && reply->keys.size() == request_.keys.size();
         if (is_sound && reply->vote.is_granted()) {
           states_[i] = std::move(reply->keys);
+        } else if (is_sound) {
+          witnessed_.push_back(std::move(reply->keys));
         }
         poll->record(i, is_sound ? reply->vote : Vote{});
       });
@@ -63,9 +65,11 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   std::size_t best_owner(std::size_t key) const {
     const auto rank = [&](std::size_t owner) {
       const KeyState& state = states_[owner][key];
-      const auto equals = std::ranges::count_if(states_, [&](const std::vector<KeyState>& other) {
+      const auto is_equal = [&](const std::vector<KeyState>& other) {
         return !other.empty() && is_same(other[key], state);
-      });
+      };
+      const auto equals =
+          std::ranges::count_if(states_, is_equal) + std::ranges::count_if(witnessed_, is_equal);
       return std::tuple(state.version, state.is_present(), equals, ~range_.owners[owner].rack);
     };
     std::size_t best = 0;
@@ -148,7 +152,9 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   Prepare request_;
   base::Callback<void(Prepared&&)> done_;
   std::vector<std::vector<KeyState>> states_;  // By owner; empty for those without a promise.
-  std::map<NodeId, Stamp> incarnations_;       // At the start, if content is compared.
+  /// What owners without a promise hold. It only breaks ties between the others.
+  std::vector<std::vector<KeyState>> witnessed_;
+  std::map<NodeId, Stamp> incarnations_;  // At the start, if content is compared.
   Prepared result_;
 };
 
