@@ -122,11 +122,11 @@ Shard::NewRecord Shard::new_record(const Record* old, const StoreOptions& option
   NewRecord item{.client_flags = options.client_flags,
                  .exptime = options.exptime,
                  .marks = options.is_base64_key ? std::uint8_t{kBase64Key} : std::uint8_t{0}};
-  if (decision.verdict == Verdict::Join) {
+  if (old != nullptr && decision.verdict == Verdict::Join) {
     item.client_flags = old->client_flags();
     item.exptime = old->exptime();
     item.marks = static_cast<std::uint8_t>(old->item_marks() & kBase64Key);
-  } else if (decision.is_stale) {
+  } else if (old != nullptr && decision.is_stale) {
     item.exptime = old->exptime();
     item.marks = static_cast<std::uint8_t>(item.marks | kStale | (old->item_marks() & kWon));
   } else if (old == nullptr && options.vivify.has_value()) {
@@ -182,7 +182,7 @@ std::optional<StoreResult> Shard::store(const Key& key, const StoreOptions& opti
   NewRecord item = new_record(old, options, decision);
   item.inline_value = value;
   item.value_bytes = value.size();
-  if (decision.verdict == Verdict::Store) {
+  if (old == nullptr || decision.verdict == Verdict::Store) {
     return finish(key, slot, item, options, now);
   }
   if (old->value_bytes() + value.size() > kInlineBytesMax) {
