@@ -29,7 +29,7 @@ class PlainState {
 
   /// Runs `code`. Its results, as tostring gives them, with blanks between them; or "error: " and
   /// the text.
-  std::string run(std::string_view code) {
+  std::string run(std::string_view code) const {
     lua_settop(lua, 0);
     if (luaL_loadbuffer(lua, code.data(), code.size(), "=test") != LUA_OK ||
         lua_pcall(lua, 0, LUA_MULTRET, 0) != LUA_OK) {
@@ -61,7 +61,7 @@ class PlainState {
   static void* allocate(void* self, void* block, std::size_t /*old_size*/, std::size_t new_size) {
     int& countdown = static_cast<PlainState*>(self)->countdown_;
     if (new_size == 0) {
-      // NOLINTNEXTLINE(cppcoreguidelines-no-malloc): what Lua wants of its allocator.
+      // NOLINTNEXTLINE(cppcoreguidelines-no-malloc,cppcoreguidelines-owning-memory): Lua's API
       std::free(block);
       return nullptr;
     }
@@ -69,7 +69,7 @@ class PlainState {
     if (countdown > 1) {
       --countdown;
     }
-    // NOLINTNEXTLINE(cppcoreguidelines-no-malloc): the same.
+    // NOLINTNEXTLINE(cppcoreguidelines-no-malloc,cppcoreguidelines-owning-memory): the same.
     return countdown == 1 ? nullptr : std::realloc(block, new_size);
   }
 };

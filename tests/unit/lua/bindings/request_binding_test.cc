@@ -191,7 +191,7 @@ TEST(RequestBinding, RefusesToMakeWhatIsNoRequest) {
       {"mcp.request('')", "request must end with \r\n"},
       {"mcp.request('bogus foo\\r\\n')", "failed to parse request"},
       {"mcp.request('set foo 0 0\\r\\n')", "failed to parse request"},
-      {"mcp.request('mg a\\r\\nmg b\\r\\n')", "failed to parse request"},
+      {R"(mcp.request('mg a\r\nmg b\r\n'))", "failed to parse request"},
       {"mcp.request('ms foo 2\\r\\n', 'hi')", "value passed to mcp.request must end with \\r\\n"},
       {"mcp.request('mg ' .. ('k'):rep(3000) .. '\\r\\n')", "request length too long"},
   };
