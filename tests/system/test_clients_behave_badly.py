@@ -254,6 +254,9 @@ def test_a_read_gets_past_many_clients_that_do_not(redis_server, kvferry):
     with contextlib.ExitStack() as ends:
         reader, *crowd = [ends.enter_context(RedisWire(proxy.port(), seconds=60, receive_buffer=4096)) for _ in range(4)]
         assert reader.value("MSET", "large", b"v" * 100_000, "small", "1") == b"OK"
+        # Small replies widen each client's window, so that its whole pipeline is in flight below.
+        for client in crowd:
+            client.ask(request("GET", "small") * 30, b"$1\r\n1\r\n" * 30)
         # The read must be on the first connection, behind the crowd, before a reply blocks it.
         server.freeze()
         for client in crowd:
