@@ -3,6 +3,7 @@
 
 #include <cstdlib>
 #include <string>
+#include <sys/stat.h>
 
 #include <gtest/gtest.h>
 
@@ -86,10 +87,10 @@ TEST_F(AccessReader, WritesFilesWhole) {
   ASSERT_TRUE(write_text_file(path, "one\n"));
   EXPECT_EQ(std::filesystem::status(path).permissions(),
             std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
-  std::filesystem::permissions(path, std::filesystem::perms(0640));
+  ASSERT_EQ(::chmod(path.c_str(), 0640), 0);
   ASSERT_TRUE(write_text_file(path, "two\n"));
   EXPECT_EQ(*base::read_text_file(path, 100), "two\n");
-  EXPECT_EQ(std::filesystem::status(path).permissions(), std::filesystem::perms(0640));
+  EXPECT_EQ(static_cast<int>(std::filesystem::status(path).permissions()), 0640);
   EXPECT_FALSE(write_text_file(folder_.path() + "/none/users.acl", "x"));
   EXPECT_EQ(std::distance(std::filesystem::directory_iterator(folder_.path()),
                           std::filesystem::directory_iterator()),

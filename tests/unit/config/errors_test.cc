@@ -1,9 +1,9 @@
 // One broken file for each way to break one: tests/data/config/errors/NAME.yml and NAME.txt, which
 // has the code of each problem and the exact text.
 #include <algorithm>
-#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <set>
 #include <string>
 #include <vector>
@@ -57,10 +57,9 @@ TEST_P(BrokenFile, IsAnsweredWithThisText) {
   const std::filesystem::path expected = folder() / (GetParam() + ".txt");
   // For whoever changes a text: run once with this set, then read the difference.
   if (std::getenv("KVFERRY_UPDATE_EXPECTED") != nullptr) {
-    std::FILE* file = std::fopen(expected.c_str(), "wb");
-    ASSERT_NE(file, nullptr);
-    ASSERT_EQ(std::fwrite(got.data(), 1, got.size(), file), got.size());
-    ASSERT_EQ(std::fclose(file), 0);
+    std::ofstream file(expected, std::ios::binary);
+    file << got << std::flush;
+    ASSERT_TRUE(file.good());
   }
   EXPECT_EQ(got, read(expected));
 }
