@@ -26,8 +26,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
     const std::string_view rest = bytes.substr(taken);
     Call* const call = calls_.front();
     const bool is_other = (obstacles_ & (kGreet | kLate)) != 0;
-    const bool is_for_nobody = call == nullptr && !is_other;
-    if (is_for_nobody && reader.is_between() && rest.front() != '>') [[unlikely]] {
+    if (call == nullptr && !is_other && reader.is_between() && rest.front() != '>') [[unlikely]] {
       // At its first byte already: the rest of it must not answer a call that comes meanwhile.
       fail_as_stray(rest);
       return bytes.size();

@@ -43,6 +43,7 @@ Error seed_error(std::string_view seed, std::string_view problem) {
 
 bool parse_port(std::string_view text, std::uint16_t& port) noexcept {
   const char* const end = text.data() + text.size();
+  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end is passed with it
   const auto read = std::from_chars(text.data(), end, port);
   return !text.empty() && read.ec == std::errc() && read.ptr == end && port != 0;
 }
@@ -195,7 +196,7 @@ Result<std::vector<Seed>> parse_seed_file(std::string_view text) {
       return Error(ErrorCode::InvalidInput,
                    fmt::format("line {}: the line has {}; type it again", number, lookalike->name));
     }
-    if (Result<void> result = append_seeds(line, seeds); !result) {
+    if (const Result<void> result = append_seeds(line, seeds); !result) {
       return Error(result.error().code(),
                    fmt::format("line {}: {}", number, result.error().text()));
     }

@@ -15,7 +15,6 @@ namespace {
 
 constexpr std::size_t kDnsHeaderBytes = 12;
 constexpr char kTypeA = 1;
-constexpr char kTypeAaaa = 28;
 
 /// A name server on the loop that knows what the test tells it.
 class FakeServer {
@@ -62,7 +61,7 @@ class FakeServer {
     std::string name;
     std::size_t at = kDnsHeaderBytes;
     while (question[at] != 0) {
-      const auto length = static_cast<std::size_t>(question[at]);
+      const std::size_t length = static_cast<unsigned char>(question[at]);
       name += (name.empty() ? "" : ".") + std::string(question.substr(at + 1, length));
       at += length + 1;
     }
@@ -194,7 +193,7 @@ TEST_P(ResolverTest, ManyLookupsAtOnceAllEnd) {
 TEST_P(ResolverTest, LookupsOnTheirWayEndSilentlyWithTheResolver) {
   server_.is_silent = true;
   bool called = false;
-  resolver_->resolve("slow.test", 1, [&](base::Result<Resolution>) { called = true; });
+  resolver_->resolve("slow.test", 1, [&](const base::Result<Resolution>&) { called = true; });
   loop_->run_turn(false);
   resolver_.reset();
   run_for(base::Millis(5));
