@@ -29,7 +29,8 @@ class PlainState {
 
   /// Runs `code`. Its results, as tostring gives them, with blanks between them; or "error: " and
   /// the text.
-  std::string run(std::string_view code) const {
+  // NOLINTNEXTLINE(readability-make-member-function-const): the code changes the Lua state
+  std::string run(std::string_view code) {
     lua_settop(lua, 0);
     if (luaL_loadbuffer(lua, code.data(), code.size(), "=test") != LUA_OK ||
         lua_pcall(lua, 0, LUA_MULTRET, 0) != LUA_OK) {
