@@ -100,6 +100,32 @@ def test_a_pipeline_stays_on_one_of_several_connections(scripted, fake_backend, 
     client.expect(b"STORED\r\nDELETED\r\n")
 
 
+def test_clients_of_different_workers_use_idle_connections(scripted, fake_backend, wire):
+    released = threading.Event()
+
+    def serve(connection):
+        while True:
+            if connection.read_request() == b"version\r\n":
+                connection.send(b"VERSION 1.6.45\r\n")
+            else:
+                released.wait(30)
+                connection.send(b"END\r\n")
+
+    def depths():
+        return [len(connection.seen[1:]) for connection in backend.connections]
+
+    backend = fake_backend(serve)
+    port = start_path(scripted, "iothread", backend.port, "connections = 6, readtimeout = 30").port()
+    clients = [wire(port) for _ in range(6)]
+    for sent, client in enumerate(clients, 1):
+        client.send(b"get k\r\n")
+        wait_for(lambda sent=sent: sum(depths()) == sent, 5, "the request has arrived")
+    assert depths() == [1] * 6
+    released.set()
+    for client in clients:
+        client.expect(b"END\r\n")
+
+
 @pytest.mark.parametrize("path", ["function", "native", "any", "named"])
 def test_commands_for_the_whole_cache_are_refused_in_front_of_pools(tmp_path, scripted, kvferry, memcached, wire, path):
     server = memcached()

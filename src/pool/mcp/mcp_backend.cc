@@ -47,7 +47,7 @@ McpBackend::McpBackend(McpContext context, std::shared_ptr<const McpBackendOptio
     links_.push_back(std::make_unique<McpLink>(*this, context_.loop));
   }
   if (links_.size() > 1) {
-    last_calls_.resize(kLaneGroups);
+    last_calls_.resize(kClientGroups);
   }
 }
 
@@ -66,7 +66,9 @@ void McpBackend::forward(Call& call, std::string_view bytes) {
     begin_batch();
   }
   LastCall* const last =
-      last_calls_.empty() ? nullptr : &last_calls_[call.origin.lane % kLaneGroups];
+      last_calls_.empty()
+          ? nullptr
+          : &last_calls_[static_cast<std::size_t>(call.origin.client_fd) % kClientGroups];
   const std::size_t index =
       last != nullptr && links_[last->link]->is_due(last->replies_asked) ? last->link : batch_link_;
   McpLink& link = *links_[index];

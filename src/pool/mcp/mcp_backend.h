@@ -63,8 +63,9 @@ class McpBackend final : public McpServer, public McpLinkHost {
   void on_link_retired() override;
 
  private:
-  /// Clients whose lanes are equal modulo this number share a LastCall, and so a connection.
-  static constexpr std::size_t kLaneGroups = 256;
+  /// Clients whose descriptors are equal modulo this number share a LastCall, and so a connection.
+  /// Lanes cannot tell clients apart here, because each listener of each worker counts from 1.
+  static constexpr std::size_t kClientGroups = 256;
   struct LastCall {
     std::uint64_t replies_asked = 0;  // By its link, this call included.
     std::size_t link = 0;
@@ -87,7 +88,7 @@ class McpBackend final : public McpServer, public McpLinkHost {
   net::Task batch_task_;
   std::size_t batch_link_ = 0;
   std::bitset<kMcpConnectionsMax> is_too_deep_;  // By link, when the batch began.
-  std::vector<LastCall> last_calls_;  // By lane group. Empty if there is only one connection.
+  std::vector<LastCall> last_calls_;             // By client group. Empty with only one connection.
   bool is_shut_ = false;
   DrainedCallback on_drained_;
 };

@@ -73,7 +73,7 @@ void McpRemote::forward(Call& call, std::string_view bytes) {
   waiting_->calls.emplace(id, &call);
   outbox_.push_back(McpRemoteRequest{.id = id,
                                      .bytes = std::string(bytes),
-                                     .lane = call.origin.lane,
+                                     .client_fd = call.origin.client_fd,
                                      .reply_count = call.reply_count,
                                      .command = call.command,
                                      .is_wide = call.is_wide});
@@ -132,7 +132,7 @@ void McpFarEnd::send(const std::vector<McpRemoteRequest>& requests) {
     Call& call = setup_.calls.acquire();
     call.sink = this;
     call.origin.started = setup_.loop.now();
-    call.origin.lane = request.lane;
+    call.origin.client_fd = request.client_fd;
     call.owner_index = slot;
     call.reply_count = request.reply_count;
     call.command = request.command;

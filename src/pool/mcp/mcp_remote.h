@@ -34,7 +34,7 @@ struct McpRemoteRequest {
   std::uint64_t id = 0;
   std::string bytes;
   // The remaining fields are those of the call.
-  std::uint64_t lane = 0;
+  std::int32_t client_fd = 0;
   std::uint32_t reply_count = 1;
   memcache::Command command{};
   bool is_wide = false;

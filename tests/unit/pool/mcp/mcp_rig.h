@@ -107,6 +107,7 @@ class McpRig : public backend::PoolRig {
   }
   test::Outcome& forward(memcache::Command command, std::string_view bytes, std::uint64_t lane) {
     test::Outcome& outcome = sink_.make(command, lane);
+    outcome.call->origin.client_fd = static_cast<std::int32_t>(lane);
     backend_->forward(*outcome.call, bytes);
     return outcome;
   }
