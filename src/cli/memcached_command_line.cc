@@ -470,9 +470,13 @@ void Reader::finish() {
   note_unused_options();
   if (const auto placed = place_listeners(listen_, made_); !placed) {
     refuse(placed.error().text());
+  } else if (made_.listeners.empty() && udp_port_) {
+    refuse(
+        "there is nowhere to listen: -p 0 needs -s or -l with a port, because UDP (-U) is not "
+        "served");
   } else if (made_.listeners.empty()) {
-    refuse(std::string("there is nowhere to listen: -p 0 needs -s or -l with a port") +
-           (udp_port_ ? ", because UDP (-U) is not served" : ""));
+    made_.warnings.emplace_back(
+        "-p 0 turns TCP off, so no client can connect; add -s or -l with a port");
   }
 }
 

@@ -20,6 +20,12 @@ end
 """
 
 
+def test_port_0_starts_without_a_listener_and_warns(memcached_mode):
+    server = memcached_mode("-p", 0)
+    assert server.tcp_listeners() == set()
+    assert "no client can connect" in (server.folder / "kvferry.log").read_text()
+
+
 @pytest.mark.parametrize("has_address", [False, True], ids=["-p", "-p and -l"])
 def test_a_unix_socket_turns_tcp_off(memcached_mode, tmp_path, has_address):
     server = memcached_mode("-s", tmp_path / "socket", "-p", free_port(), *(("-l", "127.0.0.1") if has_address else ()))

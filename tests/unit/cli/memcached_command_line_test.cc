@@ -222,7 +222,6 @@ TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
       {{"-o", "idle_timeout=x"}, "idle_timeout must be a number"},
       {{"-p", "65536"}, "-p must be a port"},
       {{"-p", "x"}, "-p must be a port"},
-      {{"-p", "0"}, "nowhere to listen"},
       {{"-p", "0", "-U", "11211"}, "UDP (-U) is not served"},
       {{"-a", "778"}, "-a must be an access mode"},
       {{"-a", "10000"}, "-a must be an access mode"},
