@@ -3,6 +3,7 @@ kvferry_library(front
     admin_commands.cc
     binary_refusal.cc
     binary_reply.cc
+    connection_list.cc
     credentials.cc
     error_counts.cc
     peer.cc
@@ -47,6 +48,7 @@ kvferry_library(front
     admin_commands.h
     binary_refusal.h
     binary_reply.h
+    connection_list.h
     credentials.h
     error_counts.h
     output_limit.h

@@ -8,6 +8,7 @@
 #include "base/counter.h"
 #include "base/histogram.h"
 #include "base/lazy_histogram.h"
+#include "front/connection_list.h"
 #include "front/resp_stats.h"
 #include "protocol/memcache/command.h"
 #include "protocol/memcache/reply.h"
@@ -57,6 +58,7 @@ struct ServiceStats {
   std::array<base::Counter, memcache::kCommandCount> requests;
   std::array<base::Counter, kReplyCodeCount> replies;  // By code, hidden ones included.
   CommandLatencies latencies;
+  ConnectionList open_connections;
   RespStats resp;  // Of clients of Redis.
 };
 

@@ -23,14 +23,17 @@ Session::Session(Service& service, net::StreamPtr stream, std::uint64_t lane, bo
       parser_(service.options_.credentials != nullptr ? kLoginLimits : service.options_.parser),
       task_(net::Task::Callback::to<&Session::continue_parsing>(this)),
       lane_(lane),
-      last_active_(service.context_.loop.now()),
+      listed_(stream_->fd(), service.context_.loop.now()),
       is_counted_(is_counted) {
   is_locked_ = service.options_.credentials != nullptr;
   stream_->set_handler(*this);
   stream_->set_drain_notice(kOutputWindowBytes);
+  service_.stats_->open_connections.add(listed_);
 }
 
-Session::~Session() = default;
+Session::~Session() {
+  service_.stats_->open_connections.remove(listed_);
+}
 
 void Session::reject(std::string_view line) {
   phase_ = Phase::Ending;
@@ -122,7 +125,19 @@ void Session::after_input() {
     guard_output();
     watch_output();
   }
+  listed_.set_state(state_after_input());
   update_reading();
+}
+
+ConnectionState Session::state_after_input() const {
+  if (watcher_ != nullptr) {
+    return ConnectionState::Watching;
+  }
+  if ((holds_ & kOutput) != 0) {
+    return ConnectionState::Writing;
+  }
+  const bool is_partial = is_in_body() || (holds_ == 0 && !carry_.empty());
+  return is_partial ? ConnectionState::ReadingRequest : ConnectionState::AwaitingRequest;
 }
 
 void Session::update_reading() {
@@ -236,6 +251,7 @@ void Session::die(std::string_view reason, Farewell farewell) {
     resp_->leave_hub();
   }
   service_.report_closed(*this, reason);
+  service_.stats_->open_connections.remove(listed_);  // The descriptor may be reused from here on.
   if (farewell == Farewell::SendOutput) {
     net::Stream::leave(std::move(stream_));
   }

@@ -15,6 +15,7 @@
 #include "base/carry_buffer.h"
 #include "base/intrusive_list.h"
 #include "call/call.h"
+#include "front/connection_list.h"
 #include "front/output_room.h"
 #include "front/peer.h"
 #include "front/service.h"
@@ -62,7 +63,8 @@ class Session final : public net::StreamHandler,
   const PeerAddress& peer() const { return peer_; }
   bool is_counted() const { return is_counted_; }
   bool is_idle_since(base::SteadyTime time) const {
-    return queue_.empty() && last_active_ < time && phase_ == Phase::Open && !is_listening();
+    return queue_.empty() && listed_.last_active() < time && phase_ == Phase::Open &&
+           !is_listening();
   }
 
   // net::StreamHandler
@@ -172,6 +174,7 @@ class Session final : public net::StreamHandler,
   void hold_if_full();
   void continue_parsing();
   void after_input();
+  ConnectionState state_after_input() const;
   void update_reading();
   void guard_output();
   void arm_stall_timer();
@@ -221,7 +224,7 @@ class Session final : public net::StreamHandler,
   std::unique_ptr<Watcher> watcher_;  // Of a client that gets log lines, and nothing else any more.
   PeerAddress peer_;
   std::uint64_t lane_;
-  base::SteadyTime last_active_;
+  ConnectionEntry listed_;
   OutputRoom room_{kOutputWindowBytes};
   std::uint32_t inflight_ = 0;
   std::uint32_t turn_requests_ = 0;

@@ -287,6 +287,7 @@ void Session::refuse_packet(const memcache_binary::Request& packet, Status statu
 }
 
 void Session::answer_packet_stats(const memcache_binary::Request& packet) {
+  listed_.set_state(ConnectionState::RunningStats);
   std::string reply;
   if (!service_.context_.commands.stats(packet.key, reply) ||
       memcache::is_error(memcache::find_reply_code(reply))) {

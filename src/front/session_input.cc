@@ -46,7 +46,7 @@ void Session::on_data(std::string_view bytes) {
   if (phase_ != Phase::Open) {
     return;
   }
-  last_active_ = service_.context_.loop.now();
+  listed_.set_last_active(service_.context_.loop.now());
   turn_requests_ = 0;
   is_parsing_ = true;
   carry_.feed(service_.context_.loop.blocks(), bytes,

@@ -183,7 +183,7 @@ void Session::pass_stash_whole(Call& call) {
 
 void Session::pop_front() {
   Call& call = *queue_.pop_front();
-  last_active_ = service_.context_.loop.now();
+  listed_.set_last_active(service_.context_.loop.now());
   --inflight_;
   service_.stats_->inflight.sub(1);
   if (&call == body_call_) {

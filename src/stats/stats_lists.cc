@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <chrono>
 #include <dirent.h>
 #include <limits>
 #include <memory>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unordered_map>
 
+#include "front/connection_list.h"
 #include "local/prefix_stats.h"
 #include "local/store_events.h"
 #include "net/address.h"
@@ -116,15 +118,38 @@ void append_listen_settings(const std::vector<config::ListenerOptions>& listener
   stat_line(out, "umask", std::string_view(mode.data(), mode_end));
 }
 
-/// The kernel knows this of TCP connections only.
-void append_idle_time(int fd, std::string& out) {
-  constexpr std::uint32_t kMillisPerSecond = 1000;
-  tcp_info info{};
-  socklen_t size = sizeof(info);
-  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0) {
-    stat_line(out, std::to_string(fd) + ":secs_since_last_cmd",
-              info.tcpi_last_data_recv / kMillisPerSecond);
+/// Returns memcached's name for `state`.
+std::string_view connection_state_name(front::ConnectionState state) {
+  switch (state) {
+    case front::ConnectionState::ReadingRequest:
+      return "conn_nread";
+    case front::ConnectionState::RunningStats:
+      return "conn_parse_cmd";
+    case front::ConnectionState::Writing:
+      return "conn_mwrite";
+    case front::ConnectionState::Watching:
+      return "conn_watch";
+    case front::ConnectionState::AwaitingRequest:
+      break;
   }
+  return "conn_read";
+}
+
+/// Counts the ticks of a clock of whole seconds since `then`, as memcached does.
+std::uint64_t whole_seconds_since(base::SteadyTime then) {
+  const auto ticks = std::chrono::floor<base::Seconds>(std::chrono::steady_clock::now()) -
+                     std::chrono::floor<base::Seconds>(then);
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(ticks.count(), 0));
+}
+
+std::unordered_map<int, front::ConnectionSnapshot> clients_by_descriptor(StatsRegistry& registry) {
+  std::unordered_map<int, front::ConnectionSnapshot> clients;
+  for (const auto& service : registry.services()) {
+    for (const front::ConnectionSnapshot& client : service.stats->open_connections.snapshot()) {
+      clients.emplace(client.fd, client);
+    }
+  }
+  return clients;
 }
 
 }  // namespace
@@ -261,10 +286,7 @@ void append_slabs(const StatsSources& sources, std::string& out) {
 }
 
 void append_connections(const StatsSources& sources, std::string& out) {
-  std::vector<std::string> listening;
-  for (const auto& service : sources.registry.services()) {
-    listening.push_back(service.address);
-  }
+  const auto clients = clients_by_descriptor(sources.registry);
   for (const int fd : open_descriptors()) {
     sockaddr_storage own{};
     sockaddr_storage peer{};
@@ -277,17 +299,12 @@ void append_connections(const StatsSources& sources, std::string& out) {
     const std::string local = name_of(own, own_size);
     const std::string number = std::to_string(fd);
     if (getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &peer_size) == 0) {
-      // Connections to backends have a port of their own at this end.
-      const auto port = local.rfind(':');
-      const bool is_client =
-          std::any_of(listening.begin(), listening.end(), [&](const std::string& address) {
-            return address.ends_with(local.substr(port)) || local == "unix:" + address;
-          });
-      if (is_client) {
+      if (const auto client = clients.find(fd); client != clients.end()) {
         stat_line(out, number + ":addr", std::string_view(name_of(peer, peer_size)));
         stat_line(out, number + ":listen_addr", std::string_view(local));
-        stat_line(out, number + ":state", std::string_view("conn_read"));
-        append_idle_time(fd, out);
+        stat_line(out, number + ":state", connection_state_name(client->second.state));
+        stat_line(out, number + ":secs_since_last_cmd",
+                  whole_seconds_since(client->second.last_active));
       }
     } else {
       stat_line(out, number + ":addr", std::string_view(local));

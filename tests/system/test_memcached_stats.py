@@ -1,9 +1,11 @@
 """What `kvferry memcached` reports to operators through `stats`, `watch` and its port file."""
 
 import re
+import socket
 
 from support.ports import free_port
 from support.process import wait_for
+from support.wire import storage
 
 
 def stats(client, words: bytes = b"") -> dict:
@@ -66,6 +68,61 @@ def test_connections_show_their_idle_time(memcached_mode, wire):
     wire(port).ask(b"mn\r\n", b"MN\r\n")
     client = wire(port)
     assert len([name for name in stats(client, b"conns") if name.endswith(":secs_since_last_cmd")]) == 2
+
+
+def connection_rows(client, suffix: str) -> list:
+    return sorted(value for name, value in stats(client, b"conns").items() if name.endswith(suffix))
+
+
+def test_connections_show_their_state(memcached_mode, wire):
+    port = memcached_mode("-l", "127.0.0.1:0").port()
+    operator, idle, sender, watcher = (wire(port) for _ in range(4))
+    deaf = wire(port, receive_buffer=4096)
+
+    def await_clients(*states):
+        wanted = sorted(("conn_listening", "conn_parse_cmd", *states))
+        wait_for(lambda: sorted(set(connection_rows(operator, ":state"))) == wanted, 5, "the states are %s" % wanted)
+
+    stats(idle)
+    sender.send(b"set k 0 0 4\r\nha")
+    watcher.ask(b"watch evictions\r\n", b"OK\r\n")
+    deaf.ask(storage("set", "large", b"x" * 30000), b"STORED\r\n")
+    deaf.send(b"get large\r\n" * 1000)
+    await_clients("conn_read", "conn_nread", "conn_watch", "conn_mwrite")
+    sender.ask(b"lf\r\n", b"STORED\r\n")
+    for client in (idle, watcher, deaf):
+        client.close()
+    await_clients("conn_read")
+
+
+def test_clients_of_a_unix_socket_show_their_idle_time(memcached_mode, wire, tmp_path):
+    port = free_port()
+    memcached_mode("-l", "unix:%s,127.0.0.1:%d" % (tmp_path / "socket", port))
+    operator = wire(port)
+
+    def idle_seconds():
+        rows = stats(operator, b"conns")
+        local = [name.partition(":")[0] for name, value in rows.items() if name.endswith(":listen_addr") and "unix:" in value]
+        return int(rows[local[0] + ":secs_since_last_cmd"]) if local else 0
+
+    with socket.socket(socket.AF_UNIX) as client:
+        client.connect(str(tmp_path / "socket"))
+        wait_for(lambda: idle_seconds() >= 2, 10, "the idle time grows")
+
+        def is_reset_by_a_command():
+            client.sendall(b"mn\r\n")
+            return idle_seconds() < 2
+
+        wait_for(is_reset_by_a_command, 10, "a command resets the idle time")
+
+
+def test_a_flushed_item_is_counted_by_a_get_or_by_the_crawler(memcached_mode, wire):
+    client = wire(memcached_mode("-l", "127.0.0.1:0").port())
+    for _ in range(20):
+        client.ask(storage("set", "k", b"v") + b"flush_all\r\nget k\r\n", b"STORED\r\nOK\r\nEND\r\n")
+    rows = stats(client)
+    assert int(rows["get_flushed"]) > 0
+    assert int(rows["get_flushed"]) + int(rows["crawler_reclaimed"]) == 20
 
 
 def test_x_hides_the_prefixes_of_keys(memcached_mode, wire):
