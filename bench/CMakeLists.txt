@@ -2,9 +2,14 @@
 
 # Stands alone, so that the system tests can also build it with one call of the compiler. The folder is searched for
 # quoted includes only: as an ordinary include folder its script "compare" would hide the header <compare>.
-add_executable(kvferry-load load_generator.cc load/options.cc load/report.cc load/resp_traffic.cc load/traffic.cc)
+add_executable(kvferry-load load_generator.cc load/clients.cc load/generator.cc load/options.cc load/poller.cc load/report.cc
+  load/resp_traffic.cc load/socket.cc load/traffic.cc)
 target_compile_options(kvferry-load PRIVATE "SHELL:-iquote \"${CMAKE_CURRENT_SOURCE_DIR}\"")
 target_link_libraries(kvferry-load PRIVATE kvf_flags)
+
+add_executable(kvferry-delay delay_relay.cc load/poller.cc load/socket.cc)
+target_compile_options(kvferry-delay PRIVATE "SHELL:-iquote \"${CMAKE_CURRENT_SOURCE_DIR}\"")
+target_link_libraries(kvferry-delay PRIVATE kvf_flags)
 
 add_executable(placement_bench placement_bench.cc)
 target_link_libraries(placement_bench PRIVATE kvf_placement benchmark::benchmark)

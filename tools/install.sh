@@ -17,7 +17,7 @@ lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 p
 # Real servers and clients for the system tests.
 test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemcached-tools python3-pymemcache python3-memcache python3-pylibmc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis
-  php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus"
+  php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib"
 
 is_installed() {
   [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]

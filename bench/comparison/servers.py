@@ -12,9 +12,11 @@ import tempfile
 import time
 from pathlib import Path
 
+from comparison.variants import variants_of
+
 ROOT = Path(__file__).resolve().parents[2]
 ROUTES = Path(__file__).with_name("routes")
-LOAD_SOURCES = ("load_generator.cc", "load/options.cc", "load/report.cc", "load/resp_traffic.cc", "load/traffic.cc")
+LOAD_SOURCES = ("load_generator.cc", *sorted("load/" + path.name for path in (ROOT / "bench" / "load").glob("*.cc")))
 FIRST_PORT, PORT_COUNT = 15000, 15000  # Below the ephemeral range.
 START_SECONDS = 10
 ENDING_SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
@@ -50,8 +52,8 @@ def free_port() -> int:
 class Server:
     """A process on one core."""
 
-    def __init__(self, name, argv, core, log, port):
-        self.name, self.port, self.log = name, port, log
+    def __init__(self, name, argv, core, log, port, host="127.0.0.1"):
+        self.name, self.host, self.port, self.log = name, host, port, log
         with open(log, "wb") as output:
             self.child = subprocess.Popen([str(word) for word in argv], stdin=subprocess.DEVNULL, stdout=output,
                                           stderr=subprocess.STDOUT, preexec_fn=lambda: os.sched_setaffinity(0, {core}))
@@ -67,7 +69,7 @@ class Server:
             if self.child.poll() is not None:
                 raise RuntimeError("%s ended at once:\n%s" % (self.name, Path(self.log).read_text(errors="replace")[-2000:]))
             try:
-                socket.create_connection(("127.0.0.1", self.port), 0.5).close()
+                socket.create_connection((self.host, self.port), 0.5).close()
                 return
             except OSError:
                 if time.monotonic() > end:
@@ -137,8 +139,8 @@ class Field:
         for number, handler in before.items():
             signal.signal(number, handler)
 
-    def start(self, name, argv, core, port) -> Server:
-        server = Server(name, argv, core, self.folder / (name + ".log"), port)
+    def start(self, name, argv, core, port, host="127.0.0.1") -> Server:
+        server = Server(name, argv, core, self.folder / (name + ".log"), port, host)
         self.servers.append(server)
         return server
 
@@ -150,18 +152,17 @@ class Field:
             self.backends.append(self.start("memcached%d" % number, argv, self.options.load_core, port))
 
     def start_proxies(self, more_keys=""):
-        """Nutcracker where it is installed, and kvferry with each engine asked for."""
+        """Nutcracker where it is installed, and each variant of kvferry."""
         if self.options.nutcracker and shutil.which("nutcracker"):
             port = free_port()
             argv = ["nutcracker", "-c", self._pool_file("nutcracker", port, "", more_keys), "-a", "127.0.0.1", "-s", free_port(), "-v", "4"]
             self.proxies.append(self.start("nutcracker", argv, self.options.proxy_core, port))
         elif self.options.nutcracker:
             print("nutcracker is not installed; kvferry is measured alone", file=sys.stderr)
-        for engine in self.options.io.split(","):
-            name, port = "kvferry-" + engine, free_port()
-            file = self._pool_file(name, port, "kvferry:\n  workers: 1\n", more_keys)
-            argv = [self.options.binary, "-c", file, "--io", engine]
-            self.proxies.append(self.start(name, argv, self.options.proxy_core, port))
+        for variant in variants_of(self.options):
+            port = free_port()
+            file = self._pool_file(variant.name, port, variant.section(), more_keys)
+            self.proxies.append(self.start(variant.name, variant.argv(file), self.options.proxy_core, port))
 
     def start_scripts(self, names):
         """Routes of Lua over the same backends, each a kvferry of its own with the first engine asked for."""

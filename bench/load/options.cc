@@ -18,6 +18,8 @@ constexpr const char* kUsage =
     "  --op OPERATION        get, set, mix (nine gets, one set), mget, fill (each key set once)\n"
     "  --connections N       (50)\n"
     "  --depth N             requests in flight on each connection (1)\n"
+    "  --rate N              open loop: N requests per second, whether or not replies arrive\n"
+    "  --drain S             wait so long for outstanding replies at the end (3)\n"
     "  --seconds S           measured time (3); --warmup S before it (0.25)\n"
     "  --requests N          stop after so many requests\n"
     "  --keys N              number of different keys (20000)\n"
@@ -32,6 +34,10 @@ constexpr const char* kUsage =
     "  --timeline S          list good and bad answers per interval of S seconds\n"
     "  --marks               print a line when measuring starts and one when it stops\n"
     "The result is one line of JSON.\n";
+
+constexpr double kRateMin = 0.001;
+constexpr double kRateMax = 10'000'000;
+constexpr double kDrainSecondsMax = 3600;
 
 enum Letter : std::uint8_t {
   kHost = 1,
@@ -54,6 +60,8 @@ enum Letter : std::uint8_t {
   kTimeline,
   kMarks,
   kResp,
+  kRate,
+  kDrain,
 };
 
 constexpr option with_argument(const char* name, Letter letter) {
@@ -63,7 +71,7 @@ constexpr option alone(const char* name, Letter letter) {
   return {.name = name, .has_arg = no_argument, .flag = nullptr, .val = letter};
 }
 
-constexpr std::array<option, 21> kLongOptions{{
+constexpr std::array<option, 23> kLongOptions{{
     with_argument("host", kHost),
     with_argument("port", kPort),
     with_argument("op", kOp),
@@ -84,6 +92,8 @@ constexpr std::array<option, 21> kLongOptions{{
     with_argument("timeline", kTimeline),
     alone("marks", kMarks),
     alone("resp", kResp),
+    with_argument("rate", kRate),
+    with_argument("drain", kDrain),
     option{},
 }};
 
@@ -111,6 +121,17 @@ double decimal(const char* text) {
   return std::strtod(text, nullptr);
 }
 
+bool parse_between(const char* name, const char* text, double min, double max, double& value) {
+  char* end = nullptr;
+  value = std::strtod(text, &end);
+  if (end != text && *end == '\0' && value >= min && value <= max) {
+    return true;
+  }
+  static_cast<void>(std::fprintf(stderr, "kvferry-load: --%s must be a number from %g to %.0f\n",
+                                 name, min, max));
+  return false;
+}
+
 // Options that are not a plain size; false when `letter` is none of them or its argument is wrong.
 bool apply_other(int letter, const char* text, Options& options) {
   switch (letter) {
@@ -131,6 +152,10 @@ bool apply_other(int letter, const char* text, Options& options) {
     case kStall:
       options.stall_seconds = decimal(text);
       return true;
+    case kRate:
+      return parse_between("rate", text, kRateMin, kRateMax, options.rate);
+    case kDrain:
+      return parse_between("drain", text, 0, kDrainSecondsMax, options.drain_seconds);
     case kTimeline:
       options.timeline_seconds = decimal(text);
       return true;
@@ -199,11 +224,20 @@ bool is_sound(const Options& options) {
 std::optional<Options> parse_options(int argc, char** argv) {
   Options options;
   int letter = 0;
+  bool needs_closed_loop = false;
   while ((letter = getopt_long(argc, argv, "", kLongOptions.data(), nullptr)) != -1) {
     if (!apply(letter, optarg, options)) {
       static_cast<void>(std::fputs(kUsage, stderr));
       return std::nullopt;
     }
+    needs_closed_loop =
+        needs_closed_loop || letter == kDepth || letter == kStall || letter == kReconnect;
+  }
+  if (options.rate > 0 && (needs_closed_loop || options.operation == Operation::Fill)) {
+    static_cast<void>(std::fputs(
+        "kvferry-load: --rate cannot be combined with --depth, --stall, --reconnect or --op fill\n",
+        stderr));
+    return std::nullopt;
   }
   if (optind != argc || !is_sound(options)) {
     static_cast<void>(std::fputs(kUsage, stderr));

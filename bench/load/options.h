@@ -21,7 +21,9 @@ struct Options {
   std::uint16_t port = 11211;
   Operation operation = Operation::Get;
   std::size_t connections = 50;
-  std::size_t depth = 1;  // Requests in flight on each connection.
+  std::size_t depth = 1;     // Requests in flight on each connection.
+  double rate = 0;           // Requests per second of an open loop; 0 selects the closed loop.
+  double drain_seconds = 3;  // How long the end of a run waits for outstanding replies.
   double seconds = 3;
   double warmup_seconds = 0.25;    // Not measured.
   std::uint64_t requests_max = 0;  // Stop after so many; 0: by time alone.

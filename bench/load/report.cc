@@ -112,6 +112,10 @@ std::string Report::to_json() const {
   append_decimal("p50_us", latencies.quantile_us(0.5), out);
   append_decimal("p99_us", latencies.quantile_us(0.99), out);
   append_decimal("p999_us", latencies.quantile_us(0.999), out);
+  append_count("offered", offered, out);
+  append_decimal("late_p50_us", lateness.quantile_us(0.5), out);
+  append_decimal("late_p99_us", lateness.quantile_us(0.99), out);
+  append_decimal("late_max_us", lateness.quantile_us(1), out);
   append_count("hits", hits, out);
   append_count("misses", misses, out);
   append_count("refused", refused, out);

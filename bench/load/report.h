@@ -2,7 +2,6 @@
 // it.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -13,7 +12,7 @@
 
 namespace kvferry::load {
 
-/// Latencies in nanoseconds, in buckets at most 1.6 percent wide.
+/// Latencies in nanoseconds, in buckets at most 0.05 percent wide: 8 microseconds at 20 ms.
 class Latencies {
  public:
   void record(std::uint64_t nanos) noexcept;
@@ -21,12 +20,12 @@ class Latencies {
   double quantile_us(double quantile) const noexcept;
 
  private:
-  static constexpr unsigned kSubBits = 6;
-  static constexpr std::size_t kBuckets = std::size_t{64} << kSubBits;
+  static constexpr unsigned kSubBits = 11;
+  static constexpr std::size_t kBuckets = std::size_t{32} << kSubBits;  // They reach 73 minutes.
   static std::size_t index_of(std::uint64_t nanos) noexcept;
   static double middle_of(std::size_t index) noexcept;
 
-  std::array<std::uint64_t, kBuckets> counts_{};
+  std::vector<std::uint64_t> counts_ = std::vector<std::uint64_t>(kBuckets);
   std::uint64_t total_ = 0;
 };
 
@@ -38,6 +37,8 @@ struct Interval {
 
 struct Report {
   Latencies latencies;
+  Latencies lateness;         // How long after its scheduled time an open loop issued each request.
+  std::uint64_t offered = 0;  // The requests that an open loop scheduled in the measured time.
   std::uint64_t answered = 0;  // Measured requests with an answer, errors among them.
   double seconds = 0;          // Measured time.
   std::uint64_t hits = 0;      // Values received.

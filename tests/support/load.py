@@ -2,28 +2,32 @@
 
 import json
 import os
+import signal
 import subprocess
 from pathlib import Path
 
 from support.process import wait_for
 
 ROOT = Path(__file__).resolve().parents[2]
-SOURCES = ["load_generator.cc", "load/options.cc", "load/report.cc", "load/resp_traffic.cc", "load/traffic.cc"]
+SOURCES = ["load_generator.cc", *sorted("load/" + path.name for path in (ROOT / "bench" / "load").glob("*.cc"))]
+RELAY_SOURCES = ["delay_relay.cc", "load/poller.cc", "load/socket.cc"]
 
 
 def binary() -> Path:
     """KVFERRY_LOAD, or one compiled here when the sources are newer than it."""
     given = os.environ.get("KVFERRY_LOAD")
-    if given:
-        return Path(given)
+    return Path(given) if given else built_tool("kvferry-load", SOURCES)
+
+
+def built_tool(tool: str, sources: list) -> Path:
     bench = ROOT / "bench"
-    built = ROOT / "build" / "tools" / "kvferry-load"
-    inputs = [bench / name for name in SOURCES] + list((bench / "load").glob("*.h"))
+    built = ROOT / "build" / "tools" / tool
+    inputs = [bench / name for name in sources] + list((bench / "load").glob("*.h"))
     if not built.exists() or built.stat().st_mtime < max(path.stat().st_mtime for path in inputs):
         built.parent.mkdir(parents=True, exist_ok=True)
-        fresh = built.with_name("kvferry-load.%d" % os.getpid())
+        fresh = built.with_name("%s.%d" % (tool, os.getpid()))
         subprocess.run(["g++", "-std=c++20", "-O2", "-iquote", str(bench), "-o", str(fresh)]
-                       + [str(bench / name) for name in SOURCES], check=True)
+                       + [str(bench / name) for name in sources], check=True)
         fresh.rename(built)
     return built
 
@@ -42,6 +46,12 @@ class Load:
     def wait_started(self):
         """Returns when all connections are open and requests flow. The load needs the options marks=True and warmup=0."""
         assert self.child.stdout.readline() == '{"mark":"start"}\n', self.child.stderr.read()
+
+    def freeze(self):
+        self.child.send_signal(signal.SIGSTOP)
+
+    def thaw(self):
+        self.child.send_signal(signal.SIGCONT)
 
     def finish(self, seconds: float = 60) -> dict:
         output, errors = self.child.communicate(timeout=seconds)
