@@ -23,7 +23,9 @@ enum class ConnectionState : std::uint8_t {
   Watching,
 };
 
-class ConnectionEntry : public base::ListHook<ConnectionEntry> {
+struct ConnectionTag;
+
+class ConnectionEntry : public base::ListHook<ConnectionTag> {
  public:
   ConnectionEntry(int fd, base::SteadyTime now) noexcept : last_active_(now), fd_(fd) {}
 
@@ -59,7 +61,7 @@ class ConnectionList {
 
  private:
   mutable std::mutex mutex_;
-  mutable base::List<ConnectionEntry, ConnectionEntry> entries_;  // Its iteration is not const.
+  mutable base::List<ConnectionEntry, ConnectionTag> entries_;  // Its iteration is not const.
 };
 
 }  // namespace kvferry::front
