@@ -1,4 +1,4 @@
-// The Prometheus metrics of a node with `convergence: on`. docs/operations.md lists them.
+// The Prometheus metrics of a node with `convergence: on`. docs/metrics.md lists them.
 //
 // Threads:   pure functions.
 #pragma once

@@ -78,7 +78,7 @@ TEST(ComposeMetrics, ShowsEveryNumberOfTheModel) {
 }
 
 TEST(ComposeMetrics, EveryFamilyIsDescribedOnceAndDocumented) {
-  const std::ifstream file(test::tests_folder() + "/../docs/operations.md");
+  const std::ifstream file(test::tests_folder() + "/../docs/metrics.md");
   std::stringstream document;
   document << file.rdbuf();
   std::istringstream text(compose_metrics(make_model_sample()));
@@ -91,7 +91,7 @@ TEST(ComposeMetrics, EveryFamilyIsDescribedOnceAndDocumented) {
     const std::string name = line.substr(mark.size(), line.find(' ', mark.size()) - mark.size());
     EXPECT_TRUE(names.insert(name).second) << name << " has two heads";
     EXPECT_NE(document.str().find("`" + name + "`"), std::string::npos)
-        << name << " is missing in docs/operations.md";
+        << name << " is missing in docs/metrics.md";
   }
   EXPECT_GT(names.size(), 30U);
 }

@@ -83,7 +83,7 @@ TEST(ConvergenceMetrics, LeaveOutWhatHasNoValue) {
 }
 
 TEST(ConvergenceMetrics, AreUniqueAndDocumented) {
-  const std::ifstream file(test::tests_folder() + "/../docs/operations.md");
+  const std::ifstream file(test::tests_folder() + "/../docs/metrics.md");
   std::stringstream document;
   document << file.rdbuf();
   std::set<std::string> names;
@@ -91,7 +91,7 @@ TEST(ConvergenceMetrics, AreUniqueAndDocumented) {
   for (const admin::MetricFamily& family : model.convergence) {
     EXPECT_TRUE(names.insert(family.name).second) << family.name;
     EXPECT_NE(document.str().find("`" + family.name + "`"), std::string::npos)
-        << family.name << " is missing in docs/operations.md";
+        << family.name << " is missing in docs/metrics.md";
   }
   EXPECT_GT(names.size(), 20U);
 }
