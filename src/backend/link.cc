@@ -346,6 +346,7 @@ void Link::on_up() {
   stats_.links_up.add(1);
   if (!std::exchange(is_checking_, false)) {
     connected_at_ = loop_.now();
+    gauge_ = {};  // The server may be another one, at another distance.
     stats_.connects.add(1);
   }
   timer_.cancel();

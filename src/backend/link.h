@@ -316,6 +316,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   base::ByteChain* output_ = &held_;  // Where write() goes: held_, or the output of stream_.
   CallFifo calls_;
   Limits limits_;
+  net::QueueGauge gauge_;
   // Places in all that was written for calls. What the greeting and checks say is not counted.
   std::uint64_t written_ = 0;      // Its end.
   std::uint64_t answered_to_ = 0;  // Where the front call's request begins.

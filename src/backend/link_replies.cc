@@ -27,6 +27,7 @@ void Link::on_data(std::string_view bytes) {
 
 void Link::after_delivery() {
   is_delivering_ = false;
+  gauge_.report(loop_.batcher(), loop_.now());
   if ((obstacles_ & kCut) != 0) {
     obstacles_ &= static_cast<std::uint8_t>(~kCut);
     carry_.clear();
@@ -208,7 +209,9 @@ void Link::on_call_answered(Call& call) {
   answered_to_ = call.written_to;
   stats_.inflight.sub(1);
   if (is_timed_) [[likely]] {
-    stats_.latency.record(loop_.now() - call.origin.started);
+    const base::Nanos latency = loop_.now() - call.origin.started;
+    stats_.latency.record(latency);
+    gauge_.note_reply(latency);
   }
   note_reply();
 }

@@ -258,6 +258,7 @@ struct MemcachedCompat {
 struct ProcessOptions {
   std::uint32_t workers = 0;  // 0: one per processor.
   IoEngine io = IoEngine::Auto;
+  std::optional<base::Micros> batching;  // None: automatic. Zero: off.
   std::uint64_t memory_limit_bytes = std::uint64_t{1} << 30;
   std::uint64_t item_bytes_max = std::uint64_t{1} << 30;  // Largest value through a pool.
   base::LogOptions log;

@@ -11,8 +11,9 @@ namespace {
 
 /// These keys are written before the mappings and lists of `kvferry:`.
 constexpr std::string_view kProcessKeyOrder[] = {
-    "workers",       "io",    "memory_limit",  "item_size_max", "slowlog_us", "monitor_rate",
-    "drain_timeout", "watch", "reload_on_hup", "acl_file"};
+    "workers",    "io",           "batching",      "memory_limit", "item_size_max",
+    "slowlog_us", "monitor_rate", "drain_timeout", "watch",        "reload_on_hup",
+    "acl_file"};
 
 }  // namespace
 

@@ -22,7 +22,11 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
     if (part.failure) [[unlikely]] {
       stats.forward_errors.add(1);
     }
-    stats.latencies.record(call.command, service_.context_.loop.now() - call.origin.started);
+    net::Loop& loop = service_.context_.loop;
+    stats.latencies.record(call.command, loop.now() - call.origin.started);
+    if (loop.now() == call.origin.started) {
+      loop.batcher().note_immediate_reply();
+    }
   }
   return take_reply(call, part);
 }

@@ -1,6 +1,7 @@
 kvferry_library(net
   SOURCES
     address.cc
+    batching.cc
     dns_tracker.cc
     epoll_engine.cc
     epoll_sources.cc
@@ -19,6 +20,7 @@ kvferry_library(net
     uring_sources.cc
   HEADERS
     address.h
+    batching.h
     dns_tracker.h
     epoll_engine.h
     listen_address.h
@@ -37,6 +39,7 @@ kvferry_library(net
   LIBS OpenSSL::SSL PkgConfig::uring PkgConfig::cares Threads::Threads
   TESTS
     address_test.cc
+    batching_test.cc
     dns_tracker_test.cc
     listener_test.cc
     loop_test.cc

@@ -55,7 +55,7 @@ EpollEngine::~EpollEngine() {
   flush_all();
 }
 
-void EpollEngine::take_events(base::Millis sleep_max) {
+std::size_t EpollEngine::take_events(base::Millis sleep_max) {
   const int timeout = static_cast<int>(std::min<base::Millis::rep>(sleep_max.count(), INT_MAX));
   const int count =
       epoll_wait(epoll_fd_.get(), events_.data(), static_cast<int>(events_.size()), timeout);
@@ -68,6 +68,7 @@ void EpollEngine::take_events(base::Millis sleep_max) {
     dispatch(events_[static_cast<std::size_t>(i)]);
   }
   buried_.clear();
+  return static_cast<std::size_t>(std::max(count, 0));
 }
 
 void EpollEngine::dispatch(const epoll_event& event) {

@@ -47,7 +47,7 @@ class EpollEngine final : public Loop {
   void adopt(int fd, AcceptHandler& handler) override;
 
  protected:
-  void take_events(base::Millis sleep_max) override;
+  std::size_t take_events(base::Millis sleep_max) override;
   void flush_stream(Stream& stream) override;
   void abandon(Stream& stream) noexcept override;
 

@@ -72,15 +72,17 @@ void Loop::run() {
   submit();
 }
 
-void Loop::keep_pace(base::Micros pace) {
+bool Loop::keep_pace(base::Micros pace) {
   if (pace.count() == 0) {
-    return;
+    return false;
   }
   const auto elapsed =
       std::chrono::duration_cast<base::Micros>(std::chrono::steady_clock::now() - now_);
-  if (elapsed < pace) {
-    linger(pace - elapsed);
+  if (elapsed >= pace) {
+    return false;
   }
+  linger(pace - elapsed);
+  return true;
 }
 
 void Loop::linger(base::Micros length) {
@@ -91,11 +93,12 @@ void Loop::linger(base::Micros length) {
 
 void Loop::run_turn(bool wait) {
   const base::Micros pace = pace_ ? pace_() : base::Micros(0);
-  if (wait && !has_work()) {
-    keep_pace(pace);
-  }
+  const bool has_waited = wait && !has_work() && keep_pace(pace);
   const bool may_sleep = wait && !has_work() && first_corked_ == nullptr;
-  take_events(may_sleep ? timers_.sleep_max(now_) : base::Millis(0));
+  const std::size_t events = take_events(may_sleep ? timers_.sleep_max(now_) : base::Millis(0));
+  if (has_waited) {
+    batcher_.note_wait(now_, events);
+  }
   timers_.advance(now_);
   if (is_woken_) {
     run_messages();

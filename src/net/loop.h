@@ -26,6 +26,7 @@
 #include "base/memory_budget.h"
 #include "base/result.h"
 #include "net/address.h"
+#include "net/batching.h"
 #include "net/mailbox.h"
 #include "net/stream.h"
 #include "net/timer.h"
@@ -171,6 +172,8 @@ class Loop {
   /// wake-ups that are most of their cost. 0: none.
   using Pace = base::Delegate<base::Micros()>;
   void set_pace(Pace pace) noexcept { pace_ = pace; }
+  /// Collects the evidence on which the owner's Pace can rest. The loop tells it of each wait.
+  Batcher& batcher() noexcept { return batcher_; }
 
   /// Time of this turn.
   base::SteadyTime now() const noexcept { return now_; }
@@ -217,8 +220,8 @@ class Loop {
   Loop(base::MemoryBudget& budget, int wake_fd);
 
   /// Waits up to `sleep_max` (negative: without limit) for completions, calls start_turn(), then
-  /// handlers.
-  virtual void take_events(base::Millis sleep_max) = 0;
+  /// handlers. Returns the number of completions.
+  virtual std::size_t take_events(base::Millis sleep_max) = 0;
   /// Brings the kernel's view of `stream` up to date.
   virtual void flush_stream(Stream& stream) = 0;
   /// The phase has become Closed: gives up what the kernel still does for `stream`.
@@ -278,7 +281,8 @@ class Loop {
   void on_trim_due();
   void on_linger_due();
 
-  void keep_pace(base::Micros pace);
+  /// Returns whether it waited.
+  bool keep_pace(base::Micros pace);
   /// Whether the output of `stream` waits for another turn, which is counted.
   static bool stays_corked(Stream& stream) noexcept;
   /// For handshakes of clients, which have a share of each turn (kTlsHandshakesPerTurn).
@@ -289,6 +293,7 @@ class Loop {
 
   base::SteadyTime now_;
   Pace pace_;
+  Batcher batcher_;
   TimerWheel timers_;
   base::BlockPool blocks_;
   base::SlabPool hulls_;

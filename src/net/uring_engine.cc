@@ -87,13 +87,14 @@ UringEngine::~UringEngine() {
   free_all_hulls();
 }
 
-void UringEngine::take_events(base::Millis sleep_max) {
+std::size_t UringEngine::take_events(base::Millis sleep_max) {
   // After lingering there may be no need to ask the kernel again.
   is_usable_ =
       (std::exchange(has_lingered_, false) && ring_->has_completions()) || ring_->wait(sleep_max);
   KVF_CHECK(is_usable_ || is_ending_);
   start_turn();
-  if (reap() != 0) {
+  const unsigned count = reap();
+  if (count != 0) {
     note_activity();
   }
   if (!quiet_.empty()) {
@@ -102,6 +103,7 @@ void UringEngine::take_events(base::Millis sleep_max) {
   if (!buried_.empty()) {
     std::erase_if(buried_, [](const auto& source) { return !source->is_in_flight; });
   }
+  return count;
 }
 
 void UringEngine::linger(base::Micros length) {

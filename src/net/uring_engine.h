@@ -52,7 +52,7 @@ class UringEngine final : public Loop {
   bool is_ending() const noexcept { return is_ending_; }
 
  protected:
-  void take_events(base::Millis sleep_max) override;
+  std::size_t take_events(base::Millis sleep_max) override;
   void linger(base::Micros length) override;
   void flush_stream(Stream& stream) override;
   void abandon(Stream& stream) noexcept override;

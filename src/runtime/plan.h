@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,7 @@ struct Plan {
   std::vector<std::shared_ptr<const pool::PoolSnapshot>> pools;
   RoutePlans routes;
   std::vector<ListenerPlan> listeners;
+  std::optional<base::Micros> batching;  // See net::Batcher::configure().
 };
 
 }  // namespace kvferry::runtime

@@ -60,6 +60,7 @@ void PlanPublisher::publish() {
   auto plan = std::make_shared<Plan>();
   plan->pools = setup_.pools.snapshots();
   plan->routes = routes_;
+  plan->batching = setup_.model.process.batching;
   plan->listeners = listeners_->plans();
   for (ListenerPlan& listener : plan->listeners) {
     listener.service.credentials = credentials_;

@@ -1,5 +1,7 @@
 // The tables of `kvferry:` and of the mappings inside it.
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "config/access_reader.h"
@@ -31,6 +33,36 @@ void set_workers(Process& process, const Value& value, Reader& reader) {
     return;
   }
   process.workers = static_cast<std::uint32_t>(number.value);
+}
+
+constexpr base::Micros kBatchingMax = base::Millis(5);
+
+void set_batching(Process& process, const Value& value, Reader& reader) {
+  const std::string& text = value.text;
+  if (text == "auto" || text == "off") {
+    process.batching = text == "off" ? std::optional(base::Micros(0)) : std::nullopt;
+    return;
+  }
+  const bool has_unit = text.ends_with("us") || text.ends_with("ms");
+  const base::Micros unit = text.ends_with("ms") ? base::Millis(1) : base::Micros(1);
+  const WholeNumber number = parse_whole(text.substr(0, has_unit ? text.size() - 2 : 0));
+  if (number.state != WholeNumber::State::Good || number.value < 1 ||
+      number.value > kBatchingMax / unit) {
+    reader.fail_value(value, "E-range",
+                      "'batching' must be auto, off, or a time from 1us to 5ms such as 200us, "
+                      "found '" +
+                          value.text + "'");
+    return;
+  }
+  process.batching = number.value * unit;
+}
+
+YamlValue write_batching(const Process& process, const Writer& /*writer*/) {
+  if (!process.batching) {
+    return yaml_plain("auto");
+  }
+  const std::int64_t micros = process.batching->count();
+  return yaml_plain(micros == 0 ? std::string("off") : std::to_string(micros) + "us");
 }
 
 /// How messages call a mapping and its keys.
@@ -83,6 +115,14 @@ constexpr Key<Process> kProcessKeys[] = {
       .doc = "How workers wait for the kernel; auto takes io_uring where it works, else epoll.",
       .choices = kIoWords},
      kField<Process, &Process::io>},
+    {{.name = "batching",
+      .type = ValueType::Text,
+      .default_text = "auto",
+      .doc = "Whether a worker waits between event-loop iterations to save CPU time. `auto` waits "
+             "only while requests queue at every backend in use, for 500us at most. `off` never "
+             "waits. A time from `1us` to `5ms` is used whenever waiting gathers several events, "
+             "even if it adds latency."},
+     {set_batching, write_batching}},
     {{.name = "memory_limit",
       .type = ValueType::Bytes,
       .least = 16 * kMegabyte,

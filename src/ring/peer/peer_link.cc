@@ -182,6 +182,7 @@ void PeerLink::on_data(std::string_view bytes) {
   is_delivering_ = true;
   carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
   is_delivering_ = false;
+  gauge_.report(loop_.batcher(), loop_.now());
   if (std::exchange(is_cut_, false)) {
     carry_.clear();
   }
@@ -238,8 +239,9 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
     stats_.mismatched.add(1);
     return;
   }
-  (options_.is_same_dc ? stats_.local_latency : stats_.remote_latency)
-      .record(loop_.now() - waiting->sent_at);
+  const base::Nanos latency = loop_.now() - waiting->sent_at;
+  (options_.is_same_dc ? stats_.local_latency : stats_.remote_latency).record(latency);
+  gauge_.note_reply(latency);
   drop_answered();
   stats_.replies.add(1);
   stats_.reply_bytes.add(reply.size());

@@ -175,6 +175,7 @@ class PeerLink final : public net::StreamHandler {
   /// Since when nothing has come, though a reply is late.
   std::optional<base::SteadyTime> silent_since_;
   backend::Backoff backoff_;
+  net::QueueGauge gauge_;
   std::uint64_t random_state_;
   std::uint64_t resyncs_ = 0;  // Of the connection, as far as counted.
   std::uint32_t timeouts_in_row_ = 0;

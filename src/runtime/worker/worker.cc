@@ -31,16 +31,6 @@ constexpr base::Millis kDrainCheck{10};
 /// long to go.
 constexpr base::Millis kLastTurns{1000};
 
-/// With this many requests in flight or more, events that come one by one are taken together: the
-/// time between the beginnings of two turns grows with what is in flight, so that the delay stays
-/// small beside the time that so many requests take anyhow. Every client of the worker waits,
-/// even one with a single request. docs/benchmarks.md, "Batching", has the gain and the cost.
-constexpr std::size_t kPaceInflightMin = 8;
-constexpr std::int64_t kPaceMicrosPerCall = 2;
-constexpr std::int64_t kPaceKneeCalls = 100;    // From here on ...
-constexpr std::int64_t kPaceCallsPerMicro = 4;  // ... it grows more slowly,
-constexpr std::int64_t kPaceMicrosMax = 1000;   // up to this.
-
 /// A script may ask so many servers in turn when its requests fail at the end.
 constexpr int kScriptTriesMax = 1000;
 
@@ -228,6 +218,7 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
   if (room_->is_draining) {
     return;
   }
+  loop_->batcher().configure(plan.batching);
   take_over_pools(plan);
   const auto find_pool = [this](std::string_view name) -> call::Target& {
     return room_->target(std::string(name));
@@ -612,15 +603,10 @@ void Worker::on_binary_client(int fd) {
 
 base::Micros Worker::pace() {
   // Those that wait are no load, however many they are.
-  const auto inflight =
-      static_cast<std::int64_t>(room_->calls.live()) - static_cast<std::int64_t>(room_->waiting);
-  if (inflight < static_cast<std::int64_t>(kPaceInflightMin)) {
-    return inflight > 0 ? room_->flush_delay : base::Micros(0);
-  }
-  const std::int64_t steep = std::min(inflight, kPaceKneeCalls) * kPaceMicrosPerCall;
-  const std::int64_t flat =
-      std::max<std::int64_t>(inflight - kPaceKneeCalls, 0) / kPaceCallsPerMicro;
-  return std::max(room_->flush_delay, base::Micros(std::min(steep + flat, kPaceMicrosMax)));
+  const std::size_t live = room_->calls.live();
+  const std::size_t in_flight = live - std::min<std::size_t>(live, room_->waiting);
+  const base::Micros interval = loop_->batcher().interval(loop_->now(), in_flight);
+  return in_flight > 0 ? std::max(interval, room_->flush_delay) : interval;
 }
 
 void Worker::set_verbosity(unsigned level) {

@@ -188,6 +188,19 @@ TEST(Loader, ReadsTheProcess) {
   EXPECT_EQ(process.store.item_bytes_max, std::uint64_t{4} << 20);
 }
 
+TEST(Loader, ReadsBatching) {
+  const auto file = [](const std::string& value) { return "kvferry: {batching: " + value + "}\n"; };
+  EXPECT_EQ(model_of(file("auto")).process.batching, std::nullopt);
+  EXPECT_EQ(model_of(file("off")).process.batching, base::Micros(0));
+  EXPECT_EQ(model_of(file("150us")).process.batching, base::Micros(150));
+  EXPECT_EQ(model_of(file("5ms")).process.batching, base::Micros(5000));
+  for (const char* const bad : {"200", "0us", "-1us", "5001us", "6ms", "1s", "us", "on"}) {
+    const Loaded loaded = load_texts({{"a.yml", file(bad)}});
+    EXPECT_NE(loaded.text().find("'batching' must be auto, off, or a time"), std::string::npos)
+        << bad;
+  }
+}
+
 TEST(Loader, MergesTheProcessOverFilesAndRefusesRepetition) {
   const NamedText first{"a.yml", "kvferry: {workers: 2, log: {level: debug}}\n"};
   const Loaded merged =

@@ -32,7 +32,8 @@ constexpr const char* kFiles[] = {
     "  latency_monitors: {reads: {commands: [GET, client|id], buckets_us: [1, 20]},\n"
     "    \"a b\": {commands: [all, -keys], buckets_us: [100]}}\n",
     "a:\n  protocol: store\n  listen: h:1\n  present_as: cluster\n",
-    "kvferry:\n  workers: 3\n  io: uring\n  memory_limit: 1025mb\n  item_size_max: 1kb\n"
+    "kvferry:\n  workers: 3\n  io: uring\n  batching: 150us\n  memory_limit: 1025mb\n  "
+    "item_size_max: 1kb\n"
     "  log: {file: \"/tmp/a b\", level: warning, format: json}\n"
     "  admin: {listen: /run/admin.sock 0600, token: env:T}\n  store: {memory: 1mb, snapshot: \"/a "
     "b\",\n"
