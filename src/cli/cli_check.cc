@@ -13,18 +13,21 @@ namespace kvferry::cli {
 namespace {
 
 constexpr std::string_view kCheckUsage =
-    "usage: kvferry check [--json] FILE|DIRECTORY...\n"
+    "usage: kvferry check [--json] [--strict] FILE|DIRECTORY...\n"
     "Reads the files as one configuration and reports what is wrong with it.\n"
-    "It also reads the secrets and runs the Lua scripts that the files name.\n";
+    "It also reads the secrets and runs the Lua scripts that the files name.\n"
+    "One that this machine lacks is a warning, and with --strict an error.\n";
 
-/// The result has a model only if a start with these files would get as far as binding addresses.
-config::Loaded load_and_check(const std::vector<std::string>& paths) {
-  config::LoadedServer server = config::load_server(paths);
+/// The result has a model only if no problem is an error.
+config::Loaded load_and_check(const CheckOptions& options) {
+  config::LoadedServer server = config::load_server(options.paths);
   config::Loaded& loaded = server.loaded;
   if (!loaded.model || loaded.files.empty()) {
     return std::move(loaded);
   }
-  for (config::Problem& problem : check_start(*loaded.model, server.node, loaded.files.front())) {
+  const auto absence = options.is_strict ? config::Severity::Error : config::Severity::Warning;
+  for (config::Problem& problem :
+       check_start(*loaded.model, server.node, loaded.files.front(), absence)) {
     if (problem.severity == config::Severity::Error) {
       loaded.model.reset();
     }
@@ -36,7 +39,7 @@ config::Loaded load_and_check(const std::vector<std::string>& paths) {
 }  // namespace
 
 int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err) {
-  const config::Loaded loaded = load_and_check(options.paths);
+  const config::Loaded loaded = load_and_check(options);
   if (options.json) {
     fmt::print(out, "{}", config::to_json(loaded.problems));
     return loaded.model ? 0 : 1;
@@ -57,6 +60,8 @@ int run_check(const std::vector<std::string>& arguments) {
       words_are_paths = true;
     } else if (!words_are_paths && word == "--json") {
       options.json = true;
+    } else if (!words_are_paths && word == "--strict") {
+      options.is_strict = true;
     } else if (!words_are_paths && word == "-c") {
       continue;  // The file follows; `check -c FILE` is what hands used to `-t -c FILE` type.
     } else if (!words_are_paths && (word == "-h" || word == "--help")) {

@@ -13,6 +13,7 @@ namespace kvferry::cli {
 struct CheckOptions {
   std::vector<std::string> paths;  // Files and directories, together one configuration.
   bool json = false;               // Print the problems as a JSON array on `out` instead.
+  bool is_strict = false;          // A secret or script that is missing here is an error.
   std::string program = "kvferry";
 };
 

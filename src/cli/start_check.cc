@@ -1,16 +1,19 @@
 #include "cli/start_check.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <fmt/format.h>
 #include <memory>
 #include <string_view>
 #include <system_error>
+#include <unistd.h>
 #include <utility>
 
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
 #include "config/secret.h"
+#include "lua/routelib.h"
 #include "net/listen_address.h"
 #include "net/loop.h"
 #include "protocol/dnode/session_key.h"
@@ -31,20 +34,33 @@ struct KeyPlace {
   std::string pool{};
 };
 
+/// The argument of the route library is a script too.
+bool has_script_files(const config::LuaOptions& options) {
+  return std::ranges::all_of(options.files, [&](const std::string& file) {
+    if (lua::is_routelib(file)) {
+      return !options.argument || access(options.argument->c_str(), R_OK) == 0;
+    }
+    return access(file.c_str(), R_OK) == 0;
+  });
+}
+
 class StartCheck {
  public:
-  StartCheck(const config::Model& model, std::string file)
-      : model_(model), file_(std::move(file)) {}
+  StartCheck(const config::Model& model, std::string file, Severity absence)
+      : model_(model), file_(std::move(file)), absence_(absence) {}
 
   void check_secrets() {
     for (const config::SecretUse& use : config::secrets_of(model_)) {
-      require(config::read_secret(use.secret), "E-file", {use.key, use.where, use.pool});
+      expect_here(config::read_secret(use.secret), {use.key, use.where, use.pool});
     }
   }
 
   void check_memory_limit() {
     const runtime::WorkerSet workers(model_.process);  // It starts no thread yet.
-    require(workers.check_memory_limit(model_.process.memory_limit_bytes), "E-range", {"workers"});
+    const std::string warning = workers.fit_memory_limit(model_.process.memory_limit_bytes).warning;
+    if (!warning.empty()) {
+      add(Severity::Warning, "W49", {"workers"}, warning);
+    }
   }
 
   void check_places() {
@@ -74,23 +90,28 @@ class StartCheck {
     }
     check_address(node.admin_listen, place("stats_listen"));
     if (node.secure != ring::SecureOption::None) {
-      require(dnode::RingKey::open(node.pem_key_file), "E-file", place("pem_key_file"));
+      expect_here(dnode::RingKey::open(node.pem_key_file), place("pem_key_file"));
     }
-    require(ring::open_peer_tls(node, nullptr), "E-tls", place("peer_tls_cert"));
+    expect_here(ring::open_peer_tls(node, nullptr), place("peer_tls_cert"));
     if (node.seed_provider == ring::SeedProvider::Simple) {
       return;
     }
     const auto log = base::Log::open({});
     if (require(log, "E-file", place("dyn_seed_provider"))) {
       // A provider asks nobody until it is started.
-      require(ring::Provider::open({.loop = loop, .log = **log, .on_changed = {}}, node), "E-range",
-              place("dyn_seed_provider"));
+      expect_here(ring::Provider::open({.loop = loop, .log = **log, .on_changed = {}}, node),
+                  place("dyn_seed_provider"));
     }
   }
 
   void check_scripts(const config::LuaOptions& options, net::Loop& loop) {
     std::vector<std::string> warnings;
-    require(runtime::try_scripts(options, model_, loop, warnings), "E-lua", {"lua"});
+    const base::Result<void> tried = runtime::try_scripts(options, model_, loop, warnings);
+    if (has_script_files(options)) {
+      require(tried, "E-lua", {"lua"});
+    } else {
+      expect_here(tried, {"lua"});
+    }
     for (const std::string& warning : warnings) {
       add(Severity::Warning, "W47", {"lua"}, warning);
     }
@@ -108,6 +129,14 @@ class StartCheck {
   std::vector<config::Problem> take() { return problems_.take(); }
 
  private:
+  /// Reports the error of something that the server's own machine may have, such as a secret.
+  template <typename Value>
+  void expect_here(const base::Result<Value>& result, const KeyPlace& place) {
+    if (!result) {
+      add(absence_, "W48", place, "a start on this machine would fail: " + result.error().text());
+    }
+  }
+
   void check_listeners(const std::vector<config::ListenerOptions>& listeners,
                        const std::string& pool) {
     for (const config::ListenerOptions& listener : listeners) {
@@ -149,6 +178,7 @@ class StartCheck {
 
   const config::Model& model_;
   std::string file_;
+  Severity absence_;
   config::ProblemList problems_;
 };
 
@@ -156,8 +186,8 @@ class StartCheck {
 
 std::vector<config::Problem> check_start(const config::Model& model,
                                          const std::optional<ring::NodeConfig>& node,
-                                         const std::string& file) {
-  StartCheck check(model, file);
+                                         const std::string& file, Severity absence) {
+  StartCheck check(model, file, absence);
   check.check_secrets();
   check.check_memory_limit();
   check.check_places();

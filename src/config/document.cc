@@ -26,8 +26,9 @@ follows a key through `routes` and says which server it belongs to, and why; `kv
 `kvferry config convert -c FILE` rewrites a file in our own form.
 
 `check` also reads the secrets, keys and certificates that the file names, runs its Lua scripts, and looks up the host names of its
-listeners, so run it with the server's user, directory and environment. It binds no address and contacts no server: it cannot tell
-whether a port is free or an address belongs to this host.
+listeners. A secret, ring key or script file that is missing on this machine is warning W48, so that a build machine can check
+a server's files. On the server, run `check --strict` with the service's user, directory and environment: W48 is then an error.
+`check` binds no address and contacts no server, so it cannot tell whether a port is free or an address belongs to this host.
 
 ## Shape of a file
 
@@ -136,6 +137,8 @@ named by its position in the line.
 | W45 | a secret from a file or variable that has a line break or a space at either end, or a password that is `***` |
 | W46 | the directory of a log, a snapshot or a Unix socket does not exist (`check` only) |
 | W47 | a warning about the settings of a script (`check` only) |
+| W48 | a start on this machine would fail for lack of a secret, key or script file (`check` only; an error with `--strict`) |
+| W49 | a `memory_limit` that the workers' own buffers would use up; it is raised (`check` only; the server logs it) |
 | W60 | an entry of `commands` for a command that kvferry knows, which has no effect |
 | N01 | client_connections is honoured here; twemproxy ignores it |
 | N02 | a pool without a timeout: a silent server blocks its clients for ever, as with twemproxy |

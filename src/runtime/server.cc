@@ -203,9 +203,6 @@ base::Result<void> Server::open_nutcracker_stats() {
 }
 
 base::Result<void> Server::start_parts() {
-  if (auto fits = workers_.check_memory_limit(config().process.memory_limit_bytes); !fits) {
-    return fits;
-  }
   if (auto loaded = plans_.load_credentials(); !loaded) {
     return loaded;
   }
@@ -255,9 +252,6 @@ base::Result<void> Server::load_and_apply() {
     return std::move(next).error();
   }
   log_warnings(next->warnings, log());
-  if (auto fits = workers_.check_memory_limit(next->model.process.memory_limit_bytes); !fits) {
-    return fits;
-  }
   if (auto allowed = check_reloadable(config().process, next->model.process); !allowed) {
     return allowed;
   }
@@ -311,7 +305,11 @@ base::Result<void> Server::apply(Configuration next) {
   pools_.commit(std::move(pools).value(), config());
   plans_.commit(std::move(listeners).value());
   stats_.on_certificates_loaded();
-  control_.budget->set_limit(process.memory_limit_bytes);
+  const WorkerSet::MemoryLimit memory_limit = workers_.fit_memory_limit(process.memory_limit_bytes);
+  if (!memory_limit.warning.empty()) {
+    log().write(base::LogLevel::Warning, "app", memory_limit.warning);
+  }
+  control_.budget->set_limit(memory_limit.bytes);
   store_.configure(process.store, std::move(snapshot_lock).value());
   log().set_level(process.log.level);
   users_.configure(std::move(users).value(), process.acl_file);

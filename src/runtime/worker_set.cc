@@ -69,17 +69,17 @@ WorkerSet::WorkerSet(const config::ProcessOptions& process)
                                   : process.workers),
       loop_options_(loop_options_of(process, count_)) {}
 
-base::Result<void> WorkerSet::check_memory_limit(std::uint64_t memory_limit_bytes) const {
+WorkerSet::MemoryLimit WorkerSet::fit_memory_limit(std::uint64_t configured_bytes) const {
   const std::uint64_t needed =
       count_ * (kWorkerSlabBytes + loop_options_.receive_buffers * net::kRingBufferBytes);
-  if (memory_limit_bytes == 0 || memory_limit_bytes >= needed) {
-    return {};
+  if (configured_bytes == 0 || configured_bytes >= needed) {
+    return {.bytes = configured_bytes, .warning = {}};
   }
-  return base::Error(base::ErrorCode::InvalidInput,
-                     "'memory_limit' is too small for " + std::to_string(count_) +
-                         " workers, whose buffers count against it; raise it to at least " +
-                         std::to_string((needed + kMebibyte - 1) / kMebibyte) +
-                         "mb, or start with fewer workers");
+  const std::uint64_t mebibytes = (needed + kMebibyte - 1) / kMebibyte;
+  return {.bytes = mebibytes * kMebibyte,
+          .warning = "'memory_limit' is too small for " + std::to_string(count_) +
+                     " workers, whose buffers count against it, so " + std::to_string(mebibytes) +
+                     "mb is used; raise it, or start with fewer workers"};
 }
 
 base::Result<void> WorkerSet::start(Worker::Setup setup) {

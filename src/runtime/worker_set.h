@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -19,12 +20,18 @@ namespace kvferry::runtime {
 
 class WorkerSet {
  public:
+  struct MemoryLimit {
+    std::uint64_t bytes = 0;
+    std::string warning;  // Empty if `bytes` is the configured limit.
+  };
+
   /// Takes the number of workers and their I/O engine from `process`. No thread starts yet.
   /// The automatic number follows the CPUs, the cgroup's CPU quota and the memory limit.
   explicit WorkerSet(const config::ProcessOptions& process);
 
-  /// Fails if the idle workers alone would nearly use up `memory_limit_bytes`.
-  base::Result<void> check_memory_limit(std::uint64_t memory_limit_bytes) const;
+  /// Returns the limit to enforce. It is above `configured_bytes` if the idle workers alone would
+  /// use that up, because every request would then be refused.
+  MemoryLimit fit_memory_limit(std::uint64_t configured_bytes) const;
   /// Starts the workers with `setup`, whose index and loop options it fills in. After an error,
   /// those that did start run until stop().
   base::Result<void> start(Worker::Setup setup);

@@ -1,4 +1,4 @@
-"""`check` passes only what starts, `explain` follows routes, and `config show` prints what loads."""
+"""`check` reports what does not start, `explain` follows routes, and `config show` prints what loads."""
 
 import json
 import re
@@ -44,22 +44,33 @@ def test_check_refuses_a_script_that_does_not_start(write, script, cause):
 
 @pytest.mark.parametrize("text, cause", [
     ("kvferry: {lua: {file: GONE, listen: '127.0.0.1:0'}}", "gone"),
+    ("kvferry: {lua: {file: routelib, arg: GONE, listen: '127.0.0.1:0'}}", "gone"),
+    ("kvferry: {lua: {file: GONE.lua, listen: '127.0.0.1:0'}}\n"
+     "a: {protocol: redis, redis_auth: 'file:GONE', servers: ['127.0.0.1:PORT']}", "gone"),
     ("kvferry: {admin: {listen: '127.0.0.1:0', token: 'file:GONE'}}", "gone"),
     ("a: {protocol: redis, listen: '127.0.0.1:0', redis_auth: 'env:KVFERRY_UNSET', servers: ['127.0.0.1:PORT']}",
      "KVFERRY_UNSET"),
-    ("a: {protocol: store, listen: '%s:0'}" % NO_SUCH_HOST, "cannot find the address"),
     ("ring: {listen: '127.0.0.1:PORT', stats_listen: '127.0.0.1:PORT', store: own,"
      " secure_server_option: all, pem_key_file: GONE}\n"
      "own: {protocol: store}", "pem_key_file"),
-], ids=["script", "token", "password", "listener", "ring key"])
-def test_check_refuses_a_file_that_names_something_missing(write, tmp_path, text, cause):
+], ids=["script", "library script", "password beside a script", "token", "password", "ring key"])
+def test_what_this_machine_lacks_is_a_warning_unless_check_is_strict(write, tmp_path, text, cause):
     text = re.sub("PORT", lambda _: str(free_port()), text).replace("GONE", str(tmp_path / "gone"))
-    assert_check_and_start_fail(write(text), cause)
+    write(POOLS % "mcp.named_pool('a')" + ROUTES % "", "gone.lua")
+    file = write(text)
+    for words, status in [(["check"], 0), (["-t", "-c"], 0), (["check", "--strict"], 1), (["--workers", 1, "-c"], 1)]:
+        done = run(*words, file)
+        assert done.returncode == status and cause in done.stderr, (words, done.stderr)
+        assert status == 1 or re.search("warning: .*a start on this machine would fail", done.stderr)
 
 
-def test_check_refuses_a_memory_limit_that_is_too_small_for_the_workers(write):
+def test_check_refuses_a_listener_whose_name_has_no_address(write):
+    assert_check_and_start_fail(write("a: {protocol: store, listen: '%s:0'}" % NO_SUCH_HOST), "cannot find the address")
+
+
+def test_check_warns_of_a_memory_limit_that_is_too_small_for_the_workers(write):
     done = run("check", write("kvferry: {workers: 32, memory_limit: 16mb}\na: {protocol: store, listen: '127.0.0.1:0'}"))
-    assert done.returncode == 1 and "'memory_limit' is too small for 32 workers" in done.stderr
+    assert done.returncode == 0 and "warning: workers: 'memory_limit' is too small for 32 workers" in done.stderr
 
 
 def test_check_passes_native_routes_of_a_script(write):

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from support.kvferry import pool, program, run
+from support.kvferry import pool, program
 from support.mounts import with_folders
 from support.process import Process, wait_for
 from support.wire import storage, value_reply
@@ -18,15 +18,21 @@ def test_many_workers_serve_within_a_small_memory_limit(kvferry, memcached, wire
     for client in [wire(server.port(), seconds=20) for _ in range(150)]:
         client.ask(storage("set", "k", value), b"STORED\r\n")
         client.ask(b"get k\r\n", value_reply("k", value) + b"END\r\n")
-    server.reload("kvferry: {memory_limit: 32mb}\n" + pool("main", [1]))
-    server.wait_log("reload failed.*too small for 32 workers")
 
 
-def test_too_many_workers_for_the_memory_limit_are_refused(tmp_path):
-    file = tmp_path / "small.yml"
-    file.write_text("kvferry: {memory_limit: 64mb}\n" + pool("main", [1]))
-    done = run("-c", file, "--workers", 33)
-    assert done.returncode == 1 and "too small for 33 workers" in done.stderr and "at least 66mb" in done.stderr
+@pytest.mark.parametrize("when", ["start", "reload"])
+def test_a_memory_limit_that_the_workers_would_use_up_is_raised(kvferry, memcached, wire, when):
+    main = pool("main", [memcached().port], timeout=20000)
+    small = "kvferry: {memory_limit: 16mb}\n" + main
+    server = kvferry(small if when == "start" else main, "--workers", 24)
+    if when == "reload":
+        server.reload(small)
+        server.wait_log("configuration applied version=2", 20)
+    server.wait_log(r"too small for 24 workers.* so \d+mb is used")
+    value = b"x" * 100_000
+    for client in [wire(server.port(), seconds=20) for _ in range(100)]:
+        client.ask(storage("set", "k", value), b"STORED\r\n")
+        client.ask(b"get k\r\n", value_reply("k", value) + b"END\r\n")
 
 
 def test_the_default_number_follows_the_cpu_quota(tmp_path, cleanup):
