@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "admin/nutcracker_stats.h"
+#include "base/result.h"
 #include "config/address_text.h"
 #include "config/scalar.h"
 #include "stats/version.h"
@@ -37,7 +38,7 @@ constexpr const char* kUsage =
     "more: everything\n"
     "  -p, --pid-file FILE    write the process id to FILE\n"
     "  -s, --stats-port PORT  serve nutcracker's statistics on PORT (22222)\n"
-    "  -a, --stats-addr HOST  serve them on this address (0.0.0.0)\n"
+    "  -a, --stats-addr HOST  serve them on this address (127.0.0.1)\n"
     "  -D, --describe-stats   explain those statistics\n"
     "  -h, --help             print this\n"
     "  -V, --version          print the version\n"
@@ -46,6 +47,9 @@ constexpr const char* kUsage =
     "-m, --mbuf-size, -i, --stats-interval, -g, --gossip, -M, --max-msgs, -x, --admin-operation,\n"
     "-y, --admin-param.\n"
     "Through a link named nutcracker, dynomite or memcached, that program's defaults apply.\n";
+
+constexpr std::uint64_t kStoreBytesMin = std::uint64_t{1} << 20;
+constexpr std::int64_t kStoreBytesMax = std::int64_t{1} << 50;
 
 enum LongOnly : int { kListen = 256, kMemory, kWorkers, kIo };
 
@@ -86,12 +90,9 @@ std::optional<T> to_number(std::string_view text) {
   return value;
 }
 
-/// Returns nothing for less than the smallest store. Such a number was surely not meant as bytes.
 std::optional<std::uint64_t> to_store_bytes(std::string_view text) {
-  constexpr std::int64_t kStoreBytesMin = std::int64_t{1} << 20;
-  constexpr std::int64_t kStoreBytesMax = std::int64_t{1} << 50;
   const config::WholeNumber size = config::parse_bytes(text);
-  if (size.state != config::WholeNumber::State::Good || size.value < kStoreBytesMin ||
+  if (size.state != config::WholeNumber::State::Good || size.value < 0 ||
       size.value > kStoreBytesMax) {
     return std::nullopt;
   }
@@ -131,14 +132,24 @@ CommandLine print_and_exit(Program program, const std::string& text) {
   return exit_with(0);
 }
 
+/// Only nutcracker refuses a wrong port. Under other names the pools are served without it.
+std::optional<CommandLine> take_stats_port(CommandLine& line) {
+  if (const auto port = to_number<std::uint16_t>(optarg); port.value_or(0) != 0) {
+    line.server.stats_port = port;
+    return std::nullopt;
+  }
+  if (line.program == Program::Nutcracker) {
+    return refuse_option("-s", optarg, "a port from 1 to 65535");
+  }
+  line.server.stats_port = 0;
+  return std::nullopt;
+}
+
 /// As take(), for the options that print something and for those of other programs.
 std::optional<CommandLine> take_other(CommandLine& line, int option) {
   switch (option) {
     case 's':
-      line.server.stats_port = to_number<std::uint16_t>(optarg);
-      return line.server.stats_port.value_or(0) != 0
-                 ? std::nullopt
-                 : std::optional(refuse_option("-s", optarg, "a port from 1 to 65535"));
+      return take_stats_port(line);
     case 'a':
       line.server.stats_host = optarg;
       return std::nullopt;
@@ -198,8 +209,7 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       line.server.store_memory_bytes = to_store_bytes(optarg);
       return line.server.store_memory_bytes
                  ? std::nullopt
-                 : std::optional(
-                       refuse_option("--memory", optarg, "at least 1mb, such as 256mb or 2gb"));
+                 : std::optional(refuse_option("--memory", optarg, "a size such as 64mb or 2gb"));
     case kWorkers:
       line.server.workers = to_number<std::uint32_t>(optarg);
       return line.server.workers && *line.server.workers <= 256
@@ -215,6 +225,9 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
 }
 
 base::Result<net::Address> resolve_stats_address(const std::string& host, std::uint16_t port) {
+  if (port == 0) {
+    return base::Error(base::ErrorCode::InvalidInput, "-s must be a port from 1 to 65535");
+  }
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* list = nullptr;
@@ -270,7 +283,7 @@ runtime::ConfigSource config_source_of(const ServerFlags& flags) {
           .apply_overrides = apply_flags};
 }
 
-base::Result<ServeOptions> serve_options_of(const CommandLine& line) {
+ServeOptions serve_options_of(const CommandLine& line) {
   const ServerFlags& flags = line.server;
   ServeOptions options{.server = {.config = config_source_of(flags)},
                        .pid_file = flags.pid_file,
@@ -279,13 +292,23 @@ base::Result<ServeOptions> serve_options_of(const CommandLine& line) {
   if (!flags.idle_flags.empty()) {
     options.warnings.push_back("these flags of other programs have no effect: " + flags.idle_flags);
   }
+  for (const std::string& path : flags.replaced_config_paths) {
+    options.warnings.push_back("'" + path + "' is not read, because under the name " +
+                               std::string(name_of(line.program)) + " only the last -c counts");
+  }
+  if (flags.store_memory_bytes.value_or(kStoreBytesMin) < kStoreBytesMin) {
+    options.warnings.emplace_back(
+        "--memory is below the minimum, so the store gets 1mb; a number without a unit counts "
+        "bytes, so write a size such as 256mb");
+  }
   if (flags.stats_port || flags.stats_host) {
     const auto address = resolve_stats_address(flags.stats_host.value_or("127.0.0.1"),
                                                flags.stats_port.value_or(kNutcrackerStatsPort));
-    if (!address) {
-      return address.error();
+    if (address) {
+      options.server.nutcracker_stats = *address;
+    } else {
+      options.warnings.push_back("serving without the stats port: " + address.error().text());
     }
-    options.server.nutcracker_stats = *address;
   }
   return options;
 }

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/result.h"
 #include "cli/program_name.h"
 #include "cli/serve.h"
 #include "config/model.h"
@@ -23,6 +22,7 @@ inline constexpr std::uint16_t kNutcrackerStatsPort = 22222;
 /// The flags for serving. A flag takes precedence over the same option in a file.
 struct ServerFlags {
   std::vector<std::string> config_paths;  // If empty, the embedded store is served on `listen`.
+  std::vector<std::string> replaced_config_paths;  // A later -c has taken their place.
   config::Endpoint listen{.host = "127.0.0.1", .port = 11211, .path = {}, .mode = {}};
   std::optional<std::uint64_t> store_memory_bytes;
   std::optional<std::uint32_t> workers;
@@ -32,7 +32,7 @@ struct ServerFlags {
   std::optional<base::LogLevel> log_level;
   std::string pid_file;
   // Either of these opens nutcracker's stats port.
-  std::optional<std::uint16_t> stats_port;
+  std::optional<std::uint16_t> stats_port;  // 0 if the value of -s is not a port.
   std::optional<std::string> stats_host;
   std::string idle_flags;  // Flags of other programs that have no effect here, such as "-m -i".
 };
@@ -52,7 +52,7 @@ CommandLine parse_command_line(int argc, char** argv);
 /// Returns the configuration that `flags` describe.
 runtime::ConfigSource config_source_of(const ServerFlags& flags);
 
-/// Returns what serve() needs for `line`. It fails if the host of the stats port is unknown.
-base::Result<ServeOptions> serve_options_of(const CommandLine& line);
+/// Returns what serve() needs for `line`, with a warning for each flag that cannot take effect.
+ServeOptions serve_options_of(const CommandLine& line);
 
 }  // namespace kvferry::cli

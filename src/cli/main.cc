@@ -3,7 +3,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "cli/cli_check.h"
@@ -60,9 +59,5 @@ int main(int argc, char** argv) {
     case kvferry::cli::CommandLine::Action::Serve:
       break;
   }
-  auto options = kvferry::cli::serve_options_of(line);
-  if (!options) {
-    return kvferry::cli::fail_start(options.error().text());
-  }
-  return kvferry::cli::serve(std::move(options).value());
+  return kvferry::cli::serve(kvferry::cli::serve_options_of(line));
 }

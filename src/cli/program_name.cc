@@ -51,6 +51,7 @@ void apply_defaults_of(Program program, ServerFlags& flags) {
     flags.config_paths = {default_config_path(std::string(name_of(program)))};
   }
   // They read one file, so a later -c replaces an earlier one.
+  flags.replaced_config_paths.assign(flags.config_paths.begin(), flags.config_paths.end() - 1);
   flags.config_paths.erase(flags.config_paths.begin(), flags.config_paths.end() - 1);
   if (program == Program::Nutcracker) {
     flags.stats_port = flags.stats_port.value_or(kNutcrackerStatsPort);

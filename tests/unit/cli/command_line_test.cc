@@ -99,18 +99,22 @@ TEST(CommandLine, SizesOfMemory) {
   const struct {
     const char* text;
     std::uint64_t bytes;
-  } table[] = {{"1048576", std::uint64_t{1} << 20},  {"1024kb", std::uint64_t{1} << 20},
-               {"64MB", std::uint64_t{64} << 20},    {"64mb", std::uint64_t{64} << 20},
-               {"2gb", std::uint64_t{2} << 30},      {"1125899906842624", std::uint64_t{1} << 50},
+  } table[] = {{"256", 256},
+               {"1048576", std::uint64_t{1} << 20},
+               {"1024kb", std::uint64_t{1} << 20},
+               {"64MB", std::uint64_t{64} << 20},
+               {"64mb", std::uint64_t{64} << 20},
+               {"2gb", std::uint64_t{2} << 30},
+               {"1125899906842624", std::uint64_t{1} << 50},
                {"1048576gb", std::uint64_t{1} << 50}};
   for (const auto& row : table) {
     EXPECT_EQ(parse({"--memory", row.text}).server.store_memory_bytes, row.bytes) << row.text;
   }
-  for (const char* text : {"", "mb", "-1", "1.5gb", "64 mb", "256", "1023kb", "1125899906842625",
-                           "1048577gb", "99999999999999999999"}) {
+  for (const char* text : {"", "mb", "-1", "1.5gb", "64 mb", "1125899906842625", "1048577gb",
+                           "99999999999999999999"}) {
     const Printed printed = print({"--memory", text});
     EXPECT_EQ(printed.status, 2) << text;
-    EXPECT_EQ(printed.err, "kvferry: --memory must be at least 1mb, such as 256mb or 2gb, found '" +
+    EXPECT_EQ(printed.err, "kvferry: --memory must be a size such as 64mb or 2gb, found '" +
                                std::string(text) + "'\n");
   }
 }
