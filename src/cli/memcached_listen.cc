@@ -131,17 +131,9 @@ bool parse_one(std::string_view text, ListenAddress& address) {
 }
 
 /// Returns the addresses that get a listener.
-std::vector<ListenAddress> served_addresses(const ListenOptions& listen,
-                                            std::vector<std::string>& warnings) {
+std::vector<ListenAddress> served_addresses(const ListenOptions& listen) {
   std::vector<ListenAddress> addresses = listen.addresses;
   if (!listen.unix_path.empty()) {
-    const std::size_t dropped = std::erase_if(
-        addresses, [](const ListenAddress& address) { return !address.endpoint.is_unix(); });
-    if (dropped != 0 || (listen.port && listen.has_tcp)) {
-      warnings.emplace_back(
-          "-s turns TCP off, so -p and the TCP addresses of -l have no effect; to serve both, "
-          "replace -s by -l unix:PATH");
-    }
     addresses.push_back({.endpoint = {.host = {}, .path = listen.unix_path, .mode = {}}});
   } else if (addresses.empty()) {
     addresses.emplace_back();
@@ -152,6 +144,24 @@ std::vector<ListenAddress> served_addresses(const ListenOptions& listen,
     });
   }
   return addresses;
+}
+
+/// memcached opens no TCP port beside -s. kvferry opens those that -l names, but never the default
+/// one on all interfaces.
+void warn_of_tcp_beside_socket(const ListenOptions& listen, MemcachedOptions& options) {
+  if (listen.unix_path.empty()) {
+    return;
+  }
+  if (std::ranges::any_of(options.listeners, [](const config::ListenerOptions& listener) {
+        return !listener.endpoint.is_unix();
+      })) {
+    options.warnings.emplace_back(
+        "the TCP addresses of -l are served beside -s, which memcached does not do; remove -l to "
+        "turn TCP off, or replace -s by -l unix:PATH to keep both");
+  } else if (listen.port && listen.has_tcp) {
+    options.warnings.emplace_back(
+        "-s turns TCP off, so -p has no effect; to serve both, write -l unix:PATH,HOST");
+  }
 }
 
 /// -Z applies to TCP only.
@@ -221,7 +231,7 @@ base::Result<void> place_listeners(const ListenOptions& listen, MemcachedOptions
       options.warnings.emplace_back("-B has no effect, because the scripts serve every listener");
     }
   }
-  for (const ListenAddress& address : served_addresses(listen, options.warnings)) {
+  for (const ListenAddress& address : served_addresses(listen)) {
     if (auto checked = check_needs(address, options); !checked) {
       return checked;
     }
@@ -239,6 +249,7 @@ base::Result<void> place_listeners(const ListenOptions& listen, MemcachedOptions
       listener.store_protocol = address.protocol ? address.protocol : usual_protocol;
     }
   }
+  warn_of_tcp_beside_socket(listen, options);
   return {};
 }
 

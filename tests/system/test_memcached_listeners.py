@@ -27,15 +27,16 @@ def test_port_0_starts_without_a_listener_and_warns(memcached_mode):
 
 
 @pytest.mark.parametrize("has_address", [False, True], ids=["-p", "-p and -l"])
-def test_a_unix_socket_turns_tcp_off(memcached_mode, tmp_path, has_address):
-    server = memcached_mode("-s", tmp_path / "socket", "-p", free_port(), *(("-l", "127.0.0.1") if has_address else ()))
+def test_a_unix_socket_turns_tcp_off_unless_an_address_is_named(memcached_mode, tmp_path, has_address):
+    port = free_port()
+    server = memcached_mode("-s", tmp_path / "socket", "-p", port, *(("-l", "127.0.0.1") if has_address else ()))
     with socket.socket(socket.AF_UNIX) as client:
         client.settimeout(5)
         client.connect(str(tmp_path / "socket"))
         client.sendall(b"mn\r\n")
         assert client.recv(100) == b"MN\r\n"
-    assert server.tcp_listeners() == set()
-    server.wait_log("-s turns TCP off")
+    assert server.tcp_listeners() == ({port} if has_address else set())
+    server.wait_log("TCP addresses of -l are served beside -s" if has_address else "-s turns TCP off")
 
 
 def test_repeated_addresses_names_and_semicolons(memcached_mode, wire):
