@@ -192,9 +192,9 @@ call::RedisPinPtr pin_replicated(const RouteSetup& setup, const Replication& rep
                                  call::Call& call, const redis::Request& request,
                                  call::PinUse use) {
   const bool has_replicas = setup.children.size() > 1;
-  // A mirror of only some keys is a sample of the traffic, and must not make commands fail.
+  // Mirroring is best effort, and must not make commands fail.
   if (has_replicas && use == call::PinUse::Waiting && request::may_write(request.command) &&
-      replication.percent >= kAllKeysPercent) {
+      !replication.is_mirror) {
     request::refuse_redis(call, "ERR kvferry: '" + std::string(request.command.name) +
                                     "' blocks, so this route cannot replicate it; route its keys "
                                     "to one pool, or use a command that does not block");

@@ -8,7 +8,7 @@
 //                 \--null or error------------------> reply
 //
 // A blocking write such as BLPOP cannot be replicated, because each child might pop another
-// element. It is refused.
+// element. It is refused, except by a mirror, which serves it from its first child alone.
 //
 // Lifetime:  the pin holds its route (RouteHost::hold()) until it is released.
 // Threads:   one worker.
@@ -28,6 +28,7 @@ namespace kvferry::route {
 struct Replication {
   std::uint32_t percent = 100;  // Of keys.
   bool is_awaited = false;      // The first error of a child then replaces the reply.
+  bool is_mirror = false;  // Only the first child answers clients, so the others may fall behind.
 
   bool covers(std::string_view key) const noexcept;
 };

@@ -81,7 +81,8 @@ struct SplitOptions {
 class SplitRoute final : public ReplicatingRoute {
  public:
   explicit SplitRoute(const RouteSetup& setup, const SplitOptions& options = {})
-      : ReplicatingRoute(setup, {.percent = options.percent}), writes_only_(options.writes_only) {}
+      : ReplicatingRoute(setup, {.percent = options.percent, .is_mirror = true}),
+        writes_only_(options.writes_only) {}
 
  private:
   void start(RouteRun& run) override;
