@@ -62,6 +62,8 @@ class PatternMatcher {
   std::size_t take_steps() noexcept { return std::exchange(steps_, 0); }
 
   std::string_view subject() const noexcept { return subject_; }
+  /// Returns the offset in the subject at which matching stands.
+  std::size_t position() const noexcept { return at_; }
   /// After BadBackReference: the number that the pattern names.
   int bad_reference() const noexcept { return pattern_[next_ + 1] - '0'; }
 

@@ -176,6 +176,20 @@ def test_a_pattern_that_backtracks_is_stopped(scripted, wire):
     proxy.wait_log("instruction budget of this request is used up")
 
 
+def test_a_linear_pass_over_a_large_text_is_discounted_and_backtracking_is_not(scripted, wire):
+    proxy = scripted("""
+        function mcp_config_pools() mcp.run_instruction_limit(3000000) end
+        function mcp_config_routes()
+            local text = (("x"):rep(99) .. ";"):rep(60000)
+            mcp.attach(mcp.CMD_MG, function(req)
+                return "HD s" .. #text:gsub(req:key(), "") .. "\\r\\n"
+            end)
+        end""")
+    client = wire(proxy.port(), seconds=120)
+    client.ask(b"mg ;\r\n", b"HD s5940000\r\n")
+    client.ask(b"mg .-y\r\n", b"SERVER_ERROR lua failure\r\n")
+
+
 @pytest.mark.parametrize("route", ["native", "function", "named"])
 def test_a_wide_get_through_a_failover_returns_every_hit(tmp_path, scripted, kvferry, memcached, wire, route):
     first, second = memcached(), memcached()

@@ -33,12 +33,35 @@ const char* pattern_error_format(PatternStatus status) {
   }
 }
 
+/// Charges the steps of one search. A linear pass over a large value must fit the default budget,
+/// so steps that advance through such a value are discounted. Backtracking pays in full.
+class SearchMeter {
+ public:
+  explicit SearchMeter(std::size_t from) : reached_(std::max(from, kUndiscountedBytes)) {}
+
+  /// Raises if the budget is used up.
+  void charge(lua_State* lua, PatternMatcher& matcher) {
+    const std::size_t steps = matcher.take_steps();
+    const std::size_t advance = std::max(matcher.position(), reached_) - reached_;
+    reached_ += advance;
+    const std::size_t discounted = std::min(steps, advance * kDiscountedStepsPerByte);
+    Vm::charge(lua, steps - discounted + (discounted + kDiscountDivisor - 1) / kDiscountDivisor);
+  }
+
+ private:
+  static constexpr std::size_t kUndiscountedBytes = std::size_t{1} << 20;
+  static constexpr std::size_t kDiscountedStepsPerByte = 16;
+  static constexpr std::size_t kDiscountDivisor = 16;
+
+  std::size_t reached_;  // The furthest offset in the subject that has been charged.
+};
+
 /// Raises if the pattern is malformed or the budget is used up.
-bool matches_at(lua_State* lua, PatternMatcher& matcher, std::size_t position) {
+bool matches_at(lua_State* lua, PatternMatcher& matcher, SearchMeter& meter, std::size_t position) {
   matcher.begin(position);
   PatternStatus status = matcher.run();
   while (status == PatternStatus::Paused) {
-    Vm::charge(lua, matcher.take_steps());
+    meter.charge(lua, matcher);
     status = matcher.run();
   }
   if (status == PatternStatus::BadBackReference) {
@@ -53,11 +76,12 @@ bool matches_at(lua_State* lua, PatternMatcher& matcher, std::size_t position) {
 /// is skipped, because it is the empty one behind the previous match.
 bool search_pattern(lua_State* lua, PatternMatcher& matcher, std::size_t from, std::size_t to,
                     std::size_t last_end) {
+  SearchMeter meter(from);
   bool is_found = false;
   for (std::size_t position = from; !is_found && position <= to; ++position) {
-    is_found = matches_at(lua, matcher, position) && matcher.match_end() != last_end;
+    is_found = matches_at(lua, matcher, meter, position) && matcher.match_end() != last_end;
   }
-  Vm::charge(lua, matcher.take_steps());
+  meter.charge(lua, matcher);
   return is_found;
 }
 
