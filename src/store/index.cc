@@ -1,8 +1,37 @@
 #include "store/index.h"
 
+#include <bit>
 #include <memory>
 
+#include "base/prefetch.h"
+
+#if defined(__SSE2__)
+#include <emmintrin.h>
+#endif
+
 namespace kvferry::store {
+
+unsigned IndexBucket::slots_with_tag(std::uint16_t tag) const noexcept {
+#if defined(__SSE2__)
+  // Two overlapping vectors cover the ten words.
+  constexpr unsigned kLanes = sizeof(__m128i) / sizeof(std::uint16_t);
+  static_assert(kSlots >= kLanes && kSlots <= std::size_t{2} * kLanes);
+  const __m128i wanted = _mm_set1_epi16(static_cast<std::int16_t>(tag >> kTagShift));
+  const auto compare_from = [&](std::size_t at) {
+    const __m128i lanes = _mm_loadu_si128(reinterpret_cast<const __m128i*>(&words[at]));
+    return _mm_cmpeq_epi16(_mm_srli_epi16(lanes, kTagShift), wanted);
+  };
+  const auto both = static_cast<unsigned>(
+      _mm_movemask_epi8(_mm_packs_epi16(compare_from(0), compare_from(kSlots - kLanes))));
+  return (both & ((1U << kLanes) - 1)) | (both >> kLanes) << (kSlots - kLanes);
+#else
+  unsigned slots = 0;
+  for (std::size_t at = 0; at < kSlots; ++at) {
+    slots |= static_cast<unsigned>(has_tag(at, tag)) << at;
+  }
+  return slots;
+#endif
+}
 
 bool Index::wants_frame() const noexcept {
   return buckets_.empty() || spare_count_ < kSparesLow || (is_split_due() && !has_bucket_space());
@@ -39,8 +68,9 @@ Slot Index::find(const Key& key) noexcept {
   }
   const std::uint16_t tag = IndexBucket::tag_of(key);
   for (IndexBucket* bucket = &bucket_of(key.hash); bucket != nullptr; bucket = next_of(*bucket)) {
-    for (std::size_t i = 0; i < IndexBucket::kSlots; ++i) {
-      if (!bucket->has_tag(i, tag) || bucket->places[i] == kNowhere) {
+    for (unsigned slots = bucket->slots_with_tag(tag); slots != 0; slots &= slots - 1) {
+      const auto i = static_cast<std::size_t>(std::countr_zero(slots));
+      if (bucket->places[i] == kNowhere) {
         continue;
       }
       Record& record = segments_.record_at(bucket->places[i]);
@@ -50,6 +80,22 @@ Slot Index::find(const Key& key) noexcept {
     }
   }
   return {};
+}
+
+bool Index::prefetch(const Key& key, unsigned step) const noexcept {
+  const IndexBucket* bucket = buckets_.empty() ? nullptr : &bucket_of(key.hash);
+  for (unsigned done = 0; done < step && bucket != nullptr; ++done) {
+    // Used slots come first, so the first match is empty only if all matches are.
+    if (const unsigned slots = bucket->slots_with_tag(IndexBucket::tag_of(key)); slots != 0) {
+      const Place place = bucket->places[static_cast<std::size_t>(std::countr_zero(slots))];
+      base::prefetch(place == kNowhere ? nullptr : &segments_.record_at(place),
+                     kRecordPrefetchBytes);
+      return false;
+    }
+    bucket = next_of(*bucket);
+  }
+  base::prefetch(bucket);
+  return bucket != nullptr;
 }
 
 Slot Index::find_record(const Key& key, Record& record) noexcept {

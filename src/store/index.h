@@ -47,6 +47,9 @@ struct alignas(64) IndexBucket {
   bool has_tag(std::size_t at, std::uint16_t tag) const noexcept {
     return static_cast<std::uint16_t>(words[at] & ~((1U << kTagShift) - 1)) == tag;
   }
+  /// Returns a mask with bit `at` set for each slot that has_tag(). It has no branch for the CPU to
+  /// mispredict, unlike a loop that stops at a match.
+  unsigned slots_with_tag(std::uint16_t tag) const noexcept;
   unsigned uses(std::size_t at) const noexcept { return words[at] & kUsesMask; }
 };
 static_assert(sizeof(IndexBucket) == 64);
@@ -95,6 +98,9 @@ class Index {
 
   /// The slot of `key`, or an empty one.
   Slot find(const Key& key) noexcept;
+  /// Prefetches what find() reads after `step` dependent loads: first the bucket of `key`, then the
+  /// record or the next bucket of the chain. Returns whether there is a further step.
+  bool prefetch(const Key& key, unsigned step) const noexcept;
   /// The slot that holds `record`, which has `key` and is in the index.
   Slot find_record(const Key& key, Record& record) noexcept;
   /// Adds a record whose key is not there. Needs can_insert(). Slots found before are no longer
@@ -133,6 +139,8 @@ class Index {
   static constexpr std::size_t kLoadMaxTenths = 10;
   /// Below this many spare overflow buckets another frame is wanted.
   static constexpr std::size_t kSparesLow = 16;
+  /// A record's length is unknown until it is read. This covers a typical key and small value.
+  static constexpr std::size_t kRecordPrefetchBytes = 192;
 
   using Frames = std::vector<IndexBucket*>;
 

@@ -122,6 +122,15 @@ ReadResult Shard::read(const Key& key, const ReadOptions& options, Instant now, 
   return result;
 }
 
+bool Shard::prefetch(const Key& key, unsigned step) {
+  if (!lock_.try_lock()) {
+    return false;
+  }
+  const bool has_next_step = space_.index().prefetch(key, step);
+  lock_.unlock();
+  return has_next_step;
+}
+
 TouchStatus Shard::touch(const Key& key, Instant exptime, Instant now) {
   const ReadResult result = read(key, ReadOptions{.exptime = exptime}, now, ItemVisitor{});
   switch (result.status) {

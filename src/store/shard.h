@@ -41,6 +41,8 @@ class alignas(64) Shard {
 
   // For store/store.h, which says more.
 
+  /// Calls Index::prefetch(). It returns false instead of waiting for the lock.
+  bool prefetch(const Key& key, unsigned step);
   void copy(const Key& key, Instant now, ItemCopy& copy);
   /// `value` is at most kInlineBytesMax long.
   EditStatus replace(const Key& key, const ItemCopy& copy, const EditOptions& options,

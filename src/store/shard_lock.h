@@ -14,6 +14,7 @@
 #define KVF_GUARDED_BY(lock) KVF_STORE_ATTRIBUTE(guarded_by(lock))
 #define KVF_REQUIRES(lock) KVF_STORE_ATTRIBUTE(requires_capability(lock))
 #define KVF_ACQUIRE(...) KVF_STORE_ATTRIBUTE(acquire_capability(__VA_ARGS__))
+#define KVF_TRY_ACQUIRE(...) KVF_STORE_ATTRIBUTE(try_acquire_capability(__VA_ARGS__))
 #define KVF_RELEASE(...) KVF_STORE_ATTRIBUTE(release_capability(__VA_ARGS__))
 
 namespace kvferry::store {
@@ -25,6 +26,7 @@ class KVF_CAPABILITY("mutex") ShardLock {
       mutex_.lock();
     }
   }
+  bool try_lock() KVF_TRY_ACQUIRE(true) { return is_held_here() || mutex_.try_lock(); }
   void unlock() KVF_RELEASE() {
     if (holder_.load(std::memory_order_relaxed) == nullptr) [[likely]] {
       mutex_.unlock();

@@ -1,6 +1,7 @@
 #include "store/store.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 
 #include "base/check.h"
@@ -84,6 +85,25 @@ std::size_t Store::frames_of_shard(std::size_t limit_bytes, std::size_t number) 
 bool Store::is_too_large(std::size_t key_bytes, std::uint64_t value_bytes) const noexcept {
   const std::size_t overhead = Record::kHeadBytes + key_bytes;
   return value_bytes > config_.item_bytes_max || value_bytes + overhead > config_.item_bytes_max;
+}
+
+void Store::prefetch(std::span<const std::string_view> keys) {
+  std::array<Key, kPrefetchKeysMax> pending;
+  std::size_t count = 0;
+  for (const std::string_view key : keys.first(std::min(keys.size(), kPrefetchKeysMax))) {
+    if (key.size() <= kKeyBytesMax) {
+      pending[count++] = Key(key);
+    }
+  }
+  for (unsigned step = 0; count != 0; ++step) {
+    std::size_t kept = 0;
+    for (const Key& key : std::span(pending).first(count)) {
+      if (shard_of(key).prefetch(key, step)) {
+        pending[kept++] = key;
+      }
+    }
+    count = kept;
+  }
 }
 
 ReadResult Store::read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit) {

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -31,6 +32,8 @@ inline constexpr std::size_t kLimitBytesDefault = std::size_t{64} * 1024 * 1024;
 /// Smaller limits are raised to this.
 inline constexpr std::size_t kLimitBytesMin = std::size_t{1} * 1024 * 1024;
 inline constexpr std::size_t kItemBytesMaxDefault = std::size_t{1} * 1024 * 1024;
+/// Store::prefetch() ignores further keys, whose items would leave the CPU cache before their use.
+inline constexpr std::size_t kPrefetchKeysMax = 32;
 
 struct StoreConfig {
   std::size_t limit_bytes = kLimitBytesDefault;       // Items, index, everything.
@@ -54,6 +57,11 @@ class Store {
   Store& operator=(const Store&) = delete;
   /// No ItemRef and no PendingValue may be left.
   ~Store();
+
+  /// Loads the items of `keys` into the CPU cache, for operations that follow at once. The cache
+  /// misses of all keys overlap, where separate lookups would wait for two or three each.
+  /// It changes nothing, never waits for a lock, and accepts any bytes as a key.
+  void prefetch(std::span<const std::string_view> keys);
 
   /// Looks up `key`; `visit` sees the item while it is locked.
   ReadResult read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit);

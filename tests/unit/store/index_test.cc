@@ -1,6 +1,7 @@
 // The index against a map, through growth, splits, chains without another frame, and removal.
 #include "store/index.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <memory>
 #include <random>
@@ -64,6 +65,24 @@ class IndexTest : public testing::Test {
   std::unordered_map<std::string, Record*> map_;
 };
 
+TEST(IndexBucket, FindsTheSameSlotsAtOnceAsOneByOne) {
+  constexpr std::uint16_t kTags[] = {0, 1U << IndexBucket::kTagShift, 0x8000, 0xfff8};
+  std::minstd_rand random(3);
+  for (int i = 0; i < 1000; ++i) {
+    IndexBucket bucket;
+    for (std::uint16_t& word : bucket.words) {
+      word = static_cast<std::uint16_t>(kTags[random() % std::size(kTags)] | random() % 8);
+    }
+    for (const std::uint16_t tag : kTags) {
+      unsigned slots = 0;
+      for (std::size_t at = 0; at < IndexBucket::kSlots; ++at) {
+        slots |= static_cast<unsigned>(bucket.has_tag(at, tag)) << at;
+      }
+      ASSERT_EQ(bucket.slots_with_tag(tag), slots);
+    }
+  }
+}
+
 TEST_F(IndexTest, FindsWhatWasInsertedAndNothingElse) {
   EXPECT_FALSE(index_.find(Key("nothing")));
   EXPECT_FALSE(index_.can_insert());
@@ -74,6 +93,29 @@ TEST_F(IndexTest, FindsWhatWasInsertedAndNothingElse) {
   for (std::size_t i = 0; i < 1000; ++i) {
     EXPECT_FALSE(index_.find(Key(numbered("other", i))));
   }
+}
+
+TEST_F(IndexTest, PrefetchesAlongAChainUntilTheRecordOrTheEnd) {
+  const auto steps_of = [this](const std::string& key) {
+    unsigned step = 0;
+    while (index_.prefetch(Key(key), step)) {
+      ++step;
+    }
+    return step;
+  };
+  EXPECT_EQ(steps_of("first"), 0U);  // The index has no buckets yet.
+  insert("first");
+  EXPECT_EQ(steps_of("first"), 1U);
+  EXPECT_EQ(steps_of("absent"), 1U);
+
+  // Without further frames the chains grow, and the newest key is at the end of one.
+  unsigned steps_max = 0;
+  for (std::size_t i = 0; index_.can_insert(); ++i) {
+    insert(numbered("key", i), false);
+    steps_max = std::max(steps_max, steps_of(numbered("key", i)));
+  }
+  EXPECT_GT(steps_max, 1U);
+  EXPECT_EQ(steps_of("first"), 1U);
 }
 
 TEST_F(IndexTest, SpendsAboutNineBytesAnItem) {

@@ -2,6 +2,7 @@
 #include "store/store.h"
 
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -25,6 +26,25 @@ TEST(Store, ReturnsValuesOfEveryLengthAsTheyWere) {
     ASSERT_EQ(read(store, "k", seen).status, ReadStatus::Hit) << size;
     EXPECT_EQ(seen.value, value) << size;
   }
+}
+
+TEST(Store, PrefetchAcceptsAnyKeysAndIsNoAccess) {
+  Store store(StoreConfig{});
+  const std::string too_long(kKeyBytesMax + 1, 'k');
+  std::vector<std::string_view> keys{"", too_long, "absent"};
+  keys.resize(2 * kPrefetchKeysMax, "k");
+  store.prefetch(keys);
+  set(store, "k", "v");
+  store.prefetch(keys);
+  {
+    ShardSet shards;
+    shards.add_all();
+    const StoreHold hold(store, shards);
+    store.prefetch(keys);
+  }
+  Seen seen;
+  ASSERT_EQ(read(store, "k", seen).status, ReadStatus::Hit);
+  EXPECT_FALSE(seen.was_fetched);
 }
 
 TEST(Store, TakesItemsUpToTheLimitAndRemovesTheOldOneOfATooLargeSet) {
