@@ -4,13 +4,14 @@
 #include <array>
 #include <cstddef>
 #include <fmt/format.h>
+#include <vector>
+
+#include "base/check.h"
+#include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::local {
 
 namespace {
-
-/// No name of a command is longer.
-constexpr std::size_t kNameBytesMax = 16;
 
 char small(char byte) {
   return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte | 0x20) : byte;
@@ -88,15 +89,17 @@ std::span<const StoreCommands::Command> StoreCommands::commands() {
 }
 
 const StoreCommands::Command* StoreCommands::find(std::string_view word) {
-  if (word.size() > kNameBytesMax) {
-    return nullptr;
-  }
-  std::array<char, kNameBytesMax> letters{};
-  const auto* const end = std::ranges::transform(word, letters.begin(), small).out;
-  const std::string_view name(letters.data(), static_cast<std::size_t>(end - letters.begin()));
-  const std::span<const Command> all = commands();
-  const auto found = std::ranges::lower_bound(all, name, {}, &Command::name);
-  return found != all.end() && found->name == name ? &*found : nullptr;
+  static const std::vector<const Command*> kById = [] {
+    std::vector<const Command*> by_id(redis::command_count(), nullptr);
+    for (const Command& command : commands()) {
+      const redis::Command* const listed = redis::find_command(command.name);
+      KVF_CHECK(listed != nullptr);
+      by_id[listed->id] = &command;
+    }
+    return by_id;
+  }();
+  const redis::Command* const named = redis::find_command(word);
+  return named == nullptr ? nullptr : kById[named->id];
 }
 
 bool StoreCommands::has_good_count(const Command& command, std::size_t count) {

@@ -15,15 +15,19 @@ using store::Key;
 
 namespace {
 
-/// Copies the value of an item, and keeps the pieces of a large one.
+/// Writes a small value to the reply. Of a large one it keeps the pieces and the bytes behind them,
+/// so that the pieces are copied outside the shard's lock.
 struct ValueReader {
-  std::string& value;
+  resp::ReplyWriter& reply;
+  std::string& rest;
   store::ItemRef pieces;
 
   void on_item(const store::ItemView& item) {
-    value.assign(item.value);  // What lies behind the pieces, of a large one.
     if (item.is_large) {
+      rest.assign(item.value);
       pieces = item.pin();
+    } else {
+      reply.bulk(item.value);
     }
   }
 };
@@ -92,7 +96,7 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
   if (request.reply.is_cut()) [[unlikely]] {
     return;  // It would be copied for nothing.
   }
-  ValueReader reader{.value = value_, .pieces = {}};
+  ValueReader reader{.reply = request.reply, .rest = value_, .pieces = {}};
   const store::ReadResult result = store_.read(
       Key(key), {}, request.now, store::ItemVisitor::to<&ValueReader::on_item>(&reader));
   if (result.status != store::ReadStatus::Hit) {
@@ -100,7 +104,6 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
     return;
   }
   if (!reader.pieces) {
-    request.reply.bulk(value_);
     return;
   }
   old_value_.clear();
@@ -278,8 +281,12 @@ void StoreCommands::set_if_absent(Request& request) {
 
 void StoreCommands::get_many(Request& request) {
   request.reply.array(request.args.size() - 1);
-  for (const std::string_view key : request.args.subspan(1)) {
-    write_value(request, key);
+  const std::span<const std::string_view> keys = request.args.subspan(1);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (i % store::kPrefetchKeysMax == 0) {
+      store_.prefetch(keys.subspan(i));
+    }
+    write_value(request, keys[i]);
   }
 }
 

@@ -38,8 +38,11 @@ void ReplyWriter::line(char type, std::string_view text) {
 }
 
 void ReplyWriter::begin(char type, std::uint64_t count) {
-  NumberText room{};
-  line(type, digits_of(count, room));
+  // Every bulk string has this line, so it is composed here and appended in one piece.
+  NumberText head{type};
+  char* const digits_end = std::to_chars(&head[1], &head.back() - base::kLineEndBytes, count).ptr;
+  const char* const end = std::ranges::copy(base::kLineEnd, digits_end).out;
+  text_.append(head.data(), static_cast<std::size_t>(end - head.data()));
 }
 
 void ReplyWriter::error(std::string_view text) {
