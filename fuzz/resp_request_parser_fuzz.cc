@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "fuzz/fuzz_support.h"
+#include "protocol/resp/pipeline_keys.h"
 #include "protocol/resp/request_parser.h"
 #include "tests/support/held_stream.h"
 
@@ -55,11 +56,26 @@ void check_again(const RequestRun& run) {
           std::vector(run.args.begin(), run.args.end()));
 }
 
+/// The lookahead must find the first arguments that the parser finds.
+void check_pipeline_keys(std::string_view bytes) {
+  std::vector<std::string_view> keys(8);
+  keys.resize(peek_pipeline_keys(bytes, keys));
+  RequestParser parser(ParserLimits{});
+  for (const std::string_view key : keys) {
+    const auto parsed = parser.parse(bytes);
+    require(parsed.is_done());
+    const RequestRun& run = parsed.value();
+    require(key == (run.args.size() > 1 ? run.args[1] : std::string_view()));
+    bytes.remove_prefix(run.size_bytes);
+  }
+}
+
 class Player {
  public:
   explicit Player(const ParserLimits& limits) : limits_(limits), parser_(limits) {}
 
   std::vector<Event> play(std::string_view stream, PieceSizes sizes) {
+    check_pipeline_keys(stream);
     while (!stream.empty() && !stream_.is_closed()) {
       const std::size_t size = sizes.next(stream.size());
       stream_.feed(stream.substr(0, size), [this] { return take_step(); });

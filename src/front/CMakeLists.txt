@@ -76,6 +76,7 @@ kvferry_library(front
     redis/commands/resp_server_commands.h
     redis/commands/slot_scan.h
     redis/console.h
+    redis/key_lookahead.h
     redis/latency_events.h
     redis/later_reply.h
     redis/pipeline_window.h
@@ -113,6 +114,7 @@ kvferry_library(front
     redis/commands/cluster_face_test.cc
     redis/commands/resp_handlers_test.cc
     redis/commands/resp_server_commands_test.cc
+    redis/key_lookahead_test.cc
     redis/latency_events_test.cc
     redis/pipeline_window_test.cc
     redis/resp_client_test.cc

@@ -20,6 +20,7 @@
 #include "call/target.h"
 #include "front/binary_reply.h"
 #include "front/credentials.h"
+#include "front/redis/key_lookahead.h"
 #include "front/resp_options.h"
 #include "front/service_stats.h"
 #include "net/loop.h"
@@ -177,6 +178,8 @@ class Service final : public net::AcceptHandler {
   const ServiceOptions& options() const { return options_; }
   /// Where the old item of a value that was refused as too large is dropped; none for pools.
   void set_forget(base::Delegate<void(std::string_view)> forget) { forget_ = forget; }
+  /// Sets the receiver of the keys that pipelined Redis requests are about to use. It may be empty.
+  void set_prefetch(KeyPrefetch prefetch) { prefetch_ = prefetch; }
   /// No new requests: sessions end when what they have sent is answered.
   void drain();
   /// Closes every session at once. Calls in flight keep hulls of sessions alive until they are
@@ -213,6 +216,7 @@ class Service final : public net::AcceptHandler {
   std::shared_ptr<ClientLimit> listener_limit_;
   std::shared_ptr<ServiceStats> stats_;
   base::Delegate<void(std::string_view)> forget_;
+  KeyPrefetch prefetch_;
   std::unique_ptr<BinaryDesk> binary_desk_;
   // Where replies to, and requests of, clients of Redis are composed.
   std::string resp_reply_;

@@ -151,6 +151,9 @@ std::size_t RespClient::consume(std::string_view bytes) {
   if (run.args.empty()) [[unlikely]] {
     return run.size_bytes;
   }
+  if (session_.service_.prefetch_) {
+    lookahead_.on_request(bytes, run.size_bytes, session_.service_.prefetch_);
+  }
   ++session_.turn_requests_;
   dispatch(run.args, run.is_inline ? std::string_view{} : bytes.substr(0, run.size_bytes));
   session_.hold_if_full();

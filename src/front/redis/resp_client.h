@@ -31,6 +31,7 @@
 #include "call/redis_pin.h"
 #include "call/target.h"
 #include "front/output_limit.h"
+#include "front/redis/key_lookahead.h"
 #include "front/redis/pipeline_window.h"
 #include "front/redis/resp_access.h"
 #include "front/redis/resp_transaction.h"
@@ -297,6 +298,7 @@ class RespClient final : public call::ReplySink {
   resp::Version version_ = resp::Version::Two;
   Intake intake_ = Intake::Whole;
   Mute mute_ = Mute::Off;
+  KeyLookahead lookahead_;
   bool is_last_run_ = false;  // Nothing of the request follows the streamed argument.
   bool is_known_ = false;     // It has said who it is, or need not.
   bool is_silent_ = false;    // The request that is being handled is answered with nothing.

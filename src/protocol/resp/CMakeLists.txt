@@ -3,6 +3,7 @@ kvferry_library(resp
     array_walker.cc
     glob.cc
     inline_words.cc
+    pipeline_keys.cc
     reply_cursor.cc
     reply_scanner.cc
     reply_writer.cc
@@ -14,6 +15,7 @@ kvferry_library(resp
     glob.h
     inline_words.h
     integer.h
+    pipeline_keys.h
     reply_cursor.h
     reply_scanner.h
     reply_writer.h
@@ -21,6 +23,7 @@ kvferry_library(resp
     request_parser.h
     request_writer.h
     short_reply.h
+    short_request.h
     words.h
   DEPS base
   TESTS
@@ -28,6 +31,7 @@ kvferry_library(resp
     glob_test.cc
     inline_words_test.cc
     integer_test.cc
+    pipeline_keys_test.cc
     reply_cursor_test.cc
     reply_scanner_test.cc
     reply_writer_test.cc

@@ -6,6 +6,7 @@
 
 #include "base/line_end.h"
 #include "protocol/resp/integer.h"
+#include "protocol/resp/short_request.h"
 #include "protocol/resp/words.h"
 
 namespace kvferry::resp {
@@ -18,24 +19,6 @@ constexpr std::int64_t kCountMax = std::numeric_limits<std::int32_t>::max();
 /// How a browser's request begins that some page has made it send here.
 bool is_of_browser(std::string_view word) {
   return is_word(word, "post") || is_word(word, "host:");
-}
-
-/// Reads `mark`, a number from 1 to 9999 and a line end at `at`, which then lies behind them. Gives
-/// 0 for anything else.
-inline std::size_t take_short_head(std::string_view bytes, char mark, std::size_t& at) {
-  constexpr std::size_t kHeadBytesMax = std::string_view("$9999\r\n").size();
-  // The shortest argument with its head is as long, so nothing that is whole is turned away here.
-  if (bytes.size() - at < kHeadBytesMax || bytes[at] != mark || bytes[at + 1] == '0') {
-    return 0;
-  }
-  const std::size_t digits_end = at + kHeadBytesMax - base::kLineEndBytes;
-  std::size_t number = 0;
-  for (++at; at < digits_end && bytes[at] >= '0' && bytes[at] <= '9'; ++at) {
-    number = number * 10 + static_cast<std::size_t>(bytes[at] - '0');
-  }
-  const bool is_ended = bytes[at] == '\r' && bytes[at + 1] == '\n';
-  at += base::kLineEndBytes;
-  return is_ended ? number : 0;
 }
 
 }  // namespace
@@ -64,13 +47,10 @@ std::size_t RequestParser::read_short(std::string_view bytes) {
   const std::uint64_t too_long = std::min(limits_.bulk_bytes_max, limits_.stream_bytes_min);
   args_.resize(count);
   for (std::string_view& arg : args_) {
-    const std::size_t size = take_short_head(bytes, '$', at);
-    if (size == 0 || size >= too_long || bytes.size() - at < size + base::kLineEndBytes ||
-        bytes[at + size] != '\r' || bytes[at + size + 1] != '\n') {
+    arg = take_short_bulk(bytes, at);
+    if (arg.empty() || arg.size() >= too_long) {
       return 0;
     }
-    arg = std::string_view(bytes.data() + at, size);
-    at += size + base::kLineEndBytes;
   }
   return at;
 }

@@ -339,6 +339,9 @@ void Worker::introduce(ServiceSlot& slot) {
   slot.service->set_forget(is_store ? Forget::to<&local::StoreTarget::on_value_too_large>(
                                           &room_->store->memcache_server())
                                     : Forget());
+  slot.service->set_prefetch(&target_of(slot) == room_->store.get()
+                                 ? front::KeyPrefetch::to<&store::Store::prefetch>(setup_.store)
+                                 : front::KeyPrefetch());
   setup_.registry->add(
       stats::StatsRegistry::ServiceEntry{.pool = slot.pool.empty() ? slot.routes : slot.pool,
                                          .address = slot.address.to_string(),
