@@ -30,11 +30,13 @@ void AddressSearch::on_verdict(bool is_healthy) {
     return;
   }
   probe_.reset();
+  // Either callback may destroy this object, and the originals with it.
   if (is_usable && !is_in_use) {
-    // The callback may destroy this object, and the originals with it.
     const auto on_found = setup_.on_found;
     const net::Address found = candidates_[checked_];
     on_found(found);
+  } else if (const auto on_unchanged = setup_.on_unchanged) {
+    on_unchanged();
   }
 }
 

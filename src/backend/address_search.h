@@ -1,4 +1,4 @@
-// AddressSearch: finds a working address of a backend whose name has several.
+// AddressSearch: finds a working address of a backend or a peer whose name has several.
 //
 // The address in use is checked first, and stays in use if it accepts a connection: the addresses
 // of a name may be different servers, and a slow reply is no reason to move the keys. Otherwise the
@@ -24,6 +24,8 @@ namespace kvferry::backend {
 
 /// The shortest time between the starts of two searches.
 inline constexpr base::Millis kAddressSearchInterval{1000};
+/// The time allowed for each address where the configuration has no key for it.
+inline constexpr base::Millis kAddressCheckTimeout{1000};
 
 class AddressSearch {
  public:
@@ -35,6 +37,8 @@ class AddressSearch {
     std::string host;
     /// Receives the address to use from now on. It may destroy the search.
     std::function<void(const net::Address&)> on_found;
+    /// If set, it is called when a search ends without a new address. It may destroy the search.
+    std::function<void()> on_unchanged{};
   };
 
   explicit AddressSearch(Setup setup);
@@ -43,6 +47,7 @@ class AddressSearch {
 
   /// Does nothing during a search, or within kAddressSearchInterval of the start of the last one.
   void start(const net::Address& in_use, std::span<const net::Address> addresses);
+  bool is_searching() const { return probe_ != nullptr; }
 
  private:
   void on_verdict(bool is_healthy);

@@ -36,6 +36,10 @@ ProbeQuestion probe_question(const PoolOptions& options) {
   return question;
 }
 
+ProbeQuestion connection_question() {
+  return {.bytes = "", .answer = "", .answers = 0};
+}
+
 ProbeQuestion flush_question(const PoolOptions& options) {
   if (options.protocol != Protocol::Redis) {
     return {.bytes = "flush_all\r\n", .answer = "OK\r\n"};
@@ -84,6 +88,11 @@ void Probe::start(const net::Address& address, const net::TlsContextPtr& tls,
 
 void Probe::on_connected() {
   has_connected_ = true;
+  if (question_.answers == 0) {
+    stream_.reset();  // Only a new connection can answer the next question.
+    decide(true);
+    return;
+  }
   stream_->write(question_.greeting.bytes);
   ask();
 }

@@ -34,6 +34,8 @@ struct ProbeQuestion {
 
 /// The question for servers of a pool. It may hold the password.
 ProbeQuestion probe_question(const PoolOptions& options);
+/// Sends nothing: a server is healthy if it accepts the connection and completes any TLS handshake.
+ProbeQuestion connection_question();
 /// What empties the databases of a pool on a server; its answer says that they are empty.
 ProbeQuestion flush_question(const PoolOptions& options);
 

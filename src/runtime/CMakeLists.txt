@@ -16,6 +16,7 @@ kvferry_library(runtime
     redis_census.cc
     ring_service.cc
     route_plan.cc
+    script_addresses.cc
     script_control.cc
     script_pools.cc
     script_trial.cc
@@ -57,6 +58,7 @@ kvferry_library(runtime
     redis_census.h
     ring_service.h
     route_plan.h
+    script_addresses.h
     script_control.h
     script_pools.h
     script_trial.h

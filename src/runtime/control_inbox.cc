@@ -34,6 +34,10 @@ void ControlInbox::on_ring_gossip(std::string payload) {
   to_.loop.post([this, payload = std::move(payload)] { to_.ring.on_gossip(payload); });
 }
 
+void ControlInbox::on_ring_peer_failed(const ring::PeerPlace& peer) {
+  to_.loop.post([this, peer] { to_.ring.on_peer_failed(peer); });
+}
+
 void ControlInbox::on_ring_peer_arrived() {
   to_.loop.post([this] { to_.ring.on_peer_arrived(); });
 }

@@ -45,6 +45,7 @@ class ControlInbox final : public WorkerHost {
                           const std::shared_ptr<front::LaterReply>& reply) override;
   void on_ring_gossip(std::string payload) override;
   void on_ring_contacts(std::vector<std::string> hosts) override;
+  void on_ring_peer_failed(const ring::PeerPlace& peer) override;
   void on_ring_peer_arrived() override;
   void on_worker_ended(std::size_t index) override;
 

@@ -43,6 +43,7 @@ class RingService final : private ring::ConvergenceControl {
   // Workers report these, and only after commit().
   void on_gossip(std::string_view payload) { node_->on_gossip(payload); }
   void on_contacts(const std::vector<std::string>& hosts) { node_->on_contacts(hosts); }
+  void on_peer_failed(const ring::PeerPlace& peer) { node_->on_peer_failed(peer); }
   void on_peer_arrived();
 
   /// Returns null if the server is not a node of a ring.

@@ -45,6 +45,7 @@ struct ScriptControl::Load {
 
 ScriptControl::ScriptControl(Setup setup)
     : setup_(std::move(setup)),
+      addresses_(setup_.loop, setup_.resolver, setup_.log),
       config_(
           lua::ConfigState::Setup{.files = setup_.options.files,
                                   .start_argument = start_argument_of(setup_.options),
@@ -63,13 +64,10 @@ ScriptControl::ScriptControl(Setup setup)
     shared_.figures.push_back(std::make_shared<ScriptFigures>());
   }
   shared_.resolve = [this](const std::string& host, std::uint16_t port,
-                           const std::function<void(const net::Address&)>& on_resolved) {
-    setup_.loop.post([this, host, port, on_resolved] {
-      setup_.resolver.resolve(host, port,
-                              [on_resolved](const base::Result<net::Resolution>& found) {
-                                on_resolved(found ? found->addresses.front() : net::Address{});
-                              });
-    });
+                           const net::TlsContextPtr& tls,
+                           const ScriptAddresses::Callback& on_resolved) {
+    setup_.loop.post(
+        [this, host, port, tls, on_resolved] { addresses_.find(host, port, tls, on_resolved); });
   };
 }
 

@@ -19,6 +19,7 @@
 #include "lua/config_state.h"
 #include "net/loop.h"
 #include "net/resolver.h"
+#include "runtime/script_addresses.h"
 #include "runtime/worker/script_worker.h"
 #include "watch/hub.h"
 
@@ -89,6 +90,7 @@ class ScriptControl final : private lua::ConfigHost {
   void write_event(std::string_view fields);
 
   Setup setup_;
+  ScriptAddresses addresses_;
   ScriptShared shared_;
   lua::ConfigState config_;
   bool is_loading_ = false;

@@ -7,8 +7,10 @@ import pytest
 from support import namespaces
 from support.certificates import Authority
 from support.kvferry import one_worker, pool
+from support.lua_routes import FORWARD, FUNCTION, pool_of
 from support.name_server import NameServer, ResolverFiles
 from support.process import Process, wait_for
+from support.ring import Ring
 from support.wire import Wire, storage
 
 PORT = 11211
@@ -46,6 +48,7 @@ class Site:
             except ConnectionRefusedError:
                 return False
         wait_for(is_ready, WAIT_SECONDS, "memcached listens")
+        return server
 
     def start(self, *hosts, **keys):
         """Returns the proxy and a client of it."""
@@ -65,6 +68,14 @@ def fixture_site(tmp_path, cleanup, kvferry):
     cleanup.add(network.close)
     with network.entered():
         yield Site(tmp_path, cleanup, kvferry)
+
+
+def start_script(site, kvferry, folder, lua_pool: str, prelude: str = ""):
+    """Starts a proxy whose Lua route leads to `lua_pool`, with cache.test as the host of its backend."""
+    script = folder / "routes.lua"
+    text = FUNCTION % (lua_pool.replace("127.0.0.1", "cache.test"), FORWARD)
+    script.write_text(text.replace("return mcp.pool", prelude + " return mcp.pool"))
+    return kvferry("kvferry:\n  workers: 2\n  lua: {file: '%s', listen: '127.0.0.1:0'}\n" % script, prefix=site.files.prefix)
 
 
 def wait_served_by(client, host: str):
@@ -120,6 +131,44 @@ def test_the_other_addresses_of_a_name_are_tried(site, on_down):
     proxy, client = site.start("cache.test", on_down=on_down, server_failure_limit=1, server_retry_timeout="1h")
     wait_served_by(client, "127.0.0.4")
     proxy.wait_log(r"using another address of a backend.*address=\"?127\.0\.0\.4")
+
+
+@pytest.mark.parametrize("has_tls", [False, True])
+def test_a_lua_backend_starts_at_the_address_that_works(site, kvferry, wire, tmp_path, has_tls):
+    options, prelude = [], ""
+    if has_tls:
+        authority = Authority(tmp_path / "certificates")
+        certificate = authority.issue("back", names="DNS:cache.test")
+        options = ["-Z", "-o", "ssl_chain_cert=%s,ssl_key=%s" % (certificate.cert, certificate.key)]
+        prelude = 'mcp.init_tls({ ca = "%s" })' % authority.cert
+    site.memcached("127.0.0.4", *options)
+    site.files.hosts.write_text("".join("127.0.0.%d cache.test\n" % number for number in (2, 3, 4)))
+    proxy = start_script(site, kvferry, tmp_path, pool_of(PORT, "tls = true" if has_tls else ""), prelude)
+    wire(proxy.port()).ask(b"mg k\r\n", b"EN\r\n")
+    proxy.wait_log(r"using another address of a backend.*address=\"?127\.0\.0\.4")
+
+
+def test_a_lua_backend_moves_when_its_address_stops_working(site, kvferry, wire, tmp_path):
+    first = site.memcached("127.0.0.2")
+    site.memcached("127.0.0.3")
+    site.files.hosts.write_text("127.0.0.2 cache.test\n127.0.0.3 cache.test\n")
+    client = wire(start_script(site, kvferry, tmp_path, pool_of(PORT, "retrywaittime = 1")).port())
+    wait_served_by(client, "127.0.0.2")
+    first.kill()
+    wait_served_by(client, "127.0.0.3")
+
+
+def test_the_other_addresses_of_a_peer_are_tried(site, kvferry, tmp_path, io):
+    site.files.hosts.write_text("".join("127.0.0.%d peer.test\n" % number for number in (2, 3, 4)))
+    with Ring(tmp_path, io, {"dc/a": 1, "dc/b": 1}, played=(0, 1), write_consistency="DC_QUORUM") as ring:
+        node, peer = ring.nodes
+        peer.peer_host = "127.0.0.4"
+        ring.start(peer)
+        server = kvferry(ring.config(node).replace("127.0.0.4", "peer.test"), ports=[node.client_port], prefix=site.files.prefix)
+        with node.client() as client, peer.store.client() as replica:
+            wait_for(lambda: client.command("SET", "k", "v") == b"+OK\r\n", WAIT_SECONDS, "a write reaches both racks")
+            assert replica.value("GET", "k") == b"v"
+        server.wait_log(r"using another address of a node.*address=\"?127\.0\.0\.4")
 
 
 def test_a_backend_without_an_address_is_ejected_until_it_has_one(site):

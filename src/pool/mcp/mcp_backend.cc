@@ -112,7 +112,7 @@ void McpBackend::ask_address() {
   }
   is_asked_ = true;
   if (context_.names != nullptr) {
-    context_.names->resolve(options_->host, port_);
+    context_.names->resolve(options_->host, port_, options_->tls);
   }
 }
 

@@ -8,6 +8,7 @@
 
 #include "call/call.h"
 #include "net/loop.h"
+#include "net/tls_context.h"
 #include "pool/mcp/mcp_door.h"
 #include "pool/mcp/mcp_failure.h"
 #include "pool/mcp/mcp_options.h"
@@ -34,8 +35,10 @@ class McpEvents {
 class McpNames {
  public:
   /// Asks for an address of `host`. The answer comes through McpBackends::on_resolved(), later, on
-  /// the worker; also when the answer is that there is none.
-  virtual void resolve(const std::string& host, std::uint16_t port) = 0;
+  /// the worker; also when the answer is that there is none. If the name has several addresses,
+  /// they are checked with `tls`, which is null for a backend without TLS.
+  virtual void resolve(const std::string& host, std::uint16_t port,
+                       const net::TlsContextPtr& tls) = 0;
 
  protected:
   ~McpNames() = default;

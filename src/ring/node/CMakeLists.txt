@@ -6,6 +6,7 @@ kvferry_library(ring_node
     local_node.cc
     node_keeper.cc
     node_keeper_gossip.cc
+    node_keeper_names.cc
     node_keeper_seeds.cc
     own_store.cc
     peer_options.cc

@@ -214,6 +214,9 @@ base::Result<void> NodeKeeper::reload_certificates() {
   if (!tls) {
     return std::move(tls).error();
   }
+  for (const std::unique_ptr<Name>& name : names_) {
+    name->search.reset();  // It connects with the old certificates.
+  }
   auto plan = std::make_shared<NodePlan>(*plan_);
   plan->tls = std::move(tls).value();
   plan_ = std::move(plan);
@@ -328,24 +331,6 @@ base::Result<void> NodeKeeper::set_places(const std::vector<Place>& places, Node
   return {};
 }
 
-/// Not set as long as a name has no address; then it is looked up.
-net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t port) {
-  if (auto address = net::Address::from_ip(host, port)) {
-    return *address;
-  }
-  const auto known = std::ranges::find_if(names_, [&](const std::unique_ptr<Name>& name) {
-    return name->dns.host() == host && name->dns.port() == port;
-  });
-  if (known != names_.end()) {
-    return (*known)->address;
-  }
-  names_.push_back(std::make_unique<Name>(*this, host, port));
-  if (is_started_) {
-    names_.back()->dns.start();  // The hosts file answers at once.
-  }
-  return names_.back()->address;
-}
-
 void NodeKeeper::start() {
   is_started_ = true;
   for (const std::unique_ptr<Name>& name : names_) {
@@ -357,30 +342,6 @@ void NodeKeeper::start() {
   if (talk_ != nullptr) {
     on_round();
   }
-}
-
-NodeKeeper::Name::Name(NodeKeeper& keeper, std::string host, std::uint16_t port)
-    : dns(keeper.context_.loop, keeper.context_.resolver, std::move(host), port,
-          [this, &keeper](const auto& answer) { keeper.on_resolved(*this, answer); }) {}
-
-void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& answer) {
-  if (!answer) {
-    context_.log.write(base::LogLevel::Warning, "ring", "cannot resolve the name of a node",
-                       {{"node", name.dns.host()}, {"error", answer.error().text()}});
-  } else if (net::update_address(name.address, *answer)) {
-    renew_address(name);
-  }
-}
-
-void NodeKeeper::renew_address(const Name& name) {
-  auto plan = std::make_shared<NodePlan>(*plan_);
-  for (PeerPlace& place : plan->places) {
-    if (place.host == name.dns.host() && place.port == name.dns.port()) {
-      place.address = name.address;
-    }
-  }
-  plan_ = std::move(plan);
-  context_.publish();
 }
 
 void NodeKeeper::on_round() {

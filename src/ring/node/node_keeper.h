@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "admin/metrics_model.h"
+#include "backend/address_search.h"
 #include "base/log.h"
 #include "base/result.h"
 #include "net/dns_tracker.h"
@@ -66,6 +67,9 @@ class NodeKeeper {
   void on_gossip(std::string_view payload);
   /// Connections stand to these hosts.
   void on_contacts(const std::vector<std::string>& hosts);
+  /// A connection to `peer` has failed. If its host is a name, the name is resolved again, and the
+  /// peer moves to another of its addresses when the one in use accepts no connection.
+  void on_peer_failed(const PeerPlace& peer);
 
   /// Leaves the nodes with these convergence ids out of the ring, even if the seeds still name
   /// them.
@@ -110,7 +114,9 @@ class NodeKeeper {
     Name(NodeKeeper& keeper, std::string host, std::uint16_t port);
 
     net::DnsTracker dns;
-    net::Address address;  // Not set until the first answer.
+    net::Address address;                            // Not set until the first answer.
+    std::vector<net::Address> addresses;             // Those of the last answer.
+    std::unique_ptr<backend::AddressSearch> search;  // Null until a connection fails.
   };
 
   /// A node whose token another one has. Workers are not connected to it, yet it has to be told.
@@ -139,9 +145,6 @@ class NodeKeeper {
   static std::vector<Place> places_of(const MembershipSnapshot& known);
   /// Makes the rings of `plan`.
   base::Result<void> set_places(const std::vector<Place>& places, NodePlan& plan);
-  net::Address find_address(const std::string& host, std::uint16_t port);
-  void on_resolved(Name& name, const base::Result<net::Resolution>& answer);
-  void renew_address(const Name& name);
   void on_round();
   void follow_members();
   /// Publishes both flags of NodePlan if one has changed. NORMAL becomes JOINING while the node is
@@ -154,6 +157,13 @@ class NodeKeeper {
   // In node_keeper_gossip.cc.
   void send_round(const GossipRound& round, std::uint64_t random);
   void tell_outsider(const GossipAddress& target, std::string_view payload, std::uint64_t random);
+
+  // In node_keeper_names.cc.
+  Name* find_name(const std::string& host, std::uint16_t port) const;
+  net::Address find_address(const std::string& host, std::uint16_t port);
+  void on_resolved(Name& name, const base::Result<net::Resolution>& answer);
+  void on_address_found(Name& name, const net::Address& address);
+  void renew_address(const Name& name);
 
   // In node_keeper_seeds.cc.
   base::Result<void> open_provider(NodePlan& plan);

@@ -165,12 +165,13 @@ bool ScriptWorker::has_reply_room() {
   return state_->hooks().has_buffer_room();
 }
 
-void ScriptWorker::resolve(const std::string& host, std::uint16_t port) {
+void ScriptWorker::resolve(const std::string& host, std::uint16_t port,
+                           const net::TlsContextPtr& tls) {
   if (!resolving_.emplace(host, port).second) {
     return;  // The answer goes to every backend with this host and port.
   }
   setup_.shared.resolve(
-      host, port,
+      host, port, tls,
       [this, host, port, mailbox = setup_.loop.mailbox(), alive = is_alive_](const auto& address) {
         mailbox->post([this, host, port, address, alive] {
           if (*alive) {

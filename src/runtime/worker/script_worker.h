@@ -47,8 +47,9 @@ struct ScriptFigures {
 class ScriptShared {
  public:
   /// Asks for the address of a name; answered on the worker that asked. Called on any thread.
-  using Resolve = std::function<void(const std::string& host, std::uint16_t port,
-                                     std::function<void(const net::Address&)> on_resolved)>;
+  using Resolve =
+      std::function<void(const std::string& host, std::uint16_t port, const net::TlsContextPtr& tls,
+                         std::function<void(const net::Address&)> on_resolved)>;
 
   /// Writes a Lua state's memory profile (`-o proxy_memprofile`) to `diagnostics`, unless it is
   /// empty. As in memcached, it does not go to the log.
@@ -140,7 +141,7 @@ class ScriptWorker final : private lua::PoolMaker,
   bool has_reply_room() override;
 
   // pool::McpNames
-  void resolve(const std::string& host, std::uint16_t port) override;
+  void resolve(const std::string& host, std::uint16_t port, const net::TlsContextPtr& tls) override;
 
   Setup setup_;
   ScriptFigures& figures_;

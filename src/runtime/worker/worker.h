@@ -44,6 +44,7 @@ class RedisPool;
 namespace kvferry::ring {
 class RingFigures;
 struct NodePlan;
+struct PeerPlace;
 }  // namespace kvferry::ring
 
 namespace kvferry::runtime {
@@ -68,6 +69,8 @@ class WorkerHost {
   virtual void on_ring_gossip(std::string payload) = 0;
   /// Connections to nodes at these hosts stand.
   virtual void on_ring_contacts(std::vector<std::string> hosts) = 0;
+  /// A connection to `peer` has failed, or could not be made.
+  virtual void on_ring_peer_failed(const ring::PeerPlace& peer) = 0;
   /// Another node has connected to this worker.
   virtual void on_ring_peer_arrived() = 0;
   /// The worker has drained and its loop has ended.

@@ -114,6 +114,7 @@ void WorkerNode::on_ring_link(const ring::PeerPlace& peer, std::string_view reas
     log_.write(base::LogLevel::Notice, "ring", "connected to a node", {{"node", name}});
     return;
   }
+  control_.on_ring_peer_failed(peer);
   base::LogThrottle& throttle = throttles_[name];
   if (throttle.allows(loop_.now())) {
     log_.write(

@@ -38,7 +38,8 @@ class McpRecorder final : public McpEvents, public McpNames, public McpMemory {
                      base::Seconds pause) override {
     bads.push_back({is_flapping, pause});
   }
-  void resolve(const std::string& host, std::uint16_t port) override {
+  void resolve(const std::string& host, std::uint16_t port,
+               const net::TlsContextPtr& /*tls*/) override {
     asked.emplace_back(host, port);
   }
   bool has_reply_room() override { return has_room; }

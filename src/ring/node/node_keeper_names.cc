@@ -1,0 +1,97 @@
+// How a NodeKeeper chooses the address of a peer that is given by name.
+#include <algorithm>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "ring/node/node_keeper.h"
+
+namespace kvferry::ring {
+
+NodeKeeper::Name::Name(NodeKeeper& keeper, std::string host, std::uint16_t port)
+    : dns(keeper.context_.loop, keeper.context_.resolver, std::move(host), port,
+          [this, &keeper](const auto& answer) { keeper.on_resolved(*this, answer); }) {}
+
+NodeKeeper::Name* NodeKeeper::find_name(const std::string& host, std::uint16_t port) const {
+  const auto known = std::ranges::find_if(names_, [&](const std::unique_ptr<Name>& name) {
+    return name->dns.host() == host && name->dns.port() == port;
+  });
+  return known == names_.end() ? nullptr : known->get();
+}
+
+/// Not set as long as a name has no address; then it is looked up.
+net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t port) {
+  if (auto address = net::Address::from_ip(host, port)) {
+    return *address;
+  }
+  if (const Name* const known = find_name(host, port)) {
+    return known->address;
+  }
+  names_.push_back(std::make_unique<Name>(*this, host, port));
+  if (is_started_) {
+    names_.back()->dns.start();  // The hosts file answers at once.
+  }
+  return names_.back()->address;
+}
+
+void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& answer) {
+  if (!answer) {
+    context_.log.write(base::LogLevel::Warning, "ring", "cannot resolve the name of a node",
+                       {{"node", name.dns.host()}, {"error", answer.error().text()}});
+    return;
+  }
+  name.addresses = answer->addresses;
+  if (net::update_address(name.address, *answer)) {
+    renew_address(name);
+  }
+}
+
+void NodeKeeper::on_peer_failed(const PeerPlace& peer) {
+  Name* const name = find_name(peer.host, peer.port);
+  // The peer may have moved, or left the ring, since the worker sent its report.
+  const auto place = std::ranges::find(plan_->places, peer.address, &PeerPlace::address);
+  if (name == nullptr || place == plan_->places.end()) {
+    return;
+  }
+  if (name->search == nullptr) {
+    const auto member = static_cast<std::size_t>(place - plan_->places.begin());
+    name->search = std::make_unique<backend::AddressSearch>(backend::AddressSearch::Setup{
+        .loop = context_.loop,
+        .timeout = backend::kAddressCheckTimeout,
+        .question = backend::connection_question(),
+        .tls = plan_->tls.towards(plan_->whole.ring->nodes()[member].datacenter),
+        .host = peer.host,
+        .on_found = [this, name](const net::Address& found) { on_address_found(*name, found); }});
+  }
+  name->dns.refresh();
+  if (name->addresses.size() > 1) {
+    name->search->start(name->address, name->addresses);
+  }
+}
+
+void NodeKeeper::on_address_found(Name& name, const net::Address& address) {
+  // The name may have lost the address during the search.
+  if (std::ranges::count(name.addresses, address) == 0) {
+    return;
+  }
+  context_.log.write(base::LogLevel::Notice, "ring", "using another address of a node",
+                     {{"node", name.dns.host()},
+                      {"unreachable", name.address.to_string()},
+                      {"address", address.to_string()}});
+  name.address = address;
+  renew_address(name);
+}
+
+void NodeKeeper::renew_address(const Name& name) {
+  auto plan = std::make_shared<NodePlan>(*plan_);
+  for (PeerPlace& place : plan->places) {
+    if (place.host == name.dns.host() && place.port == name.dns.port()) {
+      place.address = name.address;
+    }
+  }
+  plan_ = std::move(plan);
+  context_.publish();
+}
+
+}  // namespace kvferry::ring
