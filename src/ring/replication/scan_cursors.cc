@@ -47,7 +47,7 @@ std::optional<ScanCursors::Position> ScanCursors::decode(std::string_view cursor
   const auto issuer = std::ranges::find_if(replicas, [&](const Replica& replica) {
     return tag_of(replica.node) == number % tag_count();
   });
-  if (number < tag_count() || issuer == replicas.end()) {
+  if (number < tag_count() || number > kTaggedCursorMax || issuer == replicas.end()) {
     return std::nullopt;
   }
   return Position{.replica = static_cast<std::size_t>(issuer - replicas.begin()),
@@ -68,11 +68,11 @@ std::optional<std::string> ScanCursors::encode(std::string_view page,
     return issuer == 0 ? std::optional(std::string(page)) : std::nullopt;
   }
   const std::optional<std::uint64_t> store_cursor = read_scan_cursor(text);
-  std::uint64_t cursor = 0;
-  if (!store_cursor || __builtin_mul_overflow(*store_cursor, tag_count(), &cursor) ||
-      __builtin_add_overflow(cursor, tag_of(replicas[issuer].node), &cursor)) {
+  const std::uint64_t tag = tag_of(replicas[issuer].node);
+  if (!store_cursor || *store_cursor > (kTaggedCursorMax - tag) / tag_count()) {
     return std::nullopt;
   }
+  const std::uint64_t cursor = (*store_cursor * tag_count()) + tag;
   std::string tagged = "*2\r\n";
   resp::write_bulk(std::to_string(cursor), [&](std::string_view piece) { tagged += piece; });
   const auto cursor_end = static_cast<std::size_t>(text.data() - page.data()) + text.size();

@@ -30,8 +30,9 @@ namespace kvferry::ring {
 
 /// The position of the cursor among the words of a request.
 inline constexpr std::size_t kCursorWord = 2;
-/// With this factor, cursors of 32 bits stay below 2^53 in rings of up to 512 racks. JavaScript
-/// clients hold a cursor in a double.
+/// JavaScript clients hold a cursor in a double, which would round a larger number.
+inline constexpr std::uint64_t kTaggedCursorMax = (std::uint64_t{1} << 53U) - 1;
+/// With this factor, every store cursor of 32 bits fits in rings of up to 512 racks.
 inline constexpr std::uint64_t kCursorCheckValues = 4096;
 
 /// Error texts, without the code ERR.

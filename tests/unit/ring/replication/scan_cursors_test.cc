@@ -66,6 +66,19 @@ TEST(ScanCursors, LeaveLastPagesAndErrorsAloneAndNeverOverflow) {
   EXPECT_EQ(cursors.encode(page_with("18446744073709551615"), kReplicas, 0), std::nullopt);
 }
 
+TEST(ScanCursors, StayExactInADouble) {
+  const auto ring = two_racks();
+  const ScanCursors cursors(*ring, Form::Tagged);
+  constexpr std::uint64_t kTags = 2 * kCursorCheckValues;
+  constexpr std::uint64_t kLargest = kTaggedCursorMax / kTags;
+  const std::string last =
+      cursor_of(cursors.encode(page_with(std::to_string(kLargest)), kReplicas, 1));
+  EXPECT_LT(std::stoull(last), std::uint64_t{1} << 53);
+  EXPECT_EQ(cursors.decode(last, kReplicas).value().store_cursor, std::to_string(kLargest));
+  EXPECT_EQ(cursors.encode(page_with(std::to_string(kLargest + 1)), kReplicas, 0), std::nullopt);
+  EXPECT_FALSE(cursors.decode(std::to_string(std::stoull(last) + kTags), kReplicas).has_value());
+}
+
 TEST(ScanCursors, PlainOnesBelongToTheOwnRack) {
   const auto ring = two_racks();
   const ScanCursors cursors(*ring, Form::Plain);
