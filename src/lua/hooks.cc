@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "call/wide_get.h"
@@ -108,7 +109,7 @@ class Hooks::TagTarget final : public route::RoutingTarget {
 void Hooks::TagTarget::set_table(const Table& table) {
   table_ = table;
   refused_.reset();
-  if (!hooks_.has_pools_ ||
+  if (!hooks_.traits_.has_pools ||
       std::ranges::all_of(table, [](const Hookable* hook) { return hook == nullptr; })) {
     return;
   }
@@ -126,7 +127,7 @@ void Hooks::TagTarget::serve(Call& call, const request::RedisAsk& ask) {
   }
   const RedisHook hook = redis_hooks_.find(ask);
   if (hook.target == nullptr) {
-    if (hooks_.has_pools_ && !redis_hooks_.is_empty() && has_redis_flush(ask)) [[unlikely]] {
+    if (hooks_.traits_.has_pools && !redis_hooks_.is_empty() && has_redis_flush(ask)) [[unlikely]] {
       request::refuse_redis(call, kNoFlushRoute);
     } else {
       ask.send(call, hooks_.local_);
@@ -202,7 +203,7 @@ void Hooks::send_wide(Call& call, const memcache::Request& request, Hookable& ho
   if (!is_within_limits || !passed_gets_.start(call, request, hook)) {
     // A depth limit admits or refuses a batch as a whole. If the keys came in several batches, the
     // later ones would be refused because of the earlier ones.
-    const std::uint32_t window_keys = has_depth_limits_ ? UINT32_MAX : call::kGetWindowKeys;
+    const std::uint32_t window_keys = traits_.has_depth_limits ? UINT32_MAX : call::kGetWindowKeys;
     fanout::SplitGet::start(calls_, call, request, target, window_keys);
   }
 }
@@ -246,22 +247,43 @@ std::bitset<memcache::kCommandCount> Hooks::refused(const std::string& tag) {
   return find_target(tag).refused();
 }
 
-void Hooks::apply(const std::vector<StagedHook>& staged,
-                  const std::vector<StagedRedisHook>& redis) {
+void Hooks::apply(const std::vector<StagedHook>& staged, const std::vector<StagedRedisHook>& redis,
+                  const PoolTraits& pools) {
   for (const StagedHook& hook : staged) {
     Hookable*& place = tables_[hook.tag][static_cast<std::size_t>(hook.command)];
     hook.target->acquire();
+    traits_by_hook_[hook.target].add(pools);
     if (Hookable* before = std::exchange(place, hook.target)) {
       before->release();
     }
   }
   for (const StagedRedisHook& each : redis) {
     each.hook.target->acquire();
+    traits_by_hook_[each.hook.target].add(pools);
     if (Hookable* const before = redis_attached_[each.tag].put(each.cover, each.hook)) {
       before->release();
     }
   }
+  update_traits(pools);
   rebuild();
+}
+
+void Hooks::update_traits(const PoolTraits& of_load) {
+  std::set<const Hookable*> attached;
+  for (const auto& [tag, table] : tables_) {
+    attached.insert(table.begin(), table.end());
+  }
+  for (const auto& [tag, attachments] : redis_attached_) {
+    for (const RedisAttachments::Entry& entry : attachments.entries()) {
+      attached.insert(entry.hook.target);
+    }
+  }
+  std::erase_if(traits_by_hook_,
+                [&](const auto& entry) { return !attached.contains(entry.first); });
+  traits_ = of_load;
+  for (const auto& [hook, traits] : traits_by_hook_) {
+    traits_.add(traits);
+  }
 }
 
 void Hooks::rebuild() {
@@ -294,6 +316,7 @@ void Hooks::clear() {
       entry.hook.target->release();
     }
   }
+  update_traits({});
   rebuild();
 }
 

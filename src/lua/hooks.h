@@ -2,8 +2,8 @@
 //
 //   hook of (command, tag)  else  hook of (command, no tag)  else  the local server
 //
-// Once scripts have pools, the local server holds only some of the keys. A listener with hooks then
-// refuses flush_all and similar commands, because their success would mislead the client.
+// While scripts have pools, the local server holds only some of the keys. A listener with hooks
+// then refuses flush_all and similar commands, because their success would mislead the client.
 //
 // For clients of Redis see redis_hooks.h.
 //
@@ -47,6 +47,17 @@ struct StagedRedisHook {
   RedisHook hook;
 };
 
+/// What the pools of a load require of the hooks.
+struct PoolTraits {
+  bool has_pools = false;
+  bool has_depth_limits = false;  // Some backend has a depth limit.
+
+  void add(const PoolTraits& other) {
+    has_pools = has_pools || other.has_pools;
+    has_depth_limits = has_depth_limits || other.has_depth_limits;
+  }
+};
+
 /// What limits requests that are under way; shared out to workers.
 struct RequestLimits {
   std::uint32_t active_max = 0;        // 0: none.
@@ -69,18 +80,15 @@ class Hooks {
   /// Commands without a key that the target of `tag` refuses, and that a session must therefore
   /// not run itself.
   std::bitset<memcache::kCommandCount> refused(const std::string& tag);
-  /// Records that scripts have pools. Hooks outlive their load, so this is never undone. It takes
-  /// effect with the next apply().
-  void note_pools() { has_pools_ = true; }
-  /// Records, for good, that some backend of a script has a depth limit.
-  void note_depth_limit() { has_depth_limits_ = true; }
 
   /// The hooks of Redis commands that are in force for listeners with `tag`.
   const RedisHooks& redis_hooks(const std::string& tag);
 
   /// Puts staged hooks in force, in order; what they replace is released, what no hook of them
-  /// names stays.
-  void apply(const std::vector<StagedHook>& staged, const std::vector<StagedRedisHook>& redis);
+  /// names stays. `pools` describes the load. It holds until the next load, and after that for as
+  /// long as one of these hooks stays attached.
+  void apply(const std::vector<StagedHook>& staged, const std::vector<StagedRedisHook>& redis,
+             const PoolTraits& pools);
   /// Where clients of Redis publish and subscribe, whatever is attached.
   void set_channels(ChannelPools channels) { channels_ = std::move(channels); }
   bool has_channels() const { return !channels_.is_empty(); }
@@ -98,6 +106,7 @@ class Hooks {
   using Table = std::array<Hookable*, memcache::kCommandCount>;
 
   TagTarget& find_target(const std::string& tag);
+  void update_traits(const PoolTraits& of_load);
   void rebuild();
   call::Target* channel_pool_of(const request::RedisAsk& ask) const;
   void send_each_key(call::Call& call, const redis::Request& request, Hookable& hook);
@@ -112,8 +121,8 @@ class Hooks {
   std::map<std::string, Table> tables_;  // As attached, by tag.
   std::map<std::string, RedisAttachments> redis_attached_;
   ChannelPools channels_;
-  bool has_pools_ = false;
-  bool has_depth_limits_ = false;
+  std::map<const Hookable*, PoolTraits> traits_by_hook_;  // Those of the loads that attached it.
+  PoolTraits traits_;  // Of the last load and of all attached hooks.
   std::map<std::string, std::unique_ptr<TagTarget>> targets_;
 };
 

@@ -149,10 +149,8 @@ base::Result<void> WorkerState::call_protected(int arguments, std::string_view w
 }
 
 void WorkerState::commit() {
-  if (!staged_pool_refs_.empty()) {
-    hooks_.note_pools();
-  }
-  hooks_.apply(staged_, staged_redis_);
+  staged_traits_.add({.has_pools = !staged_pool_refs_.empty()});
+  hooks_.apply(staged_, staged_redis_, staged_traits_);
   hooks_.set_channels(std::exchange(staged_channels_, {}));
   drop(pool_refs_);
   pool_refs_.swap(staged_pool_refs_);
@@ -218,6 +216,7 @@ void WorkerState::drop_staged() {
   drop(staged_refs_);
   drop(staged_pool_refs_);
   staged_channels_ = {};
+  staged_traits_ = {};
   staged_.clear();
   staged_redis_.clear();
 }

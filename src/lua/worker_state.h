@@ -321,6 +321,7 @@ class WorkerState final : private ConfigObjects {
   std::vector<StagedRedisHook> staged_redis_;
   std::vector<int> staged_refs_;
   ChannelPools staged_channels_;
+  PoolTraits staged_traits_;
   // A load keeps its pools open until the next load, even if no route uses them.
   std::vector<int> staged_pool_refs_;
   std::vector<int> pool_refs_;

@@ -32,6 +32,7 @@ struct PoolBox {
   std::unique_ptr<call::Target> owned;
   ConfigValue::RedisPool redis;  // Which exists for as long as somebody holds this.
   ConfigValue::Named ring;       // Null: it is none.
+  bool has_depth_limits = false;
 };
 
 int collect_pool(lua_State* lua) {
@@ -341,8 +342,14 @@ const route::RouteChild* WorkerState::child_at(lua_State* lua, int index) {
   if (const NativeHook* native = native_hook_at(lua, index)) {
     return native->child();
   }
-  const void* box = luaL_testudata(lua, index, kPoolType);
-  return box == nullptr ? nullptr : &static_cast<const PoolBox*>(box)->child;
+  const auto* const box = static_cast<const PoolBox*>(luaL_testudata(lua, index, kPoolType));
+  if (box == nullptr) {
+    return nullptr;
+  }
+  // A script may have kept this pool in a global variable since an earlier load.
+  staged_traits_.add(
+      {.has_pools = box->child.target != &local_, .has_depth_limits = box->has_depth_limits});
+  return &box->child;
 }
 
 void WorkerState::take_ring_levels(lua_State* lua, int index, int options,
@@ -362,15 +369,13 @@ void WorkerState::push_pool(const ConfigValue::Pool& pool) {
   std::unique_ptr<call::Target> target = setup_.pools.make_pool(pool);
   // A pool that was collected may have had the same address.
   logged_.erase(target.get());
+  PoolBox& box = push_pool_box(main());
   for (const auto& backend : pool->backends) {
     if (backend->logging.is_on) {
       logged_.insert(target.get());
     }
-    if (backend->depth_limit != 0) {
-      hooks_.note_depth_limit();
-    }
+    box.has_depth_limits = box.has_depth_limits || backend->depth_limit != 0;
   }
-  PoolBox& box = push_pool_box(main());
   box.child.target = target.get();
   box.owned = std::move(target);
   stage_pool();
