@@ -148,17 +148,22 @@ void write_backend_states(MetricsWriter& out, const std::vector<BackendMetrics>&
   }
 }
 
-/// Only the replies of memcached backends are classified, so the others have no samples.
-void write_lookups(MetricsWriter& out, const std::vector<BackendMetrics>& backends) {
-  out.family("kvferry_backend_lookups_total", "Keys read from a memcached backend, by result.",
-             Counter);
-  for (const BackendMetrics& backend : backends) {
+/// A backend has samples from its first read on.
+void write_lookups(MetricsWriter& out, const MetricsModel& model) {
+  // A memcached backend of a script may be in any number of pools, none of which has a name.
+  const std::string script_pool = "lua:memcached";
+  out.family("kvferry_backend_lookups_total", "Keys read from a backend, by result.", Counter);
+  const auto write = [&out](const std::string& pool, const auto& backend) {
     if (backend.hits + backend.misses != 0) {
-      out.sample({{"pool", backend.pool}, {"backend", backend.label}, {"result", "hit"}},
-                 backend.hits);
-      out.sample({{"pool", backend.pool}, {"backend", backend.label}, {"result", "miss"}},
-                 backend.misses);
+      out.sample({{"pool", pool}, {"backend", backend.label}, {"result", "hit"}}, backend.hits);
+      out.sample({{"pool", pool}, {"backend", backend.label}, {"result", "miss"}}, backend.misses);
     }
+  };
+  for (const BackendMetrics& backend : model.backends) {
+    write(backend.pool, backend);
+  }
+  for (const ScriptBackendMetrics& backend : model.script_backends) {
+    write(script_pool, backend);
   }
 }
 
@@ -197,7 +202,6 @@ void write_backends(MetricsWriter& out, const std::vector<BackendMetrics>& backe
   write("kvferry_backend_watch_lost_total",
         "Transactions that could not run since the connection that watched their keys was lost.",
         Counter, &BackendMetrics::watch_lost);
-  write_lookups(out, backends);
   out.family("kvferry_backend_errors_total", "Failed requests by kind.", Counter);
   for (const BackendMetrics& backend : backends) {
     for (const NamedCount& error : backend.errors) {
@@ -378,6 +382,7 @@ std::string compose_metrics(const MetricsModel& model) {
   write_process(out, model.process);
   write_fronts(out, model.fronts);
   write_backends(out, model.backends);
+  write_lookups(out, model);
   write_redis_pools(out, model.redis_pools);
   write_pubsubs(out, model.pubsubs);
   write_ring(out, model);

@@ -102,6 +102,22 @@ void write_backend(JsonWriter& out, const BackendMetrics& backend) {
   out.close('}');
 }
 
+void write_script_backends(JsonWriter& out, const std::vector<ScriptBackendMetrics>& backends) {
+  if (backends.empty()) {
+    return;
+  }
+  out.key("script_backends");
+  out.open('[');
+  for (const ScriptBackendMetrics& backend : backends) {
+    out.open('{');
+    out.field("label", backend.label);
+    out.field("hits", backend.hits);
+    out.field("misses", backend.misses);
+    out.close('}');
+  }
+  out.close(']');
+}
+
 void write_pubsub_states(JsonWriter& out, const std::vector<PubsubMetrics>& pubsubs) {
   out.key("pubsub");
   out.open('[');
@@ -158,6 +174,7 @@ std::string compose_state_json(const MetricsModel& model) {
     write_backend(out, backend);
   }
   out.close(']');
+  write_script_backends(out, model.script_backends);
   write_pubsub_states(out, model.pubsubs);
   write_tls_state(out, model);
   write_counts(out, "store", model.store);

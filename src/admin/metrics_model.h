@@ -90,7 +90,7 @@ struct BackendMetrics {
   std::vector<NamedCount> errors = {};  // Failed calls by kind.
   base::HistogramSum latency{};         // Queued to answered.
 
-  std::uint64_t hits = 0;           // Keys that get, gets and mg found at a memcached backend.
+  std::uint64_t hits = 0;           // Keys that get, mg, GET, MGET and similar reads found.
   std::uint64_t misses = 0;         // Keys that they did not find.
   std::uint64_t fragments = 0;      // Requests that were a part of a multi-key request.
   std::uint64_t links_ended = 0;    // Connections that the backend closed.
@@ -99,6 +99,13 @@ struct BackendMetrics {
   std::uint64_t unsent_calls = 0;   // Those of `inflight` that wait to be sent.
   std::uint64_t awaited_bytes = 0;  // The size of the others.
   std::uint64_t ejected_at_us = 0;  // Unix time of the last ejection, or 0.
+};
+
+/// A memcached backend of the Lua scripts. Their Redis backends have BackendMetrics.
+struct ScriptBackendMetrics {
+  std::string label = {};
+  std::uint64_t hits = 0;
+  std::uint64_t misses = 0;
 };
 
 /// Publish/subscribe of one pool, or of the embedded store.
@@ -157,6 +164,7 @@ struct MetricsModel {
   ProcessMetrics process{};
   std::vector<FrontMetrics> fronts = {};
   std::vector<BackendMetrics> backends = {};
+  std::vector<ScriptBackendMetrics> script_backends = {};  // Those that have been read from.
   std::vector<RedisPoolMetrics> redis_pools = {};
   std::vector<NamedCount> seed_events = {};  // Of a seed provider; empty: there is none.
   std::vector<NamedCount> seed_state = {};

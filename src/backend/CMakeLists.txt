@@ -28,6 +28,7 @@ kvferry_library(backend
     key_outcomes.h
     late_replies.h
     link.h
+    lookup_counts.h
     options.h
     probe.h
     redis_inquiry.h

@@ -1,4 +1,5 @@
 // Link: replies of Redis servers, which are framed rather than read.
+#include <algorithm>
 #include <utility>
 
 #include "backend/link.h"
@@ -10,6 +11,30 @@ namespace {
 
 bool starts_error(const RespChunk& chunk) {
   return chunk.is_first && chunk.code == memcache::ReplyCode::ServerError;
+}
+
+const redis::CommandId kLookupGet = redis::find_command("get")->id;
+const redis::CommandId kLookupGetdel = redis::find_command("getdel")->id;
+const redis::CommandId kLookupGetex = redis::find_command("getex")->id;
+const redis::CommandId kLookupHget = redis::find_command("hget")->id;
+const redis::CommandId kLookupHmget = redis::find_command("hmget")->id;
+const redis::CommandId kLookupMget = redis::find_command("mget")->id;
+
+/// Counts a complete reply if `command` is one for which a null value means a miss. An error, and
+/// QUEUED inside a transaction, count as nothing.
+void count_lookups(redis::CommandId command, memcache::ReplyCode code,
+                   const resp::ReplyScanner& scanner, LookupCounts& counts) {
+  const bool is_value = code == memcache::ReplyCode::Value;
+  if (!is_value && code != memcache::ReplyCode::NotFound) {
+    return;
+  }
+  if (command == kLookupGet || command == kLookupHget || command == kLookupGetex ||
+      command == kLookupGetdel) {
+    (is_value ? counts.hits : counts.misses).add(1);
+  } else if (is_value && (command == kLookupMget || command == kLookupHmget)) {
+    const std::uint32_t keys = scanner.element_count();
+    counts.add(keys, keys - std::min(keys, scanner.null_count()));
+  }
 }
 
 }  // namespace
@@ -64,6 +89,9 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
     if (chunk.is_first) {
       is_in_reply_ = true;
       is_passed_on_ = false;
+    }
+    if (chunk.is_last) [[likely]] {
+      count_lookups(call->redis_command, chunk.code, reader.scanner(), stats_.redis_lookups);
     }
     const bool is_end_of_one = chunk.is_last && call->reply_count != 1;
     if (is_end_of_one) [[unlikely]] {

@@ -52,6 +52,8 @@ class RespReader {
 
   /// No byte of a reply was seen that has not ended.
   bool is_between() const noexcept { return seen_bytes_ == 0 && scanner_.is_between(); }
+  /// Describes the last reply if that was an aggregate.
+  const resp::ReplyScanner& scanner() const noexcept { return scanner_; }
   /// Forgets what it has seen: the next byte is the first of a connection.
   void restart() noexcept { *this = RespReader(); }
 

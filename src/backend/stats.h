@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "backend/key_outcomes.h"
+#include "backend/lookup_counts.h"
 #include "base/counter.h"
 #include "base/histogram.h"
 #include "call/failure.h"
@@ -67,6 +68,7 @@ struct BackendStats {
   base::Counter links_ended;    // Connections that the backend closed or reset.
   base::Counter links_failed;   // Other failed connections and attempts, except timeouts.
   KeyOutcomes outcomes;         // Of memcached backends only.
+  LookupCounts redis_lookups;   // Of GET, GETEX, GETDEL, HGET, MGET and HMGET.
 
   std::array<base::Counter, kFailureKinds> failures;  // Calls, by cause.
   base::Histogram latency;                            // Queued to answered.

@@ -170,6 +170,8 @@ void add(admin::BackendMetrics& backend, const backend::BackendStats& stats) {
     backend.hits += stats.outcomes.get(command, backend::KeyOutcome::Hit);
     backend.misses += stats.outcomes.get(command, backend::KeyOutcome::Miss);
   }
+  backend.hits += stats.redis_lookups.hits.get();
+  backend.misses += stats.redis_lookups.misses.get();
   backend.fragments += stats.fragments.get();
   backend.links_ended += stats.links_ended.get();
   backend.links_failed += stats.links_failed.get();

@@ -44,7 +44,7 @@ McpBackend::McpBackend(McpContext context, std::shared_ptr<const McpBackendOptio
     is_name_ = true;
   }
   for (std::uint32_t i = 0; i < options_->connections; ++i) {
-    links_.push_back(std::make_unique<McpLink>(*this, context_.loop));
+    links_.push_back(std::make_unique<McpLink>(*this, context_.loop, label_stats_->lookups));
   }
   if (links_.size() > 1) {
     last_calls_.resize(kClientGroups);

@@ -80,6 +80,7 @@ void McpGets::send_part(const fanout::MultiGet& multiget, std::uint16_t index,
                  [&](std::string_view key) { bytes_.append(head).append(key).append("\r\n"); });
   } else {
     call.is_wide = true;
+    call.key_count = key_count_of(multiget, index);
     bytes_.append(head.substr(0, head.find_last_not_of(' ') + 1));
     for_each_key(multiget, index, [&](std::string_view key) { bytes_.append(" ").append(key); });
     bytes_.append("\r\n");

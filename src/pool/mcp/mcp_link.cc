@@ -46,9 +46,10 @@ bool is_other_answer(std::string_view line) {
 
 }  // namespace
 
-McpLink::McpLink(McpLinkHost& host, net::Loop& loop)
+McpLink::McpLink(McpLinkHost& host, net::Loop& loop, backend::LookupCounts& lookups)
     : host_(host),
       loop_(loop),
+      lookups_(lookups),
       timer_(net::Timer::Callback::to<&McpLink::on_timer>(this)),
       start_task_(net::Task::Callback::to<&McpLink::connect>(this)),
       resume_task_(net::Task::Callback::to<&McpLink::continue_delivery>(this)) {

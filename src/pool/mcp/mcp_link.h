@@ -34,6 +34,7 @@
 #include <string>
 #include <string_view>
 
+#include "backend/lookup_counts.h"
 #include "base/carry_buffer.h"
 #include "base/intrusive_list.h"
 #include "call/call.h"
@@ -80,8 +81,8 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
  public:
   enum class Phase : std::uint8_t { Starting, Connecting, Validating, Ready, Resting };
 
-  /// Connects at the end of this turn.
-  McpLink(McpLinkHost& host, net::Loop& loop);
+  /// Connects at the end of this turn. `lookups` must outlive the link.
+  McpLink(McpLinkHost& host, net::Loop& loop, backend::LookupCounts& lookups);
   McpLink(const McpLink&) = delete;
   McpLink& operator=(const McpLink&) = delete;
   /// No call may be outstanding.
@@ -143,6 +144,7 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
                            memcache::ReplyChunk& chunk);
   bool hand_over(call::Call& call, const memcache::ReplyChunk& chunk, std::uint32_t replies,
                  std::string_view bytes, std::string_view rest);
+  void count_lookups(const call::Call& call, memcache::ReplyCode code);
   bool pass_on(call::Call& call, const call::ReplyPart& part);
   void finish_replies(const call::Call& call, std::uint32_t replies);
   void continue_delivery();
@@ -161,6 +163,7 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
 
   McpLinkHost& host_;
   net::Loop& loop_;
+  backend::LookupCounts& lookups_;
   net::StreamPtr stream_;
   CallFifo calls_;
   base::ByteChain queued_;  // Bytes of calls that came before the connection was ready.

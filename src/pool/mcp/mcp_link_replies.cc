@@ -116,6 +116,9 @@ std::size_t McpLink::deliver(std::string_view bytes) {
       fail(McpFailure::OutOfMemory, here);
       return bytes.size();
     }
+    if (chunk.is_last) {
+      count_lookups(call, chunk.code);
+    }
     const std::uint32_t replies = call.reply_count == 1 ? 1 : gather_row(call, here, chunk);
     taken += chunk.size_bytes;
     if (!hand_over(call, chunk, replies, here.substr(0, chunk.size_bytes), bytes.substr(taken))) {
@@ -140,11 +143,22 @@ std::uint32_t McpLink::gather_row(const Call& call, std::string_view bytes,
     if (!parsed.is_done() || !parsed.value().is_last || !is_of_items(parsed.value().code)) {
       break;  // Begun anew, and looked at by itself.
     }
+    count_lookups(call, parsed.value().code);
     chunk.size_bytes += parsed.value().size_bytes;
     chunk.code = parsed.value().code == ReplyCode::Value ? ReplyCode::Value : chunk.code;
     ++replies;
   }
   return replies;
+}
+
+/// Counts the reply that the parser has just finished. An error reply counts as nothing.
+void McpLink::count_lookups(const Call& call, ReplyCode code) {
+  using memcache::Command;
+  if (call.command == Command::Mg && memcache::is_meta(code)) {
+    (code == ReplyCode::MetaEn ? lookups_.misses : lookups_.hits).add(1);
+  } else if ((call.command == Command::Get || call.command == Command::Gets) && is_of_items(code)) {
+    lookups_.add(call.is_wide ? call.key_count : 1, parser_.value_count());
+  }
 }
 
 std::optional<McpFailure> McpLink::failure_behind(const Call& call, ReplyCode code,

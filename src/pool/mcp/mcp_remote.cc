@@ -75,6 +75,7 @@ void McpRemote::forward(Call& call, std::string_view bytes) {
                                      .bytes = std::string(bytes),
                                      .client_fd = call.origin.client_fd,
                                      .reply_count = call.reply_count,
+                                     .key_count = call.key_count,
                                      .command = call.command,
                                      .is_wide = call.is_wide});
   setup_.loop.defer(flush_task_);
@@ -135,6 +136,7 @@ void McpFarEnd::send(const std::vector<McpRemoteRequest>& requests) {
     call.origin.client_fd = request.client_fd;
     call.owner_index = slot;
     call.reply_count = request.reply_count;
+    call.key_count = request.key_count;
     call.command = request.command;
     call.is_wide = request.is_wide;
     if (setup_.backend != nullptr) {

@@ -36,6 +36,7 @@ struct McpRemoteRequest {
   // The remaining fields are those of the call.
   std::int32_t client_fd = 0;
   std::uint32_t reply_count = 1;
+  std::uint32_t key_count = 1;
   memcache::Command command{};
   bool is_wide = false;
 };

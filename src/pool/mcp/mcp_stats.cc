@@ -16,14 +16,23 @@ std::shared_ptr<McpLabelStats> McpStats::add_label(std::string label) {
 
 std::vector<std::pair<std::string, std::uint64_t>> McpStats::bad_links() const {
   std::vector<std::pair<std::string, std::uint64_t>> bad;
-  const std::lock_guard lock(mutex_);
-  for (const auto& known : labels_) {
-    const auto stats = known.lock();
-    if (stats != nullptr && stats->bad_links.get() != 0) {
+  for (const auto& stats : labels()) {
+    if (stats->bad_links.get() != 0) {
       bad.emplace_back(stats->label, stats->bad_links.get());
     }
   }
   return bad;
+}
+
+std::vector<std::shared_ptr<const McpLabelStats>> McpStats::labels() const {
+  std::vector<std::shared_ptr<const McpLabelStats>> live;
+  const std::lock_guard lock(mutex_);
+  for (const auto& known : labels_) {
+    if (auto stats = known.lock()) {
+      live.push_back(std::move(stats));
+    }
+  }
+  return live;
 }
 
 }  // namespace kvferry::pool

@@ -1,7 +1,7 @@
 // Counters of the backends that scripts use, on one worker; summed over workers when somebody
 // looks.
 //
-// Threads:   written by one worker. Counters and bad_links() are read from any thread.
+// Threads:   written by one worker. Any thread may read the counters and call the const functions.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "backend/lookup_counts.h"
 #include "base/counter.h"
 
 namespace kvferry::pool {
@@ -19,7 +20,8 @@ namespace kvferry::pool {
 /// Of one backend; lives as long as it does.
 struct McpLabelStats {
   std::string label;
-  base::Counter bad_links;  // Gauge: connections that are marked bad now.
+  base::Counter bad_links;        // Gauge: connections that are marked bad now.
+  backend::LookupCounts lookups;  // Keys of get, gets and mg.
 };
 
 class McpStats {
@@ -35,6 +37,8 @@ class McpStats {
 
   /// Bad connections by label, one entry a backend that has some.
   std::vector<std::pair<std::string, std::uint64_t>> bad_links() const;
+  /// Returns the counters of all live backends. Several may have the same label.
+  std::vector<std::shared_ptr<const McpLabelStats>> labels() const;
 
  private:
   mutable std::mutex mutex_;  // Taken when backends come and when statistics are read; never for a

@@ -141,6 +141,7 @@ AnyReplyParser::Phase AnyReplyParser::value_phase(std::string_view line) noexcep
     error_ = AnyReplyError::TooLarge;
   }
   left_bytes_ = length + kValueEndBytes;
+  ++value_count_;
   return Phase::Value;
 }
 

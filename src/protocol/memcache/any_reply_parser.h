@@ -48,6 +48,8 @@ class AnyReplyParser {
 
   /// After a failure: where in the bytes of that call lies what could not be read.
   std::size_t failed_at() const noexcept { return failed_at_; }
+  /// The number of values that the reply has had since start().
+  std::uint32_t value_count() const noexcept { return value_count_; }
 
  private:
   using Outcome = base::Parsed<ReplyChunk, AnyReplyError>;
@@ -65,6 +67,7 @@ class AnyReplyParser {
   std::uint64_t left_bytes_ = 0;    // Of the value in progress, its line end included.
   std::size_t searched_bytes_ = 0;  // Of the line in progress: these hold no line end.
   std::size_t failed_at_ = 0;
+  std::uint32_t value_count_ = 0;
   Phase phase_ = Phase::Idle;
   ReplyCode code_ = ReplyCode::None;
   AnyReplyError error_ = AnyReplyError::None;

@@ -72,6 +72,7 @@ ReplyScanner::Step ReplyScanner::take_type(char byte) noexcept {
     return Step::Bad;
   }
   if (kLineTypes.find(byte) != std::string_view::npos) {
+    null_count_ += byte == '_' ? 1 : 0;
     phase_ = Phase::Line;
     last_byte_ = 0;
     return Step::Go;
@@ -125,6 +126,7 @@ ReplyScanner::Step ReplyScanner::on_number() noexcept {
 
 ReplyScanner::Step ReplyScanner::on_bulk_length(std::int64_t length) noexcept {
   if (length < 0) {
+    ++null_count_;
     return length == -1 && element_type_ == '$' ? on_element() : Step::Bad;
   }
   expect_bulk(static_cast<std::uint64_t>(length));
@@ -134,6 +136,7 @@ ReplyScanner::Step ReplyScanner::on_bulk_length(std::int64_t length) noexcept {
 ReplyScanner::Step ReplyScanner::on_count(std::int64_t count) noexcept {
   const bool is_attribute = element_type_ == '|';
   if (count < 0) {
+    ++null_count_;
     return count == -1 && element_type_ == '*' ? on_element() : Step::Bad;
   }
   const std::int64_t factor = is_attribute || element_type_ == '%' ? 2 : 1;
@@ -143,7 +146,11 @@ ReplyScanner::Step ReplyScanner::on_count(std::int64_t count) noexcept {
   }
   // An aggregate is replaced by its elements. An attribute only adds its own, because the element
   // that it describes is still to come.
-  is_in_aggregate_ = is_in_aggregate_ || (is_outermost() && !is_attribute);
+  if (is_outermost() && !is_attribute) {
+    is_in_aggregate_ = true;
+    element_count_ = static_cast<std::uint32_t>(count * factor);
+    null_count_ = 0;
+  }
   elements_left_ += count * factor;
   phase_ = Phase::Type;
   return is_attribute ? Step::Go : on_element();

@@ -40,6 +40,10 @@ class ReplyScanner {
   char type() const noexcept { return type_; }
   /// No byte of the next reply was seen.
   bool is_between() const noexcept { return is_between_; }
+  /// Once a reply that is an aggregate has ended, these return the number of its direct elements
+  /// and the number of null values at any depth.
+  std::uint32_t element_count() const noexcept { return element_count_; }
+  std::uint32_t null_count() const noexcept { return null_count_; }
 
  private:
   enum class Phase : std::uint8_t { Type, Line, Number, Bulk, BulkEnd };
@@ -69,6 +73,8 @@ class ReplyScanner {
   std::uint8_t number_bytes_ = 0;
   /// A sign, 19 digits and the "\r".
   std::array<char, 21> number_{};
+  std::uint32_t element_count_ = 0;
+  std::uint32_t null_count_ = 0;
   std::uint64_t bulk_left_ = 0;
   /// The elements that the reply still needs, summed over all levels of nesting.
   std::int64_t elements_left_ = 1;

@@ -1,6 +1,7 @@
 #include "runtime/management/metrics_collector.h"
 
 #include <chrono>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -18,6 +19,7 @@ admin::MetricsModel MetricsCollector::collect() const {
   model.near_caches = sources_.store.near_cache_counts();
   add_tls(model);
   add_pools(model);
+  add_script_backends(model);
   sources_.ring.add_metrics_to(model);
   return model;
 }
@@ -94,6 +96,25 @@ void MetricsCollector::add_pools(admin::MetricsModel& model) const {
                              redis->counts.get(static_cast<pool::RedisEvent>(i))});
     }
     model.redis_pools.push_back(std::move(pool));
+  }
+}
+
+void MetricsCollector::add_script_backends(admin::MetricsModel& model) const {
+  if (sources_.scripts == nullptr) {
+    return;
+  }
+  std::map<std::string, admin::ScriptBackendMetrics> by_label;
+  for (const auto& figures : sources_.scripts->shared().figures) {
+    for (const auto& stats : figures->backends->labels()) {
+      admin::ScriptBackendMetrics& sum = by_label[stats->label];
+      sum.hits += stats->lookups.hits.get();
+      sum.misses += stats->lookups.misses.get();
+    }
+  }
+  for (const auto& [label, sum] : by_label) {
+    if (sum.hits + sum.misses != 0) {
+      model.script_backends.push_back({.label = label, .hits = sum.hits, .misses = sum.misses});
+    }
   }
 }
 

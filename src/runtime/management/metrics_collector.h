@@ -14,6 +14,7 @@
 #include "runtime/plan_publisher.h"
 #include "runtime/pool_set.h"
 #include "runtime/ring_service.h"
+#include "runtime/script_control.h"
 #include "runtime/shared_store.h"
 #include "runtime/worker_set.h"
 #include "stats/stats_registry.h"
@@ -41,6 +42,7 @@ class MetricsCollector {
     const RingService& ring;
     const PlanPublisher& plans;
     const front::SlowLog& slow_log;
+    const ScriptControl* scripts = nullptr;  // Null if the configuration has no scripts.
   };
 
   /// Uptime counts from this call.
@@ -54,6 +56,7 @@ class MetricsCollector {
   void add_process(admin::MetricsModel& model) const;
   void add_tls(admin::MetricsModel& model) const;
   void add_pools(admin::MetricsModel& model) const;
+  void add_script_backends(admin::MetricsModel& model) const;
 
   Sources sources_;
   base::SteadyTime started_;
