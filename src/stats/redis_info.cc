@@ -171,8 +171,10 @@ void cluster(const Sources& sources, std::string& out) {
 /// For a pool, `info_keyspace: sum` fills this section later.
 void keyspace(const Sources& sources, std::string& out) {
   if (sources.serves_store()) {
+    const store::StoreStats stats = sources.store.snapshot();
     figure_line(out, "db0",
-                fmt::format("keys={},expires=0,avg_ttl=0", sources.store.snapshot().curr_items));
+                fmt::format("keys={},expires={},avg_ttl=0", stats.curr_items - stats.hidden_items,
+                            stats.expiring_items));
   }
 }
 

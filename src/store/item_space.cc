@@ -91,12 +91,14 @@ Record& ItemSpace::append(QueueName name, const RecordShape& shape) noexcept {
 }
 
 Slot ItemSpace::add(const Key& key, Record& record) noexcept {
+  count_exptime_change(kNever, record.exptime());
   note_exptime(record);
   return index_.insert(key, record);
 }
 
 void ItemSpace::replace(Slot& slot, Record& record) noexcept {
   Record& old = slot.record();
+  count_exptime_change(old.exptime(), record.exptime());
   note_exptime(record);
   index_.set_record(slot, record);
   if (old.has(kLarge)) {
@@ -108,7 +110,11 @@ void ItemSpace::replace(Slot& slot, Record& record) noexcept {
 void ItemSpace::remove(const Key& key, const Slot& slot) noexcept {
   watches_.note_change(key);
   Record& record = slot.record();
-  hidden_items_ -= is_flushed(record) ? 1 : 0;
+  if (is_flushed(record)) {
+    --hidden_items_;
+  } else {
+    count_exptime_change(record.exptime(), kNever);
+  }
   index_.erase(key, slot);
   if (record.has(kLarge)) {
     release_chain(record.first_piece());
@@ -257,6 +263,7 @@ void ItemSpace::flush() noexcept {
   }
   flushed_segments_ = queues_[0].segment_count + queues_[1].segment_count;
   hidden_items_ = index_.size();
+  expiring_items_ = 0;
   if (++generation_ != 0) {
     return;
   }
@@ -274,6 +281,7 @@ StoreStats ItemSpace::stats() const noexcept {
   StoreStats stats = counts_;
   stats.curr_items = index_.size();
   stats.hidden_items = hidden_items_;
+  stats.expiring_items = expiring_items_;
   stats.limit_maxbytes = (frames_max_ + frames_of_ghost()) * kFrameBytes;
   stats.allocated_bytes = (frames_held_ + frames_of_ghost()) * kFrameBytes;
   stats.index_bytes = index_.frame_count() * kFrameBytes;

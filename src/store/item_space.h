@@ -71,12 +71,17 @@ class ItemSpace {
   /// Moves the item of `slot` to a record of `shape`, which has more fields. Returns its slot, an
   /// empty one when there is no memory or the item went to make some.
   Slot reshape(const Key& key, Slot slot, const RecordShape& shape, Instant now) noexcept;
-  /// Call after `record` got another exptime in place.
-  static void note_exptime(Record& record) noexcept {
-    Segment::of(record).note_exptime(record.exptime());
+  /// Changes the exptime in place. `record` must have the field.
+  void set_exptime(Record& record, Instant exptime) noexcept {
+    const Instant before = record.exptime();
+    record.set_exptime(exptime);
+    count_exptime_change(before, exptime);
+    note_exptime(record);
   }
-  /// Call after `record` was overwritten by a new item of the same length.
-  void note_overwritten(Record& record) noexcept {
+  /// Call after `record`, whose exptime was `before`, was overwritten by an item of the same
+  /// length.
+  void note_overwritten(Record& record, Instant before) noexcept {
+    count_exptime_change(before, record.exptime());
     note_exptime(record);
     ++counts_.total_items;
   }
@@ -114,6 +119,15 @@ class ItemSpace {
   SegmentQueue& queue(QueueName name) noexcept { return queues_[static_cast<std::size_t>(name)]; }
   const SegmentQueue& queue(QueueName name) const noexcept {
     return queues_[static_cast<std::size_t>(name)];
+  }
+
+  static void note_exptime(Record& record) noexcept {
+    Segment::of(record).note_exptime(record.exptime());
+  }
+  /// An item that does not exist counts as kNever.
+  void count_exptime_change(Instant before, Instant after) noexcept {
+    expiring_items_ += after != kNever ? 1 : 0;
+    expiring_items_ -= before != kNever ? 1 : 0;
   }
 
   // Frames.
@@ -161,6 +175,7 @@ class ItemSpace {
   std::uint16_t generation_ = 1;
   std::size_t flushed_segments_ = 0;  // Those of an older generation.
   std::size_t hidden_items_ = 0;      // What is in them.
+  std::size_t expiring_items_ = 0;    // Items with an exptime, except the hidden ones.
 
   SegmentTable segments_;
   Index index_;

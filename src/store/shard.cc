@@ -164,8 +164,7 @@ Slot Shard::give_exptime(const Key& key, Slot slot, Instant exptime, Instant now
       exptime = Instant{exptime.get()};
     }
   }
-  slot.record().set_exptime(exptime);
-  ItemSpace::note_exptime(slot.record());
+  space_.set_exptime(slot.record(), exptime);
   return slot;
 }
 

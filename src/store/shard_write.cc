@@ -60,8 +60,9 @@ Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, Instant now) {
     Record& old = slot.record();
     if (!old.has(kLarge) && item.pieces == nullptr && old.total_bytes() == bytes) {
       // Nobody looks at a record without the lock, so it can be written over.
+      const Instant old_exptime = old.exptime();
       fill(old, key, item, now);
-      space_.note_overwritten(old);
+      space_.note_overwritten(old, old_exptime);
       slot.add_use();
       return slot;
     }

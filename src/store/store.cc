@@ -37,6 +37,7 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   bytes += other.bytes;
   curr_items += other.curr_items;
   hidden_items += other.hidden_items;
+  expiring_items += other.expiring_items;
   limit_maxbytes += other.limit_maxbytes;
   allocated_bytes += other.allocated_bytes;
   index_bytes += other.index_bytes;
