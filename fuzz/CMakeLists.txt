@@ -37,6 +37,8 @@ set(simulated_ring cluster.cc describe.cc fake_network.cc fake_store.cc machine.
 list(TRANSFORM simulated_ring PREPEND "${PROJECT_SOURCE_DIR}/tests/sim/convergence/")
 kvferry_fuzz_target(convergence_requests SOURCES convergence_requests_fuzz.cc ${simulated_ring} DEPS convergence_engine)
 kvferry_batched(convergence_requests_fuzz)
+# The reader needs nothing else of the runtime module.
+kvferry_fuzz_target(cpu_quota SOURCES cpu_quota_fuzz.cc "${PROJECT_SOURCE_DIR}/src/runtime/cpu_quota.cc" DEPS base)
 kvferry_fuzz_target(dnode_frames SOURCES dnode_frames_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(dnode_gossip SOURCES dnode_gossip_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(hint_file SOURCES hint_file_fuzz.cc DEPS convergence_hints)
