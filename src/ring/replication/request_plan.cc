@@ -53,27 +53,16 @@ constexpr NamedMatch kTableMatches[] = {
     {"xinfo|stream", ReplyMatch::ButForIntegers},
     {"xpending", ReplyMatch::ButForIntegers},
     {"zscan", ReplyMatch::ScanPageOfPairs},
-};
-
-/// The same for the vector sets of Redis 8, whose graphs each store builds with random numbers.
-constexpr NamedMatch kVectorSetMatches[] = {
+    // Each store builds the graph of a vector set with random numbers.
     {"vinfo", ReplyMatch::ButForIntegers},
     {"vlinks", ReplyMatch::Presence},
     {"vrandmember", ReplyMatch::Length},
     {"vsim", ReplyMatch::Length},
 };
 
-const NamedMatch* find_match(std::span<const NamedMatch> matches, std::string_view name) {
-  const auto found = std::ranges::find_if(
-      matches, [name](const NamedMatch& entry) { return resp::is_word(name, entry.name); });
-  return found == matches.end() ? nullptr : &*found;
-}
-
 ReplyMatch match_of(const Command& command) {
-  if (const NamedMatch* const named = find_match(kTableMatches, command.name)) {
-    return named->match;
-  }
-  if (const NamedMatch* const named = find_match(kVectorSetMatches, command.name)) {
+  const auto* const named = std::ranges::find(kTableMatches, command.name, &NamedMatch::name);
+  if (named != std::end(kTableMatches)) {
     return named->match;
   }
   const std::string_view tips = redis::facts(command).tips;
@@ -161,12 +150,6 @@ RequestPlan RequestPlanner::plan(const redis::Request& request, const Levels& le
     plan.terms.match = scan_match_of(request.args);
   } else if (request.command.key_rule == KeyRule::Sort && !plan.terms.is_write) {
     plan.terms.match = sort_match_of(request.args);
-  } else if (!is_in_table) {
-    // A command that no backend has described has no name of its own, and counts as a write.
-    if (const NamedMatch* const named = find_match(kVectorSetMatches, request.args.front())) {
-      plan.terms.match = named->match;
-      plan.terms.is_write = false;
-    }
   }
   plan.terms.level = plan.terms.is_write ? levels.write : levels.read;
   if (trait.takes_stricter_level) {
