@@ -1,6 +1,6 @@
 // Lines of the stream of requests, as `watch proxyreqs` shows them.
 //
-// Source: docs/protocols.md, "Log streams".
+// Source: docs/lua.md, "Logs of requests".
 #pragma once
 
 #include <string>

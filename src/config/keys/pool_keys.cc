@@ -321,9 +321,10 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "on_partial",
       .type = ValueType::Enum,
       .default_text = "error",
-      .doc =
-          "Answer to a get of several keys of which a part failed. error: one error line. element: "
-          "an error line in place of the failed keys. null: the failed keys count as misses.",
+      .doc = "The reply to a multi-key `get` or `MGET` when some of its servers fail. error: one "
+             "error for the whole request. element: an error in place of the failed keys. null: "
+             "the failed keys count as misses, unless the cause is a limit of kvferry, such as a "
+             "full queue; `DEL`, `EXISTS` and similar commands then count only the other keys.",
       .choices = kOnPartialWords},
      kOptionField<&backend::PoolOptions::on_partial>},
     {{.name = "redis_user",
@@ -379,9 +380,9 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = 1,
       .most = kMillion,
       .default_text = "4096",
-      .doc = "Connections to a Redis server, per worker, that belong to one client each: to those "
-             "that watch keys, and to those that wait (`BLPOP` and its kin). Further clients are "
-             "refused.",
+      .doc = "Maximum number of connections to a Redis server, per worker, that are reserved for "
+             "one client each. A client needs one for `WATCH` and for a blocking command such as "
+             "`BLPOP`. Beyond the limit, these commands return an error.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::max_pins>},
     {{.name = "max_blocked",

@@ -407,8 +407,9 @@ constexpr std::string_view kNeedsTo[] = {"child", "to"};
 constexpr RouteKindInfo kKinds[] = {
     {"direct", RouteKind::Direct, kDirectKeys, kNeedsChild, "Forwards to its child."},
     {"failover", RouteKind::Failover, kFailoverKeys, kNeedsChildren,
-     "Tries one child after the other until one gives a good answer. Children that are named by "
-     "zone may begin with the local one."},
+     "Tries its children in order, or the child of `local_zone` first, until one succeeds. An "
+     "error that the request itself or a limit of kvferry causes is returned without trying "
+     "another child."},
     {"zfailover", RouteKind::ZoneFailover, kZoneFailoverKeys, kNeedsZone,
      "Asks the child of the local zone; when that gives no good answer, all others at once."},
     {"allfastest", RouteKind::AllFastest, kFastestKeys, kNeedsChildren,
