@@ -148,6 +148,42 @@ TEST_P(ConvergenceScript, ANodeThatJoinsDuringAdoptionReceivesTheKeysWithoutAVer
   EXPECT_EQ(statistics["nodes joined"], 1U);
 }
 
+TEST_P(ConvergenceScript, AdoptionCountsTheValueOfAReplicaThatIsStillRecovering) {
+  const std::vector<std::string> keys = {"a", "b", "c", "d", "e", "f"};
+  Statistics statistics;
+  sim::Run run(GetParam(), statistics);
+  Simulation simulation(run, {}, keys);
+  Cluster& cluster = simulation.cluster();
+  // The first rack, which would win a tie, is the only one with the other value.
+  const Machine& first = cluster.machine(0);
+  const Machine& slow = cluster.machine(2);
+  for (const std::string& key : keys) {
+    const Elements minority = {simulation.history().new_element()};
+    const Elements majority = {simulation.history().new_element()};
+    for (Machine* const machine : cluster.members()) {
+      machine->server.image.entries[key] = {.expiry = kPersistent,
+                                            .content = {machine == &first ? minority : majority}};
+    }
+    simulation.history().restart(key, {majority});
+  }
+  const auto has_version = [&](const std::string& key) {
+    return !first.server.find(key, run.unix_ms()).version.is_zero();
+  };
+  // Each round of the slow node's recovery takes almost as long as it may.
+  cluster.fabric().add_hook([&](Transmission& message) {
+    if (message.type == MessageType::Digests && message.is_reply &&
+        message.to == slow.address.machine && std::ranges::none_of(keys, has_version)) {
+      message.delay += cluster.layout().settings.repair_timeout - Millis(20);
+    }
+  });
+  simulation.start_all();
+  simulation.await(
+      "an adoption", [&] { return std::ranges::any_of(keys, has_version); }, Millis(1));
+  ASSERT_EQ(slow.engine()->report().condition, Condition::Recovering);
+  simulation.settle();
+  EXPECT_EQ(run.violation(), "");
+}
+
 TEST_P(ConvergenceScript, AReadOfSeveralKeysFindsOneWithoutAVersionOnAnyVoter) {
   const std::vector<std::string> keys = {"{0}new", "{0}old"};
   Statistics statistics;
