@@ -3,8 +3,9 @@
 # find what is missing, as does the preset "headers".
 #
 # kvferry_precompiled(<target> <owner>) lets <target> use those of <owner>, which is one of
-#   kvf_common_headers    for our libraries
-#   kvf_test_headers      for unit tests, with GoogleTest
+#   kvf_common_headers          for our libraries
+#   kvf_request_path_headers    for the libraries that KvferryRequestPath.cmake gives other options
+#   kvf_test_headers            for unit tests, with GoogleTest
 option(KVFERRY_PCH "Precompile headers of the standard library (needs g++)" ON)
 
 set(common_headers
@@ -25,6 +26,13 @@ endif()
 add_library(kvf_common_headers OBJECT "${CMAKE_CURRENT_LIST_DIR}/precompiled.cc")
 target_link_libraries(kvf_common_headers PRIVATE kvf_flags)
 target_precompile_headers(kvf_common_headers PRIVATE ${common_headers})
+
+if(KVFERRY_REQUEST_PATH_MODULES)
+  add_library(kvf_request_path_headers OBJECT "${CMAKE_CURRENT_LIST_DIR}/precompiled.cc")
+  target_link_libraries(kvf_request_path_headers PRIVATE kvf_flags)
+  target_compile_options(kvf_request_path_headers PRIVATE ${KVFERRY_REQUEST_PATH_OPTIONS})
+  target_precompile_headers(kvf_request_path_headers PRIVATE ${common_headers})
+endif()
 
 if(KVFERRY_TESTS)
   add_library(kvf_test_headers OBJECT "${CMAKE_CURRENT_LIST_DIR}/precompiled.cc")
