@@ -53,6 +53,10 @@ class ClientCard {
     const std::lock_guard lock(mutex_);
     return texts_;
   }
+  std::string name() const {
+    const std::lock_guard lock(mutex_);
+    return texts_.name;
+  }
   void edit_texts(const std::function<void(Texts&)>& edit) {
     const std::lock_guard lock(mutex_);
     edit(texts_);

@@ -1,7 +1,9 @@
 #include "front/redis/request_log.h"
 
 #include <chrono>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "front/redis/console.h"
 #include "front/redis/resp_words.h"
@@ -37,21 +39,23 @@ void RequestLog::monitor_streamed(const Command& command, const resp::RequestRun
 
 void RequestLog::record_forwarded(const call::Call& call, base::Nanos taken) const {
   const Command& command = redis::command(call.redis_command);
-  std::vector<std::string> words = words_of_brief(call.brief.text());
-  if (&command == &exec_command()) {
-    words.insert(words.begin(), "exec");  // The call holds the transaction's first command.
-  }
   const auto now = static_cast<std::uint32_t>(steady_ms(worker_.loop.now()));
-  const base::Millis at_server(call.sent_at_ms == 0 ? 0 : now - call.sent_at_ms);
-  record(command, std::move(words), taken, at_server);
+  SlowRequest request;
+  request.at_server = base::Millis(call.sent_at_ms == 0 ? 0 : now - call.sent_at_ms);
+  record(command, std::move(request), taken,
+         RawSlowRequest{
+             .brief = call.brief, .peer = peer_, .is_transaction = &command == &exec_command()});
 }
 
 void RequestLog::record_local(const Command& command, Args args) const {
-  record(command, slow_words(args, args.size()), base::Nanos(0), base::Millis(0));
+  SlowRequest request;
+  request.words = slow_words(args, args.size());
+  request.address = peer_text(peer_);
+  record(command, std::move(request), base::Nanos(0), std::nullopt);
 }
 
-void RequestLog::record(const Command& command, std::vector<std::string> words, base::Nanos taken,
-                        base::Millis at_server) const {
+void RequestLog::record(const Command& command, SlowRequest request, base::Nanos taken,
+                        const std::optional<RawSlowRequest>& raw) const {
   Console& console = *worker_.console;
   const std::int64_t time = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
   if (console.latency_events.includes(taken)) {
@@ -60,12 +64,12 @@ void RequestLog::record(const Command& command, std::vector<std::string> words, 
                                std::chrono::duration_cast<base::Millis>(taken));
   }
   if (taken >= console.slow_log.threshold()) {
-    console.slow_log.add({.time = time,
-                          .taken = std::chrono::duration_cast<base::Micros>(taken),
-                          .at_server = at_server,
-                          .words = std::move(words),
-                          .address = peer_text(peer_),
-                          .client_name = card_ == nullptr ? std::string() : card_->texts().name});
+    request.time = time;
+    request.taken = std::chrono::duration_cast<base::Micros>(taken);
+    if (card_ != nullptr) {
+      request.client_name = card_->name();
+    }
+    console.slow_log.add(std::move(request), raw);
   }
 }
 

@@ -6,15 +6,15 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
-#include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/clock.h"
 #include "call/call.h"
 #include "front/peer.h"
 #include "front/redis/client_registry.h"
+#include "front/redis/slow_log.h"
 #include "front/service.h"
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_parser.h"
@@ -46,8 +46,8 @@ class RequestLog {
   void record_local(const redis::Command& command, Args args) const;
 
  private:
-  void record(const redis::Command& command, std::vector<std::string> words, base::Nanos taken,
-              base::Millis at_server) const;
+  void record(const redis::Command& command, SlowRequest request, base::Nanos taken,
+              const std::optional<RawSlowRequest>& raw) const;
 
   const ServiceContext& worker_;
   const PeerAddress& peer_;

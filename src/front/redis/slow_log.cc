@@ -23,6 +23,14 @@ bool cut_number(char type, std::string_view& bytes, std::int64_t& number) {
   return true;
 }
 
+void format_raw(const RawSlowRequest& raw, SlowRequest& request) {
+  request.words = words_of_brief(raw.brief.text());
+  if (raw.is_transaction) {
+    request.words.insert(request.words.begin(), "exec");
+  }
+  request.address = peer_text(raw.peer);
+}
+
 }  // namespace
 
 std::vector<std::string> slow_words(std::span<const std::string_view> args, std::size_t count,
@@ -78,8 +86,12 @@ std::int64_t SlowLog::threshold_us() const noexcept {
 void SlowLog::set_length_max(std::size_t length) {
   const std::lock_guard lock(mutex_);
   length_max_ = length;
-  if (requests_.size() > length) {
-    requests_.resize(length);
+  std::rotate(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(oldest_),
+              entries_.end());
+  oldest_ = 0;
+  if (entries_.size() > length) {
+    entries_.erase(entries_.begin(), entries_.end() - static_cast<std::ptrdiff_t>(length));
+    entries_.shrink_to_fit();
   }
 }
 
@@ -88,24 +100,42 @@ std::size_t SlowLog::length_max() const {
   return length_max_;
 }
 
-void SlowLog::add(SlowRequest request) {
+void SlowLog::add(SlowRequest request, const std::optional<RawSlowRequest>& raw) {
   const std::lock_guard lock(mutex_);
   request.id = next_id_++;
-  requests_.push_front(std::move(request));
-  if (requests_.size() > length_max_) {
-    requests_.pop_back();
+  if (entries_.size() < length_max_) {
+    entries_.push_back({.request = std::move(request), .raw = raw});
+  } else if (!entries_.empty()) {
+    entries_[oldest_].request = std::move(request);
+    entries_[oldest_].raw = raw;
+    oldest_ = oldest_ + 1 == entries_.size() ? 0 : oldest_ + 1;
   }
 }
 
 std::vector<SlowRequest> SlowLog::latest(std::size_t count) const {
-  const std::lock_guard lock(mutex_);
-  const auto taken = static_cast<std::ptrdiff_t>(std::min(count, requests_.size()));
-  return {requests_.begin(), requests_.begin() + taken};
+  std::vector<Entry> taken;
+  {
+    const std::lock_guard lock(mutex_);
+    const std::size_t size = entries_.size();
+    taken.reserve(std::min(count, size));
+    for (std::size_t age = 1; age <= std::min(count, size); ++age) {
+      taken.push_back(entries_[(oldest_ + size - age) % size]);
+    }
+  }
+  std::vector<SlowRequest> requests;
+  requests.reserve(taken.size());
+  for (Entry& entry : taken) {
+    if (entry.raw) {
+      format_raw(*entry.raw, entry.request);
+    }
+    requests.push_back(std::move(entry.request));
+  }
+  return requests;
 }
 
 std::size_t SlowLog::length() const {
   const std::lock_guard lock(mutex_);
-  return requests_.size();
+  return entries_.size();
 }
 
 std::uint64_t SlowLog::total() const {
@@ -115,7 +145,8 @@ std::uint64_t SlowLog::total() const {
 
 void SlowLog::clear() {
   const std::lock_guard lock(mutex_);
-  requests_.clear();
+  entries_ = std::vector<Entry>();
+  oldest_ = 0;
 }
 
 }  // namespace kvferry::front

@@ -1,6 +1,7 @@
 // SlowLog: requests of Redis clients that took long, over all workers: what SLOWLOG shows.
 //
-//   request --Brief of its call--> answered late --> words_of_brief() --> add()
+// When a backend stalls or pipelines are deep, every request is slow. The log therefore stores a
+// forwarded request as its raw bytes in a ring, and formats it only when latest() is called.
 //
 // Source:    redis-server 7.0: SLOWLOG; how many and how long arguments are shown.
 // Threads:   any. is_on() and the threshold are one load each; a lock is taken for slow requests
@@ -11,15 +12,17 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <limits>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/clock.h"
+#include "call/call.h"
+#include "front/peer.h"
 
 namespace kvferry::front {
 
@@ -40,6 +43,13 @@ struct SlowRequest {
   std::vector<std::string> words;
   std::string address;
   std::string client_name;
+};
+
+/// The source of a SlowRequest's `words` and `address`, before they are formatted.
+struct RawSlowRequest {
+  call::Brief brief;
+  PeerAddress peer;
+  bool is_transaction = false;  // `brief` holds the transaction's first command.
 };
 
 /// The arguments of a request as the log shows them, without secrets. `count` is how many there
@@ -66,7 +76,8 @@ class SlowLog {
   void set_length_max(std::size_t length);
   std::size_t length_max() const;
 
-  void add(SlowRequest request);
+  /// With `raw`, the `words` and `address` of `request` are ignored.
+  void add(SlowRequest request, const std::optional<RawSlowRequest>& raw = std::nullopt);
   /// The latest `count`, the last one first.
   std::vector<SlowRequest> latest(std::size_t count) const;
   std::size_t length() const;
@@ -75,9 +86,15 @@ class SlowLog {
   void clear();
 
  private:
+  struct Entry {
+    SlowRequest request;
+    std::optional<RawSlowRequest> raw;
+  };
+
   std::atomic<std::int64_t> threshold_ns_{kSlowLogMicrosDefault * 1000};
   mutable std::mutex mutex_;
-  std::deque<SlowRequest> requests_;  // The last one first.
+  std::vector<Entry> entries_;  // A ring, once it has grown to length_max_.
+  std::size_t oldest_ = 0;      // The index of the oldest entry.
   std::size_t length_max_ = kSlowLogLengthDefault;
   std::uint64_t next_id_ = 0;
 };

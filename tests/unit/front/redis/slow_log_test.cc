@@ -82,5 +82,41 @@ TEST(SlowLog, ReadsTheBeginOfARequestCutAnywhere) {
   EXPECT_EQ(words_of_brief(""), Strings{});
 }
 
+TEST(SlowLog, KeepsItsOrderWhenItsLengthChangesAfterItHasWrapped) {
+  SlowLog log;
+  const auto add_and_list = [&log](std::size_t length_max, int count) {
+    log.set_length_max(length_max);
+    for (int i = 0; i < count; ++i) {
+      log.add({});
+    }
+    std::string ids;
+    for (const SlowRequest& request : log.latest(9)) {
+      ids += std::to_string(request.id);
+    }
+    return ids;
+  };
+  EXPECT_EQ(add_and_list(3, 4), "321");
+  EXPECT_EQ(add_and_list(5, 1), "4321");
+  EXPECT_EQ(add_and_list(5, 3), "76543");
+  EXPECT_EQ(add_and_list(2, 0), "76");
+  EXPECT_EQ(add_and_list(0, 1), "");
+}
+
+TEST(SlowLog, FormatsRawRequestsWhenTheyAreRead) {
+  SlowLog log;
+  log.set_length_max(2);
+  RawSlowRequest raw;
+  raw.brief.keep(bytes_of({"auth", "secret"}));
+  log.add({}, raw);
+  raw.brief.keep(bytes_of({"get", "k"}));
+  raw.is_transaction = true;
+  log.add({}, raw);
+  EXPECT_EQ(log.latest(2).at(0).words, (Strings{"exec", "get", "k"}));
+  EXPECT_EQ(log.latest(2).at(1).words, (Strings{"auth", "(redacted)"}));
+  EXPECT_EQ(log.latest(2).at(1).address, "unix:0");
+  log.add({.words = {"ping"}, .address = {}, .client_name = {}});
+  EXPECT_EQ(log.latest(1).at(0).words, Strings{"ping"}) << "it has replaced a raw entry";
+}
+
 }  // namespace
 }  // namespace kvferry::front::slow_log_test
