@@ -16,6 +16,7 @@
 #include <string_view>
 #include <sys/uio.h>
 
+#include "base/prefetch.h"
 #include "base/slab_pool.h"
 
 namespace kvferry::base {
@@ -59,6 +60,9 @@ class BlockPool {
   static void release(Block* block) noexcept {
     (block->is_large != 0 ? block->pool->large_ : block->pool->small_).release(block);
   }
+
+  /// Starts to fetch the first `bytes` of a small block that acquire() will soon return.
+  void prefetch_small(std::size_t bytes) noexcept { prefetch(small_.next_free(), bytes); }
 
   /// See SlabPool::trim; call about once a second.
   void trim(bool all_empty = false) noexcept {

@@ -6,9 +6,13 @@
 // the last seconds did not need.
 //
 //   slab (kSlabBytes, aligned to its size)
-//   +--------+-------+-------+-----+-------+
-//   | header | piece | piece | ... | piece |     header: free list, live count, links
-//   +--------+-------+-------+-----+-------+
+//   +--------+--------+-------+-----+-------+
+//   | header | bitmap | piece | ... | piece |     the bitmap has a set bit for each free piece
+//   +--------+--------+-------+-----+-------+
+//
+// A slab hands out its free pieces in address order. Requests that arrive together then lie side by
+// side, and the CPU prefetches them when a queue is walked. A free list would lose that order over
+// time, and following it costs a cache miss per piece when thousands of requests are in flight.
 //
 // Threads: one. The budget alone is shared.
 #pragma once
@@ -18,17 +22,6 @@
 
 #include "base/intrusive_list.h"
 #include "base/memory_budget.h"
-
-#if defined(__SANITIZE_ADDRESS__)
-#define KVF_ASAN 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define KVF_ASAN 1
-#endif
-#endif
-#if defined(KVF_ASAN)
-#include <sanitizer/asan_interface.h>
-#endif
 
 namespace kvferry::base {
 
@@ -45,51 +38,15 @@ class SlabPool {
 
   /// Never null: a process that the system refuses a slab ends with a message; budgets exist so
   /// that this is not reached.
-  void* acquire() noexcept {
-    Slab* slab = partial_.front();
-    if (slab == nullptr) [[unlikely]] {
-      slab = add_slab();
-    }
-    Piece* piece = slab->free;
-    if (piece != nullptr) {
-      unpoison(piece);
-      slab->free = piece->next;
-    } else {
-      piece = carve(*slab);
-    }
-    ++live_pieces_;
-    if (++slab->live == pieces_per_slab_) [[unlikely]] {
-      on_full(*slab);
-    } else if (slab->live == 1) [[unlikely]] {
-      on_used_again();
-    }
-    return piece;
-  }
-
-  void release(void* memory) noexcept {
-    Slab* slab = slab_of(memory);
-    auto* piece = static_cast<Piece*>(memory);
-    piece->next = slab->free;
-    slab->free = piece;
-    poison(piece);
-    --live_pieces_;
-    if (slab->live-- == pieces_per_slab_) [[unlikely]] {
-      on_no_longer_full(*slab);
-    }
-    if (slab->live == 0) [[unlikely]] {
-      on_empty(*slab);
-    }
-  }
+  void* acquire() noexcept;
+  void release(void* memory) noexcept;
 
   /// Returns to the system the empty slabs beyond what was in use since the call before the last;
   /// with `all_empty`, every empty slab.
   void trim(bool all_empty = false) noexcept;
 
-  /// Where the next piece will lie, to fetch it ahead; null when that is not known.
-  const void* next_free() noexcept {
-    const Slab* const slab = partial_.front();
-    return slab == nullptr ? nullptr : slab->free;
-  }
+  /// Returns a piece that acquire() will soon return, for prefetching, or null if none is known.
+  const void* next_free() noexcept;
 
   std::size_t piece_bytes() const noexcept { return piece_bytes_; }
   std::size_t live_pieces() const noexcept { return live_pieces_; }
@@ -100,30 +57,17 @@ class SlabPool {
   }
 
  private:
-  struct Piece {
-    Piece* next;
-  };
   struct SlabTag;
   struct Slab : ListHook<SlabTag> {
-    Piece* free = nullptr;
     std::uint32_t live = 0;
-    std::uint32_t carved = 0;  // Pieces handed out so far; the rest of the slab was never touched.
+    std::uint32_t first_word = 0;  // The words of the bitmap before this one are zero.
+
+    std::uint64_t* free_bits() noexcept { return reinterpret_cast<std::uint64_t*>(this + 1); }
   };
 
-  static Slab* slab_of(void* memory) noexcept {
-    const auto address = reinterpret_cast<std::uintptr_t>(memory) & ~(kSlabBytes - 1);
-    // NOLINTNEXTLINE(performance-no-int-to-ptr): slabs are aligned to their size.
-    return reinterpret_cast<Slab*>(address);
+  char* piece_at(Slab& slab, std::size_t index) const noexcept {
+    return reinterpret_cast<char*>(&slab) + head_bytes_ + index * piece_bytes_;
   }
-  // Under AddressSanitizer a released piece may not be touched, as freed memory may not.
-#if defined(KVF_ASAN)
-  void poison(Piece* piece) const noexcept { ASAN_POISON_MEMORY_REGION(piece, piece_bytes_); }
-  void unpoison(Piece* piece) const noexcept { ASAN_UNPOISON_MEMORY_REGION(piece, piece_bytes_); }
-#else
-  void poison(Piece* /*piece*/) const noexcept {}
-  void unpoison(Piece* /*piece*/) const noexcept {}
-#endif
-  Piece* carve(Slab& slab) const noexcept;
   Slab* add_slab() noexcept;
   void remove_slab(Slab& slab) noexcept;
   void on_full(Slab& slab) noexcept;
@@ -135,7 +79,9 @@ class SlabPool {
   List<Slab, SlabTag> full_;
   MemoryBudget& budget_;
   std::size_t piece_bytes_;
+  std::size_t head_bytes_;  // The header and the bitmap.
   std::size_t pieces_per_slab_;
+  std::uint64_t reciprocal_;  // 2^32 / piece_bytes_, rounded up: release() multiplies to divide.
   std::size_t live_pieces_ = 0;
   std::size_t slab_count_ = 0;
   std::size_t empty_slabs_ = 0;

@@ -63,15 +63,38 @@ TEST(SlabPool, OpensASecondSlabOnlyWhenTheFirstIsFull) {
   release_all(pool, pieces);
 }
 
-TEST(SlabPool, GivesTheLastReleasedPieceFirst) {
+TEST(SlabPool, GivesFreePiecesInAddressOrderWhateverTheOrderOfTheirRelease) {
   MemoryBudget budget(0);
-  SlabPool pool(64, budget);
-  void* first = pool.acquire();
-  void* second = pool.acquire();
-  pool.release(first);
-  EXPECT_EQ(pool.acquire(), first) << "its cache lines are warm";
-  pool.release(first);
-  pool.release(second);
+  SlabPool pool(288, budget);
+  std::vector<void*> pieces = acquire_many(pool, 500);
+  const std::vector<void*> first = pieces;
+  EXPECT_TRUE(std::ranges::is_sorted(first));
+  for (std::size_t i = 0; i < pieces.size(); ++i) {
+    std::swap(pieces[i], pieces[i * 7919 % pieces.size()]);
+  }
+  release_all(pool, pieces);
+  pieces = acquire_many(pool, first.size());
+  EXPECT_EQ(pieces, first);
+  release_all(pool, pieces);
+}
+
+TEST(SlabPool, EveryPieceOfAFullSlabLiesInsideItAndCanBeReleased) {
+  MemoryBudget budget(0);
+  for (const std::size_t piece_bytes : {16U, 48U, 288U, 1024U, 4080U, 16384U, 100'000U}) {
+    SlabPool pool(piece_bytes, budget);
+    std::vector<void*> pieces = acquire_many(pool, 1);
+    const std::uintptr_t slab = reinterpret_cast<std::uintptr_t>(pieces.front()) / kSlabBytes;
+    while (pool.spare_bytes() != 0) {
+      pieces.push_back(pool.acquire());
+      ASSERT_EQ((reinterpret_cast<std::uintptr_t>(pieces.back()) + piece_bytes - 1) / kSlabBytes,
+                slab);
+    }
+    for (void* const piece : pieces) {
+      pool.release(piece);
+      ASSERT_EQ(pool.acquire(), piece) << piece_bytes;
+    }
+    release_all(pool, pieces);
+  }
 }
 
 TEST(SlabPool, TrimKeepsWhatTheLastTwoPeriodsNeeded) {
@@ -141,6 +164,14 @@ TEST(SlabPoolDeathTest, RefusesToDieWhileAPieceIsOut) {
         static_cast<void>(pool.acquire());
       },
       "live_pieces_ == 0");
+}
+
+TEST(SlabPoolDeathTest, RefusesToTakeAPieceBackTwice) {
+  MemoryBudget budget(0);
+  SlabPool pool(64, budget);
+  void* const piece = pool.acquire();
+  pool.release(piece);
+  EXPECT_DEATH(pool.release(piece), "free_bits");
 }
 
 /// Random acquires, releases and trims: pieces never overlap, are aligned, keep their bytes, and
