@@ -5,6 +5,7 @@
 
 #include "base/line_end.h"
 #include "protocol/resp/integer.h"
+#include "protocol/resp/short_reply.h"
 
 namespace kvferry::resp {
 
@@ -17,6 +18,14 @@ constexpr std::string_view kAggregateTypes = "*%~|>";
 }  // namespace
 
 ReplyScanner::Scan ReplyScanner::scan(std::string_view bytes) noexcept {
+  if (is_between_ && bytes.starts_with('*')) {
+    if (const ShortArray array = find_short_array(bytes); array.size_bytes != 0) {
+      type_ = '*';
+      element_count_ = array.element_count;
+      null_count_ = array.null_count;
+      return {.state = State::End, .taken_bytes = array.size_bytes};
+    }
+  }
   std::size_t at = 0;
   while (at < bytes.size()) {
     const Step step = take(bytes, at);

@@ -60,12 +60,74 @@ void write_bulk(std::string_view word, Write write) {
   write(std::string_view(bytes.data(), size));
 }
 
+/// Collects the bulk strings of a request and passes them to `write(std::string_view)` in few
+/// pieces. Call flush() after the last one.
+template <typename Write>
+class RequestBatcher {
+ public:
+  /// Starts a request of `arg_count` arguments.
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): bytes_ is read up to size_ only
+  RequestBatcher(std::size_t arg_count, Write write) : write_(write) {
+    size_ = put_length('*', arg_count, 0);
+  }
+
+  void add(std::string_view word) {
+    if (size_ + word.size() + kFramingBytesMax > bytes_.size()) [[unlikely]] {
+      flush();
+      if (word.size() + kFramingBytesMax > bytes_.size()) {
+        write_bulk(word, write_);
+        return;
+      }
+    }
+    const std::size_t at = put_length('$', word.size(), size_);
+    size_ = put_line_end(at + word.copy(bytes_.data() + at, word.size()));
+  }
+
+  void flush() {
+    if (size_ != 0) {
+      write_(std::string_view(bytes_.data(), size_));
+      size_ = 0;
+    }
+  }
+
+ private:
+  static constexpr std::size_t kBatchBytesMax = 2048;
+  static constexpr std::size_t kDigitsMax = 20;
+  static constexpr std::size_t kFramingBytesMax = kDigitsMax + 5;  // A type and two line ends.
+
+  // Both write at the offset `at` and return the offset behind their text.
+  std::size_t put_length(char type, std::size_t number, std::size_t at) {
+    bytes_[at++] = type;
+    if (number >= 100) {
+      char* const digits = bytes_.data() + at;
+      at +=
+          static_cast<std::size_t>(std::to_chars(digits, digits + kDigitsMax, number).ptr - digits);
+      return put_line_end(at);
+    }
+    if (number >= 10) {
+      bytes_[at++] = static_cast<char>('0' + number / 10);
+    }
+    bytes_[at++] = static_cast<char>('0' + number % 10);
+    return put_line_end(at);
+  }
+  std::size_t put_line_end(std::size_t at) {
+    bytes_[at] = '\r';
+    bytes_[at + 1] = '\n';
+    return at + 2;
+  }
+
+  Write write_;
+  std::size_t size_ = 0;
+  std::array<char, kBatchBytesMax> bytes_;
+};
+
 /// Appends the request that has these arguments.
 inline void append_request(std::span<const std::string_view> args, std::string& bytes) {
-  bytes += LengthLine('*', args.size()).text();
+  RequestBatcher batcher(args.size(), [&](std::string_view piece) { bytes += piece; });
   for (const std::string_view argument : args) {
-    write_bulk(argument, [&](std::string_view piece) { bytes += piece; });
+    batcher.add(argument);
   }
+  batcher.flush();
 }
 
 inline constexpr std::string_view kPingRequest = "*1\r\n$4\r\nPING\r\n";

@@ -1,6 +1,11 @@
 #include "protocol/resp/request.h"
 
+#include <string>
+#include <vector>
+
 #include <gtest/gtest.h>
+
+#include "protocol/resp/request_writer.h"
 
 namespace kvferry::resp::request_test {
 namespace {
@@ -37,6 +42,23 @@ TEST(RequestError, StaysOneLine) {
 
 TEST(RequestError, SaysNothingToABrowser) {
   EXPECT_EQ(line_of(RequestError::Browser), "");
+}
+
+/// The sizes pass through every number of digits and both sides of the batch's limit.
+TEST(RequestBatcher, WritesWordsOfEverySize) {
+  for (std::size_t size = 0; size < 2200; ++size) {
+    const std::string word(size, 'w');
+    std::vector<std::string_view> args(size % 120, "k");
+    args.insert(args.end(), {word, "", word});
+    std::string expected = "*" + std::to_string(args.size()) + "\r\n";
+    for (const std::string_view arg : args) {
+      expected.append("$").append(std::to_string(arg.size())).append("\r\n");
+      expected.append(arg).append("\r\n");
+    }
+    std::string bytes;
+    append_request(args, bytes);
+    ASSERT_EQ(bytes, expected) << size;
+  }
 }
 
 }  // namespace
