@@ -1,5 +1,7 @@
 #include "placement/key_hash.h"
 
+#include <algorithm>
+
 // The header-only form: short keys are hashed in line, without a call through a dispatcher.
 // NOLINTNEXTLINE(readability-identifier-naming): the name is the library's.
 #define XXH_INLINE_ALL
@@ -44,7 +46,41 @@ std::string_view between_tags(std::string_view key, std::string_view tag,
   return close == open + 1 ? when_empty : key.substr(open + 1, close - open - 1);
 }
 
+std::array<std::uint32_t, kHashLanes> hash_fnv1a_lanes(const KeyLanes& keys, std::uint32_t offset,
+                                                       std::uint32_t prime) noexcept {
+  const auto mix = [prime](std::uint32_t hash, char byte) {
+    return (hash ^ signed_byte32(byte)) * prime;
+  };
+  // Scalars stay in registers. A vector multiplication would take longer than four scalar ones.
+  std::uint32_t first = offset;
+  std::uint32_t second = offset;
+  std::uint32_t third = offset;
+  std::uint32_t fourth = offset;
+  const std::size_t common =
+      std::min({keys[0].size(), keys[1].size(), keys[2].size(), keys[3].size()});
+  for (std::size_t at = 0; at < common; ++at) {
+    first = mix(first, keys[0][at]);
+    second = mix(second, keys[1][at]);
+    third = mix(third, keys[2][at]);
+    fourth = mix(fourth, keys[3][at]);
+  }
+  const auto finish = [&](std::uint32_t hash, std::string_view key) {
+    for (std::size_t at = common; at < key.size(); ++at) {
+      hash = mix(hash, key[at]);
+    }
+    return hash;
+  };
+  return {finish(first, keys[0]), finish(second, keys[1]), finish(third, keys[2]),
+          finish(fourth, keys[3])};
+}
+
 }  // namespace
+
+std::array<std::uint32_t, kHashLanes> hash_keys(HashKind kind, const KeyLanes& keys) noexcept {
+  const bool is_32 = kind == HashKind::Fnv1a_32;
+  return hash_fnv1a_lanes(keys, is_32 ? kFnv32Offset : static_cast<std::uint32_t>(kFnv64Offset),
+                          is_32 ? kFnv32Prime : static_cast<std::uint32_t>(kFnv64Prime));
+}
 
 std::uint64_t hash_xxh3(std::string_view key, std::uint64_t seed) noexcept {
   return XXH3_64bits_withSeed(key.data(), key.size(), seed);

@@ -8,6 +8,8 @@
 // Threads:   pure functions without shared state, which never allocate.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 
@@ -19,6 +21,19 @@ inline constexpr std::uint32_t kSlotCount = 16384;  // Hash slots of a Redis clu
 
 /// The hash of `key`. Results of 32-bit functions are zero-extended.
 std::uint64_t hash_key(HashKind kind, std::string_view key) noexcept;
+
+/// The number of keys that hash_keys() takes.
+inline constexpr std::size_t kHashLanes = 4;
+using KeyLanes = std::array<std::string_view, kHashLanes>;
+
+/// Whether hash_keys() implements `kind`.
+constexpr bool has_lanes(HashKind kind) noexcept {
+  return kind == HashKind::Fnv1a_64 || kind == HashKind::Fnv1a_32;
+}
+
+/// Returns hash_key() of each key. FNV waits for one multiplication per byte, so interleaving
+/// several keys takes about as long as hashing one. Requires has_lanes(kind).
+std::array<std::uint32_t, kHashLanes> hash_keys(HashKind kind, const KeyLanes& keys) noexcept;
 
 /// XXH3 of 64 bits with a seed; hash_key(Xxh3) has seed 0.
 std::uint64_t hash_xxh3(std::string_view key, std::uint64_t seed) noexcept;

@@ -239,8 +239,8 @@ std::string_view Placement::part_of(std::string_view key) const noexcept {
 }
 
 std::uint64_t Placement::hash_of(std::string_view part) const noexcept {
-  if (part.empty() && options_.filter == KeyFilter::HashTag) {
-    return 0;  // Twemproxy never hashes an empty key.
+  if (is_unhashed(part)) {
+    return 0;
   }
   return options_.hash_seed == 0 || options_.hash != HashKind::Xxh3
              ? hash_key(options_.hash, part)
@@ -292,6 +292,31 @@ std::uint32_t Placement::select(std::string_view key, std::uint64_t& random_stat
     return index_of(0);
   }
   return rule_ == Rule::Random ? draw(random_state) : index_of(hash_of(part_of(key)));
+}
+
+void Placement::select_each(std::span<const std::string_view> words, std::size_t stride,
+                            std::span<std::uint32_t> indexes,
+                            std::uint64_t& random_state) const noexcept {
+  const bool is_hashed = rule_ != Rule::Nothing && rule_ != Rule::OnlyOne && rule_ != Rule::Random;
+  if (!is_hashed || !has_lanes(options_.hash)) {
+    for (std::size_t i = 0; i < indexes.size(); ++i) {
+      indexes[i] = select(words[i * stride], random_state);
+    }
+    return;
+  }
+  for (std::size_t first = 0; first < indexes.size(); first += kHashLanes) {
+    const std::size_t count = std::min(kHashLanes, indexes.size() - first);
+    KeyLanes parts;
+    for (std::size_t lane = 0; lane < kHashLanes; ++lane) {
+      // Spare lanes repeat the last key.
+      parts[lane] = part_of(words[(first + std::min(lane, count - 1)) * stride]);
+    }
+    const auto hashes = hash_keys(options_.hash, parts);
+    for (std::size_t lane = 0; lane < count; ++lane) {
+      const std::uint32_t hash = is_unhashed(parts[lane]) ? 0 : hashes[lane];
+      indexes[first + lane] = rule_ == Rule::Ring ? ring_.owner_of(hash) : index_of(hash);
+    }
+  }
 }
 
 Placement::Explained Placement::explain(std::string_view key) const {

@@ -28,6 +28,7 @@
 #include <limits>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -80,6 +81,10 @@ class Placement {
   /// between calls; only random reads and changes it.
   std::uint32_t select(std::string_view key, std::uint64_t& random_state) const noexcept;
 
+  /// Sets `indexes[i]` to select() of `words[i * stride]`, which is faster than one call per key.
+  void select_each(std::span<const std::string_view> words, std::size_t stride,
+                   std::span<std::uint32_t> indexes, std::uint64_t& random_state) const noexcept;
+
   /// Whether the key decides: false for random.
   bool is_stable() const noexcept { return rule_ != Rule::Random; }
 
@@ -110,6 +115,10 @@ class Placement {
   void succeed(const std::vector<bool>& is_live);
 
   std::string_view part_of(std::string_view key) const noexcept;
+  /// Twemproxy never hashes an empty key, and takes 0 for its hash.
+  bool is_unhashed(std::string_view part) const noexcept {
+    return part.empty() && options_.filter == KeyFilter::HashTag;
+  }
   std::uint64_t hash_of(std::string_view part) const noexcept;
   std::uint32_t index_of(std::uint64_t hash) const noexcept;
   std::uint32_t slot_owner(std::uint64_t slot) const noexcept;

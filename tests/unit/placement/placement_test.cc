@@ -1,5 +1,6 @@
 #include "placement/placement.h"
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <map>
@@ -362,6 +363,43 @@ TEST(Placement, RefusesOptionsThatItCannotServe) {
     EXPECT_EQ(made.error().code(), base::ErrorCode::InvalidInput);
     EXPECT_NE(made.error().text().find(row.text), std::string::npos) << made.error().text();
   }
+}
+
+void expect_each_as_selected(const Placement& placement) {
+  // The keys differ in length, and include empty ones, hash tags and bytes above 0x7f.
+  std::vector<std::string> keys = {"", "{}", "a{tag}b", "\xff\x80 key", "{\xe4}"};
+  for (std::size_t i = 0; i < 40; ++i) {
+    keys.push_back(std::string(i * 7 % 33, 'k') + std::to_string(i * i));
+  }
+  std::rotate(keys.begin(), keys.begin() + 2, keys.end() - 20);
+  const std::vector<std::string_view> words(keys.begin(), keys.end());
+  for (const std::size_t stride : {1U, 2U}) {
+    for (std::size_t count = 0; count * stride <= words.size(); ++count) {
+      std::uint64_t random = 1;
+      std::vector<std::uint32_t> indexes(count);
+      placement.select_each(words, stride, indexes, random);
+      random = 1;
+      for (std::size_t i = 0; i < count; ++i) {
+        ASSERT_EQ(indexes[i], placement.select(words[i * stride], random)) << i << " of " << count;
+      }
+    }
+  }
+}
+
+TEST(Placement, SelectsEachOfSeveralKeysAsItSelectsOne) {
+  const std::vector<ServerOptions> servers = make_servers(5);
+  for (const HashKind hash : {HashKind::Fnv1a_64, HashKind::Fnv1a_32, HashKind::Murmur}) {
+    for (const DistributionKind distribution : kDistributions) {
+      for (const KeyFilter filter : {KeyFilter::HashTag, KeyFilter::MemcachedTags}) {
+        const PlacementOptions options{
+            .hash = hash, .distribution = distribution, .hash_tag = "{}", .filter = filter};
+        const std::vector<bool> is_live = {true, true, false, true, true};
+        expect_each_as_selected(*Placement::make(options, servers, is_live).value());
+      }
+    }
+  }
+  expect_each_as_selected(*Placement::make({}, servers, std::vector<bool>(5, true)).value());
+  expect_each_as_selected(*Placement::make({}, servers, std::vector<bool>(5, false)).value());
 }
 
 }  // namespace
