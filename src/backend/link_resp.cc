@@ -1,13 +1,32 @@
 // Link: replies of Redis servers, which are framed rather than read.
 #include <algorithm>
+#include <cstddef>
 #include <utility>
 
 #include "backend/link.h"
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::backend {
 namespace {
+
+/// The size of a merge's state for about ten keys.
+constexpr std::size_t kMergeBytesFetched = 8 * base::kCacheLineBytes;
+
+/// An array is often a part of a merge, whose state is larger than what hand_over() fetches. Each
+/// step reads what the step for the call before has fetched.
+void prefetch_merges_behind(const call::Call& call) {
+  const call::Call* const next = call.next_at_target;
+  if (next == nullptr) {
+    return;
+  }
+  next->sink->prefetch(*next);
+  if (const call::Call* const second = next->next_at_target; second != nullptr) {
+    base::prefetch(second->sink, kMergeBytesFetched);
+    base::prefetch(second->next_at_target, offsetof(call::Call, brief));
+  }
+}
 
 bool starts_error(const RespChunk& chunk) {
   return chunk.is_first && chunk.code == memcache::ReplyCode::ServerError;
@@ -99,6 +118,9 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       handed.is_last = false;
       --call->reply_count;
       call->repeats = kNeverAgain;  // All of its requests would run again, for fewer replies.
+    }
+    if (rest.front() == '*') {
+      prefetch_merges_behind(*call);
     }
     hand_over(*call, handed, rest.substr(0, chunk.size_bytes));
     if (is_end_of_one) [[unlikely]] {

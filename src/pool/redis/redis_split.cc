@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/prefetch.h"
 #include "fanout/merge_failure.h"
 #include "fanout/merge_text.h"
 #include "fanout/redis_merge.h"
@@ -26,6 +27,8 @@ namespace {
 
 /// No command counts so many keys; sums of such numbers fit.
 constexpr std::int64_t kPartNumberMax = std::int64_t{1} << 40;
+/// Bounds what prefetch() brings into the cache.
+constexpr std::uint32_t kPartsFetchedMax = 8;
 
 }  // namespace
 
@@ -44,6 +47,17 @@ base::BlockPool& RedisSplit::blocks() const {
 
 const backend::PoolOptions& RedisSplit::options() const {
   return home_.options();
+}
+
+void RedisSplit::prefetch(const Call& /*call*/) const {
+  if (parts_left_ != 1) {
+    return;  // The reply will only be stored.
+  }
+  base::prefetch(&parent_, sizeof(Call));
+  for (const Part& part : std::span(parts_, std::min(part_count_, kPartsFetchedMax))) {
+    const std::string_view kept = part.bytes.front();
+    base::prefetch(kept.data(), std::min(kept.size(), base::kBlockBytesSmall));
+  }
 }
 
 Flow RedisSplit::on_reply(Call& call, const ReplyPart& reply) {
@@ -95,7 +109,9 @@ void RedisSplit::take(Part& part, const ReplyPart& reply) {
 
 void RedisSplit::take_elements(Part& part, const ReplyPart& reply) {
   if (!reply.is_first || !reply.is_last) {
-    keep(part, reply.bytes);
+    if (admit(reply.bytes.size())) {
+      part.bytes.append(blocks(), reply.bytes);
+    }
     if (reply.is_last && !is_refused() && !measure_kept(part)) {
       fail_as_bad(part);
     }
@@ -108,7 +124,15 @@ void RedisSplit::take_elements(Part& part, const ReplyPart& reply) {
     fail_as_bad(part);
     return;
   }
-  keep(part, reply.bytes.substr(head_bytes));
+  const std::string_view elements = reply.bytes.substr(head_bytes);
+  if (!admit(elements.size())) {
+    return;
+  }
+  if (parts_left_ == 1 && !is_starting_ && merged_bytes_max() <= kComposeBytesMax) {
+    part.borrowed = elements;  // The merged reply is composed before on_reply() returns.
+  } else {
+    part.bytes.append(blocks(), elements);
+  }
 }
 
 bool RedisSplit::measure(std::string_view bytes, ArrayWalker& walker, std::uint32_t& key,
@@ -150,16 +174,15 @@ bool RedisSplit::measure_kept(Part& part) {
   return true;
 }
 
-void RedisSplit::keep(Part& part, std::string_view bytes) {
-  kept_bytes_ += bytes.size();
+bool RedisSplit::admit(std::size_t bytes) {
+  kept_bytes_ += bytes;
   refusal_ = fanout::judge_merge(options(), blocks(), kept_bytes_);
   if (is_refused()) {
     for (std::uint32_t i = 0; i < part_count_; ++i) {
       parts_[i].bytes.clear();
     }
-    return;
   }
-  part.bytes.append(blocks(), bytes);
+  return !is_refused();
 }
 
 void RedisSplit::fail(Part& part, std::string_view error, call::Failure failure) {
@@ -278,24 +301,33 @@ std::size_t RedisSplit::merged_bytes_max() const {
 void RedisSplit::compose() {
   // Taken out of home_: what the parent's sink does may bring another split to its end.
   std::string text = std::exchange(home_.text_, std::string());
-  text.assign(resp::LengthLine('*', key_count_).text());
-  for (std::uint32_t i = 0; i < key_count_; ++i) {
-    const Key& key = keys_[i];
-    Part& part = parts_[key.part];
-    if (part.is_failed) {
-      text += substitute(part);
-      continue;
-    }
-    for (std::size_t left = key.element_bytes; left != 0;) {
-      const std::string_view run = part.bytes.front().substr(0, left);
-      text += run;
-      left -= run.size();
-      part.bytes.consume(run.size());
-    }
+  text.resize(kComposeBytesMax);
+  char* end = std::ranges::copy(resp::LengthLine('*', key_count_).text(), text.data()).out;
+  for (const Key& key : std::span(keys_, key_count_)) {
+    end = move_element(key, end);
   }
   RedisSplits& home = home_;
-  finish(text, ReplyCode::Value);  // This object is gone.
+  finish(std::string_view(text.data(), end), ReplyCode::Value);  // This object is gone.
   home.text_ = std::move(text);
+}
+
+char* RedisSplit::move_element(const Key& key, char* out) {
+  Part& part = parts_[key.part];
+  if (part.is_failed) [[unlikely]] {
+    return std::ranges::copy(substitute(part), out).out;
+  }
+  if (!part.borrowed.empty()) {
+    out += part.borrowed.copy(out, key.element_bytes);
+    part.borrowed.remove_prefix(key.element_bytes);
+    return out;
+  }
+  for (std::size_t left = key.element_bytes; left != 0;) {
+    const std::size_t copied = part.bytes.front().copy(out, left);
+    part.bytes.consume(copied);
+    out += copied;
+    left -= copied;
+  }
+  return out;
 }
 
 void RedisSplit::pass_on() {

@@ -44,6 +44,7 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
              redis::Merge merge);
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& reply) override;
+  void prefetch(const call::Call& call) const override;
   void resume(call::Call& call) override;
   void discard(call::Call& call) override;
 
@@ -59,9 +60,10 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   struct Part {
     call::Call* call = nullptr;  // Null once its last reply part has come.
     base::ByteChain bytes;       // Its reply; without the head once that has come whole.
-    std::string error;           // The whole error reply, when it failed.
+    /// In place of `bytes`: the elements of the last reply, while that is being delivered.
+    std::string_view borrowed;
+    std::string error;  // The whole error reply, when it failed.
     std::uint32_t first_key = kNone;
-    std::uint32_t last_key = kNone;
     std::uint32_t key_count = 0;
     std::uint32_t shard = 0;  // The place of its backend.
     std::int64_t number = 0;
@@ -77,7 +79,8 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   bool measure(std::string_view bytes, resp::ArrayWalker& walker, std::uint32_t& key,
                std::size_t& head_bytes);
   bool measure_kept(Part& part);
-  void keep(Part& part, std::string_view bytes);
+  /// Counts `bytes` more of the replies. Returns false if the merge is refused for their size.
+  bool admit(std::size_t bytes);
   void fail(Part& part, std::string_view error, call::Failure failure);
   void fail_as_bad(Part& part);
   void finish_part(Part& part);
@@ -89,6 +92,8 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   std::string_view substitute(const Part& part) const;
   std::size_t merged_bytes_max() const;
   void compose();
+  /// Moves the element of `key` to `out`, and returns the end of it there.
+  char* move_element(const Key& key, char* out);
   void pass_on();
   void pass_element(Key& key);
   void pass(std::string_view bytes);

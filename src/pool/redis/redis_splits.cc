@@ -17,22 +17,22 @@ using call::Call;
 using redis::Request;
 
 std::uint32_t RedisSplits::place(const Request& request) {
-  places_.clear();
-  const placement::Placement& placement = *kept_.snapshot().placement;
-  std::uint32_t first = placement::kNoServer;
-  bool is_one = true;
-  for (std::size_t at = 1; at < request.args.size(); at += stride_of(request.command)) {
-    std::uint32_t backend = placement.select(request.args[at], kept_.random_state());
+  const std::uint32_t stride = stride_of(request.command);
+  places_.resize((request.args.size() - 1) / stride);
+  kept_.snapshot().placement->select_each(request.args.subspan(1), stride, places_,
+                                          kept_.random_state());
+  std::uint32_t differences = 0;  // Bitwise, because a branch on a hash is unpredictable.
+  for (std::uint32_t& backend : places_) {
     if (backend == placement::kNoServer) [[unlikely]] {
       if (!gutter_.is_there()) {
         return placement::kNoServer;
       }
       backend = gutter_place();
     }
-    first = at == 1 ? backend : first;
-    is_one = is_one && backend == first;
-    places_.push_back(backend);
+    differences |= backend ^ places_.front();
   }
+  const std::uint32_t first = places_.empty() ? placement::kNoServer : places_.front();
+  const bool is_one = differences == 0;
   const std::uint32_t batch = options().redis.split_batch;
   if (is_one && first == gutter_place()) [[unlikely]] {
     return placement::kNoServer;  // It goes there whole.
@@ -77,13 +77,13 @@ RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge
                             places_.size() * sizeof(RedisSplit::Key);
   fanout::Room room;
   char* memory = fanout::acquire_room(loop_.blocks(), bytes, room);
+  loop_.blocks().prefetch_small(std::min(bytes, base::kBlockBytesSmall));  // For the next split.
   auto& split = *new (memory) RedisSplit(*this, parent, request, merge);
   split.room_ = room;
   memory += sizeof(RedisSplit);
   split.parts_ = reinterpret_cast<RedisSplit::Part*>(memory);
   std::uninitialized_default_construct_n(split.parts_, part_count);
   split.keys_ = reinterpret_cast<RedisSplit::Key*>(memory + part_count * sizeof(RedisSplit::Part));
-  std::uninitialized_default_construct_n(split.keys_, places_.size());
   split.key_count_ = static_cast<std::uint32_t>(places_.size());
   split.part_count_ = split.parts_left_ = static_cast<std::uint32_t>(part_count);
   for (std::uint32_t i = 0; i < split.part_count_; ++i) {
@@ -94,14 +94,13 @@ RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge
     call.owner_index = i;
     split.parts_[i].call = &call;
     split.parts_[i].shard = backend_of_part_[i];
+    split.parts_[i].key_count = keys_of_part_[i];
   }
-  for (std::uint32_t i = 0; i < split.key_count_; ++i) {
+  // Linking from the last key to the first needs no branch for the first key of a part.
+  for (std::uint32_t i = split.key_count_; i-- > 0;) {
     RedisSplit::Part& part = split.parts_[places_[i]];
-    split.keys_[i].part = places_[i];
-    (part.last_key == RedisSplit::kNone ? part.first_key
-                                        : split.keys_[part.last_key].next_of_part) = i;
-    part.last_key = i;
-    ++part.key_count;
+    new (split.keys_ + i)
+        RedisSplit::Key{.part = places_[i], .next_of_part = std::exchange(part.first_key, i)};
   }
   parent.source = &split;
   return split;
@@ -112,13 +111,14 @@ void RedisSplits::write_part(const RedisSplit& split, std::uint32_t index, const
                              Write write) {
   const RedisSplit::Part& part = split.parts_[index];
   const std::uint32_t stride = stride_of(request.command);
-  write(resp::LengthLine('*', 1 + std::uint64_t{part.key_count} * stride).text());
-  resp::write_bulk(request.args.front(), write);
+  resp::RequestBatcher batcher(1 + std::size_t{part.key_count} * stride, write);
+  batcher.add(request.args.front());
   for (std::uint32_t i = part.first_key; i != RedisSplit::kNone; i = split.keys_[i].next_of_part) {
     for (const std::string_view word : request.args.subspan(1 + std::size_t{i} * stride, stride)) {
-      resp::write_bulk(word, write);
+      batcher.add(word);
     }
   }
+  batcher.flush();
 }
 
 void RedisSplits::send_to_gutter(const RedisSplit& split, std::uint32_t index,

@@ -63,6 +63,23 @@ TEST_P(RedisSplitTest, PartsThatComeInAnyPiecesAreMerged) {
   }
 }
 
+TEST_P(RedisSplitTest, RepliesAroundTheLimitOfOnePieceAreMerged) {
+  make(2);
+  const std::size_t framing = ("*2\r\n" + bulk("x") + "$16000\r\n\r\n").size();
+  for (std::size_t total = kComposeBytesMax - 1; total <= kComposeBytesMax + 1; ++total) {
+    const std::string value = test::pattern(total - framing);
+    Outcome& get = send({"MGET", key(0), key(1)});
+    expect_received(0, resp({"MGET", key(0)}));
+    expect_received(1, resp({"MGET", key(1)}));
+    reply(0, "*1\r\n" + bulk(value));
+    rig_.run_for(base::Millis(5));
+    reply(1, "*1\r\n" + bulk("x"));
+    ASSERT_TRUE(wait_for(get));
+    EXPECT_TRUE(get.bytes == "*2\r\n" + bulk(value) + bulk("x"));
+    EXPECT_EQ(get.parts == 1, total <= kComposeBytesMax);
+  }
+}
+
 TEST_P(RedisSplitTest, BigElementsAreMergedAndFlow) {
   make(2);
   const std::string big = test::pattern(300'000);
