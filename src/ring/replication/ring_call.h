@@ -101,6 +101,13 @@ class RingCall final : public call::Relay {
 
   RingCallHome& home_;
   call::Call* parent_ = nullptr;  // Null once it was answered.
+  bool holds_request_ = false;
+  bool is_unanimous_ = false;  // Else the ballot is open.
+  bool is_redis_ = true;       // What the parent has asked was a request of Redis.
+  bool is_single_ = false;     // One copy answers: a read at DC_ONE.
+  bool is_asking_ = false;     // Requests are being sent; what comes back at once waits for that.
+  Unanimity unanimity_;
+  // A reply that agrees reads only the members above, which a link prefetches.
   call::Origin origin_;  // Of the parent, for replicas that are asked after it was answered.
   RequestSpan span_;
   // Both lie apart, and are made at their first use: most requests need neither.
@@ -109,12 +116,6 @@ class RingCall final : public call::Relay {
   PendingReads::Ticket ticket_;  // Registered while this is a read that may fail over.
   /// Calls to replicas, except those that are known not to have been sent.
   std::uint32_t calls_that_may_run_ = 0;
-  bool holds_request_ = false;
-  bool is_unanimous_ = false;  // Else the ballot is open.
-  bool is_redis_ = true;       // What the parent has asked was a request of Redis.
-  bool is_single_ = false;     // One copy answers: a read at DC_ONE.
-  bool is_asking_ = false;     // Requests are being sent; what comes back at once waits for that.
-  Unanimity unanimity_;
 };
 
 }  // namespace kvferry::ring
