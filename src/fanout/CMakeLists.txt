@@ -23,4 +23,5 @@ kvferry_library(fanout
     merge_failure_test.cc
     multiget_test.cc
     redis_merge_test.cc
+    redis_parts_test.cc
   TEST_DEPS pool)

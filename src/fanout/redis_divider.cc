@@ -1,6 +1,7 @@
 #include "fanout/redis_divider.h"
 
 #include <algorithm>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -24,6 +25,14 @@ constexpr std::string_view kSeveralPoolsError =
 bool is_divisible(const redis::Request& request) {
   return request.command.routing == Routing::SplitKeys && request.command.key_step > 0 &&
          (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
+}
+
+void start_parts(call::CallPool& calls, Call& call, const redis::Request& request,
+                 std::span<Target* const> targets, std::span<const std::uint32_t> way_of_key) {
+  RedisParts::start(calls, call, request, {.way_count = targets.size(), .way_of_key = way_of_key},
+                    [targets](std::uint32_t way, Call& child, const redis::Request& part) {
+                      targets[way]->send(child, part);
+                    });
 }
 
 }  // namespace
@@ -79,20 +88,24 @@ void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
 }
 
 void RedisDivider::send_apart(Call& call, const redis::Request& request) {
-  std::vector<RedisParts::Way> parts;
+  // A target may send another request through this divider, so targets_ is taken out meanwhile.
+  std::vector<Target*> targets = std::exchange(targets_, {});
+  targets.clear();
+  way_of_key_.clear();
   for (std::uint32_t i = 0; i < keys_.size(); ++i) {
     Target* const target = ways_.find_way(request.command, request.args[keys_.all()[i].index]);
     if (target == nullptr) {
       request::refuse_redis(call, request::kNoRedisRouteError);
       return;
     }
-    auto part = std::ranges::find(parts, target, &RedisParts::Way::target);
-    if (part == parts.end()) {
-      part = parts.insert(part, RedisParts::Way{.target = target});
+    const auto found = std::ranges::find(targets, target);
+    way_of_key_.push_back(static_cast<std::uint32_t>(found - targets.begin()));
+    if (found == targets.end()) {
+      targets.push_back(target);
     }
-    part->keys.push_back(i);
   }
-  RedisParts::start(calls_, call, request, std::move(parts));
+  start_parts(calls_, call, request, targets, way_of_key_);
+  targets_ = std::move(targets);
 }
 
 void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
@@ -106,12 +119,7 @@ void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
     request::refuse_redis(call, kSeveralPoolsError);
     return;
   }
-  std::vector<RedisParts::Way> parts;
-  parts.reserve(targets.size());
-  for (Target* const target : targets) {
-    parts.push_back({.target = target});
-  }
-  RedisParts::start(calls_, call, request, std::move(parts));
+  start_parts(calls_, call, request, targets, {});
 }
 
 std::string_view RedisDivider::find_one_way(const redis::Request& request, Target*& way) {

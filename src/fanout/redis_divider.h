@@ -12,6 +12,7 @@
 // Threads:   one worker.
 #pragma once
 
+#include <cstdint>
 #include <string_view>
 #include <vector>
 
@@ -57,7 +58,10 @@ class RedisDivider {
 
   call::CallPool& calls_;
   RedisWays& ways_;
-  redis::KeyPlaces keys_;  // Of the request that is being sent.
+  // Of the request that is being sent.
+  redis::KeyPlaces keys_;
+  std::vector<call::Target*> targets_;     // Of each way.
+  std::vector<std::uint32_t> way_of_key_;  // Beside keys_.
 };
 
 }  // namespace kvferry::fanout

@@ -76,16 +76,10 @@ bool EnginePath::take(call::Call& call, const redis::Request& request,
   // A key that is named twice needs its parts in order, so such a command stays whole.
   const bool is_divisible = request.command.routing == redis::Routing::SplitKeys &&
                             keys.size() > 1 && keys.size() * stride == request.args.size() - 1;
-  if (!is_divisible) {
-    execute(call, request, terms, std::move(keys));
-    return true;
-  }
   EachKey each_key(*this, terms);
-  std::vector<fanout::RedisParts::Way> ways(keys.size());
-  for (std::uint32_t i = 0; i < ways.size(); ++i) {
-    ways[i] = {.target = &each_key, .keys = {i}};
+  if (!is_divisible || !fanout::RedisParts::start_each_key(calls_, call, request, each_key, true)) {
+    execute(call, request, terms, std::move(keys));
   }
-  fanout::RedisParts::start(calls_, call, request, std::move(ways), true);
   return true;
 }
 

@@ -56,23 +56,6 @@ void limit_copies(std::size_t count, std::vector<Replica>& replicas) {
 
 }  // namespace
 
-/// Takes the part of a divided command whose keys are at one site. Needed only while it is sent.
-class Coordinator::RedisPart final : public call::Target {
- public:
-  using call::Target::send;
-  RedisPart(Coordinator& home, const Site& site, const LevelOverride& wanted)
-      : home_(home), site_(site), wanted_(wanted) {}
-  void send(Call& call, const redis::Request& request) override {
-    home_.send_to_site(site_, call, request, home_.plan(request, site_, wanted_).terms);
-  }
-  const Site& site() const noexcept { return site_; }
-
- private:
-  Coordinator& home_;
-  Site site_;
-  LevelOverride wanted_;
-};
-
 /// Takes the single keys of one get, and keeps the coordinator alive until the last is answered.
 class Coordinator::MemcachePart final : public call::Target {
  public:
@@ -206,21 +189,24 @@ void Coordinator::send_together(Call& call, const Request& request, const LevelO
 
 /// Sends one part for each of the different sites in sites_.
 void Coordinator::send_apart(Call& call, const Request& request, const LevelOverride& wanted) {
-  std::vector<RedisPart> parts;
-  std::vector<fanout::RedisParts::Way> ways;  // Beside parts.
-  for (std::uint32_t at = 0; at < sites_.size(); ++at) {
-    const auto index = static_cast<std::size_t>(
-        std::ranges::find(parts, sites_[at], &RedisPart::site) - parts.begin());
-    if (index == parts.size()) {
-      parts.emplace_back(*this, sites_[at], wanted);
-      ways.emplace_back();
+  // A reply may bring the next request while parts are sent, so part_sites_ is taken out meanwhile.
+  std::vector<Site> sites = std::exchange(part_sites_, {});
+  sites.clear();
+  part_of_key_.clear();
+  for (const Site& site : sites_) {
+    const auto found = std::ranges::find(sites, site);
+    part_of_key_.push_back(static_cast<std::uint32_t>(found - sites.begin()));
+    if (found == sites.end()) {
+      sites.push_back(site);
     }
-    ways[index].keys.push_back(at);
   }
-  for (std::size_t index = 0; index < parts.size(); ++index) {
-    ways[index].target = &parts[index];
-  }
-  fanout::RedisParts::start(calls_, call, request, std::move(ways), true);
+  fanout::RedisParts::start(
+      calls_, call, request,
+      {.way_count = sites.size(), .way_of_key = part_of_key_, .says_first_error = true},
+      [&](std::uint32_t way, Call& child, const Request& part) {
+        send_to_site(sites[way], child, part, plan(part, sites[way], wanted).terms);
+      });
+  part_sites_ = std::move(sites);
 }
 
 void Coordinator::send_to_site(Site site, Call& call, const Request& request,

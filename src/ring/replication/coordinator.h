@@ -100,7 +100,6 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
     std::uint32_t copies_max() const noexcept { return bucket == nullptr ? 0 : bucket->copies_max; }
     friend bool operator==(const Site&, const Site&) = default;
   };
-  class RedisPart;
   class MemcachePart;
 
   /// Call it once for each key of a request: it counts.
@@ -160,7 +159,9 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   PopQueue pop_queue_{*this, calls_};
   // Of the request that is being sent.
   redis::KeyPlaces keys_;
-  std::vector<Site> sites_;  // Beside keys_.
+  std::vector<Site> sites_;       // Beside keys_.
+  std::vector<Site> part_sites_;  // The different ones of sites_, if the request is divided.
+  std::vector<std::uint32_t> part_of_key_;  // Beside keys_: an index into part_sites_.
   std::vector<Replica> replicas_;
 };
 
