@@ -7,7 +7,7 @@ import sys
 from dataclasses import dataclass
 
 from comparison.servers import Field, free_port
-from comparison.speed import Speed, report, write_csv
+from comparison.speed import KEYS, Speed, report, write_csv
 
 PORT_PLACEHOLDER = "{port}"
 OWN_NAME_PREFIX = "kvferry-"
@@ -44,8 +44,9 @@ def named_server(text: str) -> NamedServer:
 
 def add_redis_store_options(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(run=compare_redis_store, ops="get,set", depths=[32])
+    parser.add_argument("--keys", type=int, default=KEYS, help="number of different keys; the store has room for 1.5 million")
     parser.add_argument("--server", type=named_server, action="append", required=True, metavar="NAME=COMMAND",
-                        help=f"a server to compare with, which listens on 127.0.0.1:{PORT_PLACEHOLDER} and uses one thread; repeatable")
+                        help=f"a server with one thread that listens on 127.0.0.1:{PORT_PLACEHOLDER}; repeatable")
 
 
 def compare_redis_store(options: argparse.Namespace) -> int:
@@ -58,7 +59,7 @@ def compare_redis_store(options: argparse.Namespace) -> int:
             field.proxies.append(field.start(server.name, server.argv(port), options.proxy_core, port))
         for engine in options.io.split(","):
             field.proxies.append(field.start_kvferry(OWN_NAME_PREFIX + engine, engine, STORE))
-        speed = Speed(field, options, "--resp")
+        speed = Speed(field, options, "--resp", "--keys", str(options.keys))
         speed.fill_all()
         rows = speed.run_all()
     write_csv(rows, options.out)
