@@ -5,24 +5,17 @@
 namespace kvferry::net {
 namespace {
 
-/// The automatic interval is this share of the queueing delay. The measured delay includes the
-/// loop's own wait, so with a share near 100 the waits would justify themselves.
-constexpr std::int64_t kQueueingPercent = 33;
-/// It is also at most this share of the time for which the calls in flight keep the backends busy.
-constexpr std::int64_t kBacklogPercent = 33;
-constexpr std::int64_t kWhole = 100;
-/// A shorter wait costs more in timers than it saves.
-constexpr base::Micros kAutoIntervalMin{20};
-
 /// Waits must gather this many events on average.
 constexpr std::int64_t kEventsPerWaitMin = 2;
 /// Bounds the credit from good waits, and so the number of useless waits that can follow them.
 constexpr std::int64_t kSurplusMax = 32;
 /// At this deficit the loop pauses its waiting.
-constexpr std::int64_t kDeficitMax = 4;
+constexpr std::int64_t kDeficitMax = 16;
 
 /// A new sample moves a gauge's average by the inverse of this.
-constexpr std::int64_t kSmoothing = 8;
+constexpr std::int64_t kSmoothing = 32;
+/// Limits a sample, so that one stall does not count as a queue for long.
+constexpr base::Micros kSampleMax{1200};
 
 }  // namespace
 
@@ -43,9 +36,11 @@ base::Micros Batcher::interval(base::SteadyTime now, std::size_t calls_in_flight
     close_window(now);
   }
   if (now < paused_until_) {
-    return base::Micros(0);
+    interval_ = base::Micros(0);
+  } else {
+    interval_ = chosen_ ? *chosen_ : automatic_interval(calls_in_flight);
   }
-  return chosen_ ? *chosen_ : automatic_interval(calls_in_flight);
+  return interval_;
 }
 
 void Batcher::close_window(base::SteadyTime now) noexcept {
@@ -62,9 +57,9 @@ void Batcher::close_window(base::SteadyTime now) noexcept {
 
 base::Micros Batcher::automatic_interval(std::size_t calls_in_flight) const noexcept {
   const base::Nanos queueing = std::min(queueing_, current_.queueing);
+  // The backends run out of work after this time.
   const base::Nanos backlog = time_per_reply_ * static_cast<std::int64_t>(calls_in_flight);
-  const auto interval = std::chrono::duration_cast<base::Micros>(
-      std::min(queueing / kWhole * kQueueingPercent, backlog / kWhole * kBacklogPercent));
+  const auto interval = std::chrono::duration_cast<base::Micros>(std::min(queueing, backlog));
   return interval < kAutoIntervalMin ? base::Micros(0) : std::min(interval, kAutoIntervalMax);
 }
 
@@ -77,9 +72,10 @@ void QueueGauge::report(Batcher& batcher, base::SteadyTime now) noexcept {
     lowest_before_ = std::exchange(lowest_, base::Nanos::max());
   }
   lowest_ = std::min(lowest_, latency_);
-  // One stall must not count as a queue for long, so a sample is limited.
-  const base::Nanos sample =
-      std::min<base::Nanos>(latency_ - std::min(lowest_, lowest_before_), kBatchingWindow);
+  // The latency includes the loop's own wait, which must not count as a reason for more waiting.
+  const base::Nanos excess =
+      latency_ - std::min(lowest_, lowest_before_) - batcher.latest_interval();
+  const base::Nanos sample = std::min<base::Nanos>(excess, kSampleMax);
   queueing_ += (sample - queueing_) / kSmoothing;
   batcher.note_replies(std::exchange(replies_, 0), queueing_);
 }

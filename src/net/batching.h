@@ -2,8 +2,8 @@
 // events per wake-up and sends fewer, larger packets.
 //
 // A wait costs no throughput and little latency while every backend has a queue of work anyway.
-// The automatic mode therefore waits for a fraction of the shortest queueing delay that it has
-// measured. Distance is not queueing, and a backend that does not answer gives no measurement.
+// The automatic mode therefore waits for the shortest queueing delay that it has measured.
+// Distance is not queueing, and a backend that does not answer gives no measurement.
 // In every mode the loop stops waiting when its waits gather too few events.
 //
 // Threads: that of the loop.
@@ -18,7 +18,8 @@
 
 namespace kvferry::net {
 
-/// The longest interval of the automatic mode.
+/// The range of the automatic interval. Scheduling alone causes delays below the minimum.
+inline constexpr base::Micros kAutoIntervalMin{100};
 inline constexpr base::Micros kAutoIntervalMax{500};
 /// Measurements count for the window in which they were made and for the next one.
 inline constexpr base::Millis kBatchingWindow{10};
@@ -44,6 +45,7 @@ class Batcher {
 
   /// Returns the time that should lie between the start of the iteration at `now` and the next.
   base::Micros interval(base::SteadyTime now, std::size_t calls_in_flight) noexcept;
+  base::Micros latest_interval() const noexcept { return interval_; }
 
  private:
   struct Window {
@@ -55,6 +57,7 @@ class Batcher {
   base::Micros automatic_interval(std::size_t calls_in_flight) const noexcept;
 
   std::optional<base::Micros> chosen_ = base::Micros(0);
+  base::Micros interval_{0};
   Window current_;
   base::SteadyTime window_began_{};
   base::Nanos queueing_{0};        // In the previous window.

@@ -49,10 +49,12 @@ class BatchingTest : public ::testing::Test {
   base::SteadyTime now_ = base::SteadyTime{} + base::Seconds(1000);
 };
 
-TEST_F(BatchingTest, WaitsForAFractionOfTheQueueingDelay) {
+TEST_F(BatchingTest, WaitsAsLongAsRequestsQueue) {
   EXPECT_EQ(run_with(kNear), kNone);
-  const Micros interval = run_with(kNear + Micros(600));
-  EXPECT_GT(interval, Micros(100));
+  EXPECT_EQ(run_with(kNear + kAutoIntervalMin / 2), kNone);
+  const Micros interval =
+      run([&] { reply(gauge_, kNear + Micros(300) + batcher_.latest_interval()); });
+  EXPECT_GT(interval, Micros(250));
   EXPECT_LE(interval, Micros(300));
   EXPECT_EQ(run_with(Millis(50)), kAutoIntervalMax);
   EXPECT_EQ(run_with(kNear), kNone);
@@ -96,7 +98,7 @@ TEST_F(BatchingTest, DoesNotWaitWhenTheBackendsAreAboutToRunOutOfWork) {
 TEST_F(BatchingTest, ItsOwnWaitDoesNotKeepItWaiting) {
   run_with(kNear);
   ASSERT_NE(run_with(Millis(5)), kNone);
-  EXPECT_EQ(run([&] { reply(gauge_, kNear + batcher_.interval(now_, kManyCalls)); }), kNone);
+  EXPECT_EQ(run([&] { reply(gauge_, kNear + batcher_.latest_interval()); }), kNone);
 }
 
 TEST_F(BatchingTest, LearnsThatABackendHasMovedAway) {
