@@ -24,7 +24,7 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
     }
     net::Loop& loop = service_.context_.loop;
     stats.latencies.record(call.command, loop.now() - call.origin.started);
-    if (loop.now() == call.origin.started) {
+    if (loop.now() == call.origin.started && !part.failure) {
       loop.batcher().note_immediate_reply();
     }
   }

@@ -329,6 +329,9 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
     RespCommandStats& stats = session_.service_.stats_->resp.of(call.redis_command);
     const base::Nanos taken = session_.service_.context_.loop.now() - call.origin.started;
     stats.latency.record(taken);
+    if (taken == base::Nanos(0) && !part.failure) {
+      session_.service_.context_.loop.batcher().note_immediate_reply();
+    }
     if (session_.service_.console().is_late(taken)) [[unlikely]] {
       request_log().record_forwarded(call, taken);
     }

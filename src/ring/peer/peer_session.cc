@@ -213,6 +213,9 @@ call::Flow PeerSession::on_reply(call::Call& call, const call::ReplyPart& part) 
       first + static_cast<std::uint32_t>(call.owner_index - static_cast<std::uint32_t>(first));
   Answer* const answer = answers_.find(number);
   KVF_CHECK(answer != nullptr && !answer->is_done);
+  if (loop_.now() == call.origin.started && !part.failure) {
+    loop_.batcher().note_immediate_reply();
+  }
   const bool is_kept = phase_ != Phase::Dead && !answer->is_hidden;
   if (part.is_broken) {
     // None of it has left, so all of it can be taken back.
