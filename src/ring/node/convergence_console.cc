@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdint>
 #include <fmt/format.h>
 #include <optional>
@@ -10,6 +9,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "protocol/http/query.h"
 #include "ring/node/convergence_json.h"
 
 namespace kvferry::ring {
@@ -40,26 +40,6 @@ constexpr std::array<CommandRoute, 5> kCommandRoutes = {{
      "ends a blocked recovery, and accepts that writes may be lost"},
 }};
 
-/// Decodes %XX. Returns nothing if a percent sign lacks its two hexadecimal digits.
-std::optional<std::string> percent_decoded(std::string_view text) {
-  std::string decoded;
-  while (!text.empty()) {
-    if (text.front() != '%') {
-      decoded += text.front();
-      text.remove_prefix(1);
-      continue;
-    }
-    std::uint8_t byte = 0;
-    if (text.size() < 3 ||
-        std::from_chars(text.data() + 1, text.data() + 3, byte, 16).ptr != text.data() + 3) {
-      return std::nullopt;
-    }
-    decoded += static_cast<char>(byte);
-    text.remove_prefix(3);
-  }
-  return decoded;
-}
-
 std::string percent_encoded(std::string_view text) {
   constexpr std::string_view kKeptSigns = "-._~/:";
   std::string encoded;
@@ -86,7 +66,7 @@ http::Response answer_command(ConvergenceControl* control, const OperatorCommand
 
 http::Response answer_remove(ConvergenceControl* control, std::string_view path) {
   std::optional<std::string> node =
-      percent_decoded(path.substr(std::min(path.size(), kRemovePath.size())));
+      http::percent_decoded(path.substr(std::min(path.size(), kRemovePath.size())));
   if (!node || node->empty()) {
     return {.status = 400,
             .body =
