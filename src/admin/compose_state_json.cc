@@ -24,6 +24,24 @@ void write_latency(JsonWriter& out, const base::HistogramSum& latency) {
   out.field("p50", latency.quantile_us(0.5));
   out.field("p99", latency.quantile_us(0.99));
   out.field("p99.9", latency.quantile_us(0.999));
+  out.field("sum", latency.sum_us());
+  out.close('}');
+}
+
+/// Writes the request count of each non-empty bucket under the bucket's upper bound. A reader gets
+/// the quantiles of an interval from the difference of two such objects.
+void write_latency_buckets(JsonWriter& out, const std::vector<CommandMetrics>& commands) {
+  base::HistogramSum latency;
+  for (const CommandMetrics& command : commands) {
+    latency.add(command.latency);
+  }
+  out.key("latency_buckets_us");
+  out.open('{');
+  for (std::size_t bucket = 0; bucket < base::Histogram::kBuckets; ++bucket) {
+    if (latency.count(bucket) != 0) {
+      out.field(std::to_string(base::Histogram::upper_bound_us(bucket)), latency.count(bucket));
+    }
+  }
   out.close('}');
 }
 
@@ -71,6 +89,7 @@ void write_front(JsonWriter& out, const FrontMetrics& front) {
   }
   out.close('}');
   write_counts(out, "errors", front.errors);
+  write_latency_buckets(out, front.commands);
   out.close('}');
 }
 

@@ -26,8 +26,9 @@ TEST(ComposeStateJson, ShowsListenersBackendsAndStore) {
       R"("listeners":[{"name":"alpha","address":"127.0.0.1:22121","connections":1008,)"
       R"("connections_total":1009,"connections_rejected":1010,"received_bytes":1011,)"
       R"("sent_bytes":1012,"commands":{"get":{"requests":1013,"latency_us":{"count":1,)"
-      R"("mean":100,"p50":104,"p99":104,"p99.9":104}},"set":{"requests":0,"latency_us":{"count":0,)"
-      R"("mean":0,"p50":0,"p99":0,"p99.9":0}}},"errors":{"too_large":1014}}],)",
+      R"("mean":100,"p50":104,"p99":104,"p99.9":104,"sum":100}},"set":{"requests":0,)"
+      R"("latency_us":{"count":0,"mean":0,"p50":0,"p99":0,"p99.9":0,"sum":0}}},)"
+      R"("errors":{"too_large":1014},"latency_buckets_us":{"104":1}}],)",
       R"("backends":[{"pool":"alpha","label":"one","address":"10.0.0.1:11211","state":"ejected",)"
       R"("links":1015,"inflight":1016,"queue_bytes":1017,"requests":1018,"received_bytes":1019,)"
       R"("sent_bytes":1020,"connects":1021,"ejections":1022,"repeats":1028,)"
