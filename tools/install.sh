@@ -8,7 +8,7 @@ set -eu
 
 # What building and trying the program takes. netcat is for the quick start of README.md.
 run="g++ cmake ninja-build pkg-config liburing-dev libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev
-  nlohmann-json3-dev netcat-openbsd"
+  nlohmann-json3-dev libjs-chart.js netcat-openbsd"
 # Unit tests and benchmarks; ccache and mold make rebuilding quick.
 build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.
@@ -17,7 +17,8 @@ lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 p
 # Real servers and clients for the system tests.
 test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemcached-tools python3-pymemcache python3-memcache python3-pylibmc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis
-  php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib"
+  php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib
+  chromium chromium-driver python3-selenium"
 
 is_installed() {
   [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]

@@ -155,6 +155,11 @@ http::Response AdminServer::run(const Route& route, const http::Request& request
 }
 
 http::Response AdminServer::answer(const http::Request& request, const net::Address& peer) const {
+  if (options_.serve_static_file != nullptr) {
+    if (std::optional<http::Response> file = options_.serve_static_file(request)) {
+      return std::move(*file);
+    }
+  }
   if (!is_allowed(request)) {
     return {.status = 401,
             .body = "this needs the admin token: Authorization: Bearer TOKEN\n",

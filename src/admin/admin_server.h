@@ -17,6 +17,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,8 @@ struct AdminOptions {
   std::size_t connections_max = 64;
   base::Millis idle_timeout{30000};
   base::Log* log = nullptr;  // Receives the changes, if set. It must outlive the server.
+  /// If set, this sees each request first and may answer it. No token guards what it returns.
+  std::optional<http::Response> (*serve_static_file)(const http::Request&) = nullptr;
 };
 
 /// Unread output of a connection from which further requests on it wait.

@@ -28,7 +28,6 @@ kvferry_library(cli
     explain/cli_explain.cc
     explain/key_explainer.cc
     explain/model_explainer.cc
-    explain/route_paths.cc
   HEADERS
     change_user.h
     cli_check.h
@@ -60,7 +59,6 @@ kvferry_library(cli
     explain/cli_explain.h
     explain/key_explainer.h
     explain/model_explainer.h
-    explain/route_paths.h
   DEPS base net placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime
   TESTS
     command_line_test.cc

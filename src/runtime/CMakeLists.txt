@@ -26,12 +26,16 @@ kvferry_library(runtime
     user_accounts.cc
     worker_set.cc
     management/admin_endpoint.cc
+    management/key_report.cc
     management/metrics_collector.cc
     management/operator_commands.cc
     management/redis_management.cc
     management/redis_operations.cc
+    management/ring_report.cc
+    management/route_paths.cc
     management/script_stats_text.cc
     management/stats_command.cc
+    management/topology_routes.cc
     worker/client_spreader.cc
     worker/pool_handles.cc
     worker/script_worker.cc
@@ -68,12 +72,16 @@ kvferry_library(runtime
     user_accounts.h
     worker_set.h
     management/admin_endpoint.h
+    management/key_report.h
     management/metrics_collector.h
     management/operator_commands.h
     management/redis_management.h
     management/redis_operations.h
+    management/ring_report.h
+    management/route_paths.h
     management/script_stats_text.h
     management/stats_command.h
+    management/topology_routes.h
     worker/client_spreader.h
     worker/pool_handles.h
     worker/script_worker.h
@@ -82,7 +90,7 @@ kvferry_library(runtime
     worker/worker_pools.h
     worker/worker_redis.h
     worker/worker_routes.h
-  DEPS base net resp redis_commands acl call watch store placement backend request pool local route front ring_membership lua config admin ring_node stats
+  DEPS base net resp redis_commands acl call watch store placement backend request pool local route front ring_membership lua config admin dashboard ring_node stats
   TESTS
     config_source_test.cc
     config_watch_test.cc

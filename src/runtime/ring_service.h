@@ -48,6 +48,12 @@ class RingService final : private ring::ConvergenceControl {
 
   /// Returns null if the server is not a node of a ring.
   const ring::NodeConfig* config() const { return node_ == nullptr ? nullptr : &node_->config(); }
+  /// Returns the current members and levels, or null if the server is not a node of a ring.
+  const ring::NodePlan* plan() const { return node_ == nullptr ? nullptr : node_->plan().get(); }
+  /// Returns nothing with `convergence: off`.
+  std::optional<convergence::Report> convergence_report() const {
+    return convergence_ == nullptr ? std::nullopt : std::optional(report());
+  }
   void add_metrics_to(admin::MetricsModel& model) const;
 
  private:

@@ -9,6 +9,7 @@
 #include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
 #include "runtime/descriptor_plan.h"
+#include "runtime/management/topology_routes.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -99,7 +100,11 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .stats = stats_,
               .administration = operators_.memcache()}),
       admin_(control_, {.collect_metrics = [this] { return metrics_.collect(); },
-                        .reload = [this] { return reload(); }}),
+                        .reload = [this] { return reload(); },
+                        .add_routes =
+                            [this](admin::AdminServer& server) {
+                              add_topology_routes(server, config(), pools_, ring_);
+                            }}),
       auto_reload_(control_, options_.config.paths, [this] { reload(); }),
       tick_timer_(net::Timer::Callback::to<&Server::tick>(this)) {}
 

@@ -9,13 +9,15 @@
 #include <utility>
 #include <vector>
 
-#include "cli/explain/route_paths.h"
 #include "placement/key_hash.h"
 #include "placement/placement.h"
+#include "runtime/management/route_paths.h"
 
 namespace kvferry::cli {
 namespace {
 
+using runtime::follow_routes;
+using runtime::RoutePath;
 using PlacementPointer = std::shared_ptr<const placement::Placement>;
 
 std::string backend_text(const config::PoolConfig& pool, std::uint32_t index) {

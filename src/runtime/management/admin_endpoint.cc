@@ -1,6 +1,7 @@
 #include "runtime/management/admin_endpoint.h"
 
 #include "config/secret.h"
+#include "dashboard/static_files.h"
 #include "net/listen_address.h"
 
 namespace kvferry::runtime {
@@ -35,8 +36,10 @@ base::Result<void> AdminEndpoint::open(const config::AdminOptions& options) {
     retire();
   }
   auto opened = admin::AdminServer::open(
-      *control_.loop,
-      admin::AdminOptions{.listen = *address, .token = *token, .log = control_.log.get()});
+      *control_.loop, admin::AdminOptions{.listen = *address,
+                                          .token = *token,
+                                          .log = control_.log.get(),
+                                          .serve_static_file = &dashboard::serve_static_file});
   if (!opened) {
     return std::move(opened).error();
   }
@@ -61,6 +64,9 @@ void AdminEndpoint::add_routes() {
         return response;
       },
       "read the configuration again");
+  if (handlers_.add_routes) {
+    handlers_.add_routes(*server_);
+  }
 }
 
 void AdminEndpoint::retire() {

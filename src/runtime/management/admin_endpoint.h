@@ -24,6 +24,8 @@ class AdminEndpoint {
     std::function<admin::MetricsModel()> collect_metrics;
     /// Reloads the configuration and returns the error text, which is empty after a success.
     std::function<std::string()> reload;
+    /// If set, this registers further routes on each server that is opened.
+    std::function<void(admin::AdminServer&)> add_routes{};
   };
 
   AdminEndpoint(const ControlContext& control, Handlers handlers)

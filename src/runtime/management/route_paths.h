@@ -1,4 +1,4 @@
-// Follows a key through a tree of routes without running it, for `kvferry explain`.
+// Follows a key through a tree of routes without running it, for `kvferry explain` and /explain.
 //
 // Threads: pure functions.
 #pragma once
@@ -9,7 +9,7 @@
 
 #include "route/route_spec.h"
 
-namespace kvferry::cli {
+namespace kvferry::runtime {
 
 /// One place where a request for a key can end.
 struct RoutePath {
@@ -22,4 +22,4 @@ struct RoutePath {
 /// here. Those that depend on the command or on a reply give one path for each child.
 std::vector<RoutePath> follow_routes(const route::RouteSpec& spec, std::string_view key);
 
-}  // namespace kvferry::cli
+}  // namespace kvferry::runtime

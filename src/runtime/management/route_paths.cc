@@ -1,4 +1,4 @@
-#include "cli/explain/route_paths.h"
+#include "runtime/management/route_paths.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -6,12 +6,12 @@
 #include <optional>
 #include <utility>
 
-#include "cli/explain/key_explainer.h"
+#include "base/json_text.h"
 #include "config/route_reader.h"
 #include "protocol/memcache/command.h"
 #include "store/key.h"
 
-namespace kvferry::cli {
+namespace kvferry::runtime {
 namespace {
 
 using route::RouteKind;
@@ -34,8 +34,9 @@ void follow_prefix(const RouteSpec& spec, const RoutePath& path, std::vector<Rou
     }
   }
   if (best) {
-    follow_route(spec.children[*best], with_step(path, "map " + shown(spec.prefixes[*best])),
-                 paths);
+    std::string step = "map ";
+    base::append_json_string(step, spec.prefixes[*best]);
+    follow_route(spec.children[*best], with_step(path, step), paths);
   } else if (spec.children.size() > spec.prefixes.size()) {
     follow_route(spec.children.back(), with_step(path, "default"), paths);
   } else {
@@ -106,4 +107,4 @@ std::vector<RoutePath> follow_routes(const RouteSpec& spec, std::string_view key
   return paths;
 }
 
-}  // namespace kvferry::cli
+}  // namespace kvferry::runtime

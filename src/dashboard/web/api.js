@@ -1,0 +1,64 @@
+// Reads the admin server's routes, and keeps the admin token.
+
+const TOKEN_ITEM = "kvferry-admin-token";
+const TIMEOUT_MS = 10_000;
+
+export class HttpError extends Error {
+  /** @param {Response} response */
+  constructor({ status, statusText }) {
+    super(`HTTP ${status} ${statusText}`.trim());
+    this.status = status;
+  }
+}
+
+/**
+ * Returns the result of `use`, or null if the browser's settings forbid storage.
+ * @template T
+ * @param {(storage: Storage) => T} use
+ */
+function withStorage(use) {
+  try {
+    return use(sessionStorage);
+  } catch {
+    return null;
+  }
+}
+
+let token = withStorage((storage) => storage.getItem(TOKEN_ITEM)) ?? "";
+
+export function hasToken() {
+  return token !== "";
+}
+
+/** @param {string} value The new token. An empty one signs out. */
+export function setToken(value) {
+  token = value;
+  withStorage((storage) => storage.setItem(TOKEN_ITEM, value));
+}
+
+/**
+ * Returns a string with one character for each byte of `text` in UTF-8.
+ * @param {string} text
+ */
+export function toByteString(text) {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
+}
+
+/**
+ * Fetches the JSON at `path`, which is relative to the page.
+ * @template T
+ * @param {string} path
+ * @returns {Promise<T>}
+ * @throws {HttpError} If the status is not 200. Any other error means that no answer arrived.
+ */
+export async function read(path) {
+  const response = await fetch(path, {
+    headers: hasToken() ? { Authorization: `Bearer ${toByteString(token)}` } : {},
+    cache: "no-store",
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  });
+  if (!response.ok) {
+    throw new HttpError(response);
+  }
+  return response.json();
+}

@@ -1,0 +1,103 @@
+// Answers "Where does this key go?", and keeps the answer current as backends fail and recover.
+
+import { HttpError, read, toByteString } from "./api.js";
+import { element, find, render } from "./dom.js";
+import { badge, code, muted, note, stateBadge } from "./widgets.js";
+
+/** @import { Child } from "./dom.js" */
+/** @import { Explanation, KeyPath } from "./types.js" */
+
+const input = find("#key", HTMLInputElement);
+let askedKey = "";
+
+/**
+ * Percent-encodes every byte of a key. \xHH stands for one byte, as in the lists of keys.
+ * @param {string} key
+ */
+function encodeKey(key) {
+  return toByteString(key).replace(/\\x([0-9a-fA-F]{2})|[^\w:.-]/g,
+    (match, digits) => `%${digits ?? match.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+/**
+ * @param {string} name
+ * @param {Child[]} details
+ */
+function place(name, ...details) {
+  return element("p", "place", element("b", "", name), ...details);
+}
+
+/** @param {KeyPath} path */
+function placesOf({ target, backend, replicas = [], gutter }) {
+  if (backend) {
+    return [place(backend.label, backend.address !== backend.label && muted(backend.address), stateBadge(backend.state))];
+  }
+  switch (target) {
+    case "ring":
+      return replicas.map((node) => place(node.address, muted(`${node.datacenter} / ${node.rack}`), stateBadge(node.state)));
+    case "store":
+      return [place("The embedded store")];
+    case "route":
+      return [place("No backend", muted("The route answers the request itself."))];
+    case "random":
+      return [place("Any backend")];
+    default:
+      return [place("No healthy backend", gutter ? badge("warn", `served by ${gutter}`) : badge("bad", "requests fail"))];
+  }
+}
+
+/**
+ * @param {KeyPath} path
+ * @param {string} key The key that the client sends.
+ */
+function pathCard(path, key) {
+  const steps = [`listener ${path.listener}`, path.steps.replaceAll(" > ", " → "), path.pool && `pool ${path.pool}`];
+  return element("div", "path",
+    muted(steps.filter(Boolean).join(" → ")),
+    ...placesOf(path),
+    path.key !== key && note("The key is renamed to ", code(path.key), "."),
+    path.hash && note(code(path.hashed ?? ""), ` hashes to ${path.hash}`, path.hash_function && ` with ${path.hash_function}`,
+      path.reason && `; ${path.reason}`, "."));
+}
+
+/** @param {Explanation} explanation */
+function showExplanation({ key, script, paths }) {
+  render("#explanation",
+    script && note("A Lua script routes the requests of its listeners. It may use any pool, and pools that it creates are not shown."),
+    ...paths.map((path) => pathCard(path, key)),
+    paths.length === 0 && !script && note("No listener leads to a pool. Give a pool or a route a listen address, and reload."));
+}
+
+/** Asks again about the last key that was submitted. */
+export async function refreshExplanation() {
+  const key = askedKey;
+  if (key === "") {
+    render("#explanation", note("Enter a key to see its backend or its replicas, as of the current configuration and health. Write a raw byte as ",
+      code("\\xHH"), "."));
+    return;
+  }
+  try {
+    const explanation = await read(`explain?key=${encodeKey(key)}`);
+    if (key === askedKey) {
+      showExplanation(explanation);
+    }
+  } catch (error) {
+    const cause = error instanceof HttpError ? error.message : "the server does not answer";
+    render("#explanation", note(`The key cannot be explained (${cause}). The page will try again.`));
+  }
+}
+
+const form = find("#explain", HTMLFormElement);
+form.addEventListener("submit", (event) => {
+  event.preventDefault();
+  askedKey = input.value;
+  refreshExplanation();
+});
+
+document.addEventListener("click", ({ target }) => {
+  if (target instanceof HTMLElement && target.matches("button.key")) {
+    input.value = target.textContent;
+    input.focus();
+    form.requestSubmit();
+  }
+});

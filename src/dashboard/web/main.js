@@ -1,0 +1,110 @@
+// Polls the admin server and passes its answers to the sections. It asks for the token when the server requires one.
+
+import { HttpError, hasToken, read, setToken } from "./api.js";
+import { extendCharts } from "./charts.js";
+import { find, render } from "./dom.js";
+import { refreshExplanation } from "./explain.js";
+import { showBigKeys, showHotKeys } from "./keys.js";
+import { showListeners } from "./listeners.js";
+import { showPools } from "./pools.js";
+import { ratesBetween } from "./rates.js";
+import { showRing } from "./ring.js";
+import { showSlowLog } from "./slow_log.js";
+import { showDisconnected, showLive, showSignedOut } from "./status.js";
+import { note } from "./widgets.js";
+
+/** @import { Reading } from "./rates.js" */
+
+const POLL_MS = 2000;
+/** Rates need two readings, so the second one follows sooner. */
+const FIRST_POLL_MS = 500;
+const LIST_ROWS_MAX = 10;
+
+const signIn = find("#sign-in", HTMLFormElement);
+const signOut = find("#sign-out", HTMLButtonElement);
+const tokenInput = find("#token", HTMLInputElement);
+const data = find("#data", HTMLElement);
+
+/** @type {Reading | null} */
+let previous = null;
+
+/**
+ * Refreshes a section that has a route of its own. A failure affects only that section.
+ * @template Answer
+ * @param {string} selector
+ * @param {string} path
+ * @param {(answer: Answer) => void} show
+ */
+async function refreshSection(selector, path, show) {
+  try {
+    show(await read(path));
+  } catch (error) {
+    if (error instanceof HttpError) {
+      render(selector, note(`The server answered ${error.message}. If a reverse proxy is in front of it, let it pass /${path.split("?")[0]}.`));
+    } else {
+      render(selector, note(`This section could not be loaded (${error}). The page will try again.`));
+    }
+  }
+}
+
+async function refresh() {
+  /** @type {Reading} */
+  const reading = { stats: await read("stats.json"), atMs: performance.now() };
+  const rates = ratesBetween(previous, reading);
+  previous = reading;
+  data.hidden = false;
+  signOut.hidden = !hasToken();
+  showLive(reading.stats);
+  extendCharts(rates);
+  showPools(reading.stats, rates);
+  showListeners(reading.stats.listeners, rates);
+  await Promise.all([
+    refreshSection("#ring", "ring.json", showRing),
+    refreshSection("#hot-keys", `hotkeys?count=${LIST_ROWS_MAX}`, showHotKeys),
+    refreshSection("#big-keys", `bigkeys?count=${LIST_ROWS_MAX}`, showBigKeys),
+    refreshSection("#slow-log", `slowlog?count=${LIST_ROWS_MAX}`, showSlowLog),
+    refreshExplanation(),
+  ]);
+}
+
+function askForToken() {
+  find("#token-refused", HTMLElement).hidden = !hasToken();
+  setToken("");
+  showSignedOut();
+  data.hidden = signOut.hidden = true;
+  signIn.hidden = false;
+  tokenInput.focus();
+}
+
+/** Refreshes the page until the server asks for a token. */
+async function poll() {
+  const isFirst = previous === null;
+  try {
+    await refresh();
+  } catch (error) {
+    previous = null;
+    if (error instanceof HttpError && error.status === 401) {
+      askForToken();
+      return;
+    }
+    showDisconnected(error);
+    extendCharts(null);
+  }
+  setTimeout(poll, isFirst && previous ? FIRST_POLL_MS : POLL_MS);
+}
+
+signIn.addEventListener("submit", (event) => {
+  event.preventDefault();
+  setToken(tokenInput.value.trim());
+  signIn.reset();
+  signIn.hidden = true;
+  poll();
+});
+
+signOut.addEventListener("click", () => {
+  setToken("");
+  location.reload();
+});
+
+document.title = `kvferry · ${location.host}`;
+poll();

@@ -1,0 +1,74 @@
+// Shows the nodes of the ring, and how far each is behind.
+
+import { element, render } from "./dom.js";
+import { NO_VALUE, bytes, count, plural, seconds } from "./format.js";
+import { banner, code, muted, note, share, stateBadge, table } from "./widgets.js";
+
+/** @import { Member, Ring } from "./types.js" */
+/** @import { Column } from "./widgets.js" */
+
+/** @typedef {{place: string, state: string, node?: Ring["nodes"][number], member?: Member}} Row */
+
+/** The alert KvferryRingReplicaBehind has the same threshold. */
+const BEHIND_SECONDS_MAX = 300;
+const FAILED_STATES = ["down", "store_down"];
+
+/** @param {number | null | undefined} age In seconds. */
+function ageCell(age) {
+  const rounded = typeof age === "number" ? Math.round(age * 10) / 10 : null;
+  return element("span", (rounded ?? 0) > BEHIND_SECONDS_MAX ? "bad" : "", seconds(rounded));
+}
+
+/** @type {Record<string, Column<Row>>} */
+const COLUMNS = {
+  node: { title: "Node", cell: ({ node, member }) => [node?.address ?? member?.name, node?.self && element("span", "muted detail", " (this node)")] },
+  state: { title: "State", cell: (row) => stateBadge(row.state) },
+  place: { title: "Datacenter / rack", classes: "detail", cell: (row) => muted(row.place) },
+  share: { title: "Share of rack", classes: "number detail", cell: ({ node }) => node ? share(node.share_ppm / 1e6) : NO_VALUE },
+  behind: { title: "Behind", classes: "number detail", cell: ({ member }) => ageCell(member?.behind_seconds),
+    help: "The node has every write that is older than this." },
+  compared: { title: "Compared", classes: "number", cell: ({ member }) => ageCell(member?.synced_age_seconds),
+    help: "Time since this node began its last complete repair round with that node." },
+  records: { title: "Records", classes: "number detail", cell: ({ member }) => count(member?.state === "down" ? null : member?.records) },
+  hints: { title: "Hints", classes: "number detail", cell: ({ member }) => bytes(member?.hint_bytes),
+    help: "Writes that this node keeps for that node." },
+  missed: { title: "Missed writes", classes: "number", cell: ({ node }) => count(node?.missed_writes),
+    help: "Writes from this node that the node has not acknowledged, since this node started." },
+};
+
+/**
+ * Joins the nodes that own keys with the members of the report, which also has those that have left.
+ * @param {Ring} ring
+ * @returns {Row[]}
+ */
+function ringRows({ nodes, report }) {
+  const members = report?.members ?? [];
+  const owners = nodes.map((node) => ({
+    place: `${node.datacenter} / ${node.rack}`, state: node.state, node,
+    member: members.find((member) => member.address === node.address),
+  }));
+  const others = members.filter((member) => !owners.some((row) => row.member === member));
+  return [...owners.sort((left, right) => left.place.localeCompare(right.place)),
+    ...others.map((member) => ({ place: NO_VALUE, state: member.state, member }))];
+}
+
+/** @param {Ring} ring */
+export function showRing(ring) {
+  const failed = ring.nodes.filter((node) => FAILED_STATES.includes(node.state)).length;
+  render("#ring-banners",
+    failed > 0 && banner("bad", `${failed} of ${plural(ring.nodes.length, "ring node")} cannot serve.`,
+      "Start the node or its store again; it then catches up by itself."),
+    ring.report?.blocked_by && banner("warn", "This ring node is blocked:", ring.report.blocked_by));
+  if (ring.nodes.length === 0) {
+    render("#ring", note("This server is not a node of a ring. To replicate keys between servers, see docs/cluster.md."));
+    return;
+  }
+  const { node, state, place, behind, compared, records, hints, missed } = COLUMNS;
+  const columns = ring.report ? [node, state, place, COLUMNS.share, records, hints, compared, behind] : [node, state, place, COLUMNS.share, missed];
+  render("#ring",
+    table(columns, ringRows(ring)),
+    note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`,
+      failed > 0 && " The other nodes count as behind too, because a failed node may hold writes that they lack."),
+    !ring.report && note("Missed writes are not repaired. To repair them, and to see each node's state and how far it is behind, set ",
+      code("convergence: on"), " on every node."));
+}

@@ -1,0 +1,195 @@
+"""The dashboard in headless Chromium, against live processes.
+
+With KVFERRY_SCREENSHOTS set to a folder, the tests save pictures of the page there.
+"""
+
+import os
+import re
+from pathlib import Path
+
+import pytest
+
+from support.admin_port import AdministeredRing, AdminPort, traffic
+from support.browser import Browser
+from support.converging_ring import Strings
+from support.kvferry import Kvferry, pool, store
+from support.ring import engine_in_turn
+
+MARKUP_KEYS = ["<script>alert(1)</script>", "<img/src=x/onerror=alert(1)>"]
+
+
+@pytest.fixture(name="engine")
+def fixture_engine(request):
+    """The page does not depend on the I/O engine, so each test runs on one of them."""
+    return engine_in_turn(len(request.node.name))
+
+
+@pytest.fixture(name="kvferry")
+def fixture_kvferry(tmp_path_factory, cleanup, engine):
+    def start(config):
+        server = Kvferry(tmp_path_factory.mktemp("kvferry"), config, engine)
+        cleanup.add(server.stop)
+        return server
+    return start
+
+
+@pytest.fixture(name="chromium", scope="module")
+def fixture_chromium(tmp_path_factory):
+    browser = Browser(tmp_path_factory.mktemp("chromium"))
+    yield browser
+    browser.stop()
+
+
+@pytest.fixture(name="page")
+def fixture_page(chromium):
+    """No test may cause a script error or a violation of the Content-Security-Policy."""
+    chromium.emulate(1280, 900)
+    yield chromium
+    chromium.driver.get("about:blank")
+    assert chromium.problems() == []
+
+
+def save_screenshot(page, name: str):
+    if folder := os.environ.get("KVFERRY_SCREENSHOTS"):
+        page.find("body").screenshot(str(Path(folder) / (name + ".png")))
+
+
+def readout(page, chart: str) -> list:
+    """Returns the current values above a chart, without their units. A value that is missing counts as 0."""
+    return [float(re.match(r"[\d.]*", text)[0] or 0) for text in page.texts("#%s .readout b" % chart)]
+
+
+def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, memcached, wire):
+    admin, failing = AdminPort(), memcached()
+    server = kvferry(pool("main", ["%s:1 steady" % memcached().address, "%s:1 failing" % failing.address], timeout=0)
+                     + "kvferry:\n" + admin.settings)
+    client = Strings(wire(server.port("main")))
+    owners = {admin.json("explain?key=%dk" % number)["paths"][0]["backend"]["label"]: "%dk" % number for number in range(30)}
+    assert client.set(owners["steady"], b"x")
+    # Each step has one hit and one miss.
+    with traffic(lambda: [client.get(key) for key in owners.values()]):
+        page.driver.get(admin.url)
+        page.wait(lambda: 40 < sum(readout(page, "hit-rate")) < 60, "half of the reads are hits")
+        assert all(readout(page, "requests")) and all(readout(page, "latency")) and readout(page, "errors") == [0, 0]
+        assert [page.rows("#pools")[name]["Hit rate"] for name in ("steady", "failing")] == ["100%", "0%"]
+        page.submit("#key", owners["failing"])
+        page.wait(lambda: page.text("#explanation .place").split() == ["failing", failing.address, "up"], "the key is placed")
+
+        failing.kill()
+        page.wait_text("#banners", "1 of 2 backends is not healthy")
+        page.wait(lambda: all(readout(page, "errors")), "errors are counted")
+        page.wait_text("#explanation .badge", "down")
+        assert [(name, row["State"]) for name, row in page.rows("#pools").items()] == [("failing", "down"), ("steady", "up")]
+        assert page.rows("#listeners")["main"]["Errors/s"] != "0"
+        assert page.run("return Chart.getChart(document.querySelector('#errors canvas')).data.datasets[0].data.at(-1).y") > 0
+        for width, scheme in ((1280, "light"), (375, "dark")):
+            page.emulate(width, 900, scheme)
+            page.wait(lambda: page.run("const root = document.documentElement; return root.scrollWidth === root.clientWidth"),
+                      "the page fits %d pixels" % width)
+            save_screenshot(page, "failing-" + scheme)
+
+        failing.start()
+        page.wait(lambda: page.text("#banners") == "" and readout(page, "errors") == [0, 0], "the backend has recovered")
+    loaded = page.run("return performance.getEntriesByType('resource').map((entry) => entry.name)")
+    assert loaded and all(url.startswith(admin.url) for url in loaded)
+
+
+def test_hits_of_the_embedded_store_are_counted(page, kvferry, wire):
+    admin = AdminPort()
+    client = Strings(wire(kvferry(store() + "kvferry:\n" + admin.settings).port("store")))
+    assert client.set("a", b"x")
+    with traffic(lambda: [client.get(key) for key in "aaab"]):
+        page.driver.get(admin.url)
+        page.wait(lambda: 70 < sum(readout(page, "hit-rate")) < 80, "three of four reads are hits")
+    assert "1 item in" in page.text("#pools")
+
+
+def test_redis_hits_and_errors_are_counted(page, kvferry, redis_server, redis_wire):
+    admin = AdminPort()
+    config = pool("main", [redis_server().port], protocol="redis", timeout=0)
+    client = redis_wire(kvferry(config + "kvferry:\n" + admin.settings).port("main"))
+    assert client.value("SET", "a", "text") == b"OK"
+    with traffic(lambda: [client.value(*command) for command in (["GET", "a"], ["GET", "b"], ["INCR", "a"])]):
+        page.driver.get(admin.url)
+        page.wait(lambda: 40 < sum(readout(page, "hit-rate")) < 60, "half of the reads are hits")
+        page.wait(lambda: 0.25 < readout(page, "errors")[0] / (readout(page, "requests")[0] or 1) < 0.4, "a third fails")
+
+
+def test_the_token_guards_the_data(page, kvferry):
+    admin = AdminPort("sécret")
+    kvferry(store() + "kvferry:\n" + admin.settings)
+    page.driver.get(admin.url)
+    page.wait_text("#sign-in", "needs its admin token")
+    page.submit("#token", "wrong")
+    page.wait_text("#sign-in", "refused this token")
+    save_screenshot(page, "sign-in")
+    assert page.texts("#data") == [] and page.text("#facts") == "127.0.0.1:%d" % admin.port
+    page.submit("#token", admin.token)
+    page.wait_text("#pools", "Embedded store")
+    page.driver.refresh()
+    page.wait_text("#pools", "Embedded store")
+    assert page.driver.current_url == admin.url
+    page.find("#sign-out").click()
+    page.wait_text("#sign-in", "needs its admin token")
+    assert "Embedded store" not in page.driver.page_source and "refused" not in page.text("#sign-in")
+
+
+def test_markup_in_an_explained_key_and_a_reload_error_stays_text(page, kvferry, memcached):
+    admin = AdminPort()
+    config = pool("main", [memcached().port]) + "kvferry:\n" + admin.settings
+    server = kvferry(config)
+    server.write(config + "  <script>: 1\n")
+    assert admin.request("reload", method="POST")[0] == 409
+    page.driver.get(admin.url)
+    page.wait_text("#banners", "<script>")
+    for typed, shown in [*zip(MARKUP_KEYS, MARKUP_KEYS), ("é &%+\\x41\\xff", "é &%+A\\xff")]:
+        page.submit("#key", typed)
+        page.wait(lambda: page.text("#explanation code") == shown, "the key %s is explained" % typed)
+    assert page.run("return document.querySelectorAll('main script, main img').length") == 0
+
+
+def test_a_lost_connection_is_reported_until_the_server_is_back(page, kvferry):
+    admin = AdminPort()
+    config = store() + "kvferry:\n" + admin.settings
+    first = kvferry(config)
+    page.driver.get(admin.url)
+    page.wait_text("#connection", "live")
+    first.stop()
+    page.wait_text("#banners", "Check that kvferry is running")
+    assert page.text("#connection") == "disconnected"
+    save_screenshot(page, "disconnected")
+    kvferry(config)
+    page.wait(lambda: page.text("#connection") == "live" and page.text("#banners") == "", "the page is live again")
+
+
+def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
+    with AdministeredRing(tmp_path, engine) as ring:
+        first, second, third = ring.wait_serving().nodes
+        ring.fill(first, 20)
+        page.driver.get(first.admin.url)
+        page.wait(lambda: [row["State"] for row in page.rows("#ring").values()] == ["serving"] * 3, "all nodes serve")
+        page.wait(lambda: page.rows("#ring")[third.address]["Behind"].endswith(" s"), "the third node has been compared")
+        ring.take_down(third)
+
+        def is_behind():
+            rows = page.rows("#ring")
+            healthy, failed = [float(rows[node.address]["Compared"].removesuffix(" s")) for node in (second, third)]
+            return rows[third.address]["State"] == "down" and failed > healthy + 2
+
+        page.wait(is_behind, "the failed node falls behind")
+        assert "1 of 3 ring nodes cannot serve" in page.text("#ring-banners")
+        assert first.address + " (this node)" in page.rows("#ring")
+        page.submit("#key", "key:1")
+        page.wait(lambda: page.texts("#explanation .badge") == ["serving", "serving", "down"], "the key has three replicas")
+        save_screenshot(page, "ring")
+
+
+def test_a_ring_without_convergence_shows_missed_writes(page, tmp_path, engine):
+    with AdministeredRing(tmp_path, engine, convergence=None, repair_interval=None) as ring:
+        first, _, third = ring.nodes
+        ring.wait_connected()
+        ring.kill(third)
+        ring.fill(first, 5)
+        page.driver.get(first.admin.url)
+        page.wait(lambda: page.rows("#ring").get(third.address, {}).get("Missed writes") == "5", "five writes were missed")
+        assert "convergence: on" in page.text("#ring")
