@@ -43,6 +43,12 @@ int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, st
     fmt::print(err, "{}", loaded.text());
     return 1;
   }
+  if (loaded.model->process.has_expanded_files) {
+    fmt::print(err, "{}",
+               "kvferry config: cannot convert a file with 'expand_env: true', because the result "
+               "would have the values of its variables; use 'config show' to see those\n");
+    return 1;
+  }
   for (const config::Problem& problem : loaded.problems) {
     // A line break in a name would end the comment.
     const std::string line = config::headline(problem);

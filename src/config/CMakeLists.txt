@@ -27,6 +27,7 @@ kvferry_library(config
     writer.cc
     yaml_text.cc
     yaml_tree.cc
+    environment/variables.cc
     keys/listener_keys.cc
     keys/pool_command_keys.cc
     keys/pool_guard_keys.cc
@@ -73,6 +74,7 @@ kvferry_library(config
     writer.h
     yaml_text.h
     yaml_tree.h
+    environment/variables.h
     keys/key_table.h
     ring/convergence_rules.h
     ring/dynomite_reader.h
@@ -103,6 +105,7 @@ kvferry_library(config
     tls_test.cc
     yaml_text_test.cc
     yaml_tree_test.cc
+    environment/variables_test.cc
     keys/key_table_test.cc
     ring/convergence_rules_test.cc
     ring/dynomite_reader_test.cc

@@ -81,6 +81,30 @@ in LF or CRLF. Empty lines around the secret in a file are ignored; spaces on it
 | route | the name of a pool, or a mapping with one key: `{failover: {children: [a, b]}}` |
 | server | `host:port:weight`, `/path:weight`, either with a blank and a name behind it |
 | secret | the text, or `file:/path`, or `env:NAME`; hidden everywhere except in the output of `config convert` |
+
+## Environment variables
+
+A file that has `expand_env: true` under `kvferry:` may take values from the environment. In any other file, `${` is ordinary text.
+
+```yaml
+kvferry:
+  expand_env: true
+cache:
+  listen: ${POD_IP:-127.0.0.1}:22121
+  servers: ["${CACHE_HOST}:11211:1"]
+```
+
+| write | for |
+|---|---|
+| `${NAME}` | the value of the variable; it is an error if that is unset or empty |
+| `${NAME:-text}` | the value, or else `text`, which may be empty and ends at the first `}` |
+| `$${` | the characters `${` |
+
+Variables are expanded after the YAML is parsed, in values but not in keys, so a variable cannot add a key or an entry of a list. Inside
+`[ ]` or `{ }`, put the value in quotes. A variable may not contain control characters, and may contain spaces only if it is the whole value.
+
+`config show` prints the results, and hides secrets as usual. `config convert` refuses such a file, because its output would contain them.
+A reload uses the environment with which the process started.
 )";
 
 constexpr std::string_view kErrors = R"(
@@ -116,6 +140,7 @@ named by its position in the line.
 | E-missing | a key that must be there |
 | E-unsupported | a key or value that this version does not have yet |
 | E-acl | a rule of a user |
+| E-env | a variable that is not set or cannot be used, or a malformed `${` |
 | E-file | a file that cannot be read |
 | E-lua | a script that does not load, or whose `mcp_config_pools` or `mcp_config_routes` fails (`check` only) |
 | E-tls | a certificate, key, authority or list of ciphers that cannot be used |
@@ -140,6 +165,7 @@ named by its position in the line.
 | W48 | a start on this machine would fail for lack of a secret, key or script file (`check` only; an error with `--strict`) |
 | W49 | a `memory_limit` that the workers' own buffers would use up; it is raised (`check` only; the server logs it) |
 | W60 | an entry of `commands` for a command that kvferry knows, which has no effect |
+| W70 | a value with `${NAME}` in a file without `expand_env` |
 | N01 | client_connections is honoured here; twemproxy ignores it |
 | N02 | a pool without a timeout: a silent server blocks its clients for ever, as with twemproxy |
 )";

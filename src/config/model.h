@@ -267,6 +267,10 @@ struct ProcessOptions {
   std::int64_t slowlog_us = 10'000;  // Of requests of Redis clients; 0: all are slow, -1: none.
   std::uint32_t monitor_rate = 1;
   base::Millis drain_timeout{30000};
+  base::Millis shutdown_delay{0};
+  std::string run_as;  // The user that a process started as root becomes; empty: none.
+  /// Some file had `expand_env: true`. The model holds the results, so equality ignores this.
+  bool has_expanded_files = false;
   bool watch = false;
   bool reload_on_hup = true;
   std::vector<RouteConfig> routes;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "config/address_text.h"
+#include "config/environment/variables.h"
 #include "config/scalar.h"
 #include "config/secret.h"
 #include "config/suggest.h"
@@ -225,8 +226,8 @@ bool Reader::check_repeated(const Node& key, bool is_group, const MappingShape& 
          "remove one of the two");
     return false;
   }
-  // Several files may each hold a part of a group such as `log`.
-  if (!shape.is_process || is_group) {
+  // Several files may each hold a part of a group such as `log`, and each has its own `expand_env`.
+  if (!shape.is_process || is_group || key.text == kExpandEnvKey) {
     return true;
   }
   const auto [other, is_first] =

@@ -7,6 +7,7 @@
 #include <yaml.h>
 
 #include "base/text_file.h"
+#include "config/environment/variables.h"
 
 namespace kvferry::config {
 namespace {
@@ -356,6 +357,10 @@ class TreeBuilder {
         what += fmt::format(" that begins at line {}", context.line);
       }
     }
+    if (mark.column > 1 &&
+        line.substr(std::min<std::size_t>(mark.column - 2, line.size())).starts_with("${")) {
+      what += "; inside [ ] or { }, put a value that has ${NAME} in quotes";
+    }
     fail(mark, what);
   }
 
@@ -385,6 +390,9 @@ std::optional<Tree> read_document(Source& source, ProblemList& problems) {
   warn_of_lookalikes(source, problems);
   if (outcome.problem) {
     problems.add(*std::move(outcome.problem));
+  }
+  if (outcome.tree && !expand_environment(*outcome.tree, source, problems)) {
+    return std::nullopt;
   }
   return std::move(outcome.tree);
 }

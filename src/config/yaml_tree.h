@@ -67,6 +67,7 @@ class Tree {
   const Node* root() const noexcept { return root_; }
   /// Every node of the document once, in no special order.
   const std::deque<Node>& nodes() const noexcept { return nodes_; }
+  std::deque<Node>& nodes() noexcept { return nodes_; }
 
  private:
   friend class TreeBuilder;
@@ -83,8 +84,8 @@ struct TreeOutcome {
 /// Reads the one document of `source`.
 TreeOutcome parse_tree(const Source& source);
 
-/// Calls parse_tree(), adds what is wrong with the text to `problems`, and hides the lines of
-/// `source` that belong to secrets. Every loader reads its files this way.
+/// Calls parse_tree(), adds what is wrong with the text to `problems`, hides the lines of `source`
+/// that belong to secrets, and expands variables. Every loader reads its files this way.
 std::optional<Tree> read_document(Source& source, ProblemList& problems);
 
 }  // namespace kvferry::config

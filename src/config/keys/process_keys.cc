@@ -6,6 +6,7 @@
 
 #include "config/access_reader.h"
 #include "config/choices.h"
+#include "config/environment/variables.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
 #include "config/lua_reader.h"
@@ -183,6 +184,27 @@ constexpr Key<Process> kProcessKeys[] = {
       .default_text = "30s",
       .doc = "How long requests in flight may take to end when the program stops or a pool goes."},
      kField<Process, &Process::drain_timeout>},
+    {{.name = "shutdown_delay",
+      .type = ValueType::Duration,
+      .most = kHourMillis,
+      .default_text = "0s",
+      .doc =
+          "How long kvferry keeps serving after SIGTERM, with `/readyz` at 503, before it closes "
+          "its listeners."},
+     kField<Process, &Process::shutdown_delay>},
+    {{.name = "run_as",
+      .type = ValueType::Text,
+      .doc = "The user that kvferry becomes if it is started as root. It changes once it has read "
+             "the configuration, and before it opens any other file or port."},
+     kField<Process, &Process::run_as>},
+    {{.name = kExpandEnvKey,
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Expand [environment variables](#environment-variables) in the values of this file."},
+     {[](Process& process, const Value& value, Reader&) {
+        process.has_expanded_files = process.has_expanded_files || value.flag;
+      },
+      [](const Process&, const Writer&) { return YamlValue(); }}},
     {{.name = "watch",
       .type = ValueType::Bool,
       .default_text = "false",
@@ -261,7 +283,7 @@ constexpr Key<AdminOptions> kAdminKeys[] = {
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Bearer token that every path except `/healthz` requires."},
+      .doc = "Bearer token that every path except `/healthz` and `/readyz` requires."},
      kField<AdminOptions, &AdminOptions::token>},
 };
 

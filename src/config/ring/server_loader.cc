@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "config/environment/variables.h"
 #include "config/ring/convergence_rules.h"
 #include "config/ring/dynomite_reader.h"
 
@@ -125,8 +126,9 @@ LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
   if (nodes.nodes.size() == 1) {
     server.loaded = load_beside_ring(paths, ring_pool(nodes.nodes.front()));
     // Both loaders have read the text.
-    std::erase_if(nodes.problems,
-                  [](const Problem& problem) { return problem.code == kLookalikeCode; });
+    std::erase_if(nodes.problems, [](const Problem& problem) {
+      return problem.code == kLookalikeCode || problem.code == kUnexpandedCode;
+    });
   } else {
     server.loaded.problems.clear();  // They only say that this is a node of a ring.
   }

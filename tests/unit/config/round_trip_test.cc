@@ -11,6 +11,7 @@
 
 #include <gtest/gtest.h>
 
+#include "config/environment/variables.h"
 #include "config/keys/key_table.h"
 #include "config/loader.h"
 #include "config/lua_reader.h"
@@ -137,7 +138,8 @@ template <typename Target>
 void check_table(std::span<const Key<Target>> keys, const std::vector<Site>& sites) {
   for (const Key<Target>& key : keys) {
     const auto check = [&key](const Site& site) { return check_key(key.info, site); };
-    EXPECT_TRUE(std::any_of(sites.begin(), sites.end(), check))
+    const bool is_about_its_file = key.info.name == kExpandEnvKey;
+    EXPECT_TRUE(std::any_of(sites.begin(), sites.end(), check) || is_about_its_file)
         << "no value of '" << key.info.name << "' changes the model; add one to kSamples";
   }
 }
