@@ -120,7 +120,7 @@ void AdminServer::forget(Connection& connection) {
 }
 
 bool AdminServer::is_allowed(const http::Request& request) const noexcept {
-  if (options_.token.empty() || request.path == kHealthPath) {
+  if (options_.token.empty() || request.path == kHealthPath || request.path == kReadinessPath) {
     return true;
   }
   const std::string_view given = request.field("authorization").value_or("");

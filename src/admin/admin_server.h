@@ -1,7 +1,8 @@
 // AdminServer: HTTP for operators, on the control thread's loop.
 //
 // "/" lists the routes and "/healthz" tells load balancers whether to send traffic; everything else
-// is registered with add_route(). A bearer token, when set, guards everything but /healthz.
+// is registered with add_route(). A bearer token, when set, guards everything but /healthz and
+// kReadinessPath.
 //
 // A route that changes something refuses web browsers and logs each use. That is every route except
 // those that add_route() registers for GET.
@@ -42,6 +43,9 @@ struct AdminOptions {
   /// If set, this sees each request first and may answer it. No token guards what it returns.
   std::optional<http::Response> (*serve_static_file)(const http::Request&) = nullptr;
 };
+
+/// The owner of a server may add this route. Probes send no token, so it needs none.
+inline constexpr std::string_view kReadinessPath = "/readyz";
 
 /// Unread output of a connection from which further requests on it wait.
 inline constexpr std::size_t kAdminOutputBytesMax = std::size_t{64} * 1024;

@@ -21,10 +21,12 @@ kvferry_library(cli
     ring_operator_command.cc
     ring_status.cc
     serve.cc
+    service_manager.cc
     signals.cc
     standard_error.cc
     start_check.cc
     terminal_text.cc
+    watchdog.cc
     explain/cli_explain.cc
     explain/key_explainer.cc
     explain/model_explainer.cc
@@ -52,10 +54,12 @@ kvferry_library(cli
     ring_operator_command.h
     ring_status.h
     serve.h
+    service_manager.h
     signals.h
     standard_error.h
     start_check.h
     terminal_text.h
+    watchdog.h
     explain/cli_explain.h
     explain/key_explainer.h
     explain/model_explainer.h

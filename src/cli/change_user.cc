@@ -23,4 +23,9 @@ base::Result<void> change_user(const std::string& user) {
   return {};
 }
 
+bool is_running_as(const std::string& user) {
+  const passwd* const entry = getpwnam(user.c_str());  // NOLINT(concurrency-mt-unsafe): no thread
+  return entry != nullptr && entry->pw_uid == geteuid();
+}
+
 }  // namespace kvferry::cli

@@ -1,4 +1,4 @@
-// Drops root privileges, for memcached's -u.
+// Drops root privileges, for `run_as` and memcached's -u.
 //
 // Threads: call it before any other thread starts.
 #pragma once
@@ -12,5 +12,8 @@ namespace kvferry::cli {
 /// Makes the process run as `user`. It does nothing if `user` is empty or the process is not root.
 /// Errors: NotFound, System.
 base::Result<void> change_user(const std::string& user);
+
+/// Returns true if `user` exists and the process runs as that user.
+bool is_running_as(const std::string& user);
 
 }  // namespace kvferry::cli

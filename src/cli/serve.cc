@@ -5,11 +5,14 @@
 #include <string_view>
 #include <utility>
 
+#include "cli/change_user.h"
 #include "cli/daemon.h"
 #include "cli/pid_file.h"
 #include "cli/resource_limits.h"
+#include "cli/service_manager.h"
 #include "cli/signals.h"
 #include "cli/standard_error.h"
+#include "cli/watchdog.h"
 
 namespace kvferry::cli {
 namespace {
@@ -34,11 +37,33 @@ int report_failed_start(StandardError& errors, const runtime::Server& server,
   return report_failed_start(errors, error);
 }
 
+base::Result<void> apply_run_as(const std::string& user, std::vector<std::string>& warnings) {
+  if (auto changed = change_user(user); !changed) {
+    return base::Error(changed.error().code(), "run_as: " + changed.error().text());
+  }
+  if (!user.empty() && !is_running_as(user)) {
+    warnings.emplace_back("'run_as' has no effect, because kvferry was not started as root");
+  }
+  return {};
+}
+
+void report_ready(base::Log& log) {
+  if (const auto sent = notify_service_manager("READY=1"); !sent) {
+    log.write(base::LogLevel::Error, "app", "cannot notify the service manager",
+              {{"error", sent.error().text()}});
+  }
+}
+
 int run_server(ServeOptions options, Daemon& daemon) {
   StandardError errors;
   options.server.clients_max = descriptors_for_clients(raise_descriptor_limit());
   options.server.diagnostics = [&errors](std::string_view text) { return errors.write(text); };
   options.server.is_interrupted = Signals::is_termination_pending;
+  options.server.on_loaded = [&options](const config::Model& model) {
+    return apply_run_as(model.process.run_as, options.warnings);
+  };
+  // report_ready() has already logged a socket that does not work.
+  options.server.on_stopping = [] { static_cast<void>(notify_service_manager("STOPPING=1")); };
   const auto opened = runtime::Server::open(std::move(options.server));
   if (!opened) {
     if (const auto log = base::Log::open({.file = options.log_file})) {
@@ -70,6 +95,8 @@ int run_server(ServeOptions options, Daemon& daemon) {
     errors.flush();
     daemon.report_started();
   }
+  Watchdog watchdog(server);  // NOLINT(misc-const-correctness): its timer changes it
+  report_ready(server.log());
   return server.run() ? 0 : 1;
 }
 

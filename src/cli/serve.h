@@ -12,7 +12,7 @@
 namespace kvferry::cli {
 
 struct ServeOptions {
-  runtime::ServerOptions server{};  // serve() sets clients_max, diagnostics and is_interrupted.
+  runtime::ServerOptions server{};  // serve() sets clients_max and the callbacks.
   std::string pid_file{};
   std::string
       log_file{};  // From the command line. It gets the errors of an unusable configuration.

@@ -22,6 +22,7 @@ kvferry_library(runtime
     script_trial.cc
     server.cc
     shared_store.cc
+    shutdown_delay.cc
     tls_watch.cc
     user_accounts.cc
     worker_set.cc
@@ -68,6 +69,7 @@ kvferry_library(runtime
     script_trial.h
     server.h
     shared_store.h
+    shutdown_delay.h
     tls_watch.h
     user_accounts.h
     worker_set.h

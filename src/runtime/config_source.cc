@@ -57,6 +57,10 @@ base::Result<void> check_reloadable(const config::ProcessOptions& running,
                        "'file' and 'format' of 'log' cannot change while kvferry runs; restart it "
                        "to change them");
   }
+  if (running.run_as != next.run_as) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "'run_as' cannot change while kvferry runs; restart it to change it");
+  }
   if (running.store.item_bytes_max != next.store.item_bytes_max) {
     return base::Error(
         base::ErrorCode::Unsupported,

@@ -92,6 +92,19 @@ void RingService::on_peer_arrived() {
   }
 }
 
+/// A node that waits for its peers to turn convergence on is ready, or a rolling restart that turns
+/// it on could never go past the first node.
+std::string_view RingService::unready_state() const {
+  using convergence::Condition;
+  if (convergence_ == nullptr) {
+    return {};
+  }
+  const Condition state = report().condition;
+  const bool is_ready =
+      state == Condition::Serving || state == Condition::Adopting || state == Condition::Waiting;
+  return is_ready ? std::string_view() : convergence::name_of(state);
+}
+
 void RingService::add_metrics_to(admin::MetricsModel& model) const {
   if (node_ == nullptr) {
     return;

@@ -54,6 +54,8 @@ class RingService final : private ring::ConvergenceControl {
   std::optional<convergence::Report> convergence_report() const {
     return convergence_ == nullptr ? std::nullopt : std::optional(report());
   }
+  /// Returns the node's state if that makes it unfit for new clients, and otherwise nothing.
+  std::string_view unready_state() const;
   void add_metrics_to(admin::MetricsModel& model) const;
 
  private:

@@ -29,6 +29,11 @@ base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
   if (!first) {
     return std::move(first).error();
   }
+  if (options.on_loaded) {
+    if (auto accepted = options.on_loaded(first->model); !accepted) {
+      return std::move(accepted).error();
+    }
+  }
   const config::ProcessOptions& process = first->model.process;
   auto control = ControlContext::open(process, options.diagnostics);
   if (!control) {
@@ -101,11 +106,18 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .administration = operators_.memcache()}),
       admin_(control_, {.collect_metrics = [this] { return metrics_.collect(); },
                         .reload = [this] { return reload(); },
+                        .why_unready =
+                            [this] {
+                              return shutdown_delay_.is_stopping() ? "stopping"
+                                                                   : ring_.unready_state();
+                            },
                         .add_routes =
                             [this](admin::AdminServer& server) {
                               add_topology_routes(server, config(), pools_, ring_);
                             }}),
       auto_reload_(control_, options_.config.paths, [this] { reload(); }),
+      shutdown_delay_(control_,
+                      {.on_stopping = options_.on_stopping, .on_elapsed = [this] { drain(); }}),
       tick_timer_(net::Timer::Callback::to<&Server::tick>(this)) {}
 
 Server::~Server() {
@@ -390,6 +402,9 @@ void Server::reload_certificates() {
 }
 
 void Server::drain() {
+  if (!status_.is_draining && shutdown_delay_.postpones(config().process.shutdown_delay)) {
+    return;
+  }
   if (std::exchange(status_.is_draining, true)) {
     workers_.drain(base::Millis(0));
     return;

@@ -41,6 +41,7 @@
 #include "runtime/ring_service.h"
 #include "runtime/script_control.h"
 #include "runtime/shared_store.h"
+#include "runtime/shutdown_delay.h"
 #include "runtime/user_accounts.h"
 #include "runtime/worker_set.h"
 #include "stats/stats_registry.h"
@@ -60,6 +61,11 @@ struct ServerOptions {
   /// Polled while the store's snapshot is read or written, when the control thread handles no
   /// requests. Returning true abandons the snapshot.
   std::function<bool()> is_interrupted = [] { return false; };
+  /// Runs when open() has read the configuration and has opened nothing else. An error fails
+  /// open().
+  std::function<base::Result<void>(const config::Model&)> on_loaded{};
+  /// Runs at the first request to stop, before `shutdown_delay`.
+  std::function<void()> on_stopping = [] {};
   /// Certificates for the first configuration, read before the process gave up its privileges.
   std::vector<net::TlsContextPtr> preloaded_tls{};
   /// If set, nutcracker's statistics are served there.
@@ -90,8 +96,8 @@ class Server {
 
   /// Loads the configuration again, and applies either all of it or none of it.
   void request_reload();
-  /// Stops accepting clients and lets requests finish within `drain_timeout`. A second request
-  /// closes the remaining connections at once.
+  /// Stops accepting clients after `shutdown_delay`, and lets requests finish within
+  /// `drain_timeout`. Another request skips the rest of the delay, or else of the drain.
   void request_drain();
   /// Opens the log file again, for log rotation.
   void request_log_reopen();
@@ -100,6 +106,8 @@ class Server {
   const config::Model& config() const { return running_.model; }
   /// Returns the listeners with the addresses to which they are bound.
   const std::vector<ListenerPlan>& listeners() const { return plans_.listeners(); }
+  const WorkerSet& workers() const { return workers_; }
+  bool is_draining() const { return status_.is_draining; }
   base::Log& log() const { return *control_.log; }
   /// Returns the control thread's loop, on which the caller may watch descriptors of its own. Such
   /// a watch must be destroyed before the server.
@@ -146,6 +154,7 @@ class Server {
   AdminEndpoint admin_;
   std::unique_ptr<admin::ReportPort> nutcracker_stats_;
   AutoReload auto_reload_;
+  ShutdownDelay shutdown_delay_;
   net::Timer tick_timer_;
 };
 

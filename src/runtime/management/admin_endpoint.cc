@@ -64,6 +64,14 @@ void AdminEndpoint::add_routes() {
         return response;
       },
       "read the configuration again");
+  server_->add_route(
+      "GET", std::string(admin::kReadinessPath),
+      [this](const http::Request&) {
+        const std::string_view reason = handlers_.why_unready();
+        return reason.empty() ? http::Response{.body = "ready\n"}
+                              : http::Response{.status = 503, .body = std::string(reason) + "\n"};
+      },
+      "200 while new clients are welcome, else 503 and the reason");
   if (handlers_.add_routes) {
     handlers_.add_routes(*server_);
   }

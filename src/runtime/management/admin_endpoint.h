@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,8 @@ class AdminEndpoint {
     std::function<admin::MetricsModel()> collect_metrics;
     /// Reloads the configuration and returns the error text, which is empty after a success.
     std::function<std::string()> reload;
+    /// Returns why the server wants no new clients, or nothing if it is ready for them.
+    std::function<std::string_view()> why_unready = [] { return std::string_view(); };
     /// If set, this registers further routes on each server that is opened.
     std::function<void(admin::AdminServer&)> add_routes{};
   };

@@ -478,6 +478,10 @@ void Worker::tick_clock() {
   loop_->timers().arm(room_->clock_timer, loop_->now() + base::Seconds(1) - into_second);
 }
 
+void Worker::ping(std::function<void()> on_answer) {
+  mailbox_->post(std::move(on_answer));
+}
+
 void Worker::drain(base::Millis deadline) {
   mailbox_->post([this, deadline] { begin_drain(deadline); });
 }

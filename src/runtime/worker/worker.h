@@ -130,6 +130,8 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   void look_at_redis_pools(std::function<void(const WorkerPools<pool::RedisPool>&)> look);
   /// The clock of the store was moved: look at it now.
   void renew_clock();
+  /// Calls `on_answer` from the worker's event loop; never if that is stuck or has ended.
+  void ping(std::function<void()> on_answer);
   /// Ends all sessions once they are answered, at the latest after `deadline`; then the thread
   /// ends.
   void drain(base::Millis deadline);
