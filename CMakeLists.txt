@@ -59,6 +59,7 @@ add_subdirectory(src/ring/node)
 add_subdirectory(src/stats)
 add_subdirectory(src/runtime)
 add_subdirectory(src/cli)
+add_subdirectory(packaging)
 
 if(KVFERRY_TESTS OR KVFERRY_FUZZ)
   add_subdirectory(fuzz)

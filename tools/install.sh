@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages of the named groups, and only what is missing.
 #
-# Usage: tools/install.sh GROUP...      groups: run build lint test
+# Usage: tools/install.sh GROUP...      groups: run build package lint test
 #
 # Says nothing when all is there. Needs root or sudo only when something is missing.
 set -eu
@@ -11,6 +11,8 @@ run="g++ cmake ninja-build pkg-config liburing-dev libssl-dev libxxhash-dev liby
   nlohmann-json3-dev libjs-chart.js netcat-openbsd"
 # Unit tests and benchmarks; ccache and mold make rebuilding quick.
 build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
+# What tools/package needs beyond that.
+packaging="dpkg-dev"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.
 # flake8 and mypy check Python.
 lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 python3-mypy"
@@ -18,7 +20,8 @@ lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 p
 test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemcached-tools python3-pymemcache python3-memcache python3-pylibmc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis
   php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib
-  chromium chromium-driver python3-selenium"
+  chromium chromium-driver python3-selenium
+  dpkg-dev lintian systemd logrotate man-db zsh python3-yaml"
 
 is_installed() {
   [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
@@ -29,6 +32,7 @@ for group in "$@"; do
   case $group in
     run) packages=$run ;;
     build) packages=$build ;;
+    package) packages=$packaging ;;
     lint) packages=$lint ;;
     test)
       packages=$test
@@ -37,7 +41,7 @@ for group in "$@"; do
       command -v npm >/dev/null 2>&1 || packages="$packages npm"
       ;;
     *)
-      echo "tools/install.sh: unknown group $group; groups are run, build, lint, test" >&2
+      echo "tools/install.sh: unknown group $group; groups are run, build, package, lint, test" >&2
       exit 2
       ;;
   esac

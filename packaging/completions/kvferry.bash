@@ -1,0 +1,31 @@
+# bash completion for kvferry. Where it has no words to offer, bash completes file names.
+# shellcheck shell=bash
+
+_kvferry() {
+  local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}
+  local command='' action='' words='' options
+  ((COMP_CWORD < 2)) || command=${COMP_WORDS[1]}
+  ((COMP_CWORD < 3)) || action=${COMP_WORDS[2]}
+
+  case $command:$action in
+    check:*) options='--json --strict' ;;
+    config:) words='show convert keys' options='' ;;
+    config:*) options='-c' ;;
+    explain:*) options='-c --pool --hex --tsv --keys' ;;
+    memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
+    ring:) words='status repair scrub leave join force remove' options='--add --remove' ;;
+    ring:status) options='--json' ;;
+    ring:repair | ring:scrub | ring:leave | ring:join | ring:force | ring:remove) options='--no-wait' ;;
+    ring:*) options='--add --remove' ;;
+    *)
+      options='--config --listen --memory --workers --io --test-conf --daemonize --output --verbose --pid-file
+        --stats-port --stats-addr --describe-stats --version'
+      [[ -n $command ]] || words='check config explain memcached ring'
+      [[ $previous != --io ]] || words='auto uring epoll'
+      ;;
+  esac
+  [[ $current != -* ]] || words="$options --help"
+  mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")
+}
+
+complete -o default -F _kvferry kvferry

@@ -1,0 +1,67 @@
+#compdef kvferry
+
+_kvferry_ring() {
+  local -a actions=(
+    'status:show each member and how far it is behind'
+    'repair:copy every newer version from the peers'
+    'scrub:compare the content of the keys with the other replicas'
+    'leave:hand the keys over and leave the ring'
+    'join:become a member and wait until the node serves'
+    'force:end a blocked recovery'
+    'remove:take an unreachable member out of the ring'
+  )
+  (( CURRENT == 2 )) && _describe action actions
+  case $words[2] in
+    status) _arguments '--json[print JSON]' '*:address:' ;;
+    repair|scrub|leave|join|force|remove) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
+    *) _arguments '*--add[add a node]:seed:' '*--remove[remove a node]:node:' '*:file:_files' ;;
+  esac
+}
+
+_kvferry_command() {
+  case $words[1] in
+    check) _arguments '--json[print JSON]' '--strict[fail if a secret or script is missing]' '*:file:_files' ;;
+    config) _arguments '1:action:(show convert keys)' '*-c[configuration]:file:_files' ;;
+    explain)
+      _arguments '*-c[configuration]:file:_files' '--pool[use this pool]:pool:' '--hex[keys are hexadecimal]' \
+        '--tsv[print one line for each key]' '--keys[count the keys of a file by backend]:file:_files' '*:key:'
+      ;;
+    memcached) _arguments -- ;;
+    ring) _kvferry_ring ;;
+  esac
+}
+
+_kvferry() {
+  local -a commands=(
+    'check:check a configuration'
+    'config:print a configuration or the reference of its keys'
+    'explain:show where a key goes'
+    "memcached:serve with memcached's command line"
+    'ring:inspect or operate a ring'
+  )
+  if (( CURRENT > 2 )) && [[ $words[2] != -* ]]; then
+    shift words
+    (( CURRENT-- ))
+    _kvferry_command
+    return
+  fi
+  (( CURRENT == 2 )) && _describe command commands
+  _arguments \
+    '*'{-c,--config}'[configuration file or directory]:file:_files' \
+    '--listen[address to listen on without a configuration]:address:' \
+    '--memory[memory of the embedded store]:size:' \
+    '--workers[worker threads]:count:' \
+    '--io[I/O engine]:engine:(auto uring epoll)' \
+    {-t,--test-conf}'[check the configuration and exit]' \
+    {-d,--daemonize}'[run in the background]' \
+    {-o,--output}'[log file]:file:_files' \
+    {-v,--verbose}'[log level]:level:(4 5 6 7)' \
+    {-p,--pid-file}'[write the process id]:file:_files' \
+    {-s,--stats-port}"[port of nutcracker's statistics]:port:" \
+    {-a,--stats-addr}"[address of nutcracker's statistics]:host:" \
+    {-D,--describe-stats}'[explain those statistics]' \
+    {-h,--help}'[print a summary]' \
+    {-V,--version}'[print the version]'
+}
+
+_kvferry "$@"

@@ -1,0 +1,152 @@
+"""Runs the configurations of the container image and of the Kubernetes manifests, unchanged.
+
+A network namespace stands for each pod, and a hosts file for the cluster's DNS. No container engine or cluster takes part.
+"""
+
+import http.client
+import signal
+
+import pytest
+import yaml
+
+from support import namespaces
+from support.kvferry import ROOT, program
+from support.name_server import ResolverFiles
+from support.process import Process, wait_for
+from support.redis import RedisWire
+from support.wire import Wire
+
+WAIT_SECONDS = 90
+DOMAIN = "shop.svc.cluster.local"
+
+
+def manifest(name: str) -> dict:
+    """Maps the kind and name of each object to the object."""
+    objects = yaml.safe_load_all((ROOT / "packaging/kubernetes" / name).read_text())
+    return {(each["kind"], each["metadata"]["name"]): each for each in objects}
+
+
+def status_of(host, port: int, path: str):
+    """Returns the status of an HTTP request from inside `host`, or None if nothing listens."""
+    with host.entered():
+        connection = http.client.HTTPConnection(host.address, port, timeout=WAIT_SECONDS)
+        try:
+            connection.request("GET", path)
+            return connection.getresponse().status
+        except ConnectionError:
+            return None
+        finally:
+            connection.close()
+
+
+class Cluster:
+    def __init__(self, folder, cleanup):
+        self.folder, self.cleanup = folder, cleanup
+        self.names = ResolverFiles(folder)
+        if refusal := namespaces.refusal() or self.names.refusal():
+            pytest.skip(f"no namespaces can be made here ({refusal})")
+        network = namespaces.Network(4)
+        cleanup.add(network.close)
+        self.hosts = network.hosts
+
+    def publish(self, hosts: dict):
+        self.names.hosts.write_text("".join(f"{host.address} {name}.{DOMAIN}\n" for name, host in hosts.items()))
+
+    def start(self, host, argv, env=None) -> Process:
+        with host.entered():
+            process = Process([*self.names.prefix, *argv], self.folder / f"{host.address}.log", env=env)
+        self.cleanup.add(process.kill)
+        return process
+
+
+class Pod:
+    """The kvferry container of a workload, with the arguments, variables and ConfigMap that its manifest gives it."""
+
+    def __init__(self, cluster: Cluster, host, objects: dict, workload: tuple, name: str):
+        spec = objects[workload]["spec"]["template"]["spec"]
+        self.host = host
+        self.container, = [each for each in spec["containers"] + spec.get("initContainers", []) if each["name"] == "kvferry"]
+        (volume,), (mount,) = spec["volumes"], self.container["volumeMounts"]
+        assert volume["name"] == mount["name"]
+        folder = cluster.folder / host.address
+        folder.mkdir()
+        for file, text in objects["ConfigMap", volume["configMap"]["name"]]["data"].items():
+            (folder / file).write_text(text)
+        fields = {"metadata.name": name, "metadata.namespace": "shop", None: "a secret"}
+        env = {each["name"]: fields[each["valueFrom"].get("fieldRef", {}).get("fieldPath")] for each in self.container["env"]}
+        arguments = [word.replace(mount["mountPath"], str(folder)) for word in self.container["args"]]
+        self.process = cluster.start(host, [program(), *arguments], {"PATH": "/usr/bin:/bin", **env})
+
+    def port(self, name: str) -> int:
+        return next(each["containerPort"] for each in self.container["ports"] if each["name"] == name)
+
+    def passes(self, probe: str) -> bool:
+        assert self.process.is_alive(), self.process.output()
+        request = self.container[probe]["httpGet"]
+        return status_of(self.host, self.port(request["port"]), request["path"]) == 200
+
+    def redis(self, *command) -> bytes:
+        with self.host.entered(), RedisWire(self.port("redis"), seconds=WAIT_SECONDS) as client:
+            return client.command(*command)
+
+
+@pytest.fixture
+def cluster(tmp_path, cleanup):
+    return Cluster(tmp_path, cleanup)
+
+
+def test_the_image_configuration_serves_both_protocols(cluster):
+    host = cluster.hosts[0]
+    cluster.start(host, [program(), "-c", ROOT / "packaging/container/kvferry.yml"])
+    wait_for(lambda: status_of(host, 9115, "/readyz") == 200, WAIT_SECONDS, "the container is ready")
+    with host.entered(), Wire(11211) as memcached, RedisWire(6379) as redis:
+        memcached.ask(b"set k 0 0 1\r\nv\r\n", b"STORED\r\n")
+        assert redis.command("GET", "k") == b"$1\r\nv\r\n"
+
+
+def test_the_sidecar_proxies_to_its_pool(cluster):
+    backends = {f"memcached-{number}.memcached": cluster.hosts[number] for number in range(2)}
+    cluster.publish(backends)
+    for host in backends.values():
+        server = cluster.start(host, ["memcached", "-u", "nobody", "-t", "1"])
+        with host.entered():
+            server.wait_listening(11211)
+    pod = Pod(cluster, cluster.hosts[2], manifest("sidecar.yaml"), ("Deployment", "app"), "app-1")
+    wait_for(lambda: pod.passes("startupProbe"), WAIT_SECONDS, "the sidecar has started")
+    assert pod.passes("livenessProbe")
+    with pod.host.entered(), Wire(11211) as client:
+        wait_for(lambda: all(client.ask_line(b"set k%d 0 0 1\r\nv\r\n" % number) == b"STORED\r\n" for number in range(20)),
+                 WAIT_SECONDS, "both backends store keys")
+    assert pod.process.terminate() == 0
+
+
+def test_the_ring_forms_and_refills_a_pod_that_returns_at_another_address(cluster):
+    objects = manifest("ring.yaml")
+
+    def start(number, host):
+        return Pod(cluster, host, objects, ("StatefulSet", "kvferry"), f"kvferry-{number}")
+
+    def publish(pods):
+        cluster.publish({f"kvferry-{number}.kvferry-peers": pod.host for number, pod in enumerate(pods)})
+
+    def is_healthy(pod):
+        status = cluster.start(pod.host, [program(), "ring", "status", "127.0.0.1:22222"])
+        return status.child.wait(WAIT_SECONDS) == 0
+
+    # As in a cluster, the names appear only after the pods have started.
+    pods = [start(number, cluster.hosts[number]) for number in range(objects["StatefulSet", "kvferry"]["spec"]["replicas"])]
+    wait_for(lambda: all(pod.passes("livenessProbe") for pod in pods), WAIT_SECONDS, "the pods run")
+    publish(pods)
+    wait_for(lambda: all(pod.passes("readinessProbe") for pod in pods), WAIT_SECONDS, "the pods are ready")
+    wait_for(lambda: is_healthy(pods[0]), WAIT_SECONDS, "the ring is healthy")
+    assert pods[0].redis("SET", "k", "v") == b"+OK\r\n"
+
+    pods[2].process.child.send_signal(signal.SIGTERM)
+    wait_for(lambda: not pods[2].passes("readinessProbe"), WAIT_SECONDS, "the stopping pod is not ready")
+    assert pods[2].process.terminate() == 0
+
+    pods[2] = start(2, cluster.hosts[3])
+    publish(pods)
+    wait_for(lambda: pods[2].passes("readinessProbe"), WAIT_SECONDS, "the new pod is ready")
+    pods[0].process.kill()
+    wait_for(lambda: pods[2].redis("GET", "k") == b"$1\r\nv\r\n", WAIT_SECONDS, "the new pod completes a quorum")
