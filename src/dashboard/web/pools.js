@@ -5,7 +5,7 @@ import { bytes, count, microseconds, percent, plural } from "./format.js";
 import { hitRateOf } from "./rates.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
 
-/** @import { Rates } from "./rates.js" */
+/** @import { BackendRates, Rates } from "./rates.js" */
 /** @import { Backend, Counts, Stats } from "./types.js" */
 /** @import { Column } from "./widgets.js" */
 
@@ -14,6 +14,12 @@ const POOL_ROWS_MAX = 200;
 /** @param {Backend} backend */
 function isHealthy(backend) {
   return backend.state === "up";
+}
+
+/** @param {BackendRates | undefined} rates */
+function failureCell(rates) {
+  const kinds = rates?.failureKinds.join(", ").replaceAll("_", " ");
+  return [kinds && element("span", "muted detail", `(${kinds}) `), failures(rates?.failures)];
 }
 
 /**
@@ -31,9 +37,7 @@ function backendColumns(rates) {
     { title: "Mean latency", classes: "number detail", cell: (row) => microseconds(ratesOf(row)?.meanUs) },
     { title: "In flight", classes: "number detail", cell: (row) => count(row.inflight) },
     { title: "Connections", classes: "number detail", cell: (row) => count(row.links) },
-    { title: "Failures/s", classes: "number", cell: (row) => [
-      element("span", "muted detail", `${ratesOf(row)?.failureKinds.join(", ").replaceAll("_", " ") ?? ""} `),
-      failures(ratesOf(row)?.failures)] },
+    { title: "Failures/s", classes: "number", cell: (row) => failureCell(ratesOf(row)) },
   ];
 }
 
@@ -62,7 +66,8 @@ function poolGroups(backends) {
 /** @param {Counts} store */
 function storeNote(store) {
   return note(element("b", "", "Embedded store: "), `${plural(store.curr_items, "item")} in ${bytes(store.bytes)}`,
-    ` of ${bytes(store.limit_maxbytes)}; ${plural(store.evictions, "eviction")} since the start.`);
+    ` of ${bytes(store.limit_maxbytes)}; ${plural(store.evictions, "eviction")} since the start.`,
+    " Only its reads by memcached clients count towards the hit rate.");
 }
 
 /**
