@@ -283,7 +283,8 @@ constexpr Key<AdminOptions> kAdminKeys[] = {
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Bearer token that every path except `/healthz` and `/readyz` requires."},
+      .doc = "Bearer token that all paths require but `/healthz`, `/readyz` and the dashboard's "
+             "files."},
      kField<AdminOptions, &AdminOptions::token>},
 };
 
