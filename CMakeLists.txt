@@ -23,6 +23,7 @@ enable_testing()
 # Modules, from the bottom up. A module may include only those listed before it (docs/style.md has the table).
 add_subdirectory(src/base)
 add_subdirectory(src/net)
+add_subdirectory(src/takeover)
 add_subdirectory(src/protocol/memcache)
 add_subdirectory(src/protocol/memcache_binary)
 add_subdirectory(src/protocol/resp)

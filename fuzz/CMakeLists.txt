@@ -60,4 +60,5 @@ kvferry_fuzz_target(seed_answers SOURCES seed_answers_fuzz.cc DEPS ring_discover
 kvferry_fuzz_target(snapshot SOURCES snapshot_fuzz.cc DEPS store)
 kvferry_fuzz_target(store_formats SOURCES store_formats_fuzz.cc DEPS convergence_stores)
 kvferry_fuzz_target(store_model SOURCES store_model_fuzz.cc DEPS store)
+kvferry_fuzz_target(takeover_messages SOURCES takeover_messages_fuzz.cc DEPS takeover)
 kvferry_fuzz_target(text_file SOURCES text_file_fuzz.cc DEPS base)

@@ -54,8 +54,7 @@ AdminServer::~AdminServer() = default;
 base::Result<std::unique_ptr<AdminServer>> AdminServer::open(net::Loop& loop,
                                                              const AdminOptions& options) {
   std::unique_ptr<AdminServer> server(new AdminServer(loop, options));
-  // One listener only, so a second process on the port is a mistake that should be seen.
-  const net::ListenOptions listen{.reuse_port = false};
+  const net::ListenOptions listen{.reuse_port = options.reuse_port};
   auto listener = loop.listen(options.listen, listen, *server);
   if (!listener) {
     return std::move(listener).error();

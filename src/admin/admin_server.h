@@ -42,6 +42,7 @@ struct AdminOptions {
   base::Log* log = nullptr;  // Receives the changes, if set. It must outlive the server.
   /// If set, this sees each request first and may answer it. No token guards what it returns.
   std::optional<http::Response> (*serve_static_file)(const http::Request&) = nullptr;
+  bool reuse_port = false;  // Another process may listen on the same TCP port.
 };
 
 /// The owner of a server may add this route. Probes send no token, so it needs none.

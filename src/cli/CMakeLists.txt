@@ -30,6 +30,8 @@ kvferry_library(cli
     explain/cli_explain.cc
     explain/key_explainer.cc
     explain/model_explainer.cc
+    upgrade/takeover_hooks.cc
+    upgrade/upgrade_command.cc
   HEADERS
     change_user.h
     cli_check.h
@@ -63,7 +65,9 @@ kvferry_library(cli
     explain/cli_explain.h
     explain/key_explainer.h
     explain/model_explainer.h
-  DEPS base net placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime
+    upgrade/takeover_hooks.h
+    upgrade/upgrade_command.h
+  DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime
   TESTS
     command_line_test.cc
     job_tracker_test.cc

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cli/cli_check.h"
@@ -13,6 +14,8 @@
 #include "cli/program_name.h"
 #include "cli/ring_command.h"
 #include "cli/serve.h"
+#include "cli/upgrade/upgrade_command.h"
+#include "takeover/successor_process.h"
 
 namespace {
 
@@ -33,6 +36,9 @@ std::optional<int> run_word(std::string_view word, const std::vector<std::string
   if (word == "ring") {
     return kvferry::cli::run_ring(arguments);
   }
+  if (word == "upgrade") {
+    return kvferry::cli::run_upgrade(arguments);
+  }
   return std::nullopt;
 }
 
@@ -47,6 +53,8 @@ int main(int argc, char** argv) {
       return *status;
     }
   }
+  // Parsing may reorder the arguments.
+  auto successor = kvferry::takeover::own_command(argc, argv);
   const kvferry::cli::CommandLine line = kvferry::cli::parse_command_line(argc, argv);
   switch (line.action) {
     case kvferry::cli::CommandLine::Action::Exit:
@@ -59,5 +67,7 @@ int main(int argc, char** argv) {
     case kvferry::cli::CommandLine::Action::Serve:
       break;
   }
-  return kvferry::cli::serve(kvferry::cli::serve_options_of(line));
+  kvferry::cli::ServeOptions options = kvferry::cli::serve_options_of(line);
+  options.server.takeover.successor = std::move(successor);
+  return kvferry::cli::serve(std::move(options));
 }

@@ -16,6 +16,8 @@ class PidFile {
 
   /// Returns why the file could not be written, or nothing.
   const std::string& problem() const { return problem_; }
+  /// Keeps the destructor from removing the file, which a successor is about to write.
+  void leave() { path_.clear(); }
 
  private:
   std::string path_;

@@ -12,6 +12,7 @@
 #include "cli/service_manager.h"
 #include "cli/signals.h"
 #include "cli/standard_error.h"
+#include "cli/upgrade/takeover_hooks.h"
 #include "cli/watchdog.h"
 
 namespace kvferry::cli {
@@ -64,6 +65,8 @@ int run_server(ServeOptions options, Daemon& daemon) {
   };
   // report_ready() has already logged a socket that does not work.
   options.server.on_stopping = [] { static_cast<void>(notify_service_manager("STOPPING=1")); };
+  std::optional<PidFile> pid_file;
+  connect_takeover(options.server.takeover, pid_file);
   const auto opened = runtime::Server::open(std::move(options.server));
   if (!opened) {
     if (const auto log = base::Log::open({.file = options.log_file})) {
@@ -82,10 +85,10 @@ int run_server(ServeOptions options, Daemon& daemon) {
   if (auto started = server.start(); !started) {
     return report_failed_start(errors, server, started.error());
   }
-  const PidFile pid_file(options.pid_file);
-  if (!pid_file.problem().empty()) {
+  pid_file.emplace(options.pid_file);
+  if (!pid_file->problem().empty()) {
     server.log().write(base::LogLevel::Error, "app", "cannot write the pid file",
-                       {{"error", pid_file.problem()}});
+                       {{"error", pid_file->problem()}});
   }
   if (options.on_started) {
     options.on_started(server);

@@ -103,6 +103,9 @@ void Signals::on_signal(int signal) {
       }
       break;
     case SIGUSR2:
+      if (!process.takeover_socket.empty()) {
+        server_.request_upgrade();
+      }
       break;
     case SIGTTIN:
     case SIGTTOU: {

@@ -5,7 +5,8 @@
 //   SIGUSR1           Reopen the log. Under `kvferry memcached -e FILE` drain instead, because
 //                     memcached shuts down for a warm restart at this signal.
 //   SIGTTIN, SIGTTOU  Make the log one level more, or less, verbose, as in nutcracker.
-//   SIGUSR2, SIGPIPE  Nothing, as in nutcracker.
+//   SIGUSR2           Upgrade in place if there is a `takeover_socket`, and otherwise nothing.
+//   SIGPIPE           Nothing.
 //
 // Threads: the server's control thread.
 #pragma once

@@ -74,7 +74,8 @@ bool operator==(const ProcessOptions& left, const ProcessOptions& right) {
                     one.memory_limit_bytes, one.item_bytes_max, one.log.file, one.log.level,
                     one.log.format, one.admin, one.store, one.slowlog_us, one.monitor_rate,
                     one.drain_timeout, one.watch, one.reload_on_hup, one.routes, one.lua, one.users,
-                    one.acl_file, one.clients_max, one.allows_shutdown, one.memcached);
+                    one.acl_file, one.clients_max, one.allows_shutdown, one.memcached,
+                    one.takeover_socket, one.takeover_timeout);
   };
   return members(left) == members(right);
 }

@@ -271,6 +271,8 @@ struct ProcessOptions {
   std::string run_as;  // The user that a process started as root becomes; empty: none.
   /// Some file had `expand_env: true`. The model holds the results, so equality ignores this.
   bool has_expanded_files = false;
+  std::string takeover_socket;  // Empty: no upgrade in place.
+  base::Millis takeover_timeout{2000};
   bool watch = false;
   bool reload_on_hup = true;
   std::vector<RouteConfig> routes;

@@ -13,6 +13,7 @@ kvferry_library(front
     session_commands.cc
     session_input.cc
     session_replies.cc
+    session_takeover.cc
     session_watch.cc
     watcher.cc
     redis/client_list.cc
@@ -39,6 +40,7 @@ kvferry_library(front
     redis/resp_pins.cc
     redis/resp_subscriber.cc
     redis/resp_subscriber_commands.cc
+    redis/resp_takeover.cc
     redis/resp_transaction.cc
     redis/server_login.cc
     redis/shown_request.cc
@@ -95,7 +97,7 @@ kvferry_library(front
     redis/slow_lane.h
     redis/slow_log.h
     redis/unblocking.h
-  DEPS base net memcache memcache_binary resp redis_commands acl call watch
+  DEPS base net takeover memcache memcache_binary resp redis_commands acl call watch
   LIBS OpenSSL::Crypto
   TESTS
     binary_refusal_test.cc

@@ -8,6 +8,7 @@
 #include <bitset>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -26,6 +27,7 @@
 #include "net/loop.h"
 #include "protocol/memcache/request_parser.h"
 #include "protocol/redis_commands/key_places.h"
+#include "takeover/client_state.h"
 #include "watch/hub.h"
 
 namespace kvferry::front {
@@ -190,6 +192,11 @@ class Service final : public net::AcceptHandler {
   /// Closes clients that were idle for longer than the idle timeout, and gives spare memory back;
   /// call about once a second.
   void keep_house();
+  /// `visit` may end the session that it is given, but no other.
+  void for_each_session(const std::function<void(Session&)>& visit);
+  /// Takes over `fd`, a connection that another process has served until now. Returns false if the
+  /// client had to be closed.
+  bool adopt_client(int fd, const takeover::ClientState& state);
 
   const std::shared_ptr<ServiceStats>& shared_stats() const { return stats_; }
 

@@ -90,7 +90,7 @@ void Session::unhold(Hold reason) {
     return;
   }
   holds_ = static_cast<std::uint8_t>(holds_ & ~reason);
-  if (holds_ == 0 && phase_ == Phase::Open) {
+  if (!is_held() && phase_ == Phase::Open) {
     service_.context_.loop.defer(task_);
   }
 }
@@ -141,7 +141,7 @@ ConnectionState Session::state_after_input() const {
 }
 
 void Session::update_reading() {
-  const bool can_take = holds_ == 0 || (holds_ == kTurn && carry_.empty());
+  const bool can_take = !is_held() || (holds_ == kTurn && carry_.empty());
   // The end of a client is seen by reading only, and one that waits at a server must not outlive
   // it there.
   const bool listens_for_end = is_waiting() && carry_.size() < kWaitingBytesMax;

@@ -25,6 +25,7 @@
 #include "net/timer.h"
 #include "protocol/memcache/request_parser.h"
 #include "protocol/memcache_binary/request.h"
+#include "takeover/client_state.h"
 
 namespace kvferry::front {
 
@@ -67,6 +68,20 @@ class Session final : public net::StreamHandler,
            !is_listening();
   }
 
+  // An upgrade in place: session_takeover.cc.
+
+  /// Starts no request after the current one, or after the open transaction. Returns true once the
+  /// session has settled; until then, call it again in a later event-loop iteration.
+  bool pause_for_takeover();
+  void resume_after_takeover();
+  /// Fills in `state` and returns the socket, or -1 if the connection cannot move. The session is
+  /// unchanged and keeps the socket.
+  int export_state(takeover::ClientState& state) const;
+  /// Continues a connection of another process. Returns false if the session ends instead.
+  bool import_state(const takeover::ClientState& state);
+  /// Ends the session so that no write that has not run yet is ever acknowledged.
+  void end_without_further_requests();
+
   // net::StreamHandler
   void on_data(std::string_view bytes) override;
   void on_end() override;
@@ -96,8 +111,9 @@ class Session final : public net::StreamHandler,
     kBarrier = 4,
     kBody = 8,
     kTurn = 16,
-    kPaused = 32,  // CLIENT PAUSE
-    kHub = 64,     // SUBSCRIBE waits for its answer.
+    kPaused = 32,     // CLIENT PAUSE
+    kHub = 64,        // SUBSCRIBE waits for its answer.
+    kTakeover = 128,  // An upgrade in place. It takes effect only outside is_mid_exchange().
   };
 
   std::size_t consume(std::string_view bytes);
@@ -170,6 +186,7 @@ class Session final : public net::StreamHandler,
   void mark_paused(call::Call& call);
 
   void hold(Hold reason) { holds_ |= reason; }
+  bool is_held() const { return holds_ != 0 && (holds_ != kTakeover || !is_mid_exchange()); }
   void unhold(Hold reason);
   void hold_if_full();
   void continue_parsing();
@@ -202,6 +219,10 @@ class Session final : public net::StreamHandler,
   base::ByteChain& place_of_message(std::size_t bytes);
   std::size_t unread_bytes() const;
   bool is_listening() const;
+  bool is_mid_exchange() const;
+  bool is_answered() const;
+  bool is_movable() const;
+  bool import_protocol(const takeover::ClientState& state);
 
   Service& service_;
   net::StreamPtr stream_;

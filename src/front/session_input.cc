@@ -66,7 +66,7 @@ std::size_t Session::consume(std::string_view bytes) {
     if (phase_ != Phase::Open) {
       return bytes.size();
     }
-    if (holds_ != 0) {
+    if (is_held()) {
       break;
     }
     const std::size_t part = consume_one(bytes.substr(taken));

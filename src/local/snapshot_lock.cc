@@ -11,6 +11,7 @@ namespace {
 
 /// The file is empty, and a later process of another user must be able to lock it.
 constexpr mode_t kLockFileMode = 0644;
+constexpr const char* kLockFileSuffix = ".lock";
 
 bool is_still_named(int descriptor, const std::string& file) {
   struct stat opened{};
@@ -22,7 +23,7 @@ bool is_still_named(int descriptor, const std::string& file) {
 }  // namespace
 
 base::Result<std::unique_ptr<SnapshotLock>> SnapshotLock::try_take(const std::string& path) {
-  std::string file = path + ".lock";
+  std::string file = path + kLockFileSuffix;
   const int descriptor =
       open(file.c_str(), O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, kLockFileMode);
   if (descriptor < 0) {
@@ -36,6 +37,10 @@ base::Result<std::unique_ptr<SnapshotLock>> SnapshotLock::try_take(const std::st
     return std::unique_ptr<SnapshotLock>();
   }
   return std::unique_ptr<SnapshotLock>(new SnapshotLock(std::move(file), descriptor));
+}
+
+std::unique_ptr<SnapshotLock> SnapshotLock::adopt(const std::string& path, int descriptor) {
+  return std::unique_ptr<SnapshotLock>(new SnapshotLock(path + kLockFileSuffix, descriptor));
 }
 
 SnapshotLock::~SnapshotLock() {

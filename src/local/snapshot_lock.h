@@ -19,10 +19,16 @@ class SnapshotLock {
   /// Locks the snapshot `path` without waiting. Returns null if another process holds the lock.
   /// Errors: System, if the lock file cannot be made.
   static base::Result<std::unique_ptr<SnapshotLock>> try_take(const std::string& path);
+  /// Takes over `descriptor`, which holds another process's lock on the snapshot `path`.
+  static std::unique_ptr<SnapshotLock> adopt(const std::string& path, int descriptor);
   /// Removes the lock file.
   ~SnapshotLock();
   SnapshotLock(const SnapshotLock&) = delete;
   SnapshotLock& operator=(const SnapshotLock&) = delete;
+
+  int descriptor() const { return descriptor_; }
+  /// Keeps the destructor from removing the file, because another process has adopted the lock.
+  void leave_file() { file_.clear(); }
 
  private:
   SnapshotLock(std::string file, int descriptor)

@@ -6,6 +6,7 @@ kvferry_library(net
     epoll_engine.cc
     epoll_sources.cc
     listen_address.cc
+    listener_registry.cc
     loop.cc
     mailbox.cc
     resolver.cc
@@ -24,6 +25,7 @@ kvferry_library(net
     dns_tracker.h
     epoll_engine.h
     listen_address.h
+    listener_registry.h
     loop.h
     mailbox.h
     resolver.h

@@ -267,7 +267,11 @@ void EpollEngine::unregister(Stream& stream) noexcept {
 }
 
 void EpollEngine::abandon(Stream& stream) noexcept {
-  // Closing takes it out of the epoll set as well.
+  // Closing leaves the socket in the epoll set while another process has a descriptor for it, as a
+  // successor does, or a child between fork and exec.
+  if (std::exchange(stream.is_registered_, false)) {
+    remove_source(stream.fd_);
+  }
   ::close(std::exchange(stream.fd_, -1));
 }
 

@@ -121,6 +121,12 @@ class Listener {
   /// Stops and starts taking connections; the kernel queues them meanwhile.
   virtual void pause() noexcept = 0;
   virtual void resume() noexcept = 0;
+  /// As pause(), but still passes on the connections that have been accepted already. Returns true
+  /// once no more can follow; until then, call it again in a later event-loop iteration.
+  virtual bool quiesce() {
+    pause();
+    return true;
+  }
 };
 
 struct ConnectOptions {

@@ -12,6 +12,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "net/listener_registry.h"
 #include "net/loop.h"
 
 namespace kvferry::net {
@@ -98,6 +99,8 @@ int outwait_predecessor(Bind bind) noexcept {
   return error;
 }
 
+}  // namespace
+
 Address local_address(int fd) noexcept {
   sockaddr_storage storage{};
   socklen_t size = sizeof(storage);
@@ -107,8 +110,6 @@ Address local_address(int fd) noexcept {
   return {reinterpret_cast<const sockaddr*>(&storage), size};
 }
 
-}  // namespace
-
 void Fd::reset() noexcept {
   if (fd_ >= 0) {
     ::close(fd_);
@@ -117,6 +118,9 @@ void Fd::reset() noexcept {
 }
 
 base::Result<int> open_listening_socket(const Address& address, const ListenOptions& options) {
+  if (ListenerRegistry::of_process().inherited_count(address) != 0) {
+    return ListenerRegistry::of_process().claim(address, options);
+  }
   const std::string what = "cannot listen on " + address.to_string();
   Fd fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (!fd.is_set()) {
@@ -136,6 +140,9 @@ base::Result<int> open_listening_socket(const Address& address, const ListenOpti
 }
 
 base::Result<void> check_unused(const Address& address) {
+  if (ListenerRegistry::of_process().inherited_count(address) != 0) {
+    return {};
+  }
   const Fd fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int error =
       fd.is_set() ? outwait_predecessor([&] { return bind_tcp(fd.get(), address, false); }) : errno;
@@ -166,6 +173,7 @@ base::Result<ListenSocket> ListenSocket::open(const Address& address, const List
     set_option(fd.get(), IPPROTO_TCP, TCP_NODELAY, 1);
   }
   ListenSocket made(std::move(fd), bound);
+  ListenerRegistry::of_process().add(made.fd());
   struct stat status{};
   if (is_ours && bound.is_unix() && lstat(bound.to_string().c_str(), &status) == 0) {
     made.file_device_ = status.st_dev;
@@ -175,7 +183,12 @@ base::Result<ListenSocket> ListenSocket::open(const Address& address, const List
 }
 
 ListenSocket::~ListenSocket() {
-  if (!fd_.is_set() || file_inode_ == 0) {
+  if (!fd_.is_set()) {
+    return;
+  }
+  ListenerRegistry& registry = ListenerRegistry::of_process();
+  registry.remove(fd());
+  if (file_inode_ == 0 || registry.keeps_files()) {
     return;
   }
   const std::string path = address_.to_string();

@@ -85,6 +85,8 @@ void set_keepalive(int fd) noexcept;
 int take_socket_error(int fd) noexcept;
 /// Whether bytes of the peer wait in the kernel.
 bool has_input(int fd) noexcept;
+/// The address to which `fd` is bound; unset if that cannot be told.
+Address local_address(int fd) noexcept;
 /// The other end's address; unset when it is gone already.
 Address peer_address(int fd) noexcept;
 void set_non_blocking(int fd, bool non_blocking) noexcept;

@@ -44,6 +44,15 @@ bool Stream::has_waiting_input() const noexcept {
   return !stash_.empty() || (tls_ != nullptr && tls_->has_held_input()) || has_input(fd_);
 }
 
+void Stream::copy_held_input(std::string& input) const {
+  base::ByteChain copy;
+  copy.append(*blocks_, stash_);
+  while (!copy.empty()) {
+    input += copy.front();
+    copy.consume(copy.front().size());
+  }
+}
+
 void Stream::leave(StreamPtr stream) noexcept {
   if (stream->phase_ == Phase::Open || stream->phase_ == Phase::Draining) {
     Stream& left = *stream.release();

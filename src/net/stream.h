@@ -127,6 +127,13 @@ class Stream : private base::ListHook<StreamTag> {
   /// Whether the peer has sent bytes that were not handed over, as far as can be told: for when
   /// reading is paused. A system call.
   bool has_waiting_input() const noexcept;
+  /// Returns true if reading is paused, all output is sent, and the kernel does nothing for this
+  /// stream, so that another process could continue on its socket.
+  bool is_at_rest() const noexcept {
+    return phase_ == Phase::Open && is_paused_ && ops_ == 0 && output_bytes() == 0;
+  }
+  /// Appends the bytes that were received after pause_reading() to `input`, and keeps them.
+  void copy_held_input(std::string& input) const;
   /// Sends what is queued, then shuts the sending side down and closes; on_closed(0) comes when
   /// that is done, or with an error when the peer goes first. Input is dropped. There is no time
   /// limit: an owner whose peer may stop reading sets one, and drops the stream.

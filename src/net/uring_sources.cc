@@ -55,6 +55,15 @@ class UringAcceptor final : public UringSource {
       engine_.defer(take_);
     }
   }
+  bool quiesce() {
+    if (!is_stopped_) {
+      stop();
+    }
+    while (!pending_.empty()) {
+      take_pending();
+    }
+    return !is_in_flight;
+  }
   void close() noexcept {
     stop();
     for (const int fd : pending_) {
@@ -126,6 +135,7 @@ class UringListener final : public Listener {
   const Address& address() const noexcept override { return acceptor_->address(); }
   void pause() noexcept override { acceptor_->stop(); }
   void resume() noexcept override { acceptor_->resume(); }
+  bool quiesce() override { return acceptor_->quiesce(); }
 
  private:
   UringEngine& engine_;

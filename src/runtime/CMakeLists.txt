@@ -37,6 +37,10 @@ kvferry_library(runtime
     management/script_stats_text.cc
     management/stats_command.cc
     management/topology_routes.cc
+    takeover/arrivals.cc
+    takeover/handover.cc
+    takeover/succession.cc
+    takeover/worker_pause.cc
     worker/client_spreader.cc
     worker/pool_handles.cc
     worker/script_worker.cc
@@ -84,6 +88,12 @@ kvferry_library(runtime
     management/script_stats_text.h
     management/stats_command.h
     management/topology_routes.h
+    takeover/arrivals.h
+    takeover/handover.h
+    takeover/late_hints.h
+    takeover/succession.h
+    takeover/takeover_context.h
+    takeover/worker_pause.h
     worker/client_spreader.h
     worker/pool_handles.h
     worker/script_worker.h
@@ -92,7 +102,7 @@ kvferry_library(runtime
     worker/worker_pools.h
     worker/worker_redis.h
     worker/worker_routes.h
-  DEPS base net resp redis_commands acl call watch store placement backend request pool local route front ring_membership lua config admin dashboard ring_node stats
+  DEPS base net takeover resp redis_commands acl call watch store placement backend request pool local route front ring_membership lua config admin dashboard ring_node stats
   TESTS
     config_source_test.cc
     config_watch_test.cc

@@ -66,6 +66,11 @@ base::Result<void> check_reloadable(const config::ProcessOptions& running,
         base::ErrorCode::Unsupported,
         "'item_size_max' of 'store' cannot change while kvferry runs; restart it to change it");
   }
+  if (running.takeover_socket != next.takeover_socket) {
+    return base::Error(
+        base::ErrorCode::Unsupported,
+        "'takeover_socket' cannot change while kvferry runs; restart it to change it");
+  }
   const bool scripts_differ =
       running.lua && next.lua
           ? running.lua->files != next.lua->files || running.lua->argument != next.lua->argument

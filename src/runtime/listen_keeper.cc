@@ -11,6 +11,7 @@
 #include "config/secret.h"
 #include "front/redis/commands/cluster_face.h"
 #include "net/listen_address.h"
+#include "net/listener_registry.h"
 #include "pool/mcp/mcp_failure.h"
 #include "runtime/worker/client_spreader.h"
 
@@ -347,6 +348,7 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
     if (auto opened = made.take_or_open(*wanted.options, plan, workers, before); !opened) {
       return std::move(opened).error();
     }
+    made.shares_ports_ = made.shares_ports_ || wanted.options->reuse_port;
     plan.pool = std::move(wanted.pool);
     plan.routes = std::move(wanted.routes);
     plan.has_scripts = wanted.has_scripts;
@@ -401,7 +403,9 @@ base::Result<void> ListenSet::open_one(const config::ListenerOptions& options, L
       return unused;
     }
   }
-  if (plan.address.is_unix() && workers > 1) {
+  // A predecessor with fewer workers leaves fewer sockets, which the workers then share.
+  const std::size_t inherited = net::ListenerRegistry::of_process().inherited_count(plan.address);
+  if ((plan.address.is_unix() && workers > 1) || (inherited != 0 && inherited < workers)) {
     plan.rotation = std::make_shared<ClientRotation>();
   }
   for (std::size_t i = 0; i < workers; ++i) {

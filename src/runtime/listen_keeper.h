@@ -45,6 +45,9 @@ class ListenSet {
                                       const ListenSet& before, const ListenerSources& sources);
 
   const std::vector<ListenerPlan>& plans() const { return plans_; }
+  /// Returns true if a listener has `reuseport`, so that a second process with the same
+  /// configuration is expected.
+  bool shares_ports() const { return shares_ports_; }
   /// The configuration was accepted: its limits hold from now on, for kept listeners too.
   void adopt();
   /// The sockets of worker `index`, one per listener, -1 where the worker has it already. Each is
@@ -66,6 +69,7 @@ class ListenSet {
 
   std::vector<ListenerPlan> plans_;
   std::vector<Entry> entries_;  // Beside plans_.
+  bool shares_ports_ = false;
 };
 
 }  // namespace kvferry::runtime

@@ -25,7 +25,7 @@ struct ListenerPlan {
   front::ServiceOptions service;
   net::ListenOptions listen;
   std::shared_ptr<front::ClientLimit> clients;  // Of this listener, over all workers.
-  std::shared_ptr<ClientRotation> rotation;     // Set for a Unix socket that workers share.
+  std::shared_ptr<ClientRotation> rotation;     // Set if workers share a socket.
 };
 
 struct Plan {

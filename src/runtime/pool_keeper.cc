@@ -174,6 +174,12 @@ void PoolKeeper::publish_soon() {
   context_.publish_soon();
 }
 
+bool PoolKeeper::is_resolving() const {
+  return std::ranges::any_of(servers_, [](const std::unique_ptr<Server>& server) {
+    return server->dns != nullptr && !server->address.is_set() && !server->health->is_down();
+  });
+}
+
 void PoolKeeper::start() {
   connect_rate_->set(options_.connect_rate);
   if (redis_ != nullptr) {

@@ -60,6 +60,8 @@ class PoolKeeper {
   /// Starts looking up names, and lets its limits hold. Not part of make(): a configuration that is
   /// refused must ask nobody and change nothing.
   void start();
+  /// Returns true while the first lookup of a backend's name has no outcome.
+  bool is_resolving() const;
   /// Returns the current state of the pool. The first call after a change builds the snapshot, so
   /// any number of changes before that cost one placement.
   const std::shared_ptr<const pool::PoolSnapshot>& snapshot() const;

@@ -1,5 +1,6 @@
 #include "runtime/pool_set.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "config/secret.h"
@@ -68,6 +69,12 @@ void PoolSet::start() {
   if (batcher_.is_pending()) {
     batcher_.publish_now();  // The first requests need the addresses from the hosts file.
   }
+}
+
+bool PoolSet::is_resolving() const {
+  return script_pools_.is_resolving() || std::ranges::any_of(keepers_, [](const auto& pool) {
+           return pool.second->is_resolving();
+         });
 }
 
 base::Result<void> PoolSet::open_script_pools(const ScriptPools::Wishes& pools) {

@@ -39,6 +39,8 @@ class PoolSet {
   void commit(Keepers keepers, const config::Model& model);
   /// Starts the DNS lookups and health checks of the committed pools.
   void start();
+  /// Returns true while the first lookup of a backend's name has no outcome.
+  bool is_resolving() const;
 
   /// Opens the Redis pools that scripts ask for, and publishes them.
   base::Result<void> open_script_pools(const ScriptPools::Wishes& pools);

@@ -1,6 +1,5 @@
 #include "runtime/ring_service.h"
 
-#include "convergence/hints/open_hints.h"
 #include "ring/node/ring_console.h"
 #include "ring/node/ring_info.h"
 
@@ -64,7 +63,7 @@ base::Result<std::shared_ptr<convergence::Hub>> RingService::open_convergence(
   if (!node.convergence.is_on) {
     return std::shared_ptr<convergence::Hub>();
   }
-  auto hints = convergence::open_hints(node.convergence, *control_.log);
+  auto hints = open_hints_(node.convergence);
   if (!hints) {
     return std::move(hints).error();
   }
@@ -86,6 +85,12 @@ void RingService::commit(const ring::NodeConfig& node) {
   node_->start();
 }
 
+void RingService::stop_listening() {
+  if (console_ != nullptr) {
+    console_->stop_listening();
+  }
+}
+
 void RingService::on_peer_arrived() {
   for (const auto& worker : workers_.all()) {
     worker->retry_ring_peers();
@@ -103,6 +108,20 @@ std::string_view RingService::unready_state() const {
   const bool is_ready =
       state == Condition::Serving || state == Condition::Adopting || state == Condition::Waiting;
   return is_ready ? std::string_view() : convergence::name_of(state);
+}
+
+bool RingService::is_discovering() const {
+  if (node_ == nullptr) {
+    return false;
+  }
+  const ring::NodePlan& plan = *node_->plan();
+  const std::size_t self = plan.whole.members.at(plan.whole.self);
+  for (std::size_t i = 0; i < plan.places.size(); ++i) {
+    if (i != self && !plan.places[i].address.is_set()) {
+      return true;
+    }
+  }
+  return !plan.knows_members;
 }
 
 void RingService::add_metrics_to(admin::MetricsModel& model) const {

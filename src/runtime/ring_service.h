@@ -26,10 +26,16 @@ namespace kvferry::runtime {
 
 class RingService final : private ring::ConvergenceControl {
  public:
+  using OpenHints = std::function<base::Result<std::unique_ptr<convergence::HintQueues>>(
+      const ring::ConvergenceOptions&)>;
+
   /// The console reports the numbers that `collect_metrics` returns.
   RingService(const ControlContext& control, const WorkerSet& workers,
-              std::function<admin::MetricsModel()> collect_metrics)
-      : control_(control), workers_(workers), collect_metrics_(std::move(collect_metrics)) {}
+              std::function<admin::MetricsModel()> collect_metrics, OpenHints open_hints)
+      : control_(control),
+        workers_(workers),
+        collect_metrics_(std::move(collect_metrics)),
+        open_hints_(std::move(open_hints)) {}
 
   /// Fails with Unsupported if changing the running server to `node` needs a restart.
   base::Result<void> check_reloadable(const std::optional<ring::NodeConfig>& node) const;
@@ -39,6 +45,8 @@ class RingService final : private ring::ConvergenceControl {
   /// The first call joins the ring, and must precede the workers' first listeners. Later calls
   /// apply a reloaded configuration.
   void commit(const ring::NodeConfig& node);
+  /// Closes the console's listener. Its connections stay open.
+  void stop_listening();
 
   // Workers report these, and only after commit().
   void on_gossip(std::string_view payload) { node_->on_gossip(payload); }
@@ -56,6 +64,8 @@ class RingService final : private ring::ConvergenceControl {
   }
   /// Returns the node's state if that makes it unfit for new clients, and otherwise nothing.
   std::string_view unready_state() const;
+  /// Returns true until the node knows the ring's members and has an address for each peer.
+  bool is_discovering() const;
   void add_metrics_to(admin::MetricsModel& model) const;
 
  private:
@@ -71,6 +81,7 @@ class RingService final : private ring::ConvergenceControl {
   const ControlContext& control_;
   const WorkerSet& workers_;
   std::function<admin::MetricsModel()> collect_metrics_;
+  OpenHints open_hints_;
   std::shared_ptr<convergence::Hub> convergence_;  // Null with `convergence: off`.
   std::unique_ptr<ring::NodeKeeper> node_;
   std::unique_ptr<admin::AdminServer> console_;

@@ -67,6 +67,11 @@ void ScriptPools::append_to(std::vector<std::shared_ptr<const pool::PoolSnapshot
   }
 }
 
+bool ScriptPools::is_resolving() const {
+  return std::ranges::any_of(entries_,
+                             [](const Entry& entry) { return entry.keeper->is_resolving(); });
+}
+
 PoolKeeper* ScriptPools::find(const std::string& name) const {
   const auto found = std::ranges::find_if(
       entries_, [&](const Entry& entry) { return entry.keeper->options().name == name; });

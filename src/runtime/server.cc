@@ -57,7 +57,17 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .is_interrupted = options_.is_interrupted}),
       client_limit_(plan_descriptors(running_, workers_.count(), options_.clients_max).clients_max),
       users_(clients_, log()),
-      ring_(control_, workers_, [this] { return metrics_.collect(); }),
+      succession_(
+          takeover_context(),
+          {.is_resolving = [this] { return pools_.is_resolving() || ring_.is_discovering(); },
+           .publish = [this] { plans_.publish(); }}),
+      handover_(takeover_context(),
+                {.console = [this]() -> auto& { return operators_.redis().console(); },
+                 .is_taking_over = [this] { return succession_.holds_clients(); },
+                 .step_down = [this] { step_down(); }}),
+      ring_(
+          control_, workers_, [this] { return metrics_.collect(); },
+          [this](const auto& hints) { return succession_.open_hints(hints); }),
       pools_(control_, [this] { plans_.publish(); }),
       plans_({.control = control_,
               .model = config(),
@@ -129,6 +139,7 @@ Server::~Server() {
 base::Result<void> Server::start() {
   base::Result<void> started = start_parts();
   if (!started) {
+    succession_.abandon(started.error());
     log().flush();  // The caller's report of the error should follow the lines that led to it.
   }
   return started;
@@ -159,6 +170,15 @@ void Server::request_log_reopen() {
                   {{"error", reopened.error().text()}});
     }
   });
+}
+
+void Server::request_upgrade() {
+  control_loop().post([this] { handover_.start_successor(); });
+}
+
+TakeoverContext Server::takeover_context() {
+  return {options_.takeover, options_.is_interrupted, running_, control_, workers_, store_,
+          clients_};
 }
 
 std::unique_ptr<ScriptControl> Server::make_scripts() {
@@ -224,7 +244,7 @@ base::Result<void> Server::start_parts() {
   if (auto loaded = plans_.load_credentials(); !loaded) {
     return loaded;
   }
-  if (auto loaded = store_.load_snapshot(); !loaded) {
+  if (auto loaded = succession_.begin(); !loaded) {
     return loaded;
   }
   if (auto started = start_workers(); !started) {
@@ -240,6 +260,9 @@ base::Result<void> Server::start_parts() {
     log().write(base::LogLevel::Error, "admin",
                 "serving without the stats port; choose another with -s",
                 {{"error", opened.error().text()}});
+  }
+  if (auto opened = handover_.open(); !opened) {
+    return opened;
   }
   return apply(running_);
 }
@@ -298,7 +321,8 @@ base::Result<void> Server::apply(Configuration next) {
   if (!listeners) {
     return std::move(listeners).error();
   }
-  if (auto opened = admin_.configure(next.model.process.admin); !opened) {
+  if (auto opened = admin_.configure(next.model.process.admin, listeners->shares_ports());
+      !opened) {
     return opened;
   }
   if (next.node) {
@@ -308,6 +332,9 @@ base::Result<void> Server::apply(Configuration next) {
   }
   if (auto retired = store_.retire_snapshot(); !retired) {
     return retired;
+  }
+  if (auto taken = succession_.commit(listeners->plans()); !taken) {
+    return taken;
   }
 
   // Nothing can fail from here on.
@@ -338,6 +365,7 @@ base::Result<void> Server::apply(Configuration next) {
   }
   plans_.publish();
   pools_.start();
+  succession_.resume();
   return {};
 }
 
@@ -402,6 +430,7 @@ void Server::reload_certificates() {
 }
 
 void Server::drain() {
+  handover_.close();
   if (!status_.is_draining && shutdown_delay_.postpones(config().process.shutdown_delay)) {
     return;
   }
@@ -414,6 +443,13 @@ void Server::drain() {
               {{"timeout_ms", std::to_string(timeout.count())}});
   admin_.set_draining();
   workers_.drain(timeout);
+}
+
+void Server::step_down() {
+  status_.is_draining = true;
+  admin_.stop_listening();
+  ring_.stop_listening();
+  nutcracker_stats_.reset();
 }
 
 void Server::tick() {

@@ -42,6 +42,8 @@
 #include "runtime/script_control.h"
 #include "runtime/shared_store.h"
 #include "runtime/shutdown_delay.h"
+#include "runtime/takeover/handover.h"
+#include "runtime/takeover/succession.h"
 #include "runtime/user_accounts.h"
 #include "runtime/worker_set.h"
 #include "stats/stats_registry.h"
@@ -70,6 +72,7 @@ struct ServerOptions {
   std::vector<net::TlsContextPtr> preloaded_tls{};
   /// If set, nutcracker's statistics are served there.
   std::optional<net::Address> nutcracker_stats{};
+  TakeoverOptions takeover{};
   bool has_test_hooks = false;  // Clients may move the store's clock.
   /// With test hooks, in builds with checks: every n-th allocation of a script that serves a
   /// request fails. 0 disables this.
@@ -101,6 +104,8 @@ class Server {
   void request_drain();
   /// Opens the log file again, for log rotation.
   void request_log_reopen();
+  /// Starts a successor, which takes over through `takeover_socket`. run() returns if it succeeds.
+  void request_upgrade();
 
   /// Returns the running configuration.
   const config::Model& config() const { return running_.model; }
@@ -117,6 +122,7 @@ class Server {
   Server(ServerOptions options, Configuration first, ControlContext control);
 
   std::unique_ptr<ScriptControl> make_scripts();
+  TakeoverContext takeover_context();
   base::Result<void> start_parts();
   base::Result<void> start_workers();
   base::TextSink script_report_sink() const;
@@ -128,6 +134,7 @@ class Server {
   base::Result<void> renew_certificates();
   void reload_certificates();
   void drain();
+  void step_down();
   void tick();
 
   // Members are destroyed last to first, after ~Server() has stopped the worker threads. A member
@@ -143,6 +150,8 @@ class Server {
   front::ClientRegistry clients_;
   UserAccounts users_;
   stats::StatsRegistry registry_;
+  Succession succession_;
+  Handover handover_;  // A successor may wait until ring_ is destroyed.
   RingService ring_;
   PoolSet pools_;
   PlanPublisher plans_;

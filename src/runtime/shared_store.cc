@@ -185,6 +185,24 @@ base::Result<void> SharedStore::save_snapshot() {
   return {};
 }
 
+int SharedStore::snapshot_lock_descriptor() const {
+  return snapshot_lock_ == nullptr ? -1 : snapshot_lock_->descriptor();
+}
+
+void SharedStore::leave_snapshot() {
+  if (snapshot_lock_ != nullptr) {
+    snapshot_lock_->leave_file();
+    snapshot_lock_.reset();
+  }
+  options_.snapshot.clear();
+}
+
+void SharedStore::adopt_snapshot_lock(int descriptor) {
+  if (descriptor >= 0) {
+    snapshot_lock_ = local::SnapshotLock::adopt(options_.snapshot, descriptor);
+  }
+}
+
 void SharedStore::maintain() {
   items_.set_wall_offset(clock_.wall_offset());
   items_.maintain(clock_.now());

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "admin/metrics_model.h"
@@ -66,6 +67,17 @@ class SharedStore {
   base::Result<void> save_snapshot();
   /// Reclaims expired items. Call this about every 100 ms.
   void maintain();
+
+  // An upgrade in place passes the snapshot's lock on, and neither reads nor writes the file.
+
+  /// Returns -1 if this process holds no lock.
+  int snapshot_lock_descriptor() const;
+  /// Gives up the snapshot to a successor, so that save_snapshot() does nothing.
+  void leave_snapshot();
+  /// Replaces load_snapshot(). prepare() then treats the predecessor's `path` as the current one.
+  void expect_snapshot_lock(const std::string& path) { options_.snapshot = path; }
+  /// Takes over the predecessor's lock, unless `descriptor` is -1. Call this before configure().
+  void adopt_snapshot_lock(int descriptor);
 
   store::Store& items() { return items_; }
   local::StoreClock& clock() { return clock_; }

@@ -320,6 +320,12 @@ void Shard::flush(Instant when, Instant now) {
   on_time(now);
 }
 
+Instant Shard::pending_flush(Instant now) {
+  const ShardGuard guard(lock_);
+  on_time(now);
+  return flush_at_;
+}
+
 void Shard::maintain(Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);

@@ -83,6 +83,7 @@ class alignas(64) Shard {
 
   /// Hides everything stored so far, at `when`; kNever or what has passed: now.
   void flush(Instant when, Instant now);
+  Instant pending_flush(Instant now);
   void maintain(Instant now);
   void set_frames_max(std::size_t frames_max);
   std::size_t frames_max();

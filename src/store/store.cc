@@ -225,6 +225,10 @@ void Store::flush(Instant when, Instant now) {
   }
 }
 
+Instant Store::pending_flush(Instant now) {
+  return shards_.front()->pending_flush(now);
+}
+
 void Store::maintain(Instant now) {
   for (const std::unique_ptr<Shard>& shard : shards_) {
     shard->maintain(now);

@@ -106,6 +106,8 @@ class Store {
   /// Hides everything stored so far, now or at `when` (kNever: now). A later call replaces an
   /// earlier one that has not happened yet.
   void flush(Instant when, Instant now);
+  /// Returns the time of a flush() that has not happened yet, or kNever.
+  Instant pending_flush(Instant now);
   /// Frees what has expired, gives memory above the limit back; bounded work.
   void maintain(Instant now);
   /// Takes effect as operations and maintain() go on. Returns what was set (at least the minimum).

@@ -210,6 +210,20 @@ constexpr Key<Process> kProcessKeys[] = {
       .default_text = "false",
       .doc = "Reload when a configuration file changes."},
      kField<Process, &Process::watch>},
+    {{.name = "takeover_socket",
+      .type = ValueType::Text,
+      .doc =
+          "Path of a Unix socket for upgrades in place. A process that starts with the same path "
+          "takes the listeners, the clients and the store over from the running one."},
+     kField<Process, &Process::takeover_socket>},
+    {{.name = "takeover_timeout",
+      .type = ValueType::Duration,
+      .least = 10,
+      .most = kHourMillis,
+      .default_text = "2s",
+      .doc = "How long an upgrade in place keeps clients paused for a request or transaction that "
+             "has not finished, or for a new process that makes no progress."},
+     kField<Process, &Process::takeover_timeout>},
     {{.name = "reload_on_hup",
       .type = ValueType::Bool,
       .default_text = "true",

@@ -62,4 +62,23 @@ std::shared_ptr<ClientCard> ClientRegistry::find(std::uint64_t id) const {
   return found == cards_.end() ? nullptr : found->second;
 }
 
+std::uint64_t ClientRegistry::last_id() const {
+  const std::lock_guard lock(mutex_);
+  return last_id_;
+}
+
+void ClientRegistry::skip_ids_up_to(std::uint64_t id) {
+  const std::lock_guard lock(mutex_);
+  last_id_ = id;
+}
+
+std::shared_ptr<ClientCard> ClientRegistry::renumber(const ClientCard& card, std::uint64_t id) {
+  auto renumbered = std::make_shared<ClientCard>(id, card.owner_, card.born_ms());
+  renumbered->texts_ = card.texts();
+  const std::lock_guard lock(mutex_);
+  cards_.erase(card.id());
+  cards_.emplace(id, renumbered);
+  return renumbered;
+}
+
 }  // namespace kvferry::front

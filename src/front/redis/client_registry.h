@@ -126,6 +126,8 @@ class ClientCard {
   void set_client(RespClient* client) noexcept { client_ = client; }
 
  private:
+  friend class ClientRegistry;
+
   const std::uint64_t id_;
   const std::shared_ptr<net::Mailbox> owner_;
   const std::int64_t born_ms_;
@@ -152,6 +154,13 @@ class ClientRegistry {
   /// All that are there, in the order in which they came.
   std::vector<std::shared_ptr<ClientCard>> list() const;
   std::shared_ptr<ClientCard> find(std::uint64_t id) const;
+
+  // A client keeps its id in an upgrade in place.
+  std::uint64_t last_id() const;
+  /// Reserves the predecessor's ids. Call this before the first client enters.
+  void skip_ids_up_to(std::uint64_t id);
+  /// Replaces the card of a client that has just entered with one that has the reserved `id`.
+  std::shared_ptr<ClientCard> renumber(const ClientCard& card, std::uint64_t id);
 
  private:
   mutable std::mutex mutex_;

@@ -28,6 +28,12 @@ class RespAccess {
   const acl::User& user() const noexcept { return *user_; }
   /// Grows whenever user() becomes another one or gets other rules.
   std::uint64_t changes() const noexcept { return changes_; }
+  bool has_logged_in() const noexcept { return is_counted_; }
+  /// Returns false if the user has been deleted, even if its name is in use again.
+  bool is_user_present() const {
+    const acl::UserPtr now = registry_.users()->find(user_->name());
+    return now != nullptr && &now->meter() == &user_->meter();
+  }
 
   /// The client has logged in. False: as many others have as may.
   bool become(const acl::UserPtr& user) {

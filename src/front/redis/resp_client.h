@@ -40,6 +40,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/reply_writer.h"
 #include "protocol/resp/request_parser.h"
+#include "takeover/client_state.h"
 
 namespace kvferry::front {
 
@@ -97,6 +98,14 @@ class RespClient final : public call::ReplySink {
   void leave_hub();
   bool may_get_more(std::size_t unread_bytes);
   const PipelineWindow& window() const { return window_; }
+
+  // An upgrade in place: resp_takeover.cc.
+
+  /// Returns true while a transaction, WATCH or CLIENT REPLY SKIP awaits a further command.
+  bool is_mid_exchange() const;
+  void export_state(takeover::ClientState& state) const;
+  /// Replaces begin(). Returns false if this process lacks the client's database or user.
+  bool import_state(const takeover::ClientState& state);
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -244,6 +253,7 @@ class RespClient final : public call::ReplySink {
   acl::UserPtr find_user(std::string_view name, std::string_view password) const;
   void refuse_login(std::string_view name, std::string_view by, resp::ReplyWriter& reply);
   void note_login(std::string_view name);
+  bool import_login(const takeover::ClientState& state);
   bool is_guessing();
   void delay_reply(call::Call& call, std::string text);
   void send_late_reply();

@@ -47,9 +47,20 @@ call::RedisLogins* ServerLogin::logins() const {
   return service.context_.redis_host->logins(service.options_.resp);
 }
 
-void ServerLogin::take(call::RedisLoginPtr login) {
-  held_ = std::move(login);
+void ServerLogin::take(call::RedisLogins& logins, std::string_view user,
+                       std::string_view password) {
+  held_ = logins.open(user, password);
+  held_user_ = user;
+  held_password_ = password;
   client_.own_target_ = &held_->target();
+}
+
+bool ServerLogin::resume(std::string_view user, std::string_view password) {
+  call::RedisLogins* const logins = this->logins();
+  if (logins != nullptr) {
+    take(*logins, user, password);
+  }
+  return logins != nullptr;
 }
 
 void ServerLogin::begin() {
@@ -66,7 +77,7 @@ void ServerLogin::begin() {
     call::fail(call, kNoPool, kNoPoolFailure);
     return;
   }
-  take(logins->open({}, {}));
+  take(*logins, {}, {});
   logins->judge_nobody(call);
 }
 
@@ -136,7 +147,7 @@ Flow ServerLogin::settle_login(Call& call, std::string text, call::Failure failu
     text = kNoPool;
     failure = call::outcome_unknown(call::FailureKind::Draining);
   } else if (text.starts_with('+') && session.phase_ != Session::Phase::Dead) {
-    take(logins->open(user_, password));
+    take(*logins, user_, password);
     client_.note_login(user_.empty() ? std::string_view(acl::kDefaultName) : user_);
     if (rest_) {
       text.clear();

@@ -37,18 +37,26 @@ class ServerLogin final : public call::ReplySink {
   void log_in(std::string_view user, std::string_view password, std::optional<HelloRest> rest);
   /// As whom it sends its requests.
   const call::RedisLoginPtr& held() const { return held_; }
+  /// The credentials of held(), which are empty until the client has logged in.
+  const std::string& held_user() const { return held_user_; }
+  const std::string& held_password() const { return held_password_; }
+  /// Replaces begin() for a client whose credentials a backend has accepted in another process.
+  /// Returns false if the pool is gone.
+  bool resume(std::string_view user, std::string_view password);
 
   // call::ReplySink, for what servers say about it.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 
  private:
   call::RedisLogins* logins() const;
-  void take(call::RedisLoginPtr login);
+  void take(call::RedisLogins& logins, std::string_view user, std::string_view password);
   call::Flow settle_nobody(call::Call& call, std::string_view text, call::Failure failure);
   call::Flow settle_login(call::Call& call, std::string text, call::Failure failure);
 
   RespClient& client_;
   call::RedisLoginPtr held_;
+  std::string held_user_;
+  std::string held_password_;
   // Of the question that is under way.
   bool is_about_nobody_ = false;
   std::string reply_;

@@ -36,6 +36,9 @@ class RequestParser {
   /// 0 while the head line is not complete.
   std::size_t needed_bytes() const noexcept { return phase_ == Phase::Value ? needed_bytes_ : 0; }
 
+  /// Returns true while the rest of a refused line is being discarded.
+  bool is_skipping_line() const noexcept { return phase_ == Phase::LongLine; }
+
   /// How many bytes were looked at since the parser was made: a measure of work for tests.
   std::uint64_t scanned_bytes_for_test() const noexcept { return scanned_bytes_; }
 

@@ -101,6 +101,7 @@ class LocalNode final : private PeerNodeHost,
   /// Lets go of what held before and is not used any more; call about once a second. Puts what was
   /// counted since the start into `figures`.
   void keep_house(RingFigures& figures);
+  ClientLevels& client_levels() { return client_levels_; }
 
  private:
   /// Connections to another node.

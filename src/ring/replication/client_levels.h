@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <unordered_map>
 
@@ -27,6 +28,10 @@ class ClientLevels {
                                   : Levels{.read = found->second,
                                            .write = found->second,
                                            .fails_over = others.fails_over};
+  }
+  std::optional<Consistency> find(std::uint64_t client) const {
+    const auto found = levels_.find(client);
+    return found == levels_.end() ? std::nullopt : std::optional(found->second);
   }
   bool is_empty() const noexcept { return levels_.empty(); }
   /// Forgets clients that are gone; `is_there(client)` tells.

@@ -6,12 +6,19 @@
 
 namespace kvferry::runtime {
 
-base::Result<void> AdminEndpoint::configure(const std::optional<config::AdminOptions>& options) {
+base::Result<void> AdminEndpoint::configure(const std::optional<config::AdminOptions>& options,
+                                            bool reuse_port) {
   if (!options) {
     retire();
     return {};
   }
-  return options == options_ ? base::Result<void>() : open(*options);
+  return options == options_ ? base::Result<void>() : open(*options, reuse_port);
+}
+
+void AdminEndpoint::stop_listening() {
+  if (server_ != nullptr) {
+    server_->stop_listening();
+  }
 }
 
 void AdminEndpoint::set_draining() {
@@ -20,7 +27,7 @@ void AdminEndpoint::set_draining() {
   }
 }
 
-base::Result<void> AdminEndpoint::open(const config::AdminOptions& options) {
+base::Result<void> AdminEndpoint::open(const config::AdminOptions& options, bool reuse_port) {
   const config::Endpoint& endpoint = options.endpoint;
   auto address = endpoint.is_unix() ? net::Address::from_path(endpoint.path)
                                     : net::resolve_listen_address(endpoint.host, endpoint.port);
@@ -39,7 +46,8 @@ base::Result<void> AdminEndpoint::open(const config::AdminOptions& options) {
       *control_.loop, admin::AdminOptions{.listen = *address,
                                           .token = *token,
                                           .log = control_.log.get(),
-                                          .serve_static_file = &dashboard::serve_static_file});
+                                          .serve_static_file = &dashboard::serve_static_file,
+                                          .reuse_port = reuse_port});
   if (!opened) {
     return std::move(opened).error();
   }

@@ -35,15 +35,19 @@ class AdminEndpoint {
       : control_(control), handlers_(std::move(handlers)) {}
 
   /// Listens as `options` say, or closes the port if there are none. If a new address cannot be
-  /// bound, the old one stays open.
-  base::Result<void> configure(const std::optional<config::AdminOptions>& options);
+  /// bound, the old one stays open. With `reuse_port`, a port that is opened now may be shared
+  /// with another process.
+  base::Result<void> configure(const std::optional<config::AdminOptions>& options,
+                               bool reuse_port = false);
+  /// Closes the listener for good. Its connections stay open.
+  void stop_listening();
   /// Makes /healthz return 503.
   void set_draining();
   /// Destroys replaced servers. configure() cannot, because their handler may be its caller.
   void sweep() { retired_.clear(); }
 
  private:
-  base::Result<void> open(const config::AdminOptions& options);
+  base::Result<void> open(const config::AdminOptions& options, bool reuse_port);
   void add_routes();
   void retire();
 

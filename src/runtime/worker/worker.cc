@@ -371,6 +371,13 @@ front::ServiceOptions Worker::service_options(const ListenerPlan& listener) {
   return options;
 }
 
+void Worker::visit(std::function<void(const Parts&)> work) {
+  mailbox_->post([this, work = std::move(work)] {
+    work(
+        {*loop_, room_->services, room_->lingering_services, room_->retired_services, room_->node});
+  });
+}
+
 void Worker::run_with_scripts(std::function<void(ScriptWorker&)> work) {
   mailbox_->post([this, work = std::move(work)] {
     work(*room_->scripts);

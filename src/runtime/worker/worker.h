@@ -51,6 +51,7 @@ namespace kvferry::runtime {
 
 class ClientSpreader;
 class RedisManagement;
+class WorkerNode;
 template <typename PoolType>
 class WorkerPools;
 
@@ -104,6 +105,26 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     local::StoreTargetOptions store_options{};
   };
 
+  struct ServiceSlot {
+    net::Address address;
+    std::string pool;          // Empty for the embedded store, and for routes.
+    std::string routes;        // The entry of `routes`; empty: none.
+    bool has_scripts = false;  // They decide on its requests.
+    std::string tag;           // Which hooks of theirs are for it.
+    std::unique_ptr<front::Service> service;
+    std::shared_ptr<ClientSpreader> spreader;  // Null unless the workers share one socket.
+    std::unique_ptr<net::Listener> listener;   // Null while draining.
+  };
+
+  /// What an upgrade in place works on.
+  struct Parts {
+    net::Loop& loop;
+    std::vector<ServiceSlot>& services;
+    std::vector<ServiceSlot>& lingering_services;
+    std::vector<ServiceSlot>& retired_services;
+    WorkerNode& node;
+  };
+
   explicit Worker(Setup setup);
   ~Worker();
   Worker(const Worker&) = delete;
@@ -124,6 +145,8 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   void gossip(std::string host, std::string payload);
   /// Makes the worker retry its links to other nodes that are down.
   void retry_ring_peers();
+  /// Runs `work` on the worker's thread, unless that has ended.
+  void visit(std::function<void(const Parts&)> work);
   /// Runs `work` on the worker, which has scripts; hooks may have changed after it.
   void run_with_scripts(std::function<void(ScriptWorker&)> work);
   /// Shows the Redis pools of the worker to `look`, on its thread; never when it has ended.
@@ -142,17 +165,6 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   const std::string& fallback_reason() const { return fallback_reason_; }
 
  private:
-  struct ServiceSlot {
-    net::Address address;
-    std::string pool;          // Empty for the embedded store, and for routes.
-    std::string routes;        // The entry of `routes`; empty: none.
-    bool has_scripts = false;  // They decide on its requests.
-    std::string tag;           // Which hooks of theirs are for it.
-    std::unique_ptr<front::Service> service;
-    std::shared_ptr<ClientSpreader> spreader;  // Null unless the workers share one socket.
-    std::unique_ptr<net::Listener> listener;   // Null while draining.
-  };
-
   // front::LocalCommands
   std::string_view version() const override;
   bool stats(std::string_view words, std::string& out) override;

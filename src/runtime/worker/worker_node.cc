@@ -1,5 +1,6 @@
 #include "runtime/worker/worker_node.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace kvferry::runtime {
@@ -80,6 +81,24 @@ void WorkerNode::keep_house() {
   }
 }
 
+bool WorkerNode::is_connecting() const {
+  return plan_ != nullptr &&
+         std::ranges::any_of(plan_->places, [this](const ring::PeerPlace& peer) {
+           return peer.address.is_set() && !tried_peers_.contains(peer.address.to_string());
+         });
+}
+
+std::string_view WorkerNode::consistency_of(std::uint64_t client) const {
+  const auto level = node_ == nullptr ? std::nullopt : node_->client_levels().find(client);
+  return level ? ring::name_of(*level) : std::string_view();
+}
+
+void WorkerNode::set_consistency(std::uint64_t client, std::string_view name) {
+  if (const auto level = ring::find_consistency(name); level && node_ != nullptr) {
+    node_->client_levels().set(client, *level);
+  }
+}
+
 void WorkerNode::gossip(std::string_view host, std::string_view payload) {
   if (node_ != nullptr) {
     node_->gossip(host, payload);
@@ -106,10 +125,11 @@ void WorkerNode::shut() {
 }
 
 void WorkerNode::on_ring_link(const ring::PeerPlace& peer, std::string_view reason) {
+  const std::string name = peer.address.to_string();
+  tried_peers_.insert(name);
   if (!is_speaker_) {
     return;
   }
-  const std::string name = peer.address.to_string();
   if (reason.empty()) {
     log_.write(base::LogLevel::Notice, "ring", "connected to a node", {{"node", name}});
     return;

@@ -6,11 +6,13 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "base/log.h"
@@ -59,6 +61,15 @@ class WorkerNode final : private ring::LocalNodeHost {
   /// Renews the figures; call about once a second.
   void keep_house();
 
+  /// Returns true until the first attempt to connect to each peer has succeeded or failed.
+  bool is_connecting() const;
+  /// Returns the listener of the peer port, or null.
+  net::Listener* listener() const { return listener_.get(); }
+  /// Returns the name of the level that `client` has chosen for its connection, or nothing.
+  std::string_view consistency_of(std::uint64_t client) const;
+  /// Does nothing unless `name` is that of a level.
+  void set_consistency(std::uint64_t client, std::string_view name);
+
  private:
   /// Sends requests to the ring at fixed consistency levels. It refuses the protocol that the
   /// ring's stores do not speak.
@@ -100,6 +111,7 @@ class WorkerNode final : private ring::LocalNodeHost {
   std::map<ring::LevelOverride, RingTarget> targets_;
   std::unique_ptr<net::Listener> listener_;
   std::unordered_map<std::string, base::LogThrottle> throttles_;  // By node.
+  std::unordered_set<std::string> tried_peers_;                   // By address.
 };
 
 }  // namespace kvferry::runtime

@@ -1,0 +1,242 @@
+#include "runtime/takeover/succession.h"
+
+#include <chrono>
+#include <unistd.h>
+#include <utility>
+#include <variant>
+
+#include "net/listener_registry.h"
+#include "runtime/takeover/late_hints.h"
+#include "runtime/takeover/worker_pause.h"
+#include "runtime/worker/worker_node.h"
+#include "store/snapshot_reader.h"
+
+namespace kvferry::runtime {
+namespace {
+
+/// The predecessor may spend its `takeover_timeout` on each of this many steps without sending.
+constexpr int kSilentStepsMax = 4;
+/// Its `takeover_timeout` may also be longer than this process's.
+constexpr base::Seconds kSilenceMargin{10};
+constexpr base::Millis kFirstLookupPoll{2};
+
+base::Error takeover_error(const base::Error& error) {
+  return {error.code(), "cannot take over from the running process: " + error.text()};
+}
+
+base::Error broken_items(const store::SnapshotReader& reader) {
+  const auto& error = reader.error();
+  return {base::ErrorCode::InvalidInput,
+          "the store's items are unreadable: " + (error ? error->text : std::string())};
+}
+
+/// A ring fails the requests for a peer to which it has no connection yet.
+bool is_connecting_to_peers(const TakeoverContext& context) {
+  if (!context.running.node) {
+    return false;
+  }
+  const auto is_done =
+      ask_workers(context.workers, context.process().takeover_timeout,
+                  [](const Worker::Parts& parts) { return !parts.node.is_connecting(); });
+  return is_done && !*is_done;
+}
+
+}  // namespace
+
+Succession::Succession(const TakeoverContext& context, Hooks hooks)
+    : context_(context),
+      hooks_(std::move(hooks)),
+      resume_timer_(net::Timer::Callback::to<&Succession::resume_when_resolved>(this)) {}
+
+Succession::~Succession() {
+  net::ListenerRegistry::of_process().abandon_inheriting();
+}
+
+base::Result<void> Succession::begin() {
+  const config::ProcessOptions& process = context_.process();
+  if (process.takeover_socket.empty()) {
+    return context_.store.load_snapshot();
+  }
+  auto channel = takeover::Channel::connect(
+      process.takeover_socket, kSilentStepsMax * process.takeover_timeout + kSilenceMargin);
+  if (!channel) {
+    return base::Error(channel.error().code(), "takeover_socket: " + channel.error().text());
+  }
+  predecessor_ = std::move(channel).value();
+  if (!is_under_way()) {
+    return context_.store.load_snapshot();
+  }
+  if (const auto received = receive_listeners(); !received) {
+    if (received.error().code() != base::ErrorCode::NotFound || offer_.listeners != 0) {
+      return takeover_error(received.error());
+    }
+    predecessor_.close();  // It has shut down before its offer, as in a quick restart.
+    return context_.store.load_snapshot();
+  }
+  context_.store.expect_snapshot_lock(offer_.snapshot_path);
+  context_.options.on_step_for_test("listeners");
+  return {};
+}
+
+base::Result<void> Succession::receive_listeners() {
+  if (auto sent = predecessor_.send(takeover::Hello{}); !sent) {
+    return sent;
+  }
+  context_.options.on_step_for_test("hello");
+  auto offer = predecessor_.expect<takeover::Offer>();
+  if (!offer) {
+    return std::move(offer).error();
+  }
+  offer_ = std::move(offer->body);
+  snapshot_lock_ = std::move(offer->descriptor);
+  if (offer_.version < takeover::kOldestVersion || offer_.version > takeover::kNewestVersion) {
+    return takeover::unexpected_message();
+  }
+  for (std::uint64_t i = 0; i < offer_.listeners; ++i) {
+    auto listener = predecessor_.expect<takeover::Listener>();
+    if (!listener) {
+      return std::move(listener).error();
+    }
+    if (!listener->descriptor.is_set()) {
+      return takeover::unexpected_message();
+    }
+    net::ListenerRegistry::of_process().inherit(std::move(listener->descriptor));
+  }
+  return {};
+}
+
+base::Result<std::unique_ptr<convergence::HintQueues>> Succession::open_hints(
+    const ring::ConvergenceOptions& options) {
+  if (!is_under_way() || !offer_.is_exclusive) {
+    return convergence::open_hints(options, log());
+  }
+  auto hints = std::make_unique<LateHints>(options);
+  late_hints_ = hints.get();
+  return std::unique_ptr<convergence::HintQueues>(std::move(hints));
+}
+
+base::Result<void> Succession::commit(const std::vector<ListenerPlan>& listeners) {
+  if (!is_under_way()) {
+    return {};
+  }
+  takeover::Prepared prepared;
+  for (const ListenerPlan& listener : listeners) {
+    if (listener.service.tls == nullptr) {
+      prepared.listeners.push_back(listener.address.to_string());
+    }
+  }
+  base::Result<void> step = predecessor_.send(prepared);
+  if (step) {
+    context_.options.on_step_for_test("prepared");
+    step = receive_state();
+  }
+  if (step) {
+    context_.options.on_step_for_test("end");
+    step = context_.is_interrupted()
+               ? base::Error(base::ErrorCode::Refused, "the new process was told to shut down")
+               : predecessor_.send(takeover::Commit{});
+  }
+  if (!step) {
+    return takeover_error(step.error());
+  }
+  awaits_resume_ = true;
+  surplus_listeners_ = net::ListenerRegistry::of_process().finish_inheriting();
+  context_.store.adopt_snapshot_lock(snapshot_lock_.release());
+  if (offer_.is_exclusive) {
+    // The predecessor sends nothing more, and closes the channel when its engine has stopped.
+    if (const auto end = predecessor_.receive();
+        end || end.error().code() != base::ErrorCode::NotFound) {
+      log().write(base::LogLevel::Error, "takeover",
+                  "the predecessor has not ended; kill it, because two processes act for one node");
+    }
+  }
+  if (late_hints_ != nullptr) {
+    late_hints_->open(log());
+  }
+  predecessor_.close();
+  gate_ = std::make_unique<AcceptGate>(context_.workers);
+  return {};
+}
+
+base::Result<void> Succession::receive_state() {
+  store::SnapshotLoader loader(context_.store.items(), context_.store.clock().now());
+  store::SnapshotReader reader(loader);
+  for (;;) {
+    auto next = predecessor_.receive();
+    if (!next) {
+      return std::move(next).error();
+    }
+    if (const auto* const items = std::get_if<takeover::Items>(&next->body)) {
+      if (!reader.take(items->bytes)) {
+        return broken_items(reader);
+      }
+      context_.options.on_step_for_test("items");
+    } else if (auto* const client = std::get_if<takeover::Client>(&next->body);
+               client != nullptr && next->descriptor.is_set()) {
+      clients_.push_back({std::move(next->descriptor), std::move(client->state)});
+      context_.options.on_step_for_test("client");
+    } else if (const auto* const end = std::get_if<takeover::End>(&next->body)) {
+      apply_end({*end, std::move(next->descriptor)});
+      items_ = loader.counts();
+      return reader.finish() ? check_items(items_) : broken_items(reader);
+    } else {
+      return takeover::unexpected_message();
+    }
+  }
+}
+
+/// A store that evicts may also do so here. Any other loss refuses the upgrade.
+base::Result<void> Succession::check_items(const store::SnapshotCounts& counts) const {
+  const std::uint64_t lost =
+      counts.too_large + (context_.process().store.is_evicting ? 0 : counts.no_memory);
+  if (lost == 0 || !context_.uses_store()) {
+    return {};
+  }
+  return base::Error(base::ErrorCode::Exhausted,
+                     std::to_string(lost) +
+                         " items do not fit the new limits of 'store'; raise them, or restart "
+                         "kvferry to drop the items");
+}
+
+void Succession::apply_end(takeover::Received<takeover::End> end) {
+  context_.clients.skip_ids_up_to(end.body.last_client_id);
+  requester_ = takeover::Channel(std::move(end.descriptor), base::Millis(0));
+  if (end.body.flush_at_ms != 0) {
+    context_.store.items().flush(
+        store::Instant::from_millis(static_cast<std::int64_t>(end.body.flush_at_ms)),
+        context_.store.clock().now());
+  }
+}
+
+void Succession::resume() {
+  if (!std::exchange(awaits_resume_, false)) {
+    return;
+  }
+  gate_->close();
+  resolve_deadline_ = std::chrono::steady_clock::now() + context_.process().takeover_timeout;
+  context_.control.loop->post([this] { resume_when_resolved(); });
+}
+
+void Succession::resume_when_resolved() {
+  net::Loop& loop = *context_.control.loop;
+  if (loop.now() < resolve_deadline_ &&
+      (hooks_.is_resolving() || is_connecting_to_peers(context_))) {
+    loop.timers().arm(resume_timer_, loop.now() + kFirstLookupPoll);
+    return;
+  }
+  hooks_.publish();  // The latest addresses may still wait for their batch.
+  log().write(
+      base::LogLevel::Notice, "takeover", "took over from the predecessor",
+      {{"clients", std::to_string(clients_.size())}, {"items", std::to_string(items_.stored)}});
+  distribute_clients(context_.workers, std::move(clients_), log());
+  std::exchange(gate_, nullptr)->open();
+  distribute_surplus_listeners(context_.workers, std::move(surplus_listeners_));
+  if (requester_.is_open()) {
+    // The upgrade has succeeded even if the requester has not waited for it.
+    [[maybe_unused]] const base::Result<void> sent =
+        requester_.send(takeover::Serving{.pid = static_cast<std::uint64_t>(getpid())});
+    requester_.close();
+  }
+}
+
+}  // namespace kvferry::runtime
