@@ -17,10 +17,11 @@ _kvferry() {
     ring:status) options='--json' ;;
     ring:repair | ring:scrub | ring:leave | ring:join | ring:force | ring:remove) options='--no-wait' ;;
     ring:*) options='--add --remove' ;;
+    upgrade:*) options='' ;;
     *)
       options='--config --listen --memory --workers --io --test-conf --daemonize --output --verbose --pid-file
         --stats-port --stats-addr --describe-stats --version'
-      [[ -n $command ]] || words='check config explain memcached ring'
+      [[ -n $command ]] || words='check config explain memcached ring upgrade'
       [[ $previous != --io ]] || words='auto uring epoll'
       ;;
   esac

@@ -28,6 +28,7 @@ _kvferry_command() {
       ;;
     memcached) _arguments -- ;;
     ring) _kvferry_ring ;;
+    upgrade) _arguments '1:takeover socket:_files' ;;
   esac
 }
 
@@ -38,6 +39,7 @@ _kvferry() {
     'explain:show where a key goes'
     "memcached:serve with memcached's command line"
     'ring:inspect or operate a ring'
+    'upgrade:replace a running process and keep its clients connected'
   )
   if (( CURRENT > 2 )) && [[ $words[2] != -* ]]; then
     shift words

@@ -1,6 +1,8 @@
 # The configuration of kvferry.service; see kvferry.yml(5) and /usr/share/doc/kvferry/examples.
 # After a change, run `systemctl reload kvferry`.
 kvferry:
+  # A new package takes over through this socket. With another path, it restarts the service instead.
+  takeover_socket: /run/kvferry/takeover.sock
   admin:
     listen: 127.0.0.1:9115
   log:
