@@ -195,3 +195,26 @@ def test_a_tls_backend_whose_name_ends_in_a_dot(site, tmp_path):
     site.dns.addresses["cache.test"] = (300, ["127.0.0.2"])
     _, client = site.start("cache.test.", tls="{ca: %s, verify: full}" % authority.cert)
     wait_for(lambda: client.ask_line(b"get k\r\n") == b"END\r\n", WAIT_SECONDS, "the backend is reached")
+
+
+def test_after_an_upgrade_in_place_clients_wait_for_the_first_lookup(site, kvferry, tmp_path):
+    site.memcached("127.0.0.2")
+    site.dns.addresses["cache.test"] = (300, ["127.0.0.2"])
+    config = "kvferry: {workers: 1, takeover_socket: %s/takeover.sock, takeover_timeout: 60s}\n" % tmp_path
+    config += pool("main", ["cache.test:%d:1" % PORT], port=PORT + 1, timeout="60s")
+    old = kvferry(config, prefix=site.files.prefix)
+    with Wire(PORT + 1, WAIT_SECONDS) as moved:
+        wait_served_by(moved, "127.0.0.2")
+        site.dns.stop()
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:
+            silent.bind((site.dns.host, 53))
+            kvferry(config, prefix=site.files.prefix)
+            assert old.process.child.wait(WAIT_SECONDS) == 0
+            fresh = Wire(PORT + 1, WAIT_SECONDS)
+            for client in (moved, fresh):
+                client.send(b"mg where v\r\n")
+            moved.expect_silence()
+        site.name_server(site.dns.host).addresses.update(site.dns.addresses)  # The resolver asks again.
+        with fresh:
+            for client in (moved, fresh):
+                client.expect(b"VA 9\r\n127.0.0.2\r\n")

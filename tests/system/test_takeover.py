@@ -19,6 +19,7 @@ from support import binary
 from support.certificates import Authority, client_context, listener
 from support.converging_ring import ConvergingRing
 from support.kvferry import pool, program, store, uring_refusal
+from support.lua_routes import FORWARD, FUNCTION, pool_of
 from support.ports import free_port
 from support.process import is_listening, wait_for
 from support.redis import RedisWire, ReplyError, bulk, request
@@ -463,3 +464,22 @@ def test_a_connection_keeps_its_consistency_level(tmp_path, io):
             ring.upgrade(node)
             assert lax.value("GET", "key") is None
             assert isinstance(strict.value("GET", "key"), ReplyError)
+
+
+def test_scripted_routes_keep_their_clients(lineage, memcached, tmp_path):
+    port, script = free_port(), tmp_path / "routes.lua"
+    script.write_text(FUNCTION % (pool_of(memcached().port, "readtimeout = 60, connecttimeout = 60"), FORWARD))
+    server = lineage("", lua="{file: '%s', listen: '127.0.0.1:%d'}" % (script, port))
+    with Traffic(memcache_counter(port, "a"), deep_pipeline(port)) as traffic:
+        for _ in range(2):
+            traffic.wait_progress()
+            server.upgrade()
+        traffic.wait_progress()
+
+
+def test_a_shutdown_ends_an_upgrade_that_is_under_way(lineage):
+    server = lineage(store(port=free_port()))
+    successor = server.launch(stop_at="listeners")
+    assert server.current.terminate() == 0
+    successor.thaw()
+    assert successor.child.wait(PATIENCE_SECONDS) == 1 and "is shutting down" in successor.output()
