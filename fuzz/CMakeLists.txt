@@ -62,3 +62,4 @@ kvferry_fuzz_target(store_formats SOURCES store_formats_fuzz.cc DEPS convergence
 kvferry_fuzz_target(store_model SOURCES store_model_fuzz.cc DEPS store)
 kvferry_fuzz_target(takeover_messages SOURCES takeover_messages_fuzz.cc DEPS takeover)
 kvferry_fuzz_target(text_file SOURCES text_file_fuzz.cc DEPS base)
+kvferry_fuzz_target(traceparent SOURCES traceparent_fuzz.cc DEPS observe)

@@ -1,5 +1,5 @@
 kvferry_library(call
-  SOURCES call.cc subscriptions.cc target.cc
+  SOURCES call.cc subscriptions.cc target.cc tracer.cc
   HEADERS
     answerer.h
     call.h
@@ -11,6 +11,7 @@ kvferry_library(call
     relay.h
     subscriptions.h
     target.h
+    tracer.h
     wide_get.h
   DEPS base memcache resp redis_commands
   TESTS call_test.cc subscriptions_test.cc target_test.cc)

@@ -175,6 +175,8 @@ struct Origin {
   /// The client may continue before this call is answered, so the call must stay on the shared
   /// connection however large it is (see kApartBytesMin).
   bool is_unawaited = false;
+  /// Not 0: the request is traced, and this is its number on the worker. See tracer.h.
+  std::uint16_t trace = 0;
 };
 
 struct Call {
