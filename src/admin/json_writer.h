@@ -49,6 +49,12 @@ class JsonWriter {
       value(content);
     }
   }
+  /// `json` is a whole value, such as "null" or "-0.5".
+  void literal_field(std::string_view name, std::string_view json) {
+    key(name);
+    separate();
+    out_ += json;
+  }
   std::string take() noexcept { return std::move(out_); }
 
  private:

@@ -173,6 +173,7 @@ struct MetricsModel {
   std::vector<NamedCount> ring_now = {};  // The same that holds now.
   std::vector<MissedWriteMetrics> ring_missed = {};
   std::vector<MetricFamily> convergence = {};  // Empty with `convergence: off`.
+  std::vector<MetricFamily> observation = {};  // Of key tracking and tracing, where they are on.
   base::HistogramSum ring_local_latency{};     // Of requests to other nodes of the datacenter.
   base::HistogramSum ring_remote_latency{};    // Of those to other datacenters.
   std::vector<NamedCount> routes = {};         // What native routes count, by name.

@@ -115,6 +115,7 @@ class Backend final : public LinkHost, public call::BodySink {
   // LinkHost
   const net::Address& address() const override { return setup_.address; }
   const PoolOptions& options() const override { return *setup_.options; }
+  std::string_view label() const override { return setup_.server.label; }
   BackendStats& stats() override { return *stats_; }
   std::string failure_line(const Failure& failure) const override;
   std::uint64_t random() override { return next_random(random_state_); }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "call/tracer.h"
 
 namespace kvferry::backend {
 
@@ -146,6 +147,9 @@ std::optional<FailureKind> Link::prepare() {
 }
 
 void Link::commit(Call& call) {
+  if (call.origin.trace != 0) [[unlikely]] {
+    call::trace_call(call, call::Callee::Backend, host_.label());
+  }
   call.sent_at_ms = now_ms();
   call.source = this;
   call.written_to = written_;

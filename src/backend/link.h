@@ -61,6 +61,8 @@ class LinkHost {
   /// Unset while the name has no address.
   virtual const net::Address& address() const = 0;
   virtual const PoolOptions& options() const = 0;
+  /// Returns the name of the backend in traces.
+  virtual std::string_view label() const { return {}; }
   /// The same object for as long as the host has links.
   virtual BackendStats& stats() = 0;
   virtual std::string failure_line(const Failure& failure) const = 0;

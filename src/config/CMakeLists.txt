@@ -29,6 +29,7 @@ kvferry_library(config
     yaml_tree.cc
     environment/variables.cc
     keys/listener_keys.cc
+    keys/observation_keys.cc
     keys/pool_command_keys.cc
     keys/pool_guard_keys.cc
     keys/pool_keys.cc
@@ -76,6 +77,7 @@ kvferry_library(config
     yaml_tree.h
     environment/variables.h
     keys/key_table.h
+    keys/observation_keys.h
     ring/convergence_rules.h
     ring/dynomite_reader.h
     ring/dynomite_writer.h

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "config/keys/key_table.h"
+#include "config/keys/observation_keys.h"
 #include "config/lua_reader.h"
 #include "config/reader.h"
 #include "config/redis_command_reader.h"
@@ -326,6 +327,9 @@ std::string configuration_document() {
   out += table("Log", "Keys of `kvferry: log:`.", log_keys());
   out += table("Admin", "Keys of `kvferry: admin:`.", admin_keys());
   out += table("Store", "Keys of `kvferry: store:`.", store_keys());
+  out += table("Hot keys", "Keys of `kvferry: hot_keys:`.", hot_key_keys());
+  out += table("Tracing", "Keys of `observability:`, under `kvferry:` or in a ring node's block.",
+               tracing_keys());
   out += routes_table();
   out += table("Lua", kLuaIntro, lua_keys());
   out += table("Convergence", kConvergenceIntro, convergence_keys());

@@ -73,9 +73,10 @@ bool operator==(const ProcessOptions& left, const ProcessOptions& right) {
     return std::tie(one.shutdown_delay, one.run_as, one.workers, one.io, one.batching,
                     one.memory_limit_bytes, one.item_bytes_max, one.log.file, one.log.level,
                     one.log.format, one.admin, one.store, one.slowlog_us, one.monitor_rate,
-                    one.drain_timeout, one.watch, one.reload_on_hup, one.routes, one.lua, one.users,
-                    one.acl_file, one.clients_max, one.allows_shutdown, one.memcached,
-                    one.takeover_socket, one.takeover_timeout);
+                    one.exposes_keys, one.hot_keys, one.tracing, one.drain_timeout, one.watch,
+                    one.reload_on_hup, one.routes, one.lua, one.users, one.acl_file,
+                    one.clients_max, one.allows_shutdown, one.memcached, one.takeover_socket,
+                    one.takeover_timeout);
   };
   return members(left) == members(right);
 }

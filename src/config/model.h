@@ -222,6 +222,34 @@ struct StoreOptions {
   friend bool operator==(const StoreOptions&, const StoreOptions&) = default;
 };
 
+/// The mapping `hot_keys`.
+struct HotKeyOptions {
+  double sampling = 0;              // A fraction of the requests. 0: keys are not tracked.
+  std::uint32_t hot_threshold = 0;  // Requests per second. 0: no key is logged.
+
+  friend bool operator==(const HotKeyOptions&, const HotKeyOptions&) = default;
+};
+
+struct HttpUrl {
+  std::string host{};  // A name, or an address without brackets.
+  std::uint16_t port = 0;
+  bool has_tls = false;
+  std::string path{};
+
+  friend bool operator==(const HttpUrl&, const HttpUrl&) = default;
+};
+
+/// The mapping `observability`.
+struct TracingOptions {
+  HttpUrl collector{};
+  std::string service_name = "kvferry";
+  double sampling = 0.01;  // A fraction of the requests.
+
+  bool is_on() const noexcept { return !collector.host.empty(); }
+
+  friend bool operator==(const TracingOptions&, const TracingOptions&) = default;
+};
+
 /// An entry of `users`: "user NAME RULE...".
 struct UserLine {
   std::string text;
@@ -264,8 +292,11 @@ struct ProcessOptions {
   base::LogOptions log;
   std::optional<AdminOptions> admin;
   StoreOptions store;
-  std::int64_t slowlog_us = 10'000;  // Of requests of Redis clients; 0: all are slow, -1: none.
+  std::int64_t slowlog_us = 10'000;  // 0: all requests are slow. -1: none is.
   std::uint32_t monitor_rate = 1;
+  bool exposes_keys = false;
+  HotKeyOptions hot_keys;
+  TracingOptions tracing;
   base::Millis drain_timeout{30000};
   base::Millis shutdown_delay{0};
   std::string run_as;  // The user that a process started as root becomes; empty: none.

@@ -11,9 +11,8 @@ namespace {
 
 /// These keys are written before the mappings and lists of `kvferry:`.
 constexpr std::string_view kProcessKeyOrder[] = {
-    "workers",    "io",           "batching",      "memory_limit", "item_size_max",
-    "slowlog_us", "monitor_rate", "drain_timeout", "watch",        "reload_on_hup",
-    "acl_file"};
+    "workers",      "io",          "batching",      "memory_limit", "item_size_max", "slowlog_us",
+    "monitor_rate", "expose_keys", "drain_timeout", "watch",        "reload_on_hup", "acl_file"};
 
 }  // namespace
 

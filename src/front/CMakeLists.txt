@@ -15,6 +15,7 @@ kvferry_library(front
     session_replies.cc
     session_takeover.cc
     session_watch.cc
+    traffic_stats.cc
     watcher.cc
     redis/client_list.cc
     redis/client_registry.cc
@@ -25,6 +26,7 @@ kvferry_library(front
     redis/commands/resp_config_get.cc
     redis/commands/resp_handlers.cc
     redis/commands/resp_info_command.cc
+    redis/commands/resp_key_reports.cc
     redis/commands/resp_latency_commands.cc
     redis/commands/resp_operator_commands.cc
     redis/commands/resp_server_commands.cc
@@ -61,6 +63,7 @@ kvferry_library(front
     service.h
     service_stats.h
     session.h
+    traffic_stats.h
     watcher.h
     redis/client_list.h
     redis/client_pause.h
@@ -73,6 +76,7 @@ kvferry_library(front
     redis/commands/resp_config_get.h
     redis/commands/resp_handlers.h
     redis/commands/resp_info_command.h
+    redis/commands/resp_key_reports.h
     redis/commands/resp_latency_commands.h
     redis/commands/resp_operator_commands.h
     redis/commands/resp_server_commands.h
@@ -97,7 +101,7 @@ kvferry_library(front
     redis/slow_lane.h
     redis/slow_log.h
     redis/unblocking.h
-  DEPS base net takeover memcache memcache_binary resp redis_commands acl call watch
+  DEPS base net takeover memcache memcache_binary resp redis_commands acl call watch observe
   LIBS OpenSSL::Crypto
   TESTS
     binary_refusal_test.cc

@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "base/check.h"
+#include "front/redis/console.h"
 #include "front/session.h"
+#include "front/traffic_stats.h"
 #include "net/socket.h"
 
 namespace kvferry::front {
@@ -119,6 +121,16 @@ void Service::release(Session& session) {
   --live_;
   session.~Session();
   context_.sessions.release(&session);
+}
+
+bool Service::compose_stats(std::string_view words, std::string& out) const {
+  const TrafficSources traffic{
+      .sampler = sampler_.get(),
+      .slow_log = context_.console == nullptr ? nullptr : &context_.console->slow_log,
+      .pool_id = pool_id_,
+      .is_admin = options_.allows_admin,
+      .now = context_.loop.now()};
+  return compose_traffic_stats(traffic, words, out) || context_.commands.stats(words, out);
 }
 
 void Service::report_closed(const Session& session, std::string_view reason) const {

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "acl/user_registry.h"
 #include "base/delegate.h"
@@ -25,6 +26,8 @@
 #include "front/resp_options.h"
 #include "front/service_stats.h"
 #include "net/loop.h"
+#include "observe/key_tracker.h"
+#include "observe/sampler.h"
 #include "protocol/memcache/request_parser.h"
 #include "protocol/redis_commands/key_places.h"
 #include "takeover/client_state.h"
@@ -182,6 +185,11 @@ class Service final : public net::AcceptHandler {
   void set_forget(base::Delegate<void(std::string_view)> forget) { forget_ = forget; }
   /// Sets the receiver of the keys that pipelined Redis requests are about to use. It may be empty.
   void set_prefetch(KeyPrefetch prefetch) { prefetch_ = prefetch; }
+  /// Names the pool or route behind the listener. `stats slowlog` shows only requests to it.
+  void set_pool_name(std::string_view name) { pool_id_ = observe::hash_key(name) | 1; }
+  /// Sets what samples the requests for hot keys and traces. It is null while both are off.
+  void set_sampler(std::unique_ptr<observe::Sampler> sampler) { sampler_ = std::move(sampler); }
+  const observe::Sampler* sampler() const { return sampler_.get(); }
   /// No new requests: sessions end when what they have sent is answered.
   void drain();
   /// Closes every session at once. Calls in flight keep hulls of sessions alive until they are
@@ -210,6 +218,8 @@ class Service final : public net::AcceptHandler {
   void release(Session& session);
   /// Made when the first binary client comes.
   BinaryDesk& binary_desk();
+  /// Appends the reply to `stats <words>`. Returns false if `words` are unknown.
+  bool compose_stats(std::string_view words, std::string& out) const;
   /// Tells those that watch connections.
   void report_closed(const Session& session, std::string_view reason) const;
   /// Does nothing if `command` is empty.
@@ -219,6 +229,7 @@ class Service final : public net::AcceptHandler {
   ServiceContext context_;
   ServiceOptions options_;
   call::Target* target_;
+  std::unique_ptr<observe::Sampler> sampler_;
   ClientLimit& process_limit_;
   std::shared_ptr<ClientLimit> listener_limit_;
   std::shared_ptr<ServiceStats> stats_;
@@ -230,6 +241,7 @@ class Service final : public net::AcceptHandler {
   std::string resp_scratch_;
   redis::KeyPlaces resp_keys_;  // Of a request that is being checked.
   base::List<Session, SessionTag> sessions_;
+  std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.
   std::size_t live_ = 0;
   std::uint64_t next_lane_ = 1;
   base::SteadyTime reads_until_{};  // Of a drain: a client that never pauses is heard so long.

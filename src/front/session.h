@@ -139,6 +139,16 @@ class Session final : public net::StreamHandler,
   bool dispatch_streamed(const memcache::Request& request);
   call::Call& make_call(const memcache::Request& request);
   call::Call& begin_call();
+  /// Passes a request with keys to the target. `call.sink` must be final.
+  void send(call::Call& call, const memcache::Request& request) {
+    if (observe::Sampler* const sampler = service_.sampler_.get()) [[unlikely]] {
+      if (sampler->exposes_keys()) {
+        call.brief.keep(request.line);  // For the slow log.
+      }
+      sampler->observe(call, request);
+    }
+    service_.target_->send(call, request);
+  }
   void answer_locally(const memcache::Request& request);
   void answer_stats(std::string_view words);
   void set_verbosity(const memcache::Request& request);

@@ -215,7 +215,7 @@ void Session::send_packet(const memcache_binary::Request& packet) {
     call.quiet = quiet_of(request);
   }
   if (packet.has_complete_value) [[likely]] {
-    service_.target_->send(call, request);
+    send(call, request);
   } else {
     body_opcode_ = packet.opcode;
     body_opaque_ = packet.opaque;
@@ -289,7 +289,7 @@ void Session::refuse_packet(const memcache_binary::Request& packet, Status statu
 void Session::answer_packet_stats(const memcache_binary::Request& packet) {
   listed_.set_state(ConnectionState::RunningStats);
   std::string reply;
-  if (!service_.context_.commands.stats(packet.key, reply) ||
+  if (!service_.compose_stats(packet.key, reply) ||
       memcache::is_error(memcache::find_reply_code(reply))) {
     refuse_packet(packet, Status::NotFound);
     return;

@@ -155,7 +155,7 @@ void Session::refuse_before_login(const memcache::ParseFailure& failure) {
 void Session::answer_stats(std::string_view words) {
   listed_.set_state(ConnectionState::RunningStats);
   std::string reply;
-  if (service_.context_.commands.stats(words, reply)) {
+  if (service_.compose_stats(words, reply)) {
     if (is_stats_change(reply)) {
       service_.report_admin_command(*this, "memcached", "stats " + std::string(words));
     }

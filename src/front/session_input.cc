@@ -346,7 +346,7 @@ bool Session::dispatch(const memcache::Request& request) {
     refuse_memory(request);
   } else if (is_sound(request)) [[likely]] {
     Call& call = make_call(request);
-    service_.target_->send(call, request);
+    send(call, request);
     if (request.key_count > call::kGetWindowKeys && !queue_.empty()) [[unlikely]] {
       hold(kBarrier);
     }
@@ -386,7 +386,7 @@ void Session::send_streamed(Call& call, const memcache::Request& request,
   call.body_source = this;
   body_call_ = &call;
   body_left_ = body_bytes;
-  service_.target_->send(call, request);
+  send(call, request);
   on_body_begun();
 }
 

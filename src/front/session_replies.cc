@@ -2,6 +2,8 @@
 #include <limits>
 #include <utility>
 
+#include "front/redis/console.h"
+#include "front/redis/request_log.h"
 #include "front/redis/resp_client.h"
 #include "front/session.h"
 
@@ -26,6 +28,12 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
     stats.latencies.record(call.command, loop.now() - call.origin.started);
     if (loop.now() == call.origin.started && !part.failure) {
       loop.batcher().note_immediate_reply();
+    }
+    const Console* const console = service_.context_.console;
+    const base::Nanos taken = loop.now() - call.origin.started;
+    if (console != nullptr && taken >= console->slow_log.threshold()) [[unlikely]] {
+      RequestLog(service_.context_, peer_, nullptr, 0)
+          .record_memcached(call, taken, service_.pool_id_);
     }
   }
   return take_reply(call, part);

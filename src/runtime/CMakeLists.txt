@@ -29,6 +29,7 @@ kvferry_library(runtime
     management/admin_endpoint.cc
     management/key_report.cc
     management/metrics_collector.cc
+    management/observation.cc
     management/operator_commands.cc
     management/redis_management.cc
     management/redis_operations.cc
@@ -37,6 +38,8 @@ kvferry_library(runtime
     management/script_stats_text.cc
     management/stats_command.cc
     management/topology_routes.cc
+    management/trace_exporter.cc
+    management/traffic_routes.cc
     takeover/arrivals.cc
     takeover/handover.cc
     takeover/succession.cc
@@ -80,6 +83,7 @@ kvferry_library(runtime
     management/admin_endpoint.h
     management/key_report.h
     management/metrics_collector.h
+    management/observation.h
     management/operator_commands.h
     management/redis_management.h
     management/redis_operations.h
@@ -88,6 +92,8 @@ kvferry_library(runtime
     management/script_stats_text.h
     management/stats_command.h
     management/topology_routes.h
+    management/trace_exporter.h
+    management/traffic_routes.h
     takeover/arrivals.h
     takeover/handover.h
     takeover/late_hints.h
@@ -102,7 +108,7 @@ kvferry_library(runtime
     worker/worker_pools.h
     worker/worker_redis.h
     worker/worker_routes.h
-  DEPS base net takeover resp redis_commands acl call watch store placement backend request pool local route front ring_membership lua config admin dashboard ring_node stats
+  DEPS base net takeover resp redis_commands http acl call watch observe store placement backend request pool local route front ring_membership lua config ring_discovery admin dashboard ring_node stats
   TESTS
     config_source_test.cc
     config_watch_test.cc

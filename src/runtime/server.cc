@@ -10,6 +10,7 @@
 #include "config/access_reader.h"
 #include "runtime/descriptor_plan.h"
 #include "runtime/management/topology_routes.h"
+#include "runtime/management/traffic_routes.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -105,6 +106,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                 .pools = pools_,
                 .ring = ring_,
                 .plans = plans_,
+                .observation = observation_,
                 .slow_log = operators_.redis().console().slow_log,
                 .scripts = scripts_.get()}),
       inbox_({.loop = control_loop(),
@@ -124,6 +126,8 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                         .add_routes =
                             [this](admin::AdminServer& server) {
                               add_topology_routes(server, config(), pools_, ring_);
+                              add_traffic_routes(server, observation_.hub().keys(),
+                                                 operators_.redis().console().slow_log);
                             }}),
       auto_reload_(control_, options_.config.paths, [this] { reload(); }),
       shutdown_delay_(control_,
@@ -282,6 +286,7 @@ base::Result<void> Server::start_workers() {
                          .users = &users_.registry(),
                          .redis = &operators_.redis(),
                          .watch = &watch_,
+                         .observation = &observation_.hub(),
                          .clock = &store_.clock(),
                          .scripts = scripts_ == nullptr ? nullptr : &scripts_->shared(),
                          .store_options = store_.target_options()});
@@ -359,6 +364,7 @@ base::Result<void> Server::apply(Configuration next) {
   log().set_level(process.log.level);
   users_.configure(std::move(users).value(), process.acl_file);
   operators_.configure(process);
+  observation_.configure(process, running_.node && running_.node->has_c_nodes);
   auto_reload_.configure(process);
   if (running_.node) {
     ring_.commit(*running_.node);

@@ -34,6 +34,7 @@
 #include "runtime/control_inbox.h"
 #include "runtime/management/admin_endpoint.h"
 #include "runtime/management/metrics_collector.h"
+#include "runtime/management/observation.h"
 #include "runtime/management/operator_commands.h"
 #include "runtime/management/stats_command.h"
 #include "runtime/plan_publisher.h"
@@ -143,6 +144,7 @@ class Server {
   Configuration running_;
   ServerStatus status_;
   ControlContext control_;
+  Observation observation_{control_};
   WorkerSet workers_;
   watch::Hub watch_{&base::WallTime::clock::now};
   SharedStore store_;

@@ -95,6 +95,9 @@ class BackendConnection:
             raise EOFError
         return data
 
+    def read(self, size: int) -> bytes:
+        return self._read(size)
+
     def read_line(self) -> bytes:
         line = self._stream.readline()
         if not line.endswith(b"\n"):

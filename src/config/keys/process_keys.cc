@@ -9,6 +9,7 @@
 #include "config/environment/variables.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
+#include "config/keys/observation_keys.h"
 #include "config/lua_reader.h"
 #include "config/reader.h"
 #include "config/route_writer.h"
@@ -167,9 +168,8 @@ constexpr Key<Process> kProcessKeys[] = {
       .least = -1,
       .most = kHourMillis * 1000,
       .default_text = "10000",
-      .doc =
-          "Requests of Redis clients that take so many microseconds are shown by SLOWLOG GET; 0: "
-          "all of them, -1: none."},
+      .doc = "Requests that take this many microseconds enter the slow log, which `SLOWLOG GET`, "
+             "`stats slowlog` and `/slowlog` show. 0: all do. -1: none does."},
      kField<Process, &Process::slowlog_us>},
     {{.name = "monitor_rate",
       .type = ValueType::Int,
@@ -178,6 +178,21 @@ constexpr Key<Process> kProcessKeys[] = {
       .default_text = "1",
       .doc = "MONITOR of Redis clients shows one request in so many."},
      kField<Process, &Process::monitor_rate>},
+    {{.name = "expose_keys",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Show key names in the reports of hot keys and big keys, in the log, in `/slowlog` "
+             "and in the slow log's memcached requests. Otherwise a key appears as its hash."},
+     kField<Process, &Process::exposes_keys>},
+    {{.name = "hot_keys",
+      .type = ValueType::Mapping,
+      .doc = "Finds hot keys and big keys; see the table \"Hot keys\"."},
+     {read_hot_keys, write_hot_keys}},
+    {{.name = "observability",
+      .type = ValueType::Mapping,
+      .doc = "Exports OpenTelemetry traces; see the table \"Tracing\"."},
+     {read_tracing, [](const Process& process,
+                       const Writer& writer) { return write_tracing(process.tracing, writer); }}},
     {{.name = "drain_timeout",
       .type = ValueType::Duration,
       .most = kHourMillis,

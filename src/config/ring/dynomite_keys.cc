@@ -6,6 +6,7 @@
 
 #include "config/field.h"
 #include "config/keys/key_table.h"
+#include "config/keys/observation_keys.h"
 #include "config/pool_reader.h"
 #include "config/reader.h"
 #include "config/ring/dynomite_reader.h"
@@ -547,7 +548,13 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .later_choices = kLaterMembershipWords},
      {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
     {{.name = "search_index_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
-    {{.name = "observability", .type = ValueType::Mapping, .doc = "No effect."}, kIgnored},
+    {{.name = "observability", .type = ValueType::Mapping, .doc = "Exports OpenTelemetry traces."},
+     {[](NodeDraft& draft, const Value& value, Reader& reader) {
+        draft.file.tracing = read_node_tracing(value, reader);
+      },
+      [](const RingNodeFile& file, const Writer& writer) {
+        return write_tracing(file.tracing, writer);
+      }}},
     {{.name = "noxu_path",
       .type = ValueType::Text,
       .most = kPathBytesMax,

@@ -33,6 +33,7 @@ struct RingNodeFile {
   ring::NodeConfig node{};
   Secret store_password{};
   bool logs_json = false;
+  TracingOptions tracing{};
   Position where{};
   /// For each key that the file sets, a problem without a message that points at the key.
   std::map<std::string, Problem, std::less<>> key_places{};

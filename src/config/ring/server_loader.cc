@@ -38,6 +38,10 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
     refuse("enable_gossip", "'dyn_listen' does not say where other nodes reach this one",
            "write the address of this machine there or in advertise, or enable_gossip: false");
   }
+  if (file.tracing.is_on() && loaded.model && loaded.model->process.tracing.is_on()) {
+    refuse("observability", "'observability' is given both here and under 'kvferry'",
+           "remove one of the two");
+  }
   if (!node.peer_tls.cert.empty() && node.peer_tls.ca.empty()) {
     complain(loaded, file, Severity::Warning, "peer_tls_cert",
              "the certificates of other nodes are not checked, so anybody may connect",
@@ -95,6 +99,9 @@ constexpr std::uint64_t kLargeWriteRoomBytes = std::uint64_t{512} << 20;
 
 /// What a node decides of the rest of its file.
 void adjust_to_node(const RingNodeFile& file, Model& model) {
+  if (file.tracing.is_on()) {
+    model.process.tracing = file.tracing;
+  }
   if (file.logs_json) {
     model.process.log.format = base::LogFormat::Json;
   }

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "call/target.h"
+#include "call/tracer.h"
 #include "convergence/service/engine_runner.h"
 #include "convergence/service/hello.h"
 #include "ring/replication/failure.h"
@@ -92,6 +93,9 @@ EnginePort::~EnginePort() {
 }
 
 void EnginePort::execute(call::Call& call, Operation operation) {
+  if (call.origin.trace != 0) [[unlikely]] {
+    call::trace_call(call, call::Callee::ConvergenceEngine, {});
+  }
   const std::uint32_t slot = waiting_.put({&call, operation.kind});
   if (engine_ == nullptr) {
     enqueue({.slot = slot, .operation = std::move(operation)});

@@ -37,11 +37,28 @@ void RequestLog::monitor_streamed(const Command& command, const resp::RequestRun
   monitor(command, args);
 }
 
+base::Millis RequestLog::time_at_server(const call::Call& call) const {
+  const auto now = static_cast<std::uint32_t>(steady_ms(worker_.loop.now()));
+  return base::Millis(call.sent_at_ms == 0 ? 0 : now - call.sent_at_ms);
+}
+
+void RequestLog::record_memcached(const call::Call& call, base::Nanos taken,
+                                  std::uint64_t pool_id) const {
+  SlowRequest request;
+  request.time = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  request.taken = std::chrono::duration_cast<base::Micros>(taken);
+  request.at_server = time_at_server(call);
+  worker_.console->slow_log.add(std::move(request),
+                                RawSlowRequest{.brief = call.brief,
+                                               .peer = peer_,
+                                               .memcached_command = call.command,
+                                               .pool_id = pool_id});
+}
+
 void RequestLog::record_forwarded(const call::Call& call, base::Nanos taken) const {
   const Command& command = redis::command(call.redis_command);
-  const auto now = static_cast<std::uint32_t>(steady_ms(worker_.loop.now()));
   SlowRequest request;
-  request.at_server = base::Millis(call.sent_at_ms == 0 ? 0 : now - call.sent_at_ms);
+  request.at_server = time_at_server(call);
   record(command, std::move(request), taken,
          RawSlowRequest{
              .brief = call.brief, .peer = peer_, .is_transaction = &command == &exec_command()});

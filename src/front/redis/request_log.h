@@ -44,8 +44,11 @@ class RequestLog {
   void record_forwarded(const call::Call& call, base::Nanos taken) const;
   /// Does the same for a request that kvferry answered at once. Its duration counts as zero.
   void record_local(const redis::Command& command, Args args) const;
+  /// Records a request of a memcached client in the slow log, whose threshold it has reached.
+  void record_memcached(const call::Call& call, base::Nanos taken, std::uint64_t pool_id) const;
 
  private:
+  base::Millis time_at_server(const call::Call& call) const;
   void record(const redis::Command& command, SlowRequest request, base::Nanos taken,
               const std::optional<RawSlowRequest>& raw) const;
 

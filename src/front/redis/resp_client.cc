@@ -224,12 +224,16 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
   call.body_source = &session_;
   session_.body_call_ = &call;
   const std::size_t size_bytes = run.size_bytes;
-  target().send(call, redis::Request{.command = command,
-                                     .args = run.args,
-                                     .arg_count = run.arg_count,
-                                     .bytes = bytes.substr(0, size_bytes),
-                                     .version = version_,
-                                     .database = database_});
+  const redis::Request request{.command = command,
+                               .args = run.args,
+                               .arg_count = run.arg_count,
+                               .bytes = bytes.substr(0, size_bytes),
+                               .version = version_,
+                               .database = database_};
+  if (observe::Sampler* const sampler = session_.service_.sampler_.get()) {
+    sampler->observe(call, request, run.streamed_bytes);
+  }
+  target().send(call, request);
   session_.on_body_begun();
   return size_bytes;
 }

@@ -318,6 +318,9 @@ void RespClient::send(const redis::Request& request) {
 Call& RespClient::make_call(const redis::Request& request) {
   Call& call = make_call(request.command);
   keep_brief(call, request.bytes);
+  if (observe::Sampler* const sampler = session_.service_.sampler_.get()) [[unlikely]] {
+    sampler->observe(call, request);
+  }
   return call;
 }
 

@@ -221,6 +221,9 @@ void RespClient::execute(const RespTransaction& transaction) {
   redis::Block block = transaction.block(version_, database_);
   block.client_id = card_ == nullptr ? 0 : card_->id();
   keep_brief(call, block.bytes);
+  if (observe::Sampler* const sampler = session_.service_.sampler_.get()) [[unlikely]] {
+    sampler->observe(call, block);
+  }
   for (const redis::QueuedCommand& queued : block.commands) {
     session_.service_.stats_->resp.of(queued.command->id).calls.add(1);
   }

@@ -6,6 +6,7 @@
 
 #include "base/line_end.h"
 #include "front/redis/shown_request.h"
+#include "protocol/memcache/token_walker.h"
 #include "protocol/resp/integer.h"
 
 namespace kvferry::front {
@@ -23,8 +24,24 @@ bool cut_number(char type, std::string_view& bytes, std::int64_t& number) {
   return true;
 }
 
+/// A line that did not fit its brief ends in "...".
+std::vector<std::string> memcached_words(const RawSlowRequest& raw) {
+  const std::string_view line = raw.brief.text();
+  memcache::TokenWalker walker(line.substr(0, line.find_last_not_of(base::kLineEnd) + 1));
+  walker.next();
+  std::vector<std::string> words{std::string(memcache::command_name(raw.memcached_command))};
+  for (std::string_view word = walker.next(); !word.empty(); word = walker.next()) {
+    words.emplace_back(word);
+  }
+  if (!line.empty() && !line.ends_with('\n')) {
+    words.back() += "...";
+  }
+  return words;
+}
+
 void format_raw(const RawSlowRequest& raw, SlowRequest& request) {
-  request.words = words_of_brief(raw.brief.text());
+  request.is_memcached = raw.memcached_command != memcache::Command::Unknown;
+  request.words = request.is_memcached ? memcached_words(raw) : words_of_brief(raw.brief.text());
   if (raw.is_transaction) {
     request.words.insert(request.words.begin(), "exec");
   }
@@ -112,14 +129,18 @@ void SlowLog::add(SlowRequest request, const std::optional<RawSlowRequest>& raw)
   }
 }
 
-std::vector<SlowRequest> SlowLog::latest(std::size_t count) const {
+std::vector<SlowRequest> SlowLog::latest(std::size_t count,
+                                         std::optional<std::uint64_t> pool_id) const {
   std::vector<Entry> taken;
   {
     const std::lock_guard lock(mutex_);
     const std::size_t size = entries_.size();
     taken.reserve(std::min(count, size));
-    for (std::size_t age = 1; age <= std::min(count, size); ++age) {
-      taken.push_back(entries_[(oldest_ + size - age) % size]);
+    for (std::size_t age = 1; age <= size && taken.size() < count; ++age) {
+      const Entry& entry = entries_[(oldest_ + size - age) % size];
+      if (!pool_id || (entry.raw && entry.raw->pool_id == *pool_id)) {
+        taken.push_back(entry);
+      }
     }
   }
   std::vector<SlowRequest> requests;

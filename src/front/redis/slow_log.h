@@ -1,4 +1,4 @@
-// SlowLog: requests of Redis clients that took long, over all workers: what SLOWLOG shows.
+// SlowLog: the requests of both protocols that took long, over all workers.
 //
 // When a backend stalls or pipelines are deep, every request is slow. The log therefore stores a
 // forwarded request as its raw bytes in a ring, and formats it only when latest() is called.
@@ -23,6 +23,7 @@
 #include "base/clock.h"
 #include "call/call.h"
 #include "front/peer.h"
+#include "protocol/memcache/command.h"
 
 namespace kvferry::front {
 
@@ -43,6 +44,7 @@ struct SlowRequest {
   std::vector<std::string> words;
   std::string address;
   std::string client_name;
+  bool is_memcached = false;
 };
 
 /// The source of a SlowRequest's `words` and `address`, before they are formatted.
@@ -50,6 +52,9 @@ struct RawSlowRequest {
   call::Brief brief;
   PeerAddress peer;
   bool is_transaction = false;  // `brief` holds the transaction's first command.
+  /// Set for a memcached request, whose `brief` is its line, or empty if keys are not exposed.
+  memcache::Command memcached_command = memcache::Command::Unknown;
+  std::uint64_t pool_id = 0;  // Set for a memcached request; see Service::set_pool_name().
 };
 
 /// The arguments of a request as the log shows them, without secrets. `count` is how many there
@@ -79,7 +84,9 @@ class SlowLog {
   /// With `raw`, the `words` and `address` of `request` are ignored.
   void add(SlowRequest request, const std::optional<RawSlowRequest>& raw = std::nullopt);
   /// The latest `count`, the last one first.
-  std::vector<SlowRequest> latest(std::size_t count) const;
+  /// With `pool_id`, only the memcached requests of that pool are returned.
+  std::vector<SlowRequest> latest(std::size_t count,
+                                  std::optional<std::uint64_t> pool_id = std::nullopt) const;
   std::size_t length() const;
   /// How many there ever were.
   std::uint64_t total() const;

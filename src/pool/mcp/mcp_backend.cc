@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "call/tracer.h"
 
 namespace kvferry::pool {
 
@@ -57,6 +58,9 @@ McpBackend::~McpBackend() {
 
 void McpBackend::forward(Call& call, std::string_view bytes) {
   call.answerer = &answerer_;
+  if (call.origin.trace != 0) [[unlikely]] {
+    call::trace_call(call, call::Callee::Backend, answerer_.place);
+  }
   if (links_.empty() || is_shut_) [[unlikely]] {
     answer_mcp_failure(
         call, call::not_sent(is_shut_ ? call::FailureKind::Draining : call::FailureKind::Down));

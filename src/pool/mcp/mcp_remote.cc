@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "call/tracer.h"
 #include "pool/mcp/mcp_backends.h"
 #include "pool/mcp/mcp_failure.h"
 
@@ -65,6 +66,9 @@ McpRemote::~McpRemote() {
 
 void McpRemote::forward(Call& call, std::string_view bytes) {
   call.answerer = &setup_.answerer;
+  if (call.origin.trace != 0) [[unlikely]] {
+    call::trace_call(call, call::Callee::Backend, setup_.answerer.place);
+  }
   if (is_shut_) [[unlikely]] {
     answer_mcp_failure(call, call::not_sent(call::FailureKind::Draining));
     return;

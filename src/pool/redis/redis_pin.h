@@ -89,6 +89,7 @@ class RedisPin final : public call::RedisPin,
   // LinkHost
   const net::Address& address() const override { return lane_.address(); }
   const backend::PoolOptions& options() const override { return lane_.options(); }
+  std::string_view label() const override { return lane_.label(); }
   backend::BackendStats& stats() override { return lane_.stats(); }
   std::string failure_line(const backend::Failure& failure) const override;
   std::uint64_t random() override { return lane_.random(); }

@@ -3,7 +3,7 @@
 //     "   $2014$ 17 3 0 1 1 *1 d *28\r\n" and 28 bytes of payload
 //                |  | | | |  | |  |
 //                |  | | | |  | |  payload bytes
-//                |  | | | |  data: its length, its bytes (a letter, or an encrypted key)
+//                |  | | | |  data: its length, its bytes (a letter, a key or a trace)
 //                |  | | | same datacenter
 //                |  | | version
 //                |  | flags: 1 says that the payload is encrypted

@@ -8,6 +8,7 @@
 #include "base/prefetch.h"
 #include "base/result.h"
 #include "call/target.h"
+#include "call/tracer.h"
 
 namespace kvferry::ring {
 
@@ -154,8 +155,16 @@ std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
   const base::SteadyTime deadline = loop_.now() + time_max;
   const std::uint64_t id = waiting_.next_number();
   waiting_.emplace_back() = {.call = &call, .sent_at = loop_.now(), .deadline = deadline};
-  wire_->write({.id = id, .type = type, .is_same_dc = options_.is_same_dc}, request, loop_.blocks(),
-               stream_->output());
+  dnode::FrameHeader header{.id = id, .type = type, .is_same_dc = options_.is_same_dc};
+  if (call.origin.trace != 0) [[unlikely]] {
+    const std::string_view traceparent =
+        call::trace_call(call, call::Callee::Peer, options_.address.to_string());
+    // The receiver of an encrypted frame would take the data field for a new session key.
+    if (!traceparent.empty() && options_.ring_key == nullptr) {
+      header.data = traceparent;
+    }
+  }
+  wire_->write(header, request, loop_.blocks(), stream_->output());
   stream_->mark_dirty();
   stats_.requests.add(1);
   stats_.request_bytes.add(request.size());

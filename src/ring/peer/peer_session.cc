@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/result.h"
+#include "call/tracer.h"
 #include "net/socket.h"
 #include "protocol/resp/request_writer.h"
 #include "ring/replication/failure.h"
@@ -178,6 +179,9 @@ void PeerSession::dispatch(std::string_view message) {
   call.sink = this;
   call.origin.started = loop_.now();
   call.origin.lane = lane_;
+  if (header.data.size() > 1 && !header.is_encrypted) [[unlikely]] {
+    call::continue_trace(call, header.data, is_redis_);
+  }
   stats_.served.add(1);
   host_.on_peer_request(call, request);
 }

@@ -202,7 +202,7 @@ void PeerWire::write_header(FrameHeader header, std::uint64_t message_bytes,
 
 void PeerWire::write(const FrameHeader& header, std::string_view message, base::BlockPool& blocks,
                      base::ByteChain& output) {
-  if (!cipher_ && header.type <= FrameType::Reply) [[likely]] {
+  if (!cipher_ && header.type <= FrameType::Reply && header.data.size() == 1) [[likely]] {
     output.commit(dnode::write_plain_header(header, message.size(),
                                             output.prepare(blocks, dnode::kPlainHeaderBytesMax)));
   } else {

@@ -66,6 +66,7 @@ class PeerWire {
   std::uint64_t resync_count() const noexcept { return frames_.resync_count(); }
 
   /// Appends a frame that says `message`; `header` needs no more than id, type and is_same_dc.
+  /// Only an unencrypted connection may be given other `data`.
   void write(const dnode::FrameHeader& header, std::string_view message, base::BlockPool& blocks,
              base::ByteChain& output);
   /// The same, and leaves `message` empty.

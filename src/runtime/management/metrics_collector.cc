@@ -21,6 +21,7 @@ admin::MetricsModel MetricsCollector::collect() const {
   add_pools(model);
   add_script_backends(model);
   sources_.ring.add_metrics_to(model);
+  sources_.observation.add_metrics_to(model.observation);
   return model;
 }
 

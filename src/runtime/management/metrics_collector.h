@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "front/redis/slow_log.h"
 #include "runtime/control_context.h"
+#include "runtime/management/observation.h"
 #include "runtime/plan_publisher.h"
 #include "runtime/pool_set.h"
 #include "runtime/ring_service.h"
@@ -41,6 +42,7 @@ class MetricsCollector {
     const PoolSet& pools;
     const RingService& ring;
     const PlanPublisher& plans;
+    const Observation& observation;
     const front::SlowLog& slow_log;
     const ScriptControl* scripts = nullptr;  // Null if the configuration has no scripts.
   };

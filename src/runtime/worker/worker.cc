@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <future>
 #include <pthread.h>
+#include <random>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unordered_set>
@@ -11,6 +12,7 @@
 #include "base/check.h"
 #include "local/embedded_store.h"
 #include "local/store_hub.h"
+#include "observe/sampler.h"
 #include "pool/redis/redis_pool.h"
 #include "runtime/worker/client_spreader.h"
 #include "runtime/worker/pool_handles.h"
@@ -40,6 +42,12 @@ constexpr std::size_t kEvidenceBytesMax = 80;
 /// Client hosts whose use of the binary protocol is logged.
 constexpr std::size_t kBinaryHostsMax = 1000;
 
+/// Trace ids must differ between all workers of all processes.
+std::uint64_t random_seed() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32 | device();
+}
+
 }  // namespace
 
 /// What lives on the worker's thread. Order of members is order of destruction, last first.
@@ -47,6 +55,7 @@ struct Worker::Room {
   Room(std::unique_ptr<net::Loop> opened, Worker& worker, base::MemoryBudget& budget)
       : loop(std::move(opened)),
         calls(budget),
+        observer(*worker.setup_.observation, worker.setup_.index, random_seed()),
         sessions(front::session_bytes(), budget),
         routes(WorkerRoutes::Setup{.loop = *loop,
                                    .calls = calls,
@@ -80,6 +89,7 @@ struct Worker::Room {
 
   std::unique_ptr<net::Loop> loop;
   call::CallPool calls;
+  observe::WorkerObserver observer;
   base::SlabPool sessions;
   std::unique_ptr<local::StoreHub> store_hub;
   std::unique_ptr<local::EmbeddedStore> store;
@@ -361,6 +371,13 @@ call::Target& Worker::target_of(const ServiceSlot& slot) {
 void Worker::set_target(ServiceSlot& slot, const front::ServiceOptions& options) {
   call::Target& target = target_of(slot);
   slot.service->configure(options, target);
+  std::string name = slot.pool.empty() ? slot.routes : slot.pool;
+  const bool is_store = name.empty() && !slot.has_scripts;
+  if (name.empty()) {
+    name = is_store ? "store" : "lua";
+  }
+  slot.service->set_pool_name(name);
+  slot.service->set_sampler(room_->observer.make_sampler(name, is_store));
 }
 
 front::ServiceOptions Worker::service_options(const ListenerPlan& listener) {

@@ -26,6 +26,7 @@
 #include "local/store_exchange.h"
 #include "local/store_target.h"
 #include "net/loop.h"
+#include "observe/hub.h"
 #include "pool/memcache/pool.h"
 #include "route/write_generations.h"
 #include "runtime/plan.h"
@@ -100,6 +101,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     acl::UserRegistry* users = nullptr;
     RedisManagement* redis = nullptr;
     watch::Hub* watch = nullptr;
+    observe::Hub* observation = nullptr;
     const local::StoreClock* clock = nullptr;
     ScriptShared* scripts = nullptr;  // Null: no scripts decide the routes.
     local::StoreTargetOptions store_options{};

@@ -13,6 +13,7 @@
 
 #include "config/environment/variables.h"
 #include "config/keys/key_table.h"
+#include "config/keys/observation_keys.h"
 #include "config/loader.h"
 #include "config/lua_reader.h"
 #include "config/redis_command_reader.h"
@@ -33,12 +34,15 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"deny", "[eval]"},
     {"emulate", "{server: valkey}"},
     {"gutter", "other"},
+    {"hot_keys", "{sampling: 0.5}"},
     {"latency_monitors", "{m: {commands: [get], buckets_us: [1]}}"},
     {"local_zone", "west"},
     {"log", "{level: debug}"},
     {"lua", "{file: a.lua, listen: h:8}"},
     {"map", "{k: other}"},
+    {"observability", "{otlp_traces_endpoint: \"https://[::1]/t\", traces_sampling: 0.00001}"},
     {"routes", "[{listen: h:8, default: store}]"},
+    {"sampling", "0.25"},
     {"slow_lane", "[sort]"},
     {"store", "{memory: 2mb}"},
     {"tls", "{cert: c, key: k}"},
@@ -186,6 +190,7 @@ TEST(RoundTrip, KeysOfTheProcess) {
   check_table(log_keys(), {{"kvferry: {log: ", {}, "}"}});
   check_table(admin_keys(), {{"kvferry: {admin: ", {{"listen", "h:1"}}, "}"}});
   check_table(store_keys(), {{"kvferry: {store: ", {}, "}"}});
+  check_table(hot_key_keys(), {{"kvferry: {hot_keys: ", {}, "}"}});
   check_table(lua_keys(), {{"kvferry: {lua: ", {{"file", "f"}, {"listen", "h:1"}}, "}"}});
 }
 

@@ -6,6 +6,7 @@
 #include "front/redis/commands/resp_acl_commands.h"
 #include "front/redis/commands/resp_client_commands.h"
 #include "front/redis/commands/resp_cluster_commands.h"
+#include "front/redis/commands/resp_key_reports.h"
 #include "front/redis/commands/resp_latency_commands.h"
 #include "front/redis/commands/resp_operator_commands.h"
 #include "front/redis/commands/resp_server_commands.h"
@@ -23,8 +24,9 @@ void add_handler(const CommandHandler& handler, std::vector<const CommandHandler
 
 std::vector<const CommandHandler*> index_handlers_by_id() {
   std::vector<const CommandHandler*> by_id(redis::command_count() + 1, nullptr);
-  for (const auto group : {acl_handlers(), client_handlers(), cluster_handlers(),
-                           latency_handlers(), operator_handlers(), server_handlers()}) {
+  for (const auto group :
+       {acl_handlers(), client_handlers(), cluster_handlers(), key_report_handlers(),
+        latency_handlers(), operator_handlers(), server_handlers()}) {
     for (const CommandHandler& handler : group) {
       add_handler(handler, by_id);
     }

@@ -37,7 +37,7 @@ TEST(CommandTable, FindsEachOfItsNamesInAnyCase) {
     EXPECT_EQ(&command(one.id), &one) << one.name;
   }
   EXPECT_EQ(top_count, 300U);
-  EXPECT_EQ(command_count(), 446U + 15U);  // KVFERRY and PROXY are ours.
+  EXPECT_EQ(command_count(), 446U + 17U);  // KVFERRY and PROXY are ours.
 }
 
 TEST(CommandTable, FindsNothingElse) {
