@@ -17,7 +17,8 @@ class EmbeddedStore final : public call::Target {
   /// `store`, `budget` and `hub` must outlive this object. A null hub disables publish/subscribe.
   EmbeddedStore(store::Store& store, base::MemoryBudget& budget, const StoreTargetOptions& options,
                 StoreHub* hub)
-      : memcache_(store, budget, options), redis_(store, budget, hub, options.clock) {}
+      : memcache_(store, budget, options),
+        redis_(store, budget, hub, options.clock, &memcache_.stats()) {}
 
   void send(call::Call& call, const memcache::Request& request) override {
     memcache_.send(call, request);

@@ -57,11 +57,11 @@ class StorePin final : public call::RedisPin {
 }  // namespace
 
 RedisStoreTarget::RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget,
-                                   StoreHub* hub, const StoreClock* clock)
+                                   StoreHub* hub, const StoreClock* clock, StoreCommandStats* stats)
     : store_(store),
       budget_(budget),
       clock_(clock == nullptr ? default_store_clock() : *clock),
-      commands_(store),
+      commands_(store, stats),
       hub_(hub) {}
 
 call::Failure RedisStoreTarget::run(const redis::Command& command,

@@ -37,7 +37,7 @@ class RedisStoreTarget final : public call::Target {
   /// All arguments must outlive this object. A null hub disables publish/subscribe, and a null
   /// clock selects one that tests cannot move.
   RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget, StoreHub* hub = nullptr,
-                   const StoreClock* clock = nullptr);
+                   const StoreClock* clock = nullptr, StoreCommandStats* stats = nullptr);
 
   void send(call::Call& call, const redis::Request& request) override;
   void execute(call::Call& call, const redis::Block& block) override;

@@ -5,7 +5,7 @@ import urllib.request
 
 import pytest
 
-from support.kvferry import pool
+from support.kvferry import pool, store
 from support.lua_routes import FORWARD, FUNCTION, RUN, pool_of
 from support.ports import free_port
 from support.wire import storage
@@ -50,6 +50,17 @@ def test_a_redis_pool_counts_hits_and_misses(kvferry, redis_server, redis_wire, 
         hits, misses = hits + more_hits, misses + more_misses
         assert lookups(admin, "main") == (hits, misses), command[:2]
     assert sum(each.get("hits", 0) for each in json.loads(page(admin, "/stats.json"))["backends"]) == hits
+
+
+def test_the_store_counts_the_reads_of_redis_clients(kvferry, redis_wire, wire):
+    port = kvferry(store()).port()
+    client = redis_wire(port)
+    for command in (("SET", "k", "v"), ("GET", "k"), ("GET", "none"), ("MGET", "k", "none", "other")):
+        client.command(*command)
+    direct = wire(port)
+    direct.send(b"stats\r\n")
+    stats = dict(line.split()[1:3] for line in iter(direct.receive_line, b"END\r\n"))
+    assert (stats[b"cmd_get"], stats[b"get_hits"], stats[b"get_misses"]) == (b"5", b"2", b"3")
 
 
 def test_a_redis_backend_of_a_script_counts_hits_and_misses(kvferry, redis_server, redis_wire, tmp_path):

@@ -66,8 +66,7 @@ function poolGroups(backends) {
 /** @param {Counts} store */
 function storeNote(store) {
   return note(element("b", "", "Embedded store: "), `${plural(store.curr_items, "item")} in ${bytes(store.bytes)}`,
-    ` of ${bytes(store.limit_maxbytes)}; ${plural(store.evictions, "eviction")} since the start.`,
-    " Only its reads by memcached clients count towards the hit rate.");
+    ` of ${bytes(store.limit_maxbytes)}; ${plural(store.evictions, "eviction")} since the start.`);
 }
 
 /**

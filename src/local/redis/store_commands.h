@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "local/redis/expiry.h"
+#include "local/store_command_stats.h"
 #include "protocol/resp/reply_writer.h"
 #include "store/store.h"
 
@@ -31,8 +32,9 @@ inline constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
 
 class StoreCommands {
  public:
-  /// `store` outlives it.
-  explicit StoreCommands(store::Store& store) : store_(store) {}
+  /// `store` outlives it, and so does `stats`, which counts the keys of GET and MGET if it is set.
+  explicit StoreCommands(store::Store& store, StoreCommandStats* stats = nullptr)
+      : store_(store), stats_(stats) {}
 
   enum class Outcome : std::uint8_t {
     Unknown,   // The store has no such command, and nothing was written.
@@ -182,6 +184,7 @@ class StoreCommands {
   Look look_at(Request& request, std::string_view key, Access access);
 
   store::Store& store_;
+  StoreCommandStats* stats_;
   store::ItemCopy copy_;
   std::string value_;  // Of an edit: the old value, then the new one.
   std::string old_value_;

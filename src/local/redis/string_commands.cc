@@ -99,7 +99,12 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
   ValueReader reader{.reply = request.reply, .rest = value_, .pieces = {}};
   const store::ReadResult result = store_.read(
       Key(key), {}, request.now, store::ItemVisitor::to<&ValueReader::on_item>(&reader));
-  if (result.status != store::ReadStatus::Hit) {
+  const bool is_hit = result.status == store::ReadStatus::Hit;
+  if (stats_ != nullptr) {
+    stats_->count(StoreCount::CmdGet);
+    stats_->count(is_hit ? StoreCount::GetHits : StoreCount::GetMisses);
+  }
+  if (!is_hit) {
     request.reply.null();
     return;
   }
