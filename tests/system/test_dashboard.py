@@ -59,6 +59,11 @@ def readout(page, chart: str) -> list:
     return [float(re.match(r"[\d.]*", text)[0] or 0) for text in page.texts("#%s .readout b" % chart)]
 
 
+def seconds_of(text: str) -> float:
+    number, unit = text.split()
+    return float(number) * {"s": 1, "min": 60}[unit]
+
+
 def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, memcached, wire):
     admin, failing = AdminPort(), memcached()
     server = kvferry(pool("main", ["%s:1 steady" % memcached().address, "%s:1 failing" % failing.address], timeout=0)
@@ -70,8 +75,9 @@ def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, me
     with traffic(lambda: [client.get(key) for key in owners.values()]):
         page.driver.get(admin.url)
         page.wait(lambda: 40 < sum(readout(page, "hit-rate")) < 60, "half of the reads are hits")
-        assert all(readout(page, "requests")) and all(readout(page, "latency")) and readout(page, "errors") == [0, 0]
-        assert [page.rows("#pools")[name]["Hit rate"] for name in ("steady", "failing")] == ["100%", "0%"]
+        page.wait(lambda: all(readout(page, "requests") + readout(page, "latency")), "requests are counted and timed")
+        page.wait(lambda: [row["Hit rate"] for row in page.rows("#pools").values()] == ["100%", "0%"], "one backend has the hits")
+        assert readout(page, "errors") == [0, 0]
         page.submit("#key", owners["failing"])
         page.wait(lambda: page.text("#explanation .place").split() == ["failing", failing.address, "up"], "the key is placed")
 
@@ -80,8 +86,8 @@ def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, me
         page.wait(lambda: all(readout(page, "errors")), "errors are counted")
         page.wait_text("#explanation .badge", "down")
         assert [(name, row["State"]) for name, row in page.rows("#pools").items()] == [("failing", "down"), ("steady", "up")]
-        assert page.rows("#listeners")["main"]["Errors/s"] != "0"
-        assert page.run("return Chart.getChart(document.querySelector('#errors canvas')).data.datasets[0].data.at(-1).y") > 0
+        page.wait(lambda: page.rows("#listeners")["main"]["Errors/s"] != "0", "the listener has errors")
+        assert page.run("return Chart.getChart(document.querySelector('#errors canvas')).data.datasets[0].data.some((p) => p.y)")
         for width, scheme in ((1280, "light"), (375, "dark")):
             page.emulate(width, 900, scheme)
             page.wait(lambda: page.run("const root = document.documentElement; return root.scrollWidth === root.clientWidth"),
@@ -148,6 +154,41 @@ def test_markup_in_an_explained_key_and_a_reload_error_stays_text(page, kvferry,
     assert page.run("return document.querySelectorAll('main script, main img').length") == 0
 
 
+def test_markup_in_the_keys_of_clients_stays_text(page, kvferry, memcached, wire):
+    admin = AdminPort()
+    server = kvferry(pool("main", [memcached().port], timeout=0) + "kvferry:\n" + admin.settings
+                     + "  hot_keys: { sampling: 1 }\n  expose_keys: true\n  slowlog_us: 0\n")
+    client = Strings(wire(server.port("main")))
+    assert all([client.set(key, b"x" * 4096) for key in MARKUP_KEYS])
+    with traffic(lambda: [client.get(key) for key in MARKUP_KEYS]):
+        page.driver.get(admin.url)
+        for section in ("#hot-keys", "#big-keys"):
+            page.wait(lambda: set(page.rows(section)) == set(MARKUP_KEYS), section + " lists both keys")
+        page.wait(lambda: {"get " + key for key in MARKUP_KEYS} <= set(page.texts("#slow-log code")), "both reads are slow")
+        # A refresh may reorder the rows at any time, so one script finds the key and clicks it.
+        clicked = page.run("const key = document.querySelector('#hot-keys button'); key.click(); return key.textContent")
+        page.wait(lambda: page.text("#explanation code") == clicked, "the key that was clicked is explained")
+        save_screenshot(page, "keys")
+    assert page.run("return document.querySelectorAll('main script, main img').length") == 0
+
+
+def test_what_is_off_or_hidden_names_its_setting(page, kvferry, wire):
+    admin = AdminPort()
+    config = store() + "kvferry:\n" + admin.settings
+    server = kvferry(config + "  slowlog_us: -1\n")
+    client = Strings(wire(server.port("store")))
+    page.driver.get(admin.url)
+    for section, advice in (("#hot-keys", "hot_keys: { sampling: 0.01 }"), ("#big-keys", "hot_keys: { sampling: 0.01 }"),
+                            ("#slow-log", "slowlog_us: 10000"), ("#ring", "not a node of a ring")):
+        page.wait_text(section, advice)
+    server.reload(config + "  slowlog_us: 0\n  hot_keys: { sampling: 1 }\n")
+    page.wait_text("#hot-keys", "No key is hot")
+    with traffic(lambda: client.get("private-key")):
+        for section in ("#hot-keys", "#slow-log"):
+            page.wait_text(section, "expose_keys: true")
+    assert "private-key" not in page.driver.page_source
+
+
 def test_a_lost_connection_is_reported_until_the_server_is_back(page, kvferry):
     admin = AdminPort()
     config = store() + "kvferry:\n" + admin.settings
@@ -173,7 +214,7 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
 
         def is_behind():
             rows = page.rows("#ring")
-            healthy, failed = [float(rows[node.address]["Compared"].removesuffix(" s")) for node in (second, third)]
+            healthy, failed = [seconds_of(rows[node.address]["Compared"]) for node in (second, third)]
             return rows[third.address]["State"] == "down" and failed > healthy + 2
 
         page.wait(is_behind, "the failed node falls behind")

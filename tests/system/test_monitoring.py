@@ -75,7 +75,8 @@ def fixture_prometheus(tmp_path_factory):
         secure = listener(Authority(folder).issue("proxy"), pool("secure", [backend.port]), free_port())
         ports = {name: free_port() for name in ("healthy", "failing", "cache")}
         proxy = Kvferry(folder, pool("healthy", [backend.port], ports["healthy"]) + store("cache", ports["cache"]) + secure
-                        + pool("failing", [free_port()], ports["failing"]) + "kvferry:\n" + admin.settings,
+                        + pool("failing", [free_port()], ports["failing"]) + "kvferry:\n" + admin.settings
+                        + "  hot_keys: { sampling: 1 }\n",
                         io, ports=ports.values())
         ends.callback(proxy.stop)
         clients = [Strings(ends.enter_context(Wire(port, seconds=PATIENCE_SECONDS))) for port in ports.values()]

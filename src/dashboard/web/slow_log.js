@@ -24,5 +24,5 @@ export function showSlowLog(log) {
       { title: "Duration", classes: "number", cell: (row) => microseconds(row.duration_us) },
     ], log.entries),
     offNote || note(`The latest ${log.entries.length} of ${count(log.total)} requests that took ${threshold} or more.`),
-    !log.expose_keys && note("To see arguments, including keys and values, set ", code("expose_keys: true"), " under ", code("kvferry:"), "."));
+    !log.expose_keys && note("To see the keys of these requests, set ", code("expose_keys: true"), " under ", code("kvferry:"), "."));
 }
