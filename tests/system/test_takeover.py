@@ -282,6 +282,23 @@ def test_items_that_no_longer_fit_refuse_the_upgrade(lineage, wire):
     client.ask(b"get big\r\n", value_reply("big", BIG) + b"END\r\n")
 
 
+def test_evictions_for_a_smaller_store_are_logged(lineage, wire):
+    port = free_port()
+    server = lineage(store(port=port))
+    client = wire(port, **PATIENT)
+    for number in range(300):
+        client.ask(storage("set", "key%d" % number, b"x" * 10_000), b"STORED\r\n")
+    server.keys["store"] = "{memory: 1mb}"
+    server.upgrade()
+    assert "evicted items that did not fit" in server.current.output()
+
+
+def test_check_warns_of_a_missing_directory_for_the_socket(tmp_path):
+    (tmp_path / "kvferry.yml").write_text("kvferry: {takeover_socket: %s}\n" % (tmp_path / "none" / "socket") + store())
+    done = subprocess.run([program(), "check", tmp_path / "kvferry.yml"], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    assert done.returncode == 0 and "takeover_socket: there is no directory" in done.stderr
+
+
 def test_listeners_are_added_and_dropped(lineage, wire):
     kept, dropped, added = free_port(), free_port(), free_port()
     server = lineage(store("kept", kept) + store("dropped", dropped))

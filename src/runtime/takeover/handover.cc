@@ -332,7 +332,10 @@ void Handover::supervise() {
   // A successor that has connected reports a better reason than its exit status.
   if (const auto end = successor_.is_open() ? std::nullopt : child_.reap()) {
     if (failure_.empty()) {
-      fail(upgrade_refusal("the successor " + *end + "; its log has the reason"));
+      fail(upgrade_refusal(
+          "the successor " + *end +
+          " before it took over. The reason is in its log or on its standard error; "
+          "run 'kvferry check --strict FILE', and keep 'takeover_socket' unchanged"));
     }
     requester_.fail(failure_);
   }

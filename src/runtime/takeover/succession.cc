@@ -228,6 +228,12 @@ void Succession::resume_when_resolved() {
   log().write(
       base::LogLevel::Notice, "takeover", "took over from the predecessor",
       {{"clients", std::to_string(clients_.size())}, {"items", std::to_string(items_.stored)}});
+  if (const std::uint64_t evicted = context_.store.items().snapshot().evictions + items_.no_memory;
+      evicted != 0) {
+    log().write(base::LogLevel::Warning, "takeover",
+                "evicted items that did not fit into the store's memory",
+                {{"evicted", std::to_string(evicted)}});
+  }
   distribute_clients(context_.workers, std::move(clients_), log());
   std::exchange(gate_, nullptr)->open();
   distribute_surplus_listeners(context_.workers, std::move(surplus_listeners_));
