@@ -72,10 +72,12 @@ void QueueGauge::report(Batcher& batcher, base::SteadyTime now) noexcept {
     lowest_before_ = std::exchange(lowest_, base::Nanos::max());
   }
   lowest_ = std::min(lowest_, latency_);
+  const base::Nanos lowest = std::min(lowest_, lowest_before_);
+  // A long path has jitter, so a delay counts as a queue only if it exceeds the lowest latency too.
+  const base::Nanos jitter = std::max(lowest - kAutoIntervalMin, base::Nanos(0));
   // The latency includes the loop's own wait, which must not count as a reason for more waiting.
-  const base::Nanos excess =
-      latency_ - std::min(lowest_, lowest_before_) - batcher.latest_interval();
-  const base::Nanos sample = std::min<base::Nanos>(excess, kSampleMax);
+  const base::Nanos excess = latency_ - lowest - jitter - batcher.latest_interval();
+  const base::Nanos sample = std::clamp<base::Nanos>(excess, -kSampleMax, kSampleMax);
   queueing_ += (sample - queueing_) / kSmoothing;
   batcher.note_replies(std::exchange(replies_, 0), queueing_);
 }

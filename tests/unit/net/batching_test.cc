@@ -62,6 +62,8 @@ TEST_F(BatchingTest, WaitsAsLongAsRequestsQueue) {
 
 TEST_F(BatchingTest, DistanceIsNoReasonToWait) {
   EXPECT_EQ(run_with(Millis(20)), kNone);
+  EXPECT_EQ(run_with(Millis(25)), kNone);
+  EXPECT_EQ(run_with(Millis(50)), kAutoIntervalMax);
 }
 
 TEST_F(BatchingTest, AFrozenBackendIsNoReasonToWait) {
