@@ -295,7 +295,7 @@ def test_evictions_for_a_smaller_store_are_logged(lineage, wire):
 
 def test_check_warns_of_a_missing_directory_for_the_socket(tmp_path):
     (tmp_path / "kvferry.yml").write_text("kvferry: {takeover_socket: %s}\n" % (tmp_path / "none" / "socket") + store())
-    done = subprocess.run([program(), "check", tmp_path / "kvferry.yml"], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    done = subprocess.run([program(), "check", tmp_path / "kvferry.yml"], capture_output=True, text=True, timeout=60)
     assert done.returncode == 0 and "takeover_socket: there is no directory" in done.stderr
 
 
