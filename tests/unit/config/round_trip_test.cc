@@ -29,6 +29,7 @@ using Entries = std::map<std::string, std::string>;
 constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"admin", "{listen: h:8}"},
     {"allow", "[keys]"},
+    {"batching", "150us"},
     {"client_output_limit", "normal 2mb 1mb 3"},
     {"commands", "{m.get: {}}"},
     {"deny", "[eval]"},

@@ -143,7 +143,9 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
-  const std::set<std::string_view> others = {"store", "transport", "membership", "riak"};
+  // `observability` is written under `kvferry:`.
+  const std::set<std::string_view> others = {"store", "transport", "membership", "riak",
+                                             "observability"};
   const std::string shown = show(kFullNode);
   for (const Key<NodeDraft>& key : node_keys()) {
     const bool is_expected =
