@@ -31,7 +31,7 @@ class ShutdownDelay {
   bool is_stopping() const { return is_stopping_; }
 
  private:
-  void on_timer() { handlers_.on_elapsed(); }
+  void on_timer() const { handlers_.on_elapsed(); }
 
   const ControlContext& control_;
   Handlers handlers_;

@@ -22,14 +22,15 @@ void ClientCard::post_all(const std::vector<std::shared_ptr<ClientCard>>& cards,
   for (const std::shared_ptr<ClientCard>& card : cards) {
     by_owner[card->owner_].push_back(card);
   }
-  for (auto& [owner, owned] : by_owner) {
-    owner->post([theirs = std::move(owned), work, end] {
-      for (const std::shared_ptr<ClientCard>& card : theirs) {
-        if (card->client_ != nullptr) {
-          work(*card->client_);
-        }
+  const auto visit = [work, end](const std::vector<std::shared_ptr<ClientCard>>& theirs) {
+    for (const std::shared_ptr<ClientCard>& card : theirs) {
+      if (card->client_ != nullptr) {
+        work(*card->client_);
       }
-    });
+    }
+  };
+  for (auto& [owner, owned] : by_owner) {
+    owner->post([theirs = std::move(owned), visit] { visit(theirs); });
   }
 }
 
