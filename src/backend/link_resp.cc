@@ -16,9 +16,9 @@ constexpr std::size_t kMergeBytesFetched = 8 * base::kCacheLineBytes;
 
 /// An array is often a part of a merge, whose state is larger than what hand_over() fetches. Each
 /// step reads what the step for the call before has fetched.
-void prefetch_merges_behind(const call::Call& call) {
+void prefetch_merges_behind(const call::Call& call, std::string_view reply) {
   const call::Call* const next = call.next_at_target;
-  if (next == nullptr) {
+  if (reply.front() != '*' || next == nullptr) {
     return;
   }
   next->sink->prefetch(*next);
@@ -41,10 +41,10 @@ const redis::CommandId kLookupMget = redis::find_command("mget")->id;
 
 /// Counts a complete reply if `command` is one for which a null value means a miss. An error, and
 /// QUEUED inside a transaction, count as nothing.
-void count_lookups(redis::CommandId command, memcache::ReplyCode code,
+void count_lookups(redis::CommandId command, const RespChunk& chunk,
                    const resp::ReplyScanner& scanner, LookupCounts& counts) {
-  const bool is_value = code == memcache::ReplyCode::Value;
-  if (!is_value && code != memcache::ReplyCode::NotFound) {
+  const bool is_value = chunk.code == memcache::ReplyCode::Value;
+  if (!chunk.is_last || (!is_value && chunk.code != memcache::ReplyCode::NotFound)) {
     return;
   }
   if (command == kLookupGet || command == kLookupHget || command == kLookupGetex ||
@@ -109,9 +109,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       is_in_reply_ = true;
       is_passed_on_ = false;
     }
-    if (chunk.is_last) [[likely]] {
-      count_lookups(call->redis_command, chunk.code, reader.scanner(), stats_.redis_lookups);
-    }
+    count_lookups(call->redis_command, chunk, reader.scanner(), stats_.redis_lookups);
     const bool is_end_of_one = chunk.is_last && call->reply_count != 1;
     if (is_end_of_one) [[unlikely]] {
       // More replies to the same call follow; its sink sees by the count which one has ended.
@@ -119,9 +117,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       --call->reply_count;
       call->repeats = kNeverAgain;  // All of its requests would run again, for fewer replies.
     }
-    if (rest.front() == '*') {
-      prefetch_merges_behind(*call);
-    }
+    prefetch_merges_behind(*call, rest);
     hand_over(*call, handed, rest.substr(0, chunk.size_bytes));
     if (is_end_of_one) [[unlikely]] {
       is_in_reply_ = false;

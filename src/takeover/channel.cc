@@ -165,7 +165,7 @@ base::Result<Received<Message>> Channel::receive() {
   return Received<Message>{std::move(message).value(), std::move(descriptor)};
 }
 
-void Channel::refuse_further_messages() {
+void Channel::refuse_further_messages() const {
   // It cannot fail on a connected Unix socket.
   static_cast<void>(shutdown(fd(), SHUT_RD));
 }

@@ -69,7 +69,7 @@ class Channel {
   }
   /// Makes the peer's further sends fail. What it has already sent can still be received, so each
   /// of its messages either arrives or is reported to it as an error.
-  void refuse_further_messages();
+  void refuse_further_messages() const;
 
  private:
   base::Result<void> await(short events) const;

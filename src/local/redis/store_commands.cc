@@ -88,13 +88,21 @@ std::span<const StoreCommands::Command> StoreCommands::commands() {
   return kCommands;
 }
 
+namespace {
+
+redis::CommandId listed_id(std::string_view name) {
+  const redis::Command* const listed = redis::find_command(name);
+  KVF_CHECK(listed != nullptr);
+  return listed->id;
+}
+
+}  // namespace
+
 const StoreCommands::Command* StoreCommands::find(std::string_view word) {
   static const std::vector<const Command*> kById = [] {
     std::vector<const Command*> by_id(redis::command_count(), nullptr);
     for (const Command& command : commands()) {
-      const redis::Command* const listed = redis::find_command(command.name);
-      KVF_CHECK(listed != nullptr);
-      by_id[listed->id] = &command;
+      by_id[listed_id(command.name)] = &command;
     }
     return by_id;
   }();

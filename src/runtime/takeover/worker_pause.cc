@@ -169,11 +169,14 @@ base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>
     worker->visit([exported, verdict, listeners, remaining](const Worker::Parts& parts) {
       std::vector<front::Session*> moved;
       exported->set_value(export_clients(parts, listeners, moved));
-      if (verdict.get()) {
-        // Closing one of a socket's descriptors does not affect the connection.
-        std::ranges::for_each(moved, [](front::Session* session) { session->abort("normal"); });
-        end_remaining(parts, remaining);
+      if (!verdict.get()) {
+        return;
       }
+      // Closing one of a socket's descriptors does not affect the connection.
+      for (front::Session* const session : moved) {
+        session->abort("normal");
+      }
+      end_remaining(parts, remaining);
     });
   }
   LeavingClients all;

@@ -21,6 +21,7 @@ namespace {
 class IndexTest : public testing::Test {
  protected:
   void* acquire_frame() {
+    // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): the new element of frames_ owns it
     frames_.emplace_back(std::aligned_alloc(kFrameBytes, kFrameBytes), &std::free);
     return frames_.back().get();
   }

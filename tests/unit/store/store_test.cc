@@ -82,7 +82,7 @@ TEST(Store, ExpiresAtTheSecondOfItsExptime) {
 
 TEST(Store, ReadsExptimesAsMemcachedDoes) {
   const struct {
-    std::int64_t exptime;
+    std::int64_t exptime = 0;
     Instant expected;
   } cases[] = {
       {0, kNever},

@@ -143,7 +143,7 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
-  // `observability` is written under `kvferry:`.
+  // `observability` is written only where it is set.
   const std::set<std::string_view> others = {"store", "transport", "membership", "riak",
                                              "observability"};
   const std::string shown = show(kFullNode);
