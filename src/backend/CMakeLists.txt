@@ -39,6 +39,7 @@ kvferry_library(backend
     server_watch.h
     stand_ins.h
     stats.h
+    topology_options.h
   DEPS base net memcache resp redis_commands call placement
   TESTS
     backend_test.cc

@@ -41,6 +41,11 @@ class PoolEvents {
   virtual void on_backend_down(const PoolOptions& pool, const placement::ServerOptions& server) = 0;
   virtual void on_backend_failure(const PoolOptions& pool, const placement::ServerOptions& server,
                                   const Failure& failure) = 0;
+  /// `server` has replied with `error`, such as MOVED or READONLY, which shows that the pool's
+  /// layout is outdated or that the pool has the wrong `protocol`. Callers limit the rate.
+  virtual void on_layout_outdated(const PoolOptions& /*pool*/,
+                                  const placement::ServerOptions& /*server*/,
+                                  std::string_view /*error*/) {}
   /// What calls that go to `server` name as their answerer; null: nobody.
   virtual const call::Answerer* answerer_of(const placement::ServerOptions& /*server*/) {
     return nullptr;

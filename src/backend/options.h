@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "backend/topology_options.h"
 #include "base/clock.h"
 #include "net/tls_options.h"
 #include "placement/placement_options.h"
@@ -89,8 +90,9 @@ struct RedisOptions {
   std::uint32_t max_user_lanes = 64;  // Users with connections at a time, per worker.
   bool is_of_client =
       false;  // `user` and `password` are a client's: redis_login.h. Not configured.
-  std::vector<std::string> slow_commands{};  // They have links of their own.
-  bool sums_keyspace = false;                // INFO counts the keys of the backends.
+  std::vector<std::string> slow_commands{};       // They have links of their own.
+  bool sums_keyspace = false;                     // INFO counts the keys of the backends.
+  std::uint32_t tracking_table_keys = 1'000'000;  // Keys of CLIENT TRACKING, per worker.
 
   friend bool operator==(const RedisOptions&, const RedisOptions&) = default;
 };
@@ -163,6 +165,8 @@ struct PoolOptions {
   OnPartial on_partial = OnPartial::Error;
   ErrorStyle error_style = ErrorStyle::Kvferry;
   RedisOptions redis;  // Of Protocol::Redis only.
+  TopologyOptions topology;
+  ReadOptions reads;
 
   friend bool operator==(const PoolOptions&, const PoolOptions&) = default;
 };

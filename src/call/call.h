@@ -175,6 +175,12 @@ struct Origin {
   /// The client may continue before this call is answered, so the call must stay on the shared
   /// connection however large it is (see kApartBytesMin).
   bool is_unawaited = false;
+  /// The Redis client has sent READONLY, so replicas may serve its reads.
+  bool allows_replicas : 1 = false;
+  /// The request must see the primary's data, whatever the pool's read policy is.
+  bool needs_primary : 1 = false;
+  /// The server must report when the keys that this request reads change (CLIENT TRACKING).
+  bool is_tracked : 1 = false;
   /// Not 0: the request is traced, and this is its number on the worker. See tracer.h.
   std::uint16_t trace = 0;
 };

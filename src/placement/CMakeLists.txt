@@ -23,6 +23,7 @@ kvferry_library(placement
     ring_points.h
     server_label.h
     server_options.h
+    slot_range.h
     spread_hash.h
   DEPS base
   LIBS PkgConfig::xxhash

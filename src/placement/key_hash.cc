@@ -129,6 +129,10 @@ std::string_view hashed_part(std::string_view key, std::string_view hash_tag) no
   return hash_tag.size() < 2 ? key : between_tags(key, hash_tag, key);
 }
 
+std::uint32_t cluster_slot(std::string_view key) noexcept {
+  return hash_crc16(between_tags(key, "{}", key)) % kSlotCount;
+}
+
 std::string_view hashed_part(std::string_view key, KeyFilter filter,
                              std::string_view conf) noexcept {
   if (conf.empty()) {

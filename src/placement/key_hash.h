@@ -22,6 +22,9 @@ inline constexpr std::uint32_t kSlotCount = 16384;  // Hash slots of a Redis clu
 /// The hash of `key`. Results of 32-bit functions are zero-extended.
 std::uint64_t hash_key(HashKind kind, std::string_view key) noexcept;
 
+/// The hash slot of `key` in a Redis Cluster.
+std::uint32_t cluster_slot(std::string_view key) noexcept;
+
 /// The number of keys that hash_keys() takes.
 inline constexpr std::size_t kHashLanes = 4;
 using KeyLanes = std::array<std::string_view, kHashLanes>;

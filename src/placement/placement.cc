@@ -130,6 +130,23 @@ base::Result<std::shared_ptr<const Placement>> Placement::make(
   return std::shared_ptr<const Placement>(std::move(placement));
 }
 
+std::shared_ptr<const Placement> Placement::make_cluster(
+    std::span<const std::vector<SlotRange>> slots) {
+  KVF_CHECK(slots.size() < kUnassigned);
+  std::shared_ptr<Placement> placement(
+      new Placement({.hash = HashKind::Crc16Slot, .hash_tag = "{}"}, slots.size()));
+  placement->rule_ = Rule::Cluster;
+  placement->cluster_slots_.assign(kSlotCount, kUnassigned);
+  for (std::size_t shard = 0; shard < slots.size(); ++shard) {
+    for (const SlotRange& range : slots[shard]) {
+      KVF_CHECK(range.first <= range.last && range.last < kSlotCount);
+      std::fill_n(placement->cluster_slots_.begin() + range.first, range.last - range.first + 1,
+                  static_cast<std::uint16_t>(shard));
+    }
+  }
+  return placement;
+}
+
 /// Gives each place of a server that is not live to the next live one.
 void Placement::succeed(const std::vector<bool>& is_live) {
   const auto hand_on = [&is_live](auto& places, auto owner_of) {
@@ -265,6 +282,8 @@ std::uint32_t Placement::index_of(std::uint64_t hash) const noexcept {
       return order_[jump_bucket(hash, static_cast<std::uint32_t>(order_.size()))];
     case Rule::Rendezvous:
       return rendezvous_.index_of(hash);
+    case Rule::Cluster:
+      return shard_of_slot(static_cast<std::uint32_t>(hash));
     case Rule::OnlyOne:
       return order_.front();
     case Rule::Random:
@@ -287,6 +306,9 @@ std::uint32_t Placement::draw(std::uint64_t& random_state) const noexcept {
 std::uint32_t Placement::select(std::string_view key, std::uint64_t& random_state) const noexcept {
   if (rule_ == Rule::Ring) [[likely]] {
     return ring_.owner_of(static_cast<std::uint32_t>(hash_of(part_of(key))));
+  }
+  if (rule_ == Rule::Cluster) {
+    return shard_of_slot(cluster_slot(key));
   }
   if (rule_ == Rule::OnlyOne || rule_ == Rule::Nothing) {
     return index_of(0);
@@ -348,6 +370,8 @@ std::string Placement::reason_of(std::uint64_t hash) const {
              rank_text(jump_bucket(hash, static_cast<std::uint32_t>(order_.size())), order_.size());
     case Rule::Rendezvous:
       return "rendezvous: highest score of " + std::to_string(order_.size()) + " servers";
+    case Rule::Cluster:
+      return "cluster: slot " + std::to_string(hash);
     case Rule::Ring:
       break;
   }
@@ -359,6 +383,12 @@ std::string Placement::reason_of(std::uint64_t hash) const {
 
 std::vector<Placement::Share> Placement::shares() const {
   std::vector<Share> shares(server_count_);
+  for (const std::uint16_t shard : cluster_slots_) {
+    if (shard != kUnassigned) {
+      Share& share = shares[shard];
+      share.actual = share.expected = static_cast<double>(++share.points) / kSlotCount;
+    }
+  }
   const bool ignores_weights =
       rule_ == Rule::Random || options_.distribution == DistributionKind::RingMemcached ||
       (options_.distribution == DistributionKind::Ketama && !options_.weights_given);

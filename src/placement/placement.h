@@ -37,6 +37,7 @@
 #include "placement/hash_ring.h"
 #include "placement/placement_options.h"
 #include "placement/server_options.h"
+#include "placement/slot_range.h"
 #include "placement/spread_hash.h"
 
 namespace kvferry::placement {
@@ -77,6 +78,17 @@ class Placement {
       const PlacementOptions& options, const std::vector<ServerOptions>& servers,
       const std::vector<bool>& is_live, Absent absent = Absent::LeftOut);
 
+  /// Places keys as a Redis Cluster does. `slots` has the slots of each shard, which are below
+  /// kSlotCount and do not overlap. A key in any other slot has no server.
+  static std::shared_ptr<const Placement> make_cluster(
+      std::span<const std::vector<SlotRange>> slots);
+
+  /// Returns the shard that owns a cluster's `slot`, or kNoServer. Requires make_cluster().
+  std::uint32_t shard_of_slot(std::uint32_t slot) const noexcept {
+    const std::uint16_t shard = cluster_slots_[slot];
+    return shard == kUnassigned ? kNoServer : shard;
+  }
+
   /// Index of the server of `key`, or kNoServer. `random_state` is any number that the worker keeps
   /// between calls; only random reads and changes it.
   std::uint32_t select(std::string_view key, std::uint64_t& random_state) const noexcept;
@@ -98,7 +110,17 @@ class Placement {
 
  private:
   /// What is left to do for a key once the live servers are known.
-  enum class Rule : std::uint8_t { Nothing, OnlyOne, Ring, Modula, Random, Jump, Rendezvous };
+  enum class Rule : std::uint8_t {
+    Nothing,
+    OnlyOne,
+    Ring,
+    Modula,
+    Random,
+    Jump,
+    Rendezvous,
+    Cluster
+  };
+  static constexpr std::uint16_t kUnassigned = 0xffff;
 
   struct LiveServer {
     const ServerOptions* options = nullptr;
@@ -135,6 +157,7 @@ class Placement {
   std::vector<std::uint64_t>
       slots_end_;                     // Beside order_: modula gives a server the slots up to it.
   std::vector<std::uint32_t> slots_;  // Owner of each slot when there are few; else empty.
+  std::vector<std::uint16_t> cluster_slots_;  // The shard of each slot of a Redis Cluster.
   std::uint64_t slot_count_ = 0;
   std::size_t server_count_ = 0;
 };

@@ -6,6 +6,10 @@
 
 namespace kvferry::placement {
 
+/// What an entry of `servers` stands for: one server, every address of the name (`dns+`), or every
+/// target of its SRV records (`dnssrv+`).
+enum class Discovery : std::uint8_t { None, Addresses, Services };
+
 struct ServerOptions {
   std::string host;        // Name, address, or path of a Unix socket.
   std::uint16_t port = 0;  // 0 for a Unix socket.
@@ -15,6 +19,8 @@ struct ServerOptions {
   std::string point_label;  // What ketama points are made from.
   std::uint32_t line = 0;   // Where the file says so.
   bool is_unix = false;
+  Discovery discovery = Discovery::None;
+  std::string zone{};  // Empty if it is unknown.
 
   friend bool operator==(const ServerOptions&, const ServerOptions&) = default;
 };

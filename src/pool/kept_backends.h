@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -80,6 +81,10 @@ class KeptBackends {
   const backend::PoolOptions& options() const { return snapshot_->options; }
   /// In the order of the snapshot.
   const List& list() const { return backends_; }
+  /// The first part of list(), with one backend for each shard.
+  std::span<const std::unique_ptr<BackendType>> primaries() const {
+    return {backends_.data(), snapshot_->shard_count()};
+  }
   /// Of this pool, for what is drawn by lot.
   std::uint64_t& random_state() { return random_state_; }
 

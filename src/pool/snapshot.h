@@ -4,7 +4,10 @@
 // what is in use lives on until its last holder lets go.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "backend/connect_rate.h"
@@ -16,12 +19,27 @@
 #include "placement/placement.h"
 #include "pool/redis/redis_shared.h"
 
+namespace kvferry::topology {
+struct Layout;
+}
+
 namespace kvferry::pool {
 
 struct SharedSubscriptionCounts;
 
+/// A shard of a pool that has a topology source. Its primary has the shard's own index.
+struct SnapshotShard {
+  std::string name;  // Stays the same over a failover; empty if the shard has no such name.
+  std::vector<std::uint32_t> replicas;  // The indexes of the replicas that may serve reads.
+};
+
 struct PoolSnapshot {
+  /// `servers` lists the current servers: the primary of each shard, and then all others.
   backend::PoolOptions options;
+  /// Empty if the pool has no topology source, or no layout yet.
+  std::vector<SnapshotShard> shards;
+  std::shared_ptr<const topology::Layout> layout;  // Null in the same cases.
+  /// Selects a shard.
   std::shared_ptr<const placement::Placement> placement;
   std::vector<net::Address> addresses;  // One per server; unset while a name has no address.
   std::vector<std::shared_ptr<backend::BackendHealth>> health;  // One per server.
@@ -34,6 +52,10 @@ struct PoolSnapshot {
   std::vector<std::shared_ptr<backend::BackendStats>> stats;
   std::shared_ptr<backend::ConnectRate>
       connect_rate;  // Null: connections are made as they are needed.
+
+  std::size_t shard_count() const {
+    return shards.empty() ? options.servers.size() : shards.size();
+  }
 };
 
 }  // namespace kvferry::pool

@@ -108,7 +108,7 @@ kvferry_library(runtime
     worker/worker_pools.h
     worker/worker_redis.h
     worker/worker_routes.h
-  DEPS base net takeover resp redis_commands http acl call watch observe store placement backend request pool local route front ring_membership lua config ring_discovery admin dashboard ring_node stats
+  DEPS base net takeover resp redis_commands http acl call watch observe store placement backend topology request pool local route front ring_membership lua config ring_discovery admin dashboard ring_node stats
   TESTS
     config_source_test.cc
     config_watch_test.cc

@@ -50,7 +50,7 @@ void RedisBroadcast::start(const PoolContext& context, const Kept& kept, Call& p
 }
 
 void RedisBroadcast::send(Call& parent, const Request& request) {
-  const auto& backends = kept_.list();
+  const auto& backends = kept_.primaries();
   const bool is_urgent = (request.command.flags & redis::kAllowBusy) != 0;
   replies_.resize(backends.size());
   failures_.resize(backends.size());

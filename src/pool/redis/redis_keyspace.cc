@@ -71,10 +71,10 @@ void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done don
   static const redis::CommandId kInfo = redis::find_command("info")->id;
   const backend::PoolOptions& options = kept.options();
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself, see leave_if_over()
-  auto* const asker = new RedisKeyspace(context, options, kept.list().size(), std::move(done));
+  auto* const asker = new RedisKeyspace(context, options, kept.primaries().size(), std::move(done));
   net::Loop& loop = context.loop;
   loop.timers().arm(asker->timer_, loop.now() + options.redis.broadcast_timeout);
-  for (const auto& backend : kept.list()) {
+  for (const auto& backend : kept.primaries()) {
     Call& call = context.calls.acquire();
     call.sink = asker;
     call.origin.started = loop.now();

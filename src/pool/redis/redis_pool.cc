@@ -225,7 +225,7 @@ void RedisPool::send_keyless(Call& call, const Request& request) {
     send_to(place(request.args[1]), call, request);
     return;
   }
-  if (&request.command == kRandomKey && backends().size() > 1) {
+  if (&request.command == kRandomKey && shard_count() > 1) {
     RedisRandomKey::start(context_, kept_, RedisLift::over(context_, kept_, call, request),
                           request);
     return;
@@ -261,7 +261,7 @@ void RedisPool::send_keyless_script(Call& call, const Request& request) {
 }
 
 std::uint32_t RedisPool::first_up() const {
-  for (std::uint32_t i = 0; i < backends().size(); ++i) {
+  for (std::uint32_t i = 0; i < shard_count(); ++i) {
     if (!backends()[i]->shared_health()->is_down()) {
       return i;
     }
@@ -271,7 +271,7 @@ std::uint32_t RedisPool::first_up() const {
 }
 
 std::uint32_t RedisPool::next_up() {
-  const auto count = static_cast<std::uint32_t>(backends().size());
+  const auto count = static_cast<std::uint32_t>(shard_count());
   for (std::uint32_t i = 0; i < count; ++i) {
     const std::uint32_t index = next_keyless_++ % count;
     if (i + 1 == count || !backends()[index]->shared_health()->is_down()) {

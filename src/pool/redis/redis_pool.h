@@ -103,6 +103,7 @@ class RedisPool final : public call::Target {
 
   const backend::PoolOptions& options() const { return kept_.options(); }
   const Backends& backends() const { return kept_.list(); }
+  std::size_t shard_count() const { return kept_.snapshot().shard_count(); }
 
  private:
   std::uint32_t place(std::string_view key) {
@@ -133,7 +134,7 @@ class RedisPool final : public call::Target {
   void send_elsewhere(call::Call& call, const redis::Request& request);
   void refuse_command(call::Call& call, const redis::Request& request) const;
   void refuse_large(call::Call& call) const;
-  bool has_one_shard() const { return backends().size() == 1; }
+  bool has_one_shard() const { return shard_count() == 1; }
   bool has_database(call::Call& call, std::uint32_t database) const;
   /// Fills keys_. An error when they are not all that the request touches, or wrong.
   std::string_view find_all_keys(const redis::Request& request, redis::KeyOutcome& outcome);

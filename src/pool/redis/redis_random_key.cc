@@ -29,7 +29,7 @@ void RedisRandomKey::start(const PoolContext& context, Kept& kept, Call& parent,
 }
 
 void RedisRandomKey::ask() {
-  const auto count = static_cast<std::uint32_t>(kept_.list().size());
+  const auto count = static_cast<std::uint32_t>(kept_.primaries().size());
   if (count == 0) {  // A reload has left none.
     Call& parent = parent_;
     const backend::Failure down{.kind = call::FailureKind::Down};
@@ -44,7 +44,7 @@ void RedisRandomKey::ask() {
   call.redis_command = parent_.redis_command;
   parent_.source = this;
   --left_;
-  RedisBackend& backend = *kept_.list()[(first_ + left_) % count];
+  RedisBackend& backend = *kept_.primaries()[(first_ + left_) % count];
   backend.lane(version_, database_).forward(call, kRandomKeyRequest);
 }
 

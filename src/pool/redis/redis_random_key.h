@@ -38,7 +38,7 @@ class RedisRandomKey final : public call::Relay {
         version_(request.version),
         database_(request.database),
         first_(first),
-        left_(static_cast<std::uint32_t>(kept.list().size())),
+        left_(static_cast<std::uint32_t>(kept.primaries().size())),
         ask_task_(net::Task::Callback::to<&RedisRandomKey::ask>(this)) {}
 
   void ask();

@@ -27,10 +27,10 @@ constexpr std::string_view kBadCursor = "-ERR invalid cursor\r\n";
 
 /// Indexes of the backends, by label.
 std::vector<std::uint32_t> shards_in_order(const RedisScan::Kept& kept) {
-  std::vector<std::uint32_t> order(kept.list().size());
+  std::vector<std::uint32_t> order(kept.primaries().size());
   std::iota(order.begin(), order.end(), 0U);
   std::stable_sort(order.begin(), order.end(), [&](std::uint32_t left, std::uint32_t right) {
-    return kept.list()[left]->server().label < kept.list()[right]->server().label;
+    return kept.primaries()[left]->server().label < kept.primaries()[right]->server().label;
   });
   return order;
 }
@@ -40,7 +40,7 @@ std::uint32_t fingerprint_of(const RedisScan::Kept& kept, const std::vector<std:
   std::uint32_t hash = 2166136261U;
   const auto mix = [&hash](unsigned char byte) { hash = (hash ^ byte) * 16777619U; };
   for (const std::uint32_t index : order) {
-    for (const char byte : kept.list()[index]->server().label) {
+    for (const char byte : kept.primaries()[index]->server().label) {
       mix(static_cast<unsigned char>(byte));
     }
     mix('\n');
@@ -102,14 +102,14 @@ void RedisScan::send(std::uint32_t backend, const Request& request) {
   child_ = &call;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
-  kept_.list()[backend]->lane(request.version, request.database).forward(call, bytes);
+  kept_.primaries()[backend]->lane(request.version, request.database).forward(call, bytes);
 }
 
 std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
   ScanPosition next = position_;
   next.backend_cursor = backend_cursor;
   next.shard += backend_cursor == 0 ? 1 : 0;  // That shard is done.
-  if (next.shard >= kept_.list().size()) {
+  if (next.shard >= kept_.primaries().size()) {
     return 0;
   }
   if (!ScanCursor::fits(next.backend_cursor, next.shard)) {

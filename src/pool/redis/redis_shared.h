@@ -24,10 +24,22 @@ enum class RedisEvent : std::uint8_t {
   FunctionsCopied,    // A server got the functions of another.
   UserOpened,         // A user of the servers got connections (auth_mode: passthrough).
   LoginLost,          // A server takes the password no more with which clients have logged in.
+  Moved,              // A cluster node has replied with MOVED.
+  Asked,              // A cluster node has replied with ASK.
+  TriedAgain,         // A request was repeated after TRYAGAIN, CLUSTERDOWN or READONLY.
+  RedirectFailed,     // A client got an error because a redirect could not be followed.
 };
-inline constexpr std::array<std::string_view, 7> kRedisEventNames = {
-    "script_loaded",    "script_missing", "scan_topology_break", "partial_null",
-    "functions_copied", "user_opened",    "login_lost"};
+inline constexpr std::array<std::string_view, 11> kRedisEventNames = {"script_loaded",
+                                                                      "script_missing",
+                                                                      "scan_topology_break",
+                                                                      "partial_null",
+                                                                      "functions_copied",
+                                                                      "user_opened",
+                                                                      "login_lost",
+                                                                      "moved",
+                                                                      "asked",
+                                                                      "tried_again",
+                                                                      "redirect_failed"};
 
 class RedisCounts {
  public:

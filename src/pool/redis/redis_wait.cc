@@ -55,7 +55,7 @@ call::RedisPinPtr RedisWait::make(const PoolContext& context, const Kept& kept, 
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): RedisPinPtr owns it
   auto* const made = new RedisWait(context, kept);
   call::RedisPinPtr owner(made);
-  for (const auto& backend : kept.list()) {
+  for (const auto& backend : kept.primaries()) {
     backend::Backend& lane = backend->lane(request.version, request.database);
     backend::Failure why;
     RedisPin* const pin = backend->pins().acquire(context, lane, PinUse::Waiting, why);

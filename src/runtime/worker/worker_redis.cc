@@ -53,7 +53,7 @@ bool WorkerRedis::ask_pool(const front::RespOptions& asker, call::Call& call,
 
 bool WorkerRedis::has_sole_store_server(const front::RespOptions& asker) {
   const pool::RedisPool* const pool = asker.is_ring ? pools_.find(asker.pool) : nullptr;
-  return pool != nullptr && pool->backends().size() == 1;
+  return pool != nullptr && pool->shard_count() == 1;
 }
 
 void WorkerRedis::ask_store_server(const front::RespOptions& asker, call::Call& call,

@@ -161,7 +161,7 @@ void RedisHub::settle(Channel& channel) {
 std::vector<std::unique_ptr<SubscriberFeed>> RedisHub::renew_feeds() {
   FeedHost& host = *this;  // std::make_unique() does not see private bases.
   std::vector<std::unique_ptr<SubscriberFeed>> before = std::exchange(feeds_, {});
-  for (const auto& backend : kept_.list()) {
+  for (const auto& backend : kept_.primaries()) {
     const auto found = std::ranges::find_if(before, [&](const auto& feed) {
       return feed != nullptr && &feed->backend() == backend.get();
     });

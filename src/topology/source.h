@@ -1,0 +1,49 @@
+// Source: finds the layout of one pool, and follows its changes.
+//
+// A source reports only layouts that it has checked. After a failure it reports none, so the pool
+// keeps the last good layout.
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "backend/options.h"
+#include "base/log.h"
+#include "net/loop.h"
+#include "net/resolver.h"
+#include "net/tls_context.h"
+#include "topology/layout.h"
+
+namespace kvferry::topology {
+
+/// The references outlive the source. No callback runs within a call to the source, and none
+/// destroys it.
+struct SourceContext {
+  net::Loop& loop;
+  net::Resolver& resolver;
+  base::Log& log;
+  const backend::PoolOptions& options;  // As configured.
+  net::TlsContextPtr tls;
+  /// The layout in use before a reload, or null.
+  std::shared_ptr<const Layout> before;
+  /// Receives the result of each successful refresh, whether or not it has changed.
+  std::function<void(Layout layout)> on_layout;
+  /// Receives the reason for each failed refresh. The receiver logs and counts it.
+  std::function<void(std::string reason)> on_failure;
+};
+
+class Source {
+ public:
+  virtual ~Source() = default;
+
+  /// Starts the first refresh and the periodic ones. The source sends nothing before this.
+  virtual void start() = 0;
+  /// Asks for an early refresh, because a request has found the layout outdated. The source runs
+  /// one refresh at a time and limits their rate.
+  virtual void refresh() = 0;
+};
+
+}  // namespace kvferry::topology
