@@ -9,7 +9,9 @@ kvferry_library(placement
     ring_points.cc
     server_label.cc
     spread_hash.cc
+    address_pattern.cc
   HEADERS
+    address_pattern.h
     hash_blockwise.h
     hash_bytewise.h
     hash_crc.h
