@@ -41,6 +41,11 @@ Greeting redis_greeting(const RedisOptions& options, resp::Version version,
   return greeting;
 }
 
+void add_readonly(Greeting& greeting) {
+  const std::array<std::string_view, 1> words = {"READONLY"};
+  add_step(greeting, Greeting::Step::Readonly, words);
+}
+
 GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept {
   if (!line.starts_with('-') && !line.starts_with('!')) {
     return GreetingRefusal::None;
@@ -66,6 +71,9 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
   if (step == Greeting::Step::Auth || line.starts_with("-NOAUTH") ||
       line.starts_with("-WRONGPASS")) {
     return GreetingRefusal::Credentials;
+  }
+  if (step == Greeting::Step::Readonly) {
+    return GreetingRefusal::None;  // A replica that needs it will redirect the reads.
   }
   if (step == Greeting::Step::Select) {
     return GreetingRefusal::Database;

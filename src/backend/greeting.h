@@ -4,6 +4,7 @@
 //   AUTH [user] password    when the pool has a password
 //   HELLO 3                 on lanes of version 3
 //   SELECT n                unless n is 0
+//   READONLY                on lanes for reads from a replica of a Redis Cluster
 //   PING                    after the server was lost, or the connection long unused
 //
 // AUTH comes first so that servers without HELLO (before 6.0) are authenticated nevertheless; such
@@ -24,8 +25,8 @@
 namespace kvferry::backend {
 
 struct Greeting {
-  enum class Step : std::uint8_t { Auth, Hello, Select, Ping };
-  static constexpr std::size_t kStepsMax = 4;
+  enum class Step : std::uint8_t { Auth, Hello, Select, Readonly, Ping };
+  static constexpr std::size_t kStepsMax = 6;
 
   std::string bytes;  // Empty: nothing is said. Holds the password.
   std::array<Step, kStepsMax> steps{};
@@ -37,6 +38,9 @@ struct Greeting {
 
 /// `database` is the backend's.
 Greeting redis_greeting(const RedisOptions& options, resp::Version version, std::uint32_t database);
+
+/// Appends READONLY, without which a cluster's replica redirects every read to its primary.
+void add_readonly(Greeting& greeting);
 
 /// Why a server's reply to the greeting ends the connection.
 enum class GreetingRefusal : std::uint8_t {

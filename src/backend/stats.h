@@ -62,6 +62,8 @@ struct BackendStats {
   base::Counter watch_lost;    // Watched keys that came to nothing since their connection was lost.
   base::Counter is_spared;     // Gauge: 1 while the breaker holds calls back.
 
+  base::Counter cross_zone_reads;  // Reads that the read policy sent to another zone.
+
   base::Counter unsent_calls;   // Gauge, sampled with queue_bytes.
   base::Counter awaited_bytes;  // Gauge, sampled with queue_bytes.
   base::Counter fragments;      // Requests that are a part of a client's multi-key request.
