@@ -1,11 +1,11 @@
 #!/usr/bin/python3
-"""Checks that docs/compatibility.md names tests that exist, and leaves none of the API out.
+"""Checks that the index in tests/README.md names tests that exist, and leaves none of the API out.
 
 Usage: check_compatibility.py [ROOT]
 
 - Every case, unit test and system test that the tables name exists; a * in the name of a case stands for at least one.
 - Every case in tests/cases/lua and tests/cases/better/lua is named.
-- Every function in section 21 of docs/lua.md is named.
+- Every function in the section "All names" of docs/lua.md is named.
 
 Every problem is one line: file:line: what is wrong. Exit status 0 when there is none.
 """
@@ -15,7 +15,7 @@ import re
 import sys
 from pathlib import Path
 
-DOCUMENT = "docs/compatibility.md"
+DOCUMENT = "tests/README.md"
 API = "docs/lua.md"
 CASES = "tests/cases"
 CASE_FOLDERS = ("lua", "better/lua")
@@ -51,8 +51,8 @@ def names_of(text):
 
 
 def functions_of(text):
-    """What the tables of section 21 list."""
-    section = text.split("\n## 21.")[1].split("\n## ")[0]
+    """What the table of all names lists."""
+    section = text.split("\n### All names\n")[1].split("\n#")[0]
     return {name for _, name in names_of(section) if re.fullmatch(r"[a-z]\w*", name)} - {"mcp"}
 
 

@@ -14,8 +14,9 @@ from support.process import is_listening
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 RING = EXAMPLES / "ring"  # Nodes of a ring; test_ring_command.py and test_ring_lua.py read them.
+API = EXAMPLES / "api"  # Fragments of scripts; test_lua_docs.py and test_routelib_docs.py run them.
 FILES = sorted(file for file in EXAMPLES.rglob("*.yml") if file.parent != RING)
-SCRIPTS = sorted(file for file in EXAMPLES.rglob("*.lua") if file.parent != RING)
+SCRIPTS = sorted(file for file in EXAMPLES.rglob("*.lua") if file.parent not in (RING, API))
 PROGRAMS = sorted(file for file in EXAMPLES.rglob("*") if file.is_file() and not file.suffix)
 DEMO_PORTS = 12
 START_ARGUMENTS = {"migrate_by_time.lua": "switch_1:done_2"}

@@ -1,12 +1,13 @@
-"""The Lua blocks of docs/lua.md, each loaded by the program and asked what its comments say.
+"""The Lua blocks of docs/lua.md and the examples of examples/api, each loaded by the program and asked what its comments say.
 
 A block is a whole configuration, or begins with a comment that says where it stands:
 
   -- pools:      it is the body of mcp_config_pools; every command goes to the pool that it returns
   -- routes:     it is the body of mcp_config_routes(pools); pools.a and pools.b have one memcached each
   -- function:   it is the body of a generator function f(rctx); a, b and cache are handles of both pools and the local cache
-  -- library:    it is a file for the route library
   -- redis routes:, -- redis function:   the same as two of these, with a redis-server behind pools a and b
+
+A routes block may call forward(pool), which the first block of the document defines.
 
 Comments at the left edge say what happens then, in this order from top to bottom:
 
@@ -32,6 +33,9 @@ from support.process import wait_for
 from support.redis import RedisServer, request
 
 DOCUMENT = Path(__file__).resolve().parents[2] / "docs" / "lua.md"
+EXAMPLES = DOCUMENT.parents[1] / "examples" / "api"
+LIBRARY_EXAMPLES = EXAMPLES / "routelib.lua"  # test_routelib_docs.py runs these.
+EXAMPLE = re.compile(r"^-- Example: [^\n]*\n(.*?)(?=^-- Example: |\Z)", re.DOTALL | re.MULTILINE)
 BLOCK = re.compile(r"^```lua\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 STEP = re.compile(r"^-- (start|fails|watch|send|answer|ask a|ask b|line|stat|redis|redis a|redis b|reply): (.*)$", re.MULTILINE)
 # Ports of the two memcached in the document, and of the two redis-server.
@@ -76,13 +80,22 @@ end
 """
 
 
+def blocks_of(*files):
+    """The Lua blocks of documents and the examples of .lua files, each named by its file and line."""
+    for file in files:
+        text = file.read_text()
+        found = list((BLOCK if file.suffix == ".md" else EXAMPLE).finditer(text))
+        assert found, "%s has no example" % file
+        for each in found:
+            yield pytest.param(each[1], id="%s-%d" % (file.name, text.count("\n", 0, each.start()) + 1))
+
+
 def blocks():
-    """Pairs of a name that leads to the block, and its text."""
-    text = DOCUMENT.read_text()
-    for found in BLOCK.finditer(text):
-        headings = re.findall(r"^#+ (.*)$", text[:found.start()], re.MULTILINE)
-        line = text.count("\n", 0, found.start()) + 1
-        yield pytest.param(found[1], id="%d-%s" % (line, re.sub(r"\W+", "-", headings[-1]).strip("-")))
+    return blocks_of(DOCUMENT, *sorted(set(EXAMPLES.glob("*.lua")) - {LIBRARY_EXAMPLES}))
+
+
+def forward_function():
+    return re.search(r"^local function forward\(.*?^end\n", DOCUMENT.read_text(), re.DOTALL | re.MULTILINE)[0]
 
 
 def configuration(block: str) -> str:
@@ -91,15 +104,13 @@ def configuration(block: str) -> str:
     if kind == "-- pools":
         return "function mcp_config_pools()\n%s\nend\n%s" % (block, FORWARD)
     if kind == "-- routes":
-        return "%s\nfunction mcp_config_routes(pools)\n%s\nend\n" % (TWO_POOLS, block)
+        return "%s\nfunction mcp_config_routes(pools)\n%s\nend\n" % (TWO_POOLS + forward_function(), block)
     if kind == "-- function":
         return TWO_POOLS + ONE_FUNCTION % block
     if kind == "-- redis routes":
-        return "%s\nfunction mcp_config_routes(pools)\n%s\nend\n" % (TWO_REDIS_POOLS, block)
+        return "%s\nfunction mcp_config_routes(pools)\n%s\nend\n" % (TWO_REDIS_POOLS + forward_function(), block)
     if kind == "-- redis function":
         return TWO_REDIS_POOLS + (ONE_FUNCTION % block).replace("CMD_ANY_STORAGE", "RESP_ANY")
-    if kind == "-- library":
-        return block
     assert "function mcp_config_pools()" in block and "function mcp_config_routes(" in block, "neither whole nor marked:\n" + block
     return block
 
@@ -128,7 +139,7 @@ def redis_servers(tmp_path_factory):
 
 def start(scripted, script, options):
     """Starts kvferry with the options of a block's `start`."""
-    words, own = [], {"library": script.startswith("-- library:")}
+    words, own = [], {}
     for word in options.split():
         name, is_own, value = word.partition("=")
         if is_own and name in ("proxy_arg", "workers"):
@@ -209,16 +220,14 @@ def test_most_blocks_are_asked_something():
     assert len(texts) > 40 and len(asked) > len(texts) * 3 // 4
 
 
-def names_of_section(title):
-    """What stands in backquotes in the tables of the section."""
-    section = DOCUMENT.read_text().split("\n## " + title)[1].split("\n## ")[0]
-    return re.findall(r"`([a-z_0-9]+)`", section)
+def table_of_names():
+    return DOCUMENT.read_text().split("\n### All names\n")[1].split("\n#")[0]
 
 
 def test_every_function_has_an_example():
     text = "\n".join(each.values[0] for each in blocks())
     # named_pool and ring need a YAML file beside the script: test_redis_lua_yaml.py, test_ring_lua.py.
-    names = ["mcp." + name for name in names_of_section("21.") if name not in ("mcp", "await", "funcgenbare_new", "named_pool", "ring")]
+    names = ["mcp." + name for name in re.findall(r"`([a-z_0-9]+)`", table_of_names()) if name not in ("mcp", "nil", "named_pool", "ring")]
     assert len(names) > 45
     methods = re.findall(r"`(?:req|res|rctx|fgen):([a-z_]+)", DOCUMENT.read_text())
     assert len(set(methods)) > 35
@@ -228,7 +237,7 @@ def test_every_function_has_an_example():
 
 
 def test_the_table_of_names_is_what_the_states_have(scripted, wire):
-    """Section 21 lists all functions of both states, and no others."""
+    """The table of names lists all functions of both states, and no others."""
     list_names = """
         local names = {}
         for name, value in pairs(mcp) do
@@ -250,7 +259,7 @@ def test_the_table_of_names_is_what_the_states_have(scripted, wire):
     client = wire(scripted(script).port())
     config = set(client.ask_line(b"mg k\r\n").decode().split()[1:])
     worker = set(client.ask_line(b"md k\r\n").decode().split()[1:])
-    section = DOCUMENT.read_text().split("\n## 21.")[1].split("\n## ")[0]
+    section = table_of_names()
     rows = {row: set(re.findall(r"`([a-z_0-9]+)`", line)) for row in ("configuration", "workers", "both")
             for line in section.splitlines() if line.startswith("| %s |" % row)}
     assert config == rows["configuration"] | rows["both"]

@@ -1,4 +1,4 @@
-"""The Lua blocks of docs/routelib.md, each a whole file for the route library, and what their comments say.
+"""The Lua blocks of docs/routelib.md and examples/api/routelib.lua, each a whole file for the route library, and what their comments say.
 
 The comments are those of test_lua_docs.py. A block may hold two files, each begun by `-- file: NAME`; the last is the user's.
 """
@@ -17,9 +17,7 @@ FILE = re.compile(r"^-- file: .*\n", re.MULTILINE)
 
 
 def blocks():
-    text = DOCUMENT.read_text()
-    for found in lua_docs.BLOCK.finditer(text):
-        yield pytest.param(found[1], id="line-%d" % (text.count("\n", 0, found.start()) + 1))
+    return lua_docs.blocks_of(DOCUMENT, lua_docs.LIBRARY_EXAMPLES)
 
 
 @pytest.fixture(scope="module")
