@@ -1,8 +1,36 @@
 kvferry_library(topology
   SOURCES
+    cluster_inquiry.cc
+    cluster_replies.cc
+    cluster_source.cc
+    cluster_view.cc
+    node_connection.cc
+    node_rules.cc
+    refresh_schedule.cc
+    reply_value.cc
+    role_replies.cc
+    sentinel_link.cc
+    sentinel_master.cc
+    sentinel_replies.cc
+    sentinel_source.cc
     sources.cc
   HEADERS
+    cluster_inquiry.h
+    cluster_replies.h
+    cluster_source.h
+    cluster_view.h
     layout.h
+    layout_servers.h
+    node_connection.h
+    node_rules.h
+    refresh_schedule.h
+    reply_value.h
+    role_replies.h
+    sentinel_link.h
+    sentinel_master.h
+    sentinel_replies.h
+    sentinel_source.h
     source.h
     sources.h
+    warnings.h
   DEPS base net resp placement backend)

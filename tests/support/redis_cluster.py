@@ -2,6 +2,7 @@
 
 import binascii
 import itertools
+import secrets
 from pathlib import Path
 
 from support.ports import free_port
@@ -18,10 +19,25 @@ def slot_of(key) -> int:
 
 
 class ClusterNode(RedisNode):
+    starts_at_once = False
+
     def __init__(self, folder: Path, config=(), **options):
         self.bus_port = free_port()
         super().__init__(folder, ["cluster-enabled yes", "cluster-port %d" % self.bus_port, *config], **options)
-        self.id = self.run("CLUSTER", "MYID").decode()
+        self.id = secrets.token_hex(20)
+
+    def line(self, primary=None, epoch=0, slots="") -> str:
+        """Returns its line of a nodes.conf."""
+        role = "master -" if primary is None else "slave " + primary.id
+        return ("%s %s@%d %s 0 0 %d connected %s" % (self.id, self.address, self.bus_port, role, epoch, slots)).strip()
+
+    def start_knowing(self, lines: list, epoch: int):
+        """Starts it with a prepared nodes.conf, which takes much less time than learning the cluster by gossip."""
+        def marked(line):
+            node_id, address, rest = line.split(" ", 2)
+            return " ".join([node_id, address, "myself," + rest]) if node_id == self.id else line
+        (self.folder / "nodes.conf").write_text("\n".join([*map(marked, lines), "vars currentEpoch %d lastVoteEpoch 0\n" % epoch]))
+        self.start()
 
     def view(self) -> dict:
         """Maps the id of each node that it knows to the words of that node's line in CLUSTER NODES."""
@@ -55,38 +71,22 @@ class RedisCluster:
             raise
 
     def _create(self, primaries, replicas, empty):
-        for number in range(primaries * (1 + replicas) + empty):
-            node = self._start_node()
-            node.run("CLUSTER", "SET-CONFIG-EPOCH", number + 1)
-            if number < primaries:
-                node.run("CLUSTER", "ADDSLOTSRANGE", number * SLOT_COUNT // primaries,
-                         (number + 1) * SLOT_COUNT // primaries - 1)
-        self._meet(itertools.combinations(self.nodes, 2))
-        self._replicate(list(zip(self.nodes[primaries:primaries * (1 + replicas)], itertools.cycle(self.nodes[:primaries]))))
-        self.wait_settled()
-
-    def _start_node(self) -> ClusterNode:
-        self.nodes.append(ClusterNode(self._folder, self._config, **self._options))
-        return self.nodes[-1]
-
-    @staticmethod
-    def _meet(pairs):
-        pairs = list(pairs)
-        for one, other in pairs:
-            one.run("CLUSTER", "MEET", "127.0.0.1", other.port, other.bus_port)
-        for one, other in pairs:
-            wait_for(lambda a=one, b=other: b.id in a.view() and a.id in b.view(), SETTLE_SECONDS, "%s meets %s" % (one, other))
-
-    def _replicate(self, pairs):
-        for replica, primary in pairs:
-            replica.run("CLUSTER", "REPLICATE", primary.id)
-        for replica, primary in pairs:
-            # A handshake announces the new role at once, where the next ping would take up to half the node timeout.
-            self._meet((replica, node) for node in self.running() if node is not replica)
+        owners = [self._new_node() for _ in range(primaries)]
+        pairs = [(self._new_node(), primary) for _ in range(replicas) for primary in owners]
+        lines = [node.line(epoch=number + 1, slots="%d-%d" % (number * SLOT_COUNT // primaries,
+                                                              (number + 1) * SLOT_COUNT // primaries - 1))
+                 for number, node in enumerate(owners)]
+        lines += [replica.line(primary) for replica, primary in pairs]
+        lines += [self._new_node().line(epoch=primaries + number + 1) for number in range(empty)]
+        for node in self.nodes:
+            node.start_knowing(lines, primaries + empty)
         for replica, primary in pairs:
             replica.wait_synced(primary)
-            wait_for(lambda r=replica, p=primary: all(node.view()[r.id][3] == p.id for node in self.running()), SETTLE_SECONDS,
-                     "all nodes know that %s is a replica" % replica)
+        self.wait_settled()
+
+    def _new_node(self) -> ClusterNode:
+        self.nodes.append(ClusterNode(self._folder, self._config, **self._options))
+        return self.nodes[-1]
 
     def __enter__(self):
         return self
@@ -150,10 +150,17 @@ class RedisCluster:
     def add_node(self, replica_of=None) -> ClusterNode:
         """Adds an empty primary, or a replica."""
         others = self.running()
-        node = self._start_node()
-        self._meet((node, other) for other in others)
+        lines = [" ".join(word for word in words if word[0] != "[").replace("myself,", "") for words in others[0].view().values()]
+        epoch = int(others[0].info("CLUSTER", "INFO")["cluster_current_epoch"])
+        node = self._new_node()
+        node.start_knowing([*lines, node.line(replica_of)], epoch)
+        for other in others:
+            node.run("CLUSTER", "MEET", "127.0.0.1", other.port, other.bus_port)
+            other.run("CLUSTER", "MEET", "127.0.0.1", node.port, node.bus_port)
+        for other in others:
+            wait_for(lambda o=other: node.id in o.view(), SETTLE_SECONDS, "%s knows %s" % (other, node))
         if replica_of is not None:
-            self._replicate([(node, replica_of)])
+            node.wait_synced(replica_of)
         self.wait_settled()
         return node
 

@@ -22,6 +22,7 @@ class RedisNode:
     """
 
     mode_arguments = ()
+    starts_at_once = True
     data_config = ('save ""', "appendonly no", "repl-diskless-sync-delay 0", "repl-diskless-load swapdb")
 
     def __init__(self, folder: Path, config=(), password="", tls=None, kind=""):
@@ -45,7 +46,8 @@ class RedisNode:
             lines += ["requirepass " + password] + ["masterauth " + password] * bool(self.data_config)
         (self.folder / "redis.conf").write_text("\n".join([*lines, *config, ""]))
         self.process = None
-        self.start()
+        if self.starts_at_once:
+            self.start()
 
     def __repr__(self):
         return self.address
@@ -77,7 +79,8 @@ class RedisNode:
         self.start()
 
     def stop(self):
-        self.process.kill()
+        if self.process is not None:
+            self.process.kill()
 
     def client(self) -> RedisWire:
         """Returns an authenticated connection that bypasses the proxy."""

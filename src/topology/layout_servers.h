@@ -1,0 +1,35 @@
+// Lists the servers of a layout.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "placement/server_options.h"
+#include "topology/layout.h"
+
+namespace kvferry::topology {
+
+/// Returns the known primaries, the replicas and the spares.
+inline std::vector<placement::ServerOptions> servers_of(const Layout& layout) {
+  std::vector<placement::ServerOptions> servers = layout.spares;
+  for (const Shard& shard : layout.shards) {
+    if (!shard.primary.host.empty()) {
+      servers.push_back(shard.primary);
+    }
+    for (const Replica& replica : shard.replicas) {
+      servers.push_back(replica.server);
+    }
+  }
+  return servers;
+}
+
+inline std::set<std::string> labels_of(const Layout& layout) {
+  std::set<std::string> labels;
+  for (const placement::ServerOptions& server : servers_of(layout)) {
+    labels.insert(server.label);
+  }
+  return labels;
+}
+
+}  // namespace kvferry::topology
