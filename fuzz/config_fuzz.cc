@@ -40,6 +40,7 @@ void forget_secrets(Model& model) {
   }
   for (PoolConfig& pool : model.pools) {
     forget(pool.redis_auth);
+    forget(pool.sentinel_auth);
   }
 }
 

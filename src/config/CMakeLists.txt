@@ -44,6 +44,9 @@ kvferry_library(config
     ring/peer_reader.cc
     ring/seed_reader.cc
     ring/server_loader.cc
+    topology/topology_keys.cc
+    topology/topology_rules.cc
+    topology/topology_values.cc
   HEADERS
     access_reader.h
     address_text.h
@@ -84,6 +87,8 @@ kvferry_library(config
     ring/peer_reader.h
     ring/seed_reader.h
     ring/server_loader.h
+    topology/topology_rules.h
+    topology/topology_values.h
   DEPS base net redis_commands acl placement backend route ring_membership
   LIBS PkgConfig::yaml
   TESTS
@@ -113,4 +118,5 @@ kvferry_library(config
     ring/dynomite_reader_test.cc
     ring/dynomite_writer_test.cc
     ring/seed_reader_test.cc
-    ring/server_loader_test.cc)
+    ring/server_loader_test.cc
+    topology/topology_rules_test.cc)

@@ -13,6 +13,8 @@ namespace {
 constexpr std::int64_t kPortMax = 65535;
 constexpr std::int64_t kWeightMax = 2147483647;
 constexpr std::uint32_t kModeMax = 0777;
+constexpr std::string_view kAddressesPrefix = "dns+";
+constexpr std::string_view kServicesPrefix = "dnssrv+";
 
 AddressError endpoint_shape_error(std::string_view text) {
   return {"E-addr", fmt::format("must be host:port, [v6]:port or /path, found '{}'", text), true};
@@ -165,6 +167,29 @@ AddressError parse_unix_server(std::string_view text, std::string_view address, 
   return has_weight ? parse_weight(address.substr(colon + 1), out.weight) : AddressError{};
 }
 
+AddressError parse_discovery(std::string_view text, placement::ServerOptions& out,
+                             bool& has_weight) {
+  const bool is_service = text.starts_with(kServicesPrefix);
+  const std::string_view rest = text.substr(text.find('+') + 1);
+  out.discovery = is_service ? placement::Discovery::Services : placement::Discovery::Addresses;
+  const ServerParts parts = cut_tcp_server(rest);
+  has_weight = parts.has_weight;
+  if (rest.find(' ') != std::string_view::npos || !take_host(parts.host, out.host) ||
+      is_service != (rest.find(':') == std::string_view::npos)) {
+    return {
+        "E-server",
+        fmt::format("servers from DNS must be dns+NAME:PORT[:WEIGHT] or dnssrv+NAME, found '{}'",
+                    text)};
+  }
+  if (is_service) {
+    return {};
+  }
+  if (AddressError error = parse_port(parts.port, false, out.port); error.is_set()) {
+    return error;
+  }
+  return has_weight ? parse_weight(parts.weight, out.weight) : AddressError{};
+}
+
 }  // namespace
 
 AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint& out) {
@@ -181,6 +206,9 @@ AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint&
 
 AddressError parse_server(std::string_view text, AddressRules rules, placement::ServerOptions& out,
                           bool& has_weight) {
+  if (text.starts_with(kAddressesPrefix) || text.starts_with(kServicesPrefix)) {
+    return parse_discovery(text, out, has_weight);
+  }
   const std::size_t blank = text.find(' ');
   const std::string_view address = text.substr(0, blank);
   if (blank != std::string_view::npos) {
@@ -195,6 +223,24 @@ AddressError parse_server(std::string_view text, AddressRules rules, placement::
   }
   return address.starts_with('/') ? parse_unix_server(text, address, rules, out, has_weight)
                                   : parse_tcp_server(text, address, rules, out, has_weight);
+}
+
+std::string server_text(const placement::ServerOptions& server, bool with_weight) {
+  if (server.discovery == placement::Discovery::Services) {
+    return std::string(kServicesPrefix) + server.host;
+  }
+  std::string out(server.discovery == placement::Discovery::Addresses ? kAddressesPrefix : "");
+  if (server.is_unix) {
+    out += server.host;
+  } else if (server.host.find(':') != std::string::npos) {
+    out += fmt::format("[{}]:{}", server.host, server.port);
+  } else {
+    out += fmt::format("{}:{}", server.host, server.port);
+  }
+  if (with_weight) {
+    out += fmt::format(":{}", server.weight);
+  }
+  return server.name.empty() ? out : out + " " + server.name;
 }
 
 }  // namespace kvferry::config

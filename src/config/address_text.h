@@ -34,9 +34,11 @@ struct AddressRules {
 /// "host:port", "[v6]:port", "v6:port", "/path" or "/path 0660".
 AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint& out);
 
-/// "host:port:weight [name]" or "/path:weight [name]". Labels stay empty. `has_weight` tells
-/// whether the weight is written.
+/// "host:port:weight [name]", "/path:weight [name]", "dns+host:port[:weight]" or "dnssrv+name".
+/// Labels stay empty. `has_weight` tells whether the weight is written.
 AddressError parse_server(std::string_view text, AddressRules rules, placement::ServerOptions& out,
                           bool& has_weight);
+/// Returns the text that parse_server() reads as `server`.
+std::string server_text(const placement::ServerOptions& server, bool with_weight);
 
 }  // namespace kvferry::config

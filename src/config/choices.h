@@ -40,9 +40,17 @@ inline constexpr std::array<std::string_view, 7> kCommandMergeWords = {
 inline constexpr std::array<std::string_view, 2> kErrorStyleWords = {"kvferry", "twemproxy"};
 inline constexpr std::array<std::string_view, 3> kErrorDetailWords = {"none", "pool", "full"};
 inline constexpr std::array<std::string_view, 2> kRetryWritesWords = {"off", "idempotent"};
-inline constexpr std::array<std::string_view, 3> kProtocolWords = {"memcache", "redis", "store"};
-inline constexpr std::array<std::string_view, 4> kLaterProtocolWords = {
-    "redis_cluster", "redis_sentinel", "ring", "auto"};
+/// The words after those of PoolProtocol stand for Redis pools with a topology.
+inline constexpr std::array<std::string_view, 5> kProtocolWords = {
+    "memcache", "redis", "store", "redis_cluster", "redis_sentinel"};
+inline constexpr std::array<std::string_view, 2> kLaterProtocolWords = {"ring", "auto"};
+inline constexpr std::array<std::string_view, 5> kTopologyWords = {"fixed", "dns", "cluster",
+                                                                   "sentinel", "groups"};
+inline constexpr std::array<std::string_view, 2> kRoleSourceWords = {"config", "probe"};
+inline constexpr std::array<std::string_view, 2> kPreferWords = {"ip", "hostname"};
+inline constexpr std::array<std::string_view, 8> kReadWords = {
+    "primary", "prefer_primary", "replica",  "prefer_replica",
+    "any",     "zone",           "zone_any", "priority"};
 inline constexpr std::array<std::string_view, 3> kListenerProtocolWords = {"memcache", "redis",
                                                                            "auto"};
 inline constexpr std::array<std::string_view, 2> kHelloRejectWords = {"noproto", "unknown"};

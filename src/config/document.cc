@@ -152,6 +152,8 @@ named by its position in the line.
 | W14 | a file in a configuration directory that is skipped because it ends with `.yaml` or `.YML` |
 | W15 | `gutter_ttl` without `gutter` |
 | W16 | a hash with too few bits for a ring, such as `crc32` with `ketama`: nearly all keys go to one server |
+| W17 | `modula` or `jump` in a pool whose servers come from DNS |
+| W18 | `zone` without a read policy that uses it |
 | W24 | a key of a ring node that has no effect with the node's other settings |
 | W25 | `ordering_datacenter: local` in a ring that has a datacenter named `local` |
 | W26 | clients of the store's own listeners can select `version_db` |
@@ -184,6 +186,7 @@ std::string_view type_text(const KeyInfo& info) {
     case ValueType::Bytes:
       return "size";
     case ValueType::Enum:
+    case ValueType::EnumOrMapping:
       return "one of";
     case ValueType::Text:
       return "text";
@@ -224,6 +227,8 @@ std::string range_text(const KeyInfo& info) {
       return fmt::format("secret, {} to {} bytes", info.least, info.most);
     case ValueType::Enum:
       return fmt::format("one of {}", join(info.choices));
+    case ValueType::EnumOrMapping:
+      return fmt::format("one of {}, or a mapping", join(info.choices));
     default:
       return std::string(type_text(info));
   }

@@ -287,6 +287,11 @@ class Loading {
       problem.message = fmt::format("'{}' is a ring, which cannot be a {}", pool.name, problem.key);
       problem.names_pool = false;
       problem.hint = "name a pool of servers, or one with protocol: store";
+    } else if (is_store && pool.has_topology()) {
+      problem.message = fmt::format(
+          "pool '{}' cannot be the store of a ring node, because its servers can change",
+          pool.name);
+      problem.hint = "name a pool with a fixed list of 'servers'";
     } else if (is_store && is_foreign) {
       problem.message =
           fmt::format("pool '{}' speaks {}, and this ring {}", pool.name, spoken, wanted);

@@ -50,11 +50,22 @@ bool operator==(const ListenerOptions& left, const ListenerOptions& right) {
   return members(left) == members(right);
 }
 
+std::string_view PoolConfig::protocol_word() const noexcept {
+  switch (options.topology.kind) {
+    case backend::TopologyKind::Cluster:
+      return "redis_cluster";
+    case backend::TopologyKind::Sentinel:
+      return "redis_sentinel";
+    default:
+      return kProtocolWords[static_cast<std::size_t>(protocol)];
+  }
+}
+
 bool operator==(const PoolConfig& left, const PoolConfig& right) {
   const auto members = [](const PoolConfig& one) {
     return std::tie(one.name, one.protocol, one.listeners, one.client_idle_timeout, one.redis_auth,
                     one.redis_clients, one.client_output_limits, one.is_cluster,
-                    one.cluster_announce, one.transactions);
+                    one.cluster_announce, one.transactions, one.sentinel_auth);
   };
   return members(left) == members(right) &&
          without_positions(left.options) == without_positions(right.options);

@@ -148,6 +148,7 @@ struct PoolConfig {
   base::Millis client_idle_timeout{0};  // 0: never.
   ClientOutputLimits client_output_limits;
   Secret redis_auth;
+  Secret sentinel_auth{};
   TransactionConfig transactions;
   RedisClientOptions redis_clients;
   bool is_cluster = false;                      // Clients of Redis are shown a cluster, ...
@@ -156,8 +157,14 @@ struct PoolConfig {
   bool is_redis() const noexcept { return protocol == PoolProtocol::Redis; }
   /// Not so the embedded store, and a node of a ring whose store is another pool.
   bool has_servers() const noexcept {
-    return protocol != PoolProtocol::Store && !options.servers.empty();
+    return protocol != PoolProtocol::Store && (!options.servers.empty() || has_topology());
   }
+  /// Returns true if the servers are found at run time, so `options.servers` does not list them.
+  bool has_topology() const noexcept {
+    return options.topology.kind != backend::TopologyKind::Fixed;
+  }
+  /// Returns the value of the key `protocol`.
+  std::string_view protocol_word() const noexcept;
   /// It stands for a node of a ring: whoever names it reaches the whole ring.
   bool is_ring() const noexcept { return dialect == Dialect::Dynomite; }
 

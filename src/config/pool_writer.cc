@@ -4,7 +4,9 @@
 #include <fmt/ranges.h>
 #include <string_view>
 
+#include "config/address_text.h"
 #include "config/keys/key_table.h"
+#include "config/topology/topology_rules.h"
 
 namespace kvferry::config {
 namespace {
@@ -36,6 +38,10 @@ constexpr std::string_view kPoolKeyOrder[] = {
     "transactions", "txn_max_commands", "txn_max_bytes", "txn_timeout", "allow", "deny",
     "handshake_timeout", "resp3", "hello_reject", "present_as", "cluster_announce",
     "latency_monitors", "client_output_limit",
+    // Topology.
+    "read", "zone", "zones", "max_lag", "read_your_writes", "refresh_interval", "refresh_min",
+    "prefer", "rewrite", "allow_nodes", "tryagain_timeout", "clusterdown_wait", "role_source",
+    "sentinel_user", "sentinel_auth", "sentinels", "masters", "groups",
     "servers"};
 // clang-format on
 
@@ -46,24 +52,14 @@ bool has_only_address(const ListenerOptions& listener) {
   return listener == plain;
 }
 
-YamlValue write_server(const placement::ServerOptions& server, bool with_weight) {
-  std::string out = server.host;
-  if (!server.is_unix) {
-    const bool is_v6 = server.host.find(':') != std::string::npos;
-    out = is_v6 ? fmt::format("[{}]:{}", server.host, server.port)
-                : fmt::format("{}:{}", server.host, server.port);
-  }
-  if (with_weight) {
-    out += fmt::format(":{}", server.weight);
-  }
-  return yaml_scalar(server.name.empty() ? out : out + " " + server.name);
-}
-
 }  // namespace
 
 YamlValue write_pool(const PoolConfig& pool, const Writer& writer) {
   std::vector<Key<PoolDraft>> keys = reorder(pool_keys(), kPoolKeyOrder);
-  std::erase_if(keys, [&](const auto& key) { return !applies_to(key.info.scope, pool.protocol); });
+  std::erase_if(keys, [&](const auto& key) {
+    return !applies_to(key.info.scope, pool.protocol) ||
+           !applies_to_topology(key.info.name, pool.options.topology.kind);
+  });
   return writer.block_mapping<PoolDraft>(keys, pool);
 }
 
@@ -86,7 +82,7 @@ YamlValue write_servers(const PoolConfig& pool, const Writer& /*writer*/) {
   std::vector<YamlValue> items;
   items.reserve(pool.options.servers.size());
   for (const placement::ServerOptions& server : pool.options.servers) {
-    items.push_back(write_server(server, pool.options.placement.weights_given));
+    items.push_back(yaml_scalar(server_text(server, pool.options.placement.weights_given)));
   }
   return yaml_block_list(items);
 }

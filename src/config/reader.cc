@@ -324,6 +324,11 @@ bool Reader::check_node_kind(const KeyInfo& info, const Node& value_node) {
     case ValueType::Route:
     case ValueType::Routes:
       return true;  // The setter tells the shapes apart.
+    case ValueType::EnumOrMapping:
+      if (value_node.is_mapping()) {
+        return true;
+      }
+      break;
     default:
       break;
   }
@@ -354,6 +359,8 @@ bool Reader::convert(const KeyInfo& info, Value& value) {
       return convert_number(info, value);
     case ValueType::Enum:
       return convert_enum(info, value);
+    case ValueType::EnumOrMapping:
+      return value.node->is_mapping() || convert_enum(info, value);
     case ValueType::TwoBytes:
       if (value.text.size() == 2) {
         return true;

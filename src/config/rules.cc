@@ -4,8 +4,10 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "config/address_text.h"
 #include "config/choices.h"
 #include "config/keys/key_table.h"
+#include "config/topology/topology_rules.h"
 #include "placement/server_label.h"
 
 namespace kvferry::config {
@@ -76,7 +78,10 @@ void check_required_of_pool(const PoolDraft& pool, Reader& reader) {
                 "'servers' has no use in a pool with protocol: store, which keeps items itself",
                 "remove the key, or write protocol: memcache");
   }
-  if (!is_store && servers == nullptr) {
+  const backend::TopologyKind kind = pool.config.options.topology.kind;
+  const bool has_named_shards =
+      kind == backend::TopologyKind::Sentinel || kind == backend::TopologyKind::Groups;
+  if (!is_store && !has_named_shards && servers == nullptr) {
     reader.fail(*pool.name_node, "E-missing", "servers", "'servers' is missing",
                 "add a list such as servers: [\"10.0.0.1:11211:1\"]");
   }
@@ -109,6 +114,9 @@ void check_server_names(PoolDraft& pool, Reader& reader) {
   std::vector<placement::ServerOptions>& servers = pool.config.options.servers;
   for (std::size_t index = 0; index < servers.size(); ++index) {
     placement::fill_labels(servers[index]);
+    if (servers[index].discovery != placement::Discovery::None) {
+      servers[index].label = server_text(servers[index], false);
+    }
     const Node& node = *pool.server_nodes[index];
     const auto [first, is_new] = seen.emplace(servers[index].label, &node);
     if (!is_new) {
@@ -296,6 +304,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   }
   options.placement.weights_given = pool.has_weights || options.servers.empty();
   check_protocol(pool, reader);
+  settle_topology(pool, reader);
   check_presence(pool, reader);
   check_required_of_pool(pool, reader);
   check_tls(pool, reader);
@@ -308,7 +317,9 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_jump(pool, reader);
   // Advice about a pool that is broken would only hide what is broken.
   if (reader.error_count() == pool.errors_before) {
-    taken.spread.check(pool.config.options, key_or_name(pool, "servers"), reader);
+    if (options.topology.kind != backend::TopologyKind::Cluster) {
+      taken.spread.check(options, key_or_name(pool, "servers"), reader);
+    }
     note_missing_timeout(pool, reader);
   }
   for (ListenerDraft& listener : pool.listeners) {

@@ -98,6 +98,10 @@ std::vector<SecretUse> secrets_of(const Model& model) {
                     .pool = pool.name,
                     .key = pool.is_ring() ? "redis_requirepass" : "redis_auth",
                     .where = pool.where});
+    uses.push_back({.secret = pool.sentinel_auth,
+                    .pool = pool.name,
+                    .key = "sentinel_auth",
+                    .where = pool.where});
   }
   for (const RouteConfig& entry : model.process.routes) {
     uses.push_back({.secret = entry.redis_auth, .key = "redis_auth", .where = entry.where});

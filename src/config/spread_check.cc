@@ -48,15 +48,19 @@ std::string ring_identity(const backend::PoolOptions& pool) {
 }  // namespace
 
 void SpreadCheck::check(const backend::PoolOptions& pool, const Node& where, Reader& reader) {
-  const std::string_view narrow =
-      placement::narrow_hash_warning(pool.placement, pool.servers.size());
+  const backend::TopologyOptions& topology = pool.topology;
+  // One DNS name stands for several servers.
+  const std::size_t shards = pool.servers.size() + topology.masters.size() +
+                             topology.groups.size() +
+                             (topology.kind == backend::TopologyKind::Dns ? 1 : 0);
+  const std::string_view narrow = placement::narrow_hash_warning(pool.placement, shards);
   if (!narrow.empty()) {
     reader.note(Severity::Warning, where, "W16", "hash", std::string(narrow),
                 "use a hash such as crc32a or fnv1a_64, or distribution: modula; both move keys");
     return;
   }
   if (pool.placement.distribution != placement::DistributionKind::Ketama ||
-      pool.servers.size() < 2) {
+      pool.servers.size() < 2 || pool.topology.kind != backend::TopologyKind::Fixed) {
     return;
   }
   const auto [known, is_new] = findings_.try_emplace(ring_identity(pool));

@@ -51,6 +51,10 @@ kvferry_library(runtime
     worker/worker_node.cc
     worker/worker_redis.cc
     worker/worker_routes.cc
+    pools/layout_keeper.cc
+    pools/layout_text.cc
+    pools/protocol_hints.cc
+    pools/server_keeper.cc
   HEADERS
     auth_file.h
     auto_reload.h
@@ -94,6 +98,11 @@ kvferry_library(runtime
     management/topology_routes.h
     management/trace_exporter.h
     management/traffic_routes.h
+    pools/keeper_context.h
+    pools/layout_keeper.h
+    pools/layout_text.h
+    pools/protocol_hints.h
+    pools/server_keeper.h
     takeover/arrivals.h
     takeover/handover.h
     takeover/late_hints.h

@@ -14,6 +14,13 @@ void ControlInbox::on_backend_failed(const std::string& pool, const std::string&
   to_.loop.post([this, pool, label] { to_.pools.on_backend_failed(pool, label); });
 }
 
+void ControlInbox::on_layout_outdated(const std::string& pool, const std::string& label,
+                                      std::string error) {
+  to_.loop.post([this, pool, label, error = std::move(error)] {
+    to_.pools.on_layout_outdated(pool, label, error);
+  });
+}
+
 bool ControlInbox::compose_stats(std::string_view words, std::string& out) {
   return to_.stats.run(words, out);
 }

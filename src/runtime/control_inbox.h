@@ -39,6 +39,8 @@ class ControlInbox final : public WorkerHost {
   // WorkerHost
   void on_backend_down(const std::string& pool, const std::string& label) override;
   void on_backend_failed(const std::string& pool, const std::string& label) override;
+  void on_layout_outdated(const std::string& pool, const std::string& label,
+                          std::string error) override;
   bool compose_stats(std::string_view words, std::string& out) override;
   bool administer(const memcache::Request& request, std::string& out) override;
   void run_user_file_task(front::UserFileTask task,

@@ -40,6 +40,7 @@ base::Result<void> PlanPublisher::load_credentials() {
 }
 
 base::Result<ListenSet> PlanPublisher::prepare(const config::Model& model) {
+  release_first_plan();  // The workers must own the sockets that the new set keeps.
   auto opened =
       ListenSet::open(model, setup_.workers.count(), *listeners_, setup_.listener_sources);
   setup_.listener_sources.preloaded_tls.clear();
@@ -55,7 +56,20 @@ void PlanPublisher::commit(ListenSet listeners) {
   ++version_;
 }
 
+void PlanPublisher::release_first_plan() {
+  if (version_ != 0 && std::exchange(may_hold_plan_, false)) {
+    publish();
+  }
+}
+
 void PlanPublisher::publish() {
+  if (version_ != 0 && may_hold_plan_) {
+    // A ring node must answer its peers from the start.
+    if (setup_.ring.config() == nullptr && setup_.pools.awaits_first_layout()) {
+      return;
+    }
+    may_hold_plan_ = false;
+  }
   setup_.pools.query_redis_servers();
   auto plan = std::make_shared<Plan>();
   plan->pools = setup_.pools.snapshots();

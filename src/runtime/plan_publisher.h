@@ -47,7 +47,12 @@ class PlanPublisher {
   /// prepare() returned `listeners`.
   void commit(ListenSet listeners);
   /// Sends the current plan to the workers. Once all of them serve a new version, it is logged.
+  ///
+  /// The first plan is held back while a pool awaits its first layout. Clients wait in the backlog
+  /// of the listeners meanwhile, instead of getting errors.
   void publish();
+  /// Sends the first plan now if it is being held back.
+  void release_first_plan();
 
   /// Returns the number of configurations that were committed.
   std::uint64_t version() const { return version_; }
@@ -64,6 +69,7 @@ class PlanPublisher {
   std::unique_ptr<ListenSet> listeners_;
   std::uint64_t version_ = 0;
   std::uint64_t announced_version_ = 0;
+  bool may_hold_plan_ = true;  // No plan with listeners has been sent.
 };
 
 }  // namespace kvferry::runtime

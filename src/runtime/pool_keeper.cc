@@ -5,31 +5,13 @@
 #include <variant>
 
 #include "placement/placement.h"
+#include "placement/server_label.h"
+#include "runtime/pools/layout_text.h"
 
 namespace kvferry::runtime {
-
-using Change = backend::ServerWatch::Change;
-
 namespace {
 
-/// Emptying a server may take it a while.
-constexpr base::Millis kFlushTimeout{30'000};
-
-bool is_same_server(const placement::ServerOptions& left, const placement::ServerOptions& right) {
-  return left.host == right.host && left.port == right.port && left.name == right.name &&
-         left.is_unix == right.is_unix;
-}
-
-/// `probe` has just failed. It is null for a server that has never had an address.
-std::string_view failed_check_reason(const backend::Probe* probe) {
-  if (probe == nullptr) {
-    return "its name has no address";
-  }
-  if (!probe->refusal().empty()) {
-    return probe->refusal();
-  }
-  return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
-}
+using PlacementResult = base::Result<std::shared_ptr<const placement::Placement>>;
 
 placement::Placement::Absent absent_rule(backend::OnDown on_down) {
   using Absent = placement::Placement::Absent;
@@ -38,7 +20,64 @@ placement::Placement::Absent absent_rule(backend::OnDown on_down) {
                                             : Absent::LeftOut;
 }
 
+std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout) {
+  const std::vector<LayoutMember> members = members_of(layout);
+  std::vector<placement::ServerOptions> servers;
+  servers.reserve(members.size());
+  for (const LayoutMember& member : members) {
+    placement::ServerOptions& server = servers.emplace_back(*member.server);
+    if (server.host.empty()) {
+      server.name = member.shard;  // The name tells two unknown primaries apart.
+    }
+  }
+  return servers;
+}
+
+PlacementResult place_slots(const topology::Layout* layout) {
+  std::vector<std::vector<placement::SlotRange>> slots;
+  if (layout != nullptr) {
+    slots.reserve(layout->shards.size());
+    for (const topology::Shard& shard : layout->shards) {
+      slots.push_back(shard.slots);
+    }
+  }
+  return placement::Placement::make_cluster(slots);
+}
+
+PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vector<bool>& is_live) {
+  const backend::PoolOptions& options = snapshot.options;
+  if (options.topology.kind == backend::TopologyKind::Cluster) {
+    return place_slots(snapshot.layout.get());
+  }
+  std::vector<placement::ServerOptions> owners = options.servers;
+  owners.resize(snapshot.shard_count());
+  for (std::size_t i = 0; i < snapshot.shards.size(); ++i) {
+    // A named shard is placed without its primary's address, so a failover moves no key.
+    if (const topology::Shard& shard = snapshot.layout->shards[i]; !shard.name.empty()) {
+      owners[i] = {};
+      owners[i].host = owners[i].name = shard.name;
+      owners[i].weight = shard.weight;
+      placement::fill_labels(owners[i]);
+    }
+    if (options.placement.distribution == placement::DistributionKind::Jump) {
+      owners[i].weight = 1;  // SRV records may have weights.
+    }
+  }
+  return placement::Placement::make(options.placement, owners, is_live,
+                                    absent_rule(options.on_down));
+}
+
 }  // namespace
+
+PoolKeeper::PoolKeeper(const Context& context, backend::PoolOptions options)
+    : context_(context), options_(std::move(options)) {
+  for (std::function<void()>* const publish : {&context_.publish, &context_.publish_soon}) {
+    *publish = [this, send = *publish] {
+      is_snapshot_stale_ = true;
+      send();
+    };
+  }
+}
 
 base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& context,
                                                            const backend::PoolOptions& options,
@@ -49,19 +88,28 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
     keeper->subscriptions_ = before != nullptr && before->subscriptions_ != nullptr
                                  ? before->subscriptions_
                                  : std::make_shared<pool::SharedSubscriptionCounts>();
+    keeper->redis_ = before != nullptr && before->redis_ != nullptr
+                         ? before->redis_
+                         : std::make_shared<pool::RedisShared>();
   }
   keeper->connect_rate_ =
       before != nullptr ? before->connect_rate_ : std::make_shared<backend::ConnectRate>();
   if (auto opened = keeper->open_tls(); !opened) {
     return std::move(opened).error();
   }
+  if (options.topology.kind != backend::TopologyKind::Fixed) {
+    const bool is_alike = before != nullptr && before->options_.protocol == options.protocol &&
+                          before->options_.topology.kind == options.topology.kind;
+    keeper->layouts_ = std::make_unique<LayoutKeeper>(
+        LayoutKeeper::Setup{
+            .context = keeper->context_,
+            .options = keeper->options_,
+            .tls = keeper->tls_,
+            .on_change = [pool = keeper.get()](bool is_urgent) { pool->follow_layout(is_urgent); }},
+        is_alike ? before->layouts_.get() : nullptr);
+  }
   if (auto filled = keeper->fill_servers(before); !filled) {
     return std::move(filled).error();
-  }
-  if (options.protocol == backend::Protocol::Redis) {
-    keeper->redis_ = before != nullptr && before->redis_ != nullptr
-                         ? before->redis_
-                         : std::make_shared<pool::RedisShared>();
   }
   if (auto made = keeper->make_snapshot(); !made) {
     return std::move(made).error();
@@ -82,67 +130,126 @@ base::Result<void> PoolKeeper::open_tls() {
   return {};
 }
 
-void PoolKeeper::take_over(Server& server, const placement::ServerOptions& options,
-                           const PoolKeeper& before) {
-  for (const auto& old : before.servers_) {
-    if (is_same_server(before.options_.servers[old->index], options)) {
-      server.address = old->address;
-      server.addresses = old->addresses;
-      server.health = old->health;
-      server.watch = old->watch;
-      server.ejections = old->ejections;
-      server.ejected_at = old->ejected_at;
+base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
+  std::vector<placement::ServerOptions> wanted;
+  if (layouts_ == nullptr) {
+    wanted = options_.servers;
+  } else if (layouts_->layout() != nullptr) {
+    wanted = servers_of(*layouts_->layout());
+  } else if (options_.topology.kind == backend::TopologyKind::Dns && before != nullptr &&
+             before->options_.protocol == options_.protocol &&
+             before->snapshot()->layout == nullptr) {
+    // A reload has replaced a fixed list with a name. The list serves until DNS has answered.
+    wanted = before->snapshot()->options.servers;
+  }
+  for (placement::ServerOptions& server : wanted) {
+    const ServerKeeper* old = nullptr;
+    if (before != nullptr) {
+      const auto found = std::ranges::find_if(
+          before->servers_, [&server](const auto& kept) { return kept->is_same(server); });
+      old = found == before->servers_.end() ? nullptr : found->get();
     }
+    auto made = ServerKeeper::make({context_, options_, tls_}, std::move(server), old);
+    if (!made) {
+      return std::move(made).error();
+    }
+    servers_.push_back(std::move(made).value());
+  }
+  // A source reports these later, when a socket path that is too long could no longer be refused.
+  std::vector<placement::ServerOptions> listed = options_.servers;
+  for (const backend::ServerGroup& group : options_.topology.groups) {
+    listed.insert(listed.end(), group.servers.begin(), group.servers.end());
+  }
+  for (const placement::ServerOptions& server : listed) {
+    if (auto path = net::Address::from_path(server.host); server.is_unix && !path) {
+      return std::move(path).error();
+    }
+  }
+  return {};
+}
+
+void PoolKeeper::follow_layout(bool is_urgent) {
+  Servers before = std::exchange(servers_, {});
+  std::vector<ServerKeeper*> added;
+  for (placement::ServerOptions& server : servers_of(*layouts_->layout())) {
+    const auto found = std::ranges::find_if(
+        before, [&server](const auto& kept) { return kept != nullptr && kept->is_same(server); });
+    if (found != before.end()) {
+      (*found)->update(std::move(server));
+      servers_.push_back(std::move(*found));
+    } else {
+      servers_.push_back(
+          ServerKeeper::make({context_, options_, tls_}, std::move(server), nullptr).value());
+      added.push_back(servers_.back().get());
+    }
+  }
+  before.clear();
+  is_snapshot_stale_ = true;
+  for (ServerKeeper* const server : added) {
+    server->start();
+  }
+  if (is_urgent) {
+    context_.publish();
+  } else {
+    context_.publish_soon();
   }
 }
 
-base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
-  for (const placement::ServerOptions& options : options_.servers) {
-    auto server = std::make_unique<Server>(*this, rules());
-    server->index = servers_.size();
-    if (before != nullptr) {
-      take_over(*server, options, *before);
+std::vector<pool::SnapshotShard> PoolKeeper::make_shards() const {
+  const topology::Layout& layout = *layouts_->layout();
+  std::vector<pool::SnapshotShard> shards;
+  shards.reserve(layout.shards.size());
+  auto index = static_cast<std::uint32_t>(layout.shards.size());
+  for (const topology::Shard& shard : layout.shards) {
+    shards.push_back({.name = shard.name, .replicas = {}});
+    for (const topology::Replica& replica : shard.replicas) {
+      const ServerKeeper& server = *servers_[index];
+      if (replica.problem.empty() && server.address().is_set() && !server.is_taken_out()) {
+        shards.back().replicas.push_back(index);
+      }
+      ++index;
     }
-    if (server->health == nullptr) {
-      server->health = std::make_shared<backend::BackendHealth>(options_.failure_limit);
-    }
-    auto address = options.is_unix ? net::Address::from_path(options.host)
-                                   : net::Address::from_ip(options.host, options.port);
-    if (address) {
-      server->address = *address;
-    } else if (options.is_unix) {
-      return std::move(address).error();
-    } else {
-      server->dns = std::make_unique<net::DnsTracker>(
-          context_.loop, context_.resolver, options.host, options.port,
-          [this, named = server.get()](const auto& answer) { on_resolved(*named, answer); });
-    }
-    servers_.push_back(std::move(server));
   }
-  return {};
+  return shards;
+}
+
+std::vector<bool> PoolKeeper::find_live_shards(std::size_t shard_count) const {
+  std::vector<bool> is_live(shard_count);
+  for (std::size_t i = 0; i < shard_count; ++i) {
+    const ServerKeeper& primary = *servers_[i];
+    if (options_.topology.kind == backend::TopologyKind::Dns && !primary.address().is_set()) {
+      continue;  // A new SRV target takes over its keys once its own name is resolved.
+    }
+    is_live[i] =
+        options_.on_down == backend::OnDown::Keep ||
+        (!primary.is_taken_out() && !primary.has_fallen() && !primary.server().host.empty());
+  }
+  return is_live;
 }
 
 base::Result<void> PoolKeeper::make_snapshot() const {
   auto snapshot = std::make_shared<pool::PoolSnapshot>();
   snapshot->options = options_;
+  snapshot->options.servers.clear();
   snapshot->tls = tls_;
   snapshot->connect_rate = connect_rate_;
   snapshot->redis = redis_;
   snapshot->subscriptions = subscriptions_;
-  std::vector<bool> is_live;
   for (const auto& server : servers_) {
-    const bool is_out = server->health->order() != backend::BackendHealth::Order::None;
+    snapshot->options.servers.push_back(server->server());
     // Without an address nothing is sent there, and where keys are stays as it is.
-    snapshot->addresses.push_back(is_out ? net::Address() : server->address);
-    snapshot->health.push_back(server->health);
-    is_live.push_back(options_.on_down == backend::OnDown::Keep ||
-                      (!is_out && !has_fallen(*server)));
+    snapshot->addresses.push_back(server->is_taken_out() ? net::Address() : server->address());
+    snapshot->health.push_back(server->health());
   }
-  if (snapshot_ != nullptr && is_live == is_live_) {
+  if (layouts_ != nullptr && layouts_->layout() != nullptr) {
+    snapshot->layout = layouts_->layout();
+    snapshot->shards = make_shards();
+  }
+  std::vector<bool> is_live = find_live_shards(snapshot->shard_count());
+  if (snapshot_ != nullptr && is_live == is_live_ && snapshot->layout == snapshot_->layout) {
     snapshot->placement = snapshot_->placement;
   } else {
-    auto placement = placement::Placement::make(options_.placement, options_.servers, is_live,
-                                                absent_rule(options_.on_down));
+    PlacementResult placement = place_shards(*snapshot, is_live);
     if (!placement) {
       return std::move(placement).error();
     }
@@ -164,20 +271,13 @@ const std::shared_ptr<const pool::PoolSnapshot>& PoolKeeper::snapshot() const {
   return snapshot_;
 }
 
-void PoolKeeper::publish_now() {
-  is_snapshot_stale_ = true;
-  context_.publish();
-}
-
-void PoolKeeper::publish_soon() {
-  is_snapshot_stale_ = true;
-  context_.publish_soon();
-}
-
 bool PoolKeeper::is_resolving() const {
-  return std::ranges::any_of(servers_, [](const std::unique_ptr<Server>& server) {
-    return server->dns != nullptr && !server->address.is_set() && !server->health->is_down();
-  });
+  return (layouts_ != nullptr && layouts_->is_starting() && layouts_->layout() == nullptr) ||
+         std::ranges::any_of(servers_, &ServerKeeper::is_resolving);
+}
+
+bool PoolKeeper::awaits_first_layout() const {
+  return layouts_ != nullptr && layouts_->is_starting() && is_resolving();
 }
 
 void PoolKeeper::start() {
@@ -185,282 +285,70 @@ void PoolKeeper::start() {
   if (redis_ != nullptr) {
     redis_->scripts.set_limit(options_.redis.script_cache_bytes);
   }
-  for (auto& server : servers_) {
-    server->health->set_failure_limit(options_.failure_limit);
-    server->watch.set_rules(rules());
-    if (server->dns != nullptr) {
-      server->dns->start();
-    }
-    await_check(*server);
-  }
-}
-
-backend::ServerWatch::Rules PoolKeeper::rules() const {
-  return {.interval = options_.check_interval,
-          .out = backend::returns_by_itself(options_) ? base::Millis(0) : options_.retry_timeout,
-          .hold = options_.return_hold,
-          .rise = options_.rise,
-          .fall = options_.fall};
-}
-
-/// Whether it was taken out of use, and is not back yet.
-bool PoolKeeper::has_fallen(const Server& server) const {
-  return server.watch.state() != backend::ServerWatch::State::In &&
-         !backend::returns_by_itself(options_);
-}
-
-void PoolKeeper::await_check(Server& server) {
-  const base::SteadyTime now = context_.loop.now();
-  const bool is_checked = options_.check_interval.count() != 0 || has_fallen(server);
-  if (const auto next = server.watch.next_check(now); next && is_checked) {
-    context_.loop.timers().arm(server.timer, *next);
-  }
-}
-
-void PoolKeeper::on_resolved(Server& server, const base::Result<net::Resolution>& answer) {
-  if (!answer) {
-    context_.log.write(base::LogLevel::Warning, "pool", "cannot resolve the name of a backend",
-                       {{"pool", options_.name},
-                        {"backend", options_.servers[server.index].label},
-                        {"error", answer.error().text()}});
-    if (!server.address.is_set()) {
-      server.health->set_down();
-      on_down(server);
-    }
-    return;
-  }
-  server.addresses = answer->addresses;
-  if (net::update_address(server.address, *answer)) {
-    on_moved(server);
-  }
-}
-
-void PoolKeeper::search_addresses(Server& server) {
-  if (server.addresses.size() < 2) {
-    return;
-  }
-  if (server.search == nullptr) {
-    const auto on_found = [this, &server](const net::Address& address) {
-      // The name may have lost the address during the search.
-      if (std::ranges::find(server.addresses, address) == server.addresses.end()) {
-        return;
-      }
-      context_.log.write(base::LogLevel::Notice, "pool", "using another address of a backend",
-                         {{"pool", options_.name},
-                          {"backend", options_.servers[server.index].label},
-                          {"unreachable", server.address.to_string()},
-                          {"address", address.to_string()}});
-      server.address = address;
-      on_moved(server);
-    };
-    server.search = std::make_unique<backend::AddressSearch>(
-        backend::AddressSearch::Setup{.loop = context_.loop,
-                                      .timeout = options_.check_timeout,
-                                      .question = backend::probe_question(options_),
-                                      .tls = tls_,
-                                      .host = options_.servers[server.index].host,
-                                      .on_found = on_found});
-  }
-  server.search->start(server.address, server.addresses);
-}
-
-void PoolKeeper::on_moved(Server& server) {
-  // Workers go on failing at the old address until they have the new snapshot. Those failures count
-  // in the old object.
-  const backend::BackendHealth::Order order = server.health->order();
-  server.health = std::make_shared<backend::BackendHealth>(options_.failure_limit);
-  server.health->set_order(order);
-  if (server.watch.state() != backend::ServerWatch::State::In) {
-    server.health->set_down();
-    // A check or a flush that is under way concerns the old address.
-    server.prober.reset();
-    server.flusher.reset();
-    server.timer.cancel();
-    server.watch.on_moved(context_.loop.now());
-    probe(server);
-  }
-  publish_soon();
-}
-
-base::WallTime PoolKeeper::ejected_at(const std::string& label) const {
-  base::WallTime last{};
   for (const auto& server : servers_) {
-    if (server->ejected_at > last && options_.servers[server->index].label == label) {
-      last = server->ejected_at;
-    }
+    server->start();
   }
-  return last;
+  if (layouts_ != nullptr) {
+    layouts_->start();
+  }
 }
 
-std::uint64_t PoolKeeper::ejections(const std::string& label) const {
-  std::uint64_t count = 0;
-  for (const auto& server : servers_) {
-    if (options_.servers[server->index].label == label) {
-      count += server->ejections;
-    }
-  }
-  return count;
-}
-
-PoolKeeper::Server* PoolKeeper::find(const std::string& label) {
-  const auto found = std::find_if(servers_.begin(), servers_.end(), [&](const auto& server) {
-    return options_.servers[server->index].label == label;
-  });
+ServerKeeper* PoolKeeper::find(const std::string& label) const {
+  const auto found = std::ranges::find_if(
+      servers_, [&label](const auto& server) { return server->server().label == label; });
   return found == servers_.end() ? nullptr : found->get();
 }
 
+base::WallTime PoolKeeper::ejected_at(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? base::WallTime() : server->ejected_at();
+}
+
+std::uint64_t PoolKeeper::ejections(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server == nullptr ? 0 : server->ejections();
+}
+
 void PoolKeeper::on_failed(const std::string& label) {
-  Server* server = find(label);
-  if (server != nullptr && server->dns != nullptr) {
-    server->dns->refresh();
-    search_addresses(*server);
+  if (ServerKeeper* const server = find(label)) {
+    server->on_failed();
+    if (layouts_ != nullptr) {
+      layouts_->refresh();
+    }
   }
 }
 
 void PoolKeeper::on_down(const std::string& label) {
-  // The server may have moved to a new address since the worker sent its report.
-  if (Server* const server = find(label); server != nullptr && server->health->is_down()) {
-    on_down(*server);
+  if (ServerKeeper* const server = find(label)) {
+    server->on_down();
   }
 }
 
-void PoolKeeper::on_down(Server& server) {
-  if (!backend::returns_by_itself(options_) &&
-      server.watch.on_failures(context_.loop.now()) == Change::Fallen) {
-    eject(server);
+void PoolKeeper::on_layout_outdated(const std::string& label, std::string_view error) {
+  hints_.on_error(options_, label, error, context_.log);
+  if (layouts_ != nullptr) {
+    layouts_->refresh();
   }
+}
+
+void PoolKeeper::on_server_mode(const std::string& label, std::string_view mode) {
+  hints_.on_mode(options_, label, mode, context_.log);
 }
 
 bool PoolKeeper::take_out(const std::string& label, base::Millis grace) {
-  Server* const server = find(label);
-  if (server == nullptr) {
-    return false;
+  ServerKeeper* const server = find(label);
+  if (server != nullptr) {
+    server->take_out(grace);
   }
-  context_.log.write(
-      base::LogLevel::Notice, "pool", "an operator takes a backend out of use",
-      {{"pool", options_.name}, {"backend", label}, {"grace_ms", std::to_string(grace.count())}});
-  server->health->set_order(backend::BackendHealth::Order::Drain);
-  publish_now();
-  context_.loop.timers().arm(server->grace_timer, context_.loop.now() + grace);
-  return true;
-}
-
-void PoolKeeper::cut(Server& server) {
-  server.health->set_order(backend::BackendHealth::Order::Out);
-  publish_now();
+  return server != nullptr;
 }
 
 bool PoolKeeper::let_in(const std::string& label) {
-  Server* const server = find(label);
-  if (server == nullptr) {
-    return false;
+  ServerKeeper* const server = find(label);
+  if (server != nullptr) {
+    server->let_in();
   }
-  context_.log.write(base::LogLevel::Notice, "pool", "an operator lets a backend back into use",
-                     {{"pool", options_.name}, {"backend", label}});
-  server->grace_timer.cancel();
-  server->timer.cancel();
-  server->watch.on_returned(context_.loop.now());
-  server->health->set_order(backend::BackendHealth::Order::None);
-  server->health->on_probed();
-  await_check(*server);
-  publish_now();
-  return true;
-}
-
-void PoolKeeper::eject(Server& server) {
-  ++server.ejections;
-  server.ejected_at = base::WallTime::clock::now();
-  context_.log.write(base::LogLevel::Warning, "pool", "backend ejected",
-                     {{"pool", options_.name},
-                      {"backend", options_.servers[server.index].label},
-                      {"for_ms", std::to_string(server.watch.out_time().count())}});
-  await_check(server);
-  publish_soon();
-}
-
-void PoolKeeper::probe(Server& server) {
-  if (!server.address.is_set()) {
-    on_probed(server, false);
-    return;
-  }
-  if (server.prober != nullptr && server.prober->is_asking()) {
-    return;  // Its verdict goes on from here.
-  }
-  if (server.prober == nullptr) {
-    server.prober = std::make_unique<backend::Probe>(
-        context_.loop, options_.check_timeout,
-        [this, &server](bool is_well) {
-          if (server.prober->lacked_descriptor()) {
-            probe(server);  // The verdict took check_timeout, so this does not spin.
-          } else {
-            on_probed(server, is_well);
-          }
-        },
-        backend::probe_question(options_));
-  }
-  server.prober->start(server.address, tls_, options_.servers[server.index].host);
-}
-
-void PoolKeeper::on_probed(Server& server, bool is_well) {
-  if (!is_well) {
-    search_addresses(server);
-  }
-  switch (server.watch.on_checked(is_well, context_.loop.now())) {
-    case Change::None:
-      break;
-    case Change::Fallen:
-      server.health->set_down();
-      context_.log.write(base::LogLevel::Warning, "pool", "backend does not answer",
-                         {{"pool", options_.name},
-                          {"backend", options_.servers[server.index].label},
-                          {"reason", failed_check_reason(server.prober.get())}});
-      if (has_fallen(server)) {
-        eject(server);
-        return;
-      }
-      break;
-    case Change::Ready:
-      if (options_.on_return == backend::OnReturn::Flush) {
-        flush(server);
-        return;
-      }
-      bring_back(server);
-      return;
-  }
-  await_check(server);
-}
-
-/// What it holds is older than what its clients have written elsewhere, or could not write.
-void PoolKeeper::flush(Server& server) {
-  if (server.flusher == nullptr) {
-    server.flusher = std::make_unique<backend::Probe>(
-        context_.loop, kFlushTimeout,
-        [this, &server](bool is_done) { on_flushed(server, is_done); },
-        backend::flush_question(options_));
-  }
-  server.flusher->start(server.address, tls_, options_.servers[server.index].host);
-}
-
-void PoolKeeper::on_flushed(Server& server, bool is_done) {
-  if (is_done) {
-    bring_back(server);
-    return;
-  }
-  report(server, base::LogLevel::Warning, "backend could not be flushed and stays out of use");
-  await_check(server);
-}
-
-void PoolKeeper::bring_back(Server& server) {
-  server.watch.on_returned(context_.loop.now());
-  server.health->on_probed();
-  report(server, base::LogLevel::Notice, "backend is back");
-  await_check(server);
-  publish_soon();
-}
-
-void PoolKeeper::report(const Server& server, base::LogLevel level, std::string_view what) const {
-  context_.log.write(level, "pool", what,
-                     {{"pool", options_.name}, {"backend", options_.servers[server.index].label}});
+  return server != nullptr;
 }
 
 }  // namespace kvferry::runtime

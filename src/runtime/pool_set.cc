@@ -30,6 +30,13 @@ base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) cons
     }
     backend::PoolOptions options = pool.options;
     options.redis.password = std::move(password).value();
+    auto sentinel_password = config::read_secret(pool.sentinel_auth);
+    if (!sentinel_password) {
+      return base::Error(
+          sentinel_password.error().code(),
+          "pool '" + pool.name + "': sentinel_auth: " + sentinel_password.error().text());
+    }
+    options.topology.sentinel_password = std::move(sentinel_password).value();
     const auto before = keepers_.find(pool.name);
     auto keeper = PoolKeeper::make(context_, options,
                                    before == keepers_.end() ? nullptr : before->second.get());
@@ -51,11 +58,15 @@ void PoolSet::commit(Keepers keepers, const config::Model& model) {
     }
     std::unique_ptr<RedisCensus> census = std::move(before[pool.name]);
     if (census == nullptr) {
-      census =
-          std::make_unique<RedisCensus>(RedisCensus::Context{.loop = context_.loop,
-                                                             .log = context_.log,
-                                                             .shelf = commands_,
-                                                             .on_news = context_.publish_soon});
+      const auto on_mode = [this, name = pool.name](const std::string& label,
+                                                    std::string_view mode) {
+        keepers_.at(name)->on_server_mode(label, mode);
+      };
+      census = std::make_unique<RedisCensus>(RedisCensus::Context{.loop = context_.loop,
+                                                                  .log = context_.log,
+                                                                  .shelf = commands_,
+                                                                  .on_news = context_.publish_soon,
+                                                                  .on_mode = on_mode});
     }
     census->configure(pool.redis_clients);
     censuses_[pool.name] = std::move(census);
@@ -72,9 +83,11 @@ void PoolSet::start() {
 }
 
 bool PoolSet::is_resolving() const {
-  return script_pools_.is_resolving() || std::ranges::any_of(keepers_, [](const auto& pool) {
-           return pool.second->is_resolving();
-         });
+  return std::ranges::any_of(all(), &PoolKeeper::is_resolving);
+}
+
+bool PoolSet::awaits_first_layout() const {
+  return std::ranges::any_of(all(), &PoolKeeper::awaits_first_layout);
 }
 
 base::Result<void> PoolSet::open_script_pools(const ScriptPools::Wishes& pools) {
@@ -106,6 +119,13 @@ void PoolSet::on_backend_failed(const std::string& pool, const std::string& labe
   }
 }
 
+void PoolSet::on_layout_outdated(const std::string& pool, const std::string& label,
+                                 const std::string& error) {
+  if (PoolKeeper* const keeper = find(pool)) {
+    keeper->on_layout_outdated(label, error);
+  }
+}
+
 void PoolSet::query_redis_servers() {
   for (const auto& [name, census] : censuses_) {
     census->follow(keepers_.at(name)->snapshot());
@@ -119,13 +139,23 @@ void PoolSet::describe_redis_servers(const std::string& pool, front::RespOptions
 }
 
 std::vector<std::shared_ptr<const pool::PoolSnapshot>> PoolSet::snapshots() const {
-  std::vector<std::shared_ptr<const pool::PoolSnapshot>> all;
-  all.reserve(keepers_.size());
-  for (const auto& [name, keeper] : keepers_) {
-    all.push_back(keeper->snapshot());
+  const std::vector<const PoolKeeper*> keepers = all();
+  std::vector<std::shared_ptr<const pool::PoolSnapshot>> snapshots;
+  snapshots.reserve(keepers.size());
+  for (const PoolKeeper* const keeper : keepers) {
+    snapshots.push_back(keeper->snapshot());
   }
-  script_pools_.append_to(all);
-  return all;
+  return snapshots;
+}
+
+std::vector<const PoolKeeper*> PoolSet::all() const {
+  std::vector<const PoolKeeper*> keepers;
+  keepers.reserve(keepers_.size());
+  for (const auto& [name, keeper] : keepers_) {
+    keepers.push_back(keeper.get());
+  }
+  script_pools_.append_to(keepers);
+  return keepers;
 }
 
 PoolKeeper* PoolSet::find(const std::string& pool) const {

@@ -41,6 +41,8 @@ class PoolSet {
   void start();
   /// Returns true while the first lookup of a backend's name has no outcome.
   bool is_resolving() const;
+  /// Returns true while a pool waits briefly for its first layout. That ends with a publication.
+  bool awaits_first_layout() const;
 
   /// Opens the Redis pools that scripts ask for, and publishes them.
   base::Result<void> open_script_pools(const ScriptPools::Wishes& pools);
@@ -50,6 +52,8 @@ class PoolSet {
   // Workers report these. A pool that no longer exists is ignored.
   void on_backend_down(const std::string& pool, const std::string& label);
   void on_backend_failed(const std::string& pool, const std::string& label);
+  void on_layout_outdated(const std::string& pool, const std::string& label,
+                          const std::string& error);
 
   /// Asks Redis servers that are new or have moved for their version and commands.
   void query_redis_servers();
@@ -59,6 +63,8 @@ class PoolSet {
   std::vector<std::shared_ptr<const pool::PoolSnapshot>> snapshots() const;
   /// Returns the configured pools that have backends. The reference stays valid across reloads.
   const Keepers& configured() const { return keepers_; }
+  /// Returns those pools, and then the Redis pools of scripts.
+  std::vector<const PoolKeeper*> all() const;
 
  private:
   PoolKeeper* find(const std::string& pool) const;

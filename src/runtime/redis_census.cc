@@ -88,13 +88,13 @@ void RedisCensus::follow(const std::shared_ptr<const pool::PoolSnapshot>& snapsh
   for (const auto& server : before) {
     asking_ -= server != nullptr && server->inquiry != nullptr ? 1 : 0;
   }
-  is_first_round_ = false;
+  is_first_round_ = is_first_round_ && servers_.empty();
   lowest_ = find_lowest();  // Whoever calls this asks describe() next.
 }
 
 void RedisCensus::on_failed(const std::string& label) {
   for (const auto& server : servers_) {
-    if (server->label == label && !server->backoff.is_failing()) {
+    if (server->label == label && server->address.is_set() && !server->backoff.is_failing()) {
       ask_soon(*server, kLostWait);
     }
   }
@@ -184,6 +184,11 @@ void RedisCensus::on_info(Server& server, const std::vector<std::string>& replie
     return;
   }
   server.backoff.on_success();
+  if (context_.on_mode) {
+    const std::string_view mode = info_field(replies.front(), "redis_mode");
+    context_.on_mode(server.label,
+                     mode.empty() ? info_field(replies.front(), "server_mode") : mode);
+  }
   const std::string run_id(info_field(replies.front(), "run_id"));
   const auto version = parse_server_version(info_field(replies.front(), "redis_version"));
   const bool is_restarted = !server.run_id.empty() && server.run_id != run_id;
@@ -227,7 +232,9 @@ void RedisCensus::learn_commands(Server& server, const std::vector<std::string>&
 void RedisCensus::copy_functions(Server& to) {
   const auto from = std::ranges::find_if(
       servers_, [&](const auto& server) { return server.get() != &to && server->has_functions; });
-  if (!syncs_functions() || to.has_functions || from == servers_.end()) {
+  // A replica gets its functions from its primary.
+  const bool is_primary = to.index < snapshot_->shard_count();
+  if (!syncs_functions() || to.has_functions || !is_primary || from == servers_.end()) {
     rest(to);
     return;
   }

@@ -55,6 +55,8 @@ class RedisCensus {
     base::Log& log;
     redis::CommandShelf& shelf;
     std::function<void()> on_news;
+    /// Receives the mode that a server reports: standalone, cluster or sentinel. It may be empty.
+    std::function<void(const std::string& label, std::string_view mode)> on_mode{};
   };
 
   explicit RedisCensus(Context context) : context_(std::move(context)) {}

@@ -61,15 +61,10 @@ bool ScriptPools::sweep() {
   return std::erase_if(entries_, [](const Entry& entry) { return entry.holders.empty(); }) != 0;
 }
 
-void ScriptPools::append_to(std::vector<std::shared_ptr<const pool::PoolSnapshot>>& pools) const {
+void ScriptPools::append_to(std::vector<const PoolKeeper*>& keepers) const {
   for (const Entry& entry : entries_) {
-    pools.push_back(entry.keeper->snapshot());
+    keepers.push_back(entry.keeper.get());
   }
-}
-
-bool ScriptPools::is_resolving() const {
-  return std::ranges::any_of(entries_,
-                             [](const Entry& entry) { return entry.keeper->is_resolving(); });
 }
 
 PoolKeeper* ScriptPools::find(const std::string& name) const {

@@ -30,8 +30,7 @@ class ScriptPools {
   base::Result<void> open(const Wishes& wishes);
   /// Closes what nobody holds. True: there was some, and the caller publishes.
   bool sweep();
-  void append_to(std::vector<std::shared_ptr<const pool::PoolSnapshot>>& pools) const;
-  bool is_resolving() const;
+  void append_to(std::vector<const PoolKeeper*>& keepers) const;
   /// Null when there is none of this name.
   PoolKeeper* find(const std::string& name) const;
 

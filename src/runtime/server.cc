@@ -61,7 +61,11 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
       succession_(
           takeover_context(),
           {.is_resolving = [this] { return pools_.is_resolving() || ring_.is_discovering(); },
-           .publish = [this] { plans_.publish(); }}),
+           .publish =
+               [this] {
+                 plans_.release_first_plan();
+                 plans_.publish();
+               }}),
       handover_(takeover_context(),
                 {.console = [this]() -> auto& { return operators_.redis().console(); },
                  .is_taking_over = [this] { return succession_.holds_clients(); },
@@ -436,6 +440,7 @@ void Server::reload_certificates() {
 }
 
 void Server::drain() {
+  plans_.release_first_plan();
   handover_.close();
   if (!status_.is_draining && shutdown_delay_.postpones(config().process.shutdown_delay)) {
     return;

@@ -40,6 +40,7 @@ enum class ValueType : std::uint8_t {
   Duration,  // A unit is required.
   Bytes,
   Enum,
+  EnumOrMapping,  // The setter reads a mapping itself.
   Text,
   TwoBytes,
   Secret,
@@ -150,6 +151,8 @@ std::span<const Key<PoolDraft>> pool_command_keys();
 std::span<const Key<PoolDraft>> pool_link_keys();
 /// Those of pool_keys() about who may use the servers, and how those are spared.
 std::span<const Key<PoolDraft>> pool_guard_keys();
+/// Those of pool_keys() about topology sources and reads from replicas.
+std::span<const Key<PoolDraft>> pool_topology_keys();
 std::span<const Key<ListenerDraft>> listener_keys();
 std::span<const Key<ProcessOptions>> process_keys();
 std::span<const Key<base::LogOptions>> log_keys();

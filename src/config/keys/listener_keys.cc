@@ -93,18 +93,6 @@ constexpr ReservedKey kReservedListenerKeys[] = {{"proxy_protocol"}};
 
 constexpr ReservedKey kReservedPoolKeys[] = {
     // Ours, for later versions.
-    {"sentinels"},
-    {"read"},
-    {"max_lag"},
-    {"read_your_writes"},
-    {"masters"},
-    {"sentinel_auth"},
-    {"groups"},
-    {"refresh_interval"},
-    {"refresh_min"},
-    {"rewrite"},
-    {"allow_nodes"},
-    {"prefer"},
     {"user"},
     {"password"},
     {"near_cache"},

@@ -16,6 +16,7 @@
 #include "config/reader.h"
 #include "config/redis_reader.h"
 #include "config/tls_reader.h"
+#include "config/topology/topology_values.h"
 
 namespace kvferry::config {
 namespace {
@@ -51,8 +52,10 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .doc =
           "List of `host:port:weight [name]` or `/path:weight [name]`, 1 to 4096 entries. In our "
           "own dialect the weight may be left out. Names place keys, so each is used once; "
-          "without a name the address counts, without its port when that is 11211. Required, "
-          "except for `protocol: store`.",
+          "without a name the address counts, without its port when that is 11211. `dns+NAME:PORT` "
+          "stands for every address of a name, and `dnssrv+NAME` for every target of its SRV "
+          "records. In a Redis Cluster these are the seeds. Required, except with `protocol: "
+          "store`, `masters` or `groups`.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) { read_servers(value, reader, pool); },
       write_servers}},
@@ -210,13 +213,12 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Enum,
       .default_text = "memcache",
       .doc = "memcache: a pool of memcached servers. redis: one of Redis or Valkey servers. store: "
-             "the embedded store answers, and there are no servers.",
+             "the embedded store answers, and there are no servers. redis_cluster: a Redis "
+             "Cluster. redis_sentinel: Redis servers that Sentinels monitor.",
       .choices = kProtocolWords,
       .later_choices = kLaterProtocolWords},
-     {[](Pool& pool, const Value& value, Reader&) {
-        pool.protocol = static_cast<PoolProtocol>(value.choice);
-      },
-      [](const PoolConfig& pool, const Writer& writer) { return writer.value(pool.protocol); }}},
+     {read_protocol,
+      [](const PoolConfig& pool, const Writer&) { return yaml_plain(pool.protocol_word()); }}},
     {{.name = "ketama_naming",
       .type = ValueType::Enum,
       .default_text = "twemproxy",
@@ -566,7 +568,7 @@ std::span<const Key<PoolDraft>> pool_keys() {
     std::vector<Key<Pool>> all;
     for (const std::span<const Key<Pool>> table :
          {std::span<const Key<Pool>>(kTwemproxyKeys), std::span<const Key<Pool>>(kOurKeys),
-          pool_command_keys(), pool_link_keys(), pool_guard_keys()}) {
+          pool_command_keys(), pool_link_keys(), pool_guard_keys(), pool_topology_keys()}) {
       all.insert(all.end(), table.begin(), table.end());
     }
     return all;

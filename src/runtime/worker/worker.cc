@@ -25,6 +25,9 @@
 namespace kvferry::runtime {
 namespace {
 
+/// Servers come and go, so a worker forgets its log throttles when it has this many.
+constexpr std::size_t kBackendThrottlesMax = 16384;
+
 /// How often a worker trims its pools and looks for clients that were idle too long.
 constexpr base::Millis kHouseKeeping{1000};
 /// How often a draining worker looks whether it is done.
@@ -657,10 +660,19 @@ void Worker::on_backend_down(const backend::PoolOptions& pool,
   setup_.host->on_backend_down(pool.name, server.label);
 }
 
+void Worker::on_layout_outdated(const backend::PoolOptions& pool,
+                                const placement::ServerOptions& server, std::string_view error) {
+  setup_.host->on_layout_outdated(pool.name, server.label,
+                                  std::string(error.substr(0, kEvidenceBytesMax)));
+}
+
 void Worker::on_backend_failure(const backend::PoolOptions& pool,
                                 const placement::ServerOptions& server,
                                 const backend::Failure& failure) {
   setup_.host->on_backend_failed(pool.name, server.label);
+  if (room_->throttles.size() > kBackendThrottlesMax) {
+    room_->throttles.clear();
+  }
   base::LogThrottle& throttle = room_->throttles[pool.name + "/" + server.label];
   if (!throttle.allows(loop_->now())) {
     return;

@@ -61,6 +61,9 @@ class WorkerHost {
  public:
   virtual void on_backend_down(const std::string& pool, const std::string& label) = 0;
   virtual void on_backend_failed(const std::string& pool, const std::string& label) = 0;
+  /// The backend `label` has replied with `error`, such as MOVED.
+  virtual void on_layout_outdated(const std::string& pool, const std::string& label,
+                                  std::string error) = 0;
   /// Appends the reply to `stats <words>`; false when unknown.
   virtual bool compose_stats(std::string_view words, std::string& out) = 0;
   /// Appends the reply to an administration command; false when it is not known here.
@@ -182,6 +185,8 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   // backend::PoolEvents
   void on_backend_down(const backend::PoolOptions& pool,
                        const placement::ServerOptions& server) override;
+  void on_layout_outdated(const backend::PoolOptions& pool, const placement::ServerOptions& server,
+                          std::string_view error) override;
   void on_backend_failure(const backend::PoolOptions& pool, const placement::ServerOptions& server,
                           const backend::Failure& failure) override;
   const call::Answerer* answerer_of(const placement::ServerOptions& server) override;

@@ -29,11 +29,13 @@ using Entries = std::map<std::string, std::string>;
 constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"admin", "{listen: h:8}"},
     {"allow", "[keys]"},
+    {"allow_nodes", "[10.0.0.0/8, \"[::1]:7\"]"},
     {"batching", "150us"},
     {"client_output_limit", "normal 2mb 1mb 3"},
     {"commands", "{m.get: {}}"},
     {"deny", "[eval]"},
     {"emulate", "{server: valkey}"},
+    {"groups", "[{name: g, weight: 2, zone: z, servers: [i:1, \"j:1 name\"]}]"},
     {"gutter", "other"},
     {"hot_keys", "{sampling: 0.5}"},
     {"latency_monitors", "{m: {commands: [get], buckets_us: [1]}}"},
@@ -41,15 +43,23 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"log", "{level: debug}"},
     {"lua", "{file: a.lua, listen: h:8}"},
     {"map", "{k: other}"},
+    {"masters", "[n, {name: o, weight: 2}]"},
+    {"max_lag", "2mb"},
+    {"max_lag", "2s"},
     {"observability", "{otlp_traces_endpoint: \"https://[::1]/t\", traces_sampling: 0.00001}"},
+    {"read", "{primary: 1, zones: {a: 0}}"},
+    {"rewrite", "{\"fd00::/8\": \"h:1\"}"},
     {"routes", "[{listen: h:8, default: store}]"},
     {"sampling", "0.25"},
+    {"sentinels", "[i:1, \"[::1]:2:3 name\"]"},
+    {"servers", "[dns+i:1:2, dnssrv+j]"},
     {"slow_lane", "[sort]"},
     {"store", "{memory: 2mb}"},
     {"tls", "{cert: c, key: k}"},
     {"users", "[user a on >secret]"},
     {"version", "7.2"},
-    {"workers", "3"}};
+    {"workers", "3"},
+    {"zones", "{10.0.0.0/8: a}"}};
 
 /// Two pools that any file of this test may name.
 constexpr std::string_view kStores =
@@ -81,6 +91,7 @@ std::vector<std::string> values_of_type(const KeyInfo& info) {
     case ValueType::Duration:
       return {fmt::format("{}ms", info.least), fmt::format("{}ms", info.most)};
     case ValueType::Enum:
+    case ValueType::EnumOrMapping:
       return {info.choices.begin(), info.choices.end()};
     case ValueType::Text:
     case ValueType::TwoBytes:
@@ -156,7 +167,20 @@ TEST(RoundTrip, KeysOfAPool) {
   const Entries redis = {{"protocol", "redis"}, {"listen", "h:1"}, {"servers", "[h:2]"}};
   Entries dependent = redis;  // Has the keys that other keys require.
   dependent.insert({{"present_as", "cluster"}, {"on_down", "pool"}, {"gutter", "store"}});
-  check_table(pool_keys(), {{"a: ", dependent}, {"a: ", redis}, {"a: ", memcache}});
+  const Entries cluster = {{"protocol", "redis_cluster"}, {"listen", "h:1"}, {"servers", "[h:2]"}};
+  const Entries sentinel = {{"redis", "true"},
+                            {"listen", "h:1"},
+                            {"sentinels", "[h:2]"},
+                            {"masters", "[m]"},
+                            {"sentinel_auth", "s"}};
+  const Entries groups = {
+      {"protocol", "redis"}, {"listen", "h:1"}, {"groups", "[{name: g, servers: [h:2]}]"}};
+  check_table(pool_keys(), {{"a: ", dependent},
+                            {"a: ", redis},
+                            {"a: ", memcache},
+                            {"a: ", cluster},
+                            {"a: ", sentinel},
+                            {"a: ", groups}});
 }
 
 TEST(RoundTrip, RestartWaitOfAPoolWithoutAListener) {

@@ -1,3 +1,3 @@
 alpha:
-  protocol: redis_cluster
+  protocol: auto
   listen: 127.0.0.1:22121

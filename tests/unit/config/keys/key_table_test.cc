@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "config/loader.h"
+#include "config/topology/topology_rules.h"
 
 namespace kvferry::config::key_table_test {
 namespace {
@@ -21,6 +22,11 @@ std::string redis_before(std::string_view key) {
   return key == "redis" || key == "protocol" ? "" : "  redis: true\n";
 }
 
+/// The other keys need a pool with a topology; topology_rules_test.cc covers them.
+bool suits_fixed_pool(const KeyInfo& info) {
+  return applies_to_topology(info.name, backend::TopologyKind::Fixed);
+}
+
 Model model_of(const std::string& text) {
   Loaded loaded = load_text("t.yml", text);
   EXPECT_TRUE(loaded.model) << text << loaded.text();
@@ -31,7 +37,7 @@ Model model_of(const std::string& text) {
 TEST(KeyTable, DefaultsOfPoolsAreWhatTheTableSays) {
   for (const Key<PoolDraft>& key : pool_keys()) {
     const KeyInfo& info = key.info;
-    if (info.default_text.empty()) {
+    if (info.default_text.empty() || !suits_fixed_pool(info)) {
       continue;
     }
     const Model ours = model_of(pool_text("kvferry", redis_before(info.name)));
@@ -89,7 +95,8 @@ TEST(KeyTable, RangesOfNumbersHoldAtBothEnds) {
 TEST(KeyTable, EveryChoiceIsAccepted) {
   for (const Key<PoolDraft>& key : pool_keys()) {
     for (const std::string_view choice : key.info.choices) {
-      if (key.info.name == "dialect" || choice == "store" || choice == "pool") {
+      if (key.info.name == "dialect" || key.info.name == "read" || !suits_fixed_pool(key.info) ||
+          choice == "store" || choice == "pool" || choice == "redis_sentinel") {
         continue;  // These change which other keys must be there.
       }
       const std::string text = "a:\n  listen: 127.0.0.1:1\n  servers:\n    - 10.0.0.1:11211:1\n" +

@@ -1,0 +1,24 @@
+// KeeperContext: what the control thread lends to the keepers of its pools.
+#pragma once
+
+#include <functional>
+
+#include "base/log.h"
+#include "net/loop.h"
+#include "net/resolver.h"
+#include "net/tls_context.h"
+
+namespace kvferry::runtime {
+
+/// Everything here outlives the keepers. `publish` sends the snapshots of all pools to the workers,
+/// and `publish_soon` does so once for a batch of changes.
+struct KeeperContext {
+  net::Loop& loop;
+  net::Resolver& resolver;
+  base::Log& log;
+  std::function<void()> publish;
+  std::function<void()> publish_soon;
+  net::TlsMonitor* tls_monitor = nullptr;
+};
+
+}  // namespace kvferry::runtime

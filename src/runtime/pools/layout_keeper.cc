@@ -1,0 +1,118 @@
+#include "runtime/pools/layout_keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/pools/layout_text.h"
+#include "topology/sources.h"
+
+namespace kvferry::runtime {
+namespace {
+
+bool have_common_seed(const backend::PoolOptions& left, const backend::PoolOptions& right) {
+  return std::ranges::any_of(left.servers, [&right](const placement::ServerOptions& seed) {
+    return std::ranges::any_of(right.servers, [&seed](const placement::ServerOptions& other) {
+      return seed.host == other.host && seed.port == other.port;
+    });
+  });
+}
+
+bool have_same_primaries(const topology::Layout& left, const topology::Layout& right) {
+  return std::ranges::equal(left.shards, right.shards, [](const auto& one, const auto& other) {
+    return one.primary.label == other.primary.label && one.slots == other.slots;
+  });
+}
+
+}  // namespace
+
+LayoutKeeper::LayoutKeeper(Setup setup, const LayoutKeeper* before)
+    : setup_(std::move(setup)),
+      start_timer_(net::Timer::Callback::to<&LayoutKeeper::end_start_wait>(this)) {
+  status_.fresh_at = setup_.context.loop.now();
+  if (before != nullptr) {
+    layout_ = before->layout_;
+    status_ = before->status_;
+    is_layout_foreign_ = before->is_layout_foreign_ ||
+                         (setup_.options.topology.kind == backend::TopologyKind::Cluster &&
+                          !have_common_seed(setup_.options, before->setup_.options));
+  }
+  is_starting_ = layout_ == nullptr;
+}
+
+void LayoutKeeper::start() {
+  const KeeperContext& context = setup_.context;
+  if (is_starting_) {
+    context.loop.timers().arm(start_timer_, context.loop.now() + kStartWait);
+  }
+  source_ = topology::make_source(
+      {.loop = context.loop,
+       .resolver = context.resolver,
+       .log = context.log,
+       .options = setup_.options,
+       .tls = setup_.tls,
+       .before = is_layout_foreign_ ? nullptr : layout_,
+       .on_layout = [this](topology::Layout layout) { on_layout(std::move(layout)); },
+       .on_failure = [this](std::string reason) { on_failure(std::move(reason)); }});
+  if (source_ != nullptr) {
+    source_->start();
+  }
+}
+
+void LayoutKeeper::refresh() {
+  if (source_ != nullptr) {
+    source_->refresh();
+  }
+}
+
+void LayoutKeeper::end_start_wait() {
+  if (std::exchange(is_starting_, false)) {
+    setup_.context.publish_soon();
+  }
+}
+
+void LayoutKeeper::on_layout(topology::Layout layout) {
+  base::Log& log = setup_.context.log;
+  const std::string& pool = setup_.options.name;
+  ++status_.refreshes_ok;
+  status_.fresh_at = setup_.context.loop.now();
+  status_.error.clear();
+  is_layout_foreign_ = false;
+  if (std::exchange(logs_recovery_, false)) {
+    log.write(base::LogLevel::Notice, "pool", "topology refresh works again", {{"pool", pool}});
+  }
+  if (layout_ != nullptr && *layout_ == layout) {
+    return;
+  }
+  const auto before =
+      std::exchange(layout_, std::make_shared<const topology::Layout>(std::move(layout)));
+  ++status_.changes;
+  // The workers come first, because they may still be writing to a former primary.
+  setup_.on_change(before == nullptr || !have_same_primaries(*before, *layout_));
+  log.write(base::LogLevel::Notice, "pool",
+            before == nullptr ? "topology found" : "topology changed",
+            {{"pool", pool},
+             {"shards", std::to_string(layout_->shards.size())},
+             {"changes", describe_changes(before.get(), *layout_)}});
+}
+
+void LayoutKeeper::on_failure(std::string reason) {
+  ++status_.refreshes_failed;
+  status_.error = std::move(reason);
+  end_start_wait();
+  const base::SteadyTime now = setup_.context.loop.now();
+  if (now < next_failure_log_) {
+    ++unlogged_failures_;
+    return;
+  }
+  next_failure_log_ = now + kFailureLogInterval;
+  logs_recovery_ = true;
+  setup_.context.log.write(base::LogLevel::Warning, "pool",
+                           layout_ == nullptr
+                               ? "cannot find the topology; requests fail until it is known"
+                               : "cannot refresh the topology; keeping the last one",
+                           {{"pool", setup_.options.name},
+                            {"error", status_.error},
+                            {"suppressed", std::to_string(std::exchange(unlogged_failures_, 0))}});
+}
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,81 @@
+// LayoutKeeper: runs the topology source of one pool, keeps its last good layout, and logs and
+// counts the results.
+//
+// Threads: control.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "backend/options.h"
+#include "base/clock.h"
+#include "net/timer.h"
+#include "runtime/pools/keeper_context.h"
+#include "topology/layout.h"
+#include "topology/source.h"
+
+namespace kvferry::runtime {
+
+/// The results of a pool's refreshes. A reload keeps them.
+struct LayoutStatus {
+  std::uint64_t refreshes_ok = 0;
+  std::uint64_t refreshes_failed = 0;
+  std::uint64_t changes = 0;
+  base::SteadyTime fresh_at{};  // The last good refresh, or the creation of the pool before that.
+  std::string error;            // Why the latest refresh failed; empty if it succeeded.
+};
+
+class LayoutKeeper {
+ public:
+  /// How long the start of the process waits for a pool's first layout.
+  static constexpr base::Millis kStartWait{2000};
+  static constexpr base::Millis kFailureLogInterval{10'000};
+
+  /// The references outlive the keeper.
+  struct Setup {
+    const KeeperContext& context;
+    const backend::PoolOptions& options;
+    const net::TlsContextPtr& tls;
+    /// Called after layout() has changed. `is_urgent` is true if a shard has lost its primary or
+    /// some of its slots.
+    std::function<void(bool is_urgent)> on_change;
+  };
+
+  /// `before` is the keeper of the same pool before a reload, or null. It must have the same kind
+  /// of topology.
+  LayoutKeeper(Setup setup, const LayoutKeeper* before);
+  LayoutKeeper(const LayoutKeeper&) = delete;
+  LayoutKeeper& operator=(const LayoutKeeper&) = delete;
+
+  void start();
+  /// Asks the source for an early refresh.
+  void refresh();
+
+  /// Returns null until the source has reported a layout.
+  const std::shared_ptr<const topology::Layout>& layout() const { return layout_; }
+  const LayoutStatus& status() const { return status_; }
+  /// Returns true until the first refresh has failed or kStartWait has passed, unless the layout
+  /// came from before a reload.
+  bool is_starting() const { return is_starting_; }
+
+ private:
+  void on_layout(topology::Layout layout);
+  void on_failure(std::string reason);
+  void end_start_wait();
+
+  Setup setup_;
+  std::shared_ptr<const topology::Layout> layout_;
+  bool is_layout_foreign_ = false;  // A reload has replaced all seeds, so the source starts anew.
+  LayoutStatus status_;
+  bool is_starting_ = false;
+  net::Timer start_timer_;
+  base::SteadyTime next_failure_log_{};
+  std::uint64_t unlogged_failures_ = 0;
+  bool logs_recovery_ = false;  // The log shows a failure as the latest result.
+  std::unique_ptr<topology::Source> source_;
+};
+
+}  // namespace kvferry::runtime

@@ -1,0 +1,38 @@
+// Describes layouts to operators: the part that each server plays, and what has changed.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "topology/layout.h"
+
+namespace kvferry::runtime {
+
+/// One server of a layout. The views point into the layout.
+struct LayoutMember {
+  const placement::ServerOptions* server = nullptr;
+  std::string_view role;  // "primary", "replica" or "spare".
+  /// The name of its shard, or else the label of the shard's primary. A spare has none.
+  std::string_view shard{};
+  std::string_view problem{};  // Why a replica serves no reads.
+  std::span<const placement::SlotRange> slots{};
+};
+
+/// Returns the servers in the order of a snapshot: primaries, replicas shard by shard, then spares.
+std::vector<LayoutMember> members_of(const topology::Layout& layout);
+
+std::string_view shard_name(const topology::Shard& shard);
+std::uint32_t slot_count(std::span<const placement::SlotRange> slots);
+/// Returns a text such as "0-5460,7000".
+std::string slots_text(std::span<const placement::SlotRange> slots);
+
+/// Returns one line such as "10.0.0.2:6379 is the primary of m1; 10.0.0.1:6379 left". `before` is
+/// null for the first layout.
+std::string describe_changes(const topology::Layout* before, const topology::Layout& after);
+
+}  // namespace kvferry::runtime

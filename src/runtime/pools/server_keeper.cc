@@ -1,0 +1,331 @@
+#include "runtime/pools/server_keeper.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace kvferry::runtime {
+namespace {
+
+using WatchChange = backend::ServerWatch::Change;
+
+/// Emptying a server may take it a while.
+constexpr base::Millis kFlushTimeout{30'000};
+
+/// `probe` has just failed. It is null for a server that has never had an address.
+std::string_view failed_check_reason(const backend::Probe* probe) {
+  if (probe == nullptr) {
+    return "its name has no address";
+  }
+  if (!probe->refusal().empty()) {
+    return probe->refusal();
+  }
+  return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
+}
+
+}  // namespace
+
+ServerKeeper::ServerKeeper(const Pool& pool, placement::ServerOptions server)
+    : context_(pool.context),
+      options_(pool.options),
+      tls_(pool.tls),
+      server_(std::move(server)),
+      health_(std::make_shared<backend::BackendHealth>(options_.failure_limit)),
+      watch_(rules()),
+      timer_(net::Timer::Callback::to<&ServerKeeper::probe>(this)),
+      grace_timer_(net::Timer::Callback::to<&ServerKeeper::cut>(this)) {}
+
+base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
+                                                               placement::ServerOptions server,
+                                                               const ServerKeeper* before) {
+  std::unique_ptr<ServerKeeper> keeper(new ServerKeeper(pool, std::move(server)));
+  const placement::ServerOptions& kept = keeper->server_;
+  if (before != nullptr) {
+    keeper->take_over(*before);
+  }
+  if (kept.host.empty()) {
+    keeper->health_->set_down();
+    return keeper;
+  }
+  auto address = kept.is_unix ? net::Address::from_path(kept.host)
+                              : net::Address::from_ip(kept.host, kept.port);
+  if (address) {
+    keeper->address_ = *address;
+  } else if (kept.is_unix) {
+    return std::move(address).error();
+  } else {
+    keeper->dns_ = std::make_unique<net::DnsTracker>(
+        pool.context.loop, pool.context.resolver, kept.host, kept.port,
+        [named = keeper.get()](const auto& answer) { named->on_resolved(answer); });
+  }
+  return keeper;
+}
+
+void ServerKeeper::take_over(const ServerKeeper& before) {
+  address_ = before.address_;
+  addresses_ = before.addresses_;
+  health_ = before.health_;
+  watch_ = before.watch_;
+  ejections_ = before.ejections_;
+  ejected_at_ = before.ejected_at_;
+}
+
+void ServerKeeper::start() {
+  health_->set_failure_limit(options_.failure_limit);
+  watch_.set_rules(rules());
+  if (dns_ != nullptr) {
+    dns_->start();
+  }
+  await_check();
+}
+
+bool ServerKeeper::is_same(const placement::ServerOptions& other) const {
+  return server_.host == other.host && server_.port == other.port && server_.name == other.name &&
+         server_.is_unix == other.is_unix;
+}
+
+bool ServerKeeper::is_resolving() const {
+  return dns_ != nullptr && !address_.is_set() && !health_->is_down();
+}
+
+bool ServerKeeper::has_replicas() const {
+  return options_.topology.kind != backend::TopologyKind::Fixed &&
+         options_.topology.kind != backend::TopologyKind::Dns;
+}
+
+backend::ServerWatch::Rules ServerKeeper::rules() const {
+  return {.interval = options_.check_interval,
+          .out = backend::returns_by_itself(options_) ? base::Millis(0) : options_.retry_timeout,
+          .hold = options_.return_hold,
+          .rise = options_.rise,
+          .fall = options_.fall};
+}
+
+bool ServerKeeper::has_fallen() const {
+  return watch_.state() != backend::ServerWatch::State::In && !backend::returns_by_itself(options_);
+}
+
+void ServerKeeper::await_check() {
+  const base::SteadyTime now = context_.loop.now();
+  const auto next = watch_.next_check(now);
+  if (!next || server_.host.empty()) {
+    return;
+  }
+  if (options_.check_interval.count() != 0 || has_fallen()) {
+    context_.loop.timers().arm(timer_, *next);
+  } else if (has_replicas()) {
+    context_.loop.timers().arm(timer_, now + kReturnCheckInterval);
+  }
+}
+
+void ServerKeeper::on_resolved(const base::Result<net::Resolution>& answer) {
+  if (!answer) {
+    context_.log.write(
+        base::LogLevel::Warning, "pool", "cannot resolve the name of a backend",
+        {{"pool", options_.name}, {"backend", server_.label}, {"error", answer.error().text()}});
+    if (!address_.is_set()) {
+      health_->set_down();
+      on_down();
+    }
+    return;
+  }
+  addresses_ = answer->addresses;
+  if (net::update_address(address_, *answer)) {
+    on_moved();
+  }
+}
+
+void ServerKeeper::search_addresses() {
+  if (addresses_.size() < 2) {
+    return;
+  }
+  if (search_ == nullptr) {
+    const auto on_found = [this](const net::Address& address) {
+      // The name may have lost the address during the search.
+      if (std::ranges::find(addresses_, address) == addresses_.end()) {
+        return;
+      }
+      context_.log.write(base::LogLevel::Notice, "pool", "using another address of a backend",
+                         {{"pool", options_.name},
+                          {"backend", server_.label},
+                          {"unreachable", address_.to_string()},
+                          {"address", address.to_string()}});
+      address_ = address;
+      on_moved();
+    };
+    search_ = std::make_unique<backend::AddressSearch>(
+        backend::AddressSearch::Setup{.loop = context_.loop,
+                                      .timeout = options_.check_timeout,
+                                      .question = backend::probe_question(options_),
+                                      .tls = tls_,
+                                      .host = server_.host,
+                                      .on_found = on_found});
+  }
+  search_->start(address_, addresses_);
+}
+
+void ServerKeeper::on_moved() {
+  // Workers go on failing at the old address until they have the new snapshot. Those failures count
+  // in the old object.
+  const backend::BackendHealth::Order order = health_->order();
+  health_ = std::make_shared<backend::BackendHealth>(options_.failure_limit);
+  health_->set_order(order);
+  if (watch_.state() != backend::ServerWatch::State::In) {
+    health_->set_down();
+    // A check or a flush that is under way concerns the old address.
+    prober_.reset();
+    flusher_.reset();
+    timer_.cancel();
+    watch_.on_moved(context_.loop.now());
+    probe();
+  }
+  context_.publish_soon();
+}
+
+void ServerKeeper::on_failed() {
+  if (dns_ != nullptr) {
+    dns_->refresh();
+    search_addresses();
+  }
+}
+
+void ServerKeeper::on_down() {
+  // The server may have moved to a new address since the worker sent its report.
+  if (!health_->is_down() || server_.host.empty()) {
+    return;
+  }
+  const bool returns_by_itself = backend::returns_by_itself(options_);
+  if ((returns_by_itself && !has_replicas()) ||
+      watch_.on_failures(context_.loop.now()) != WatchChange::Fallen) {
+    return;
+  }
+  if (returns_by_itself) {
+    await_check();
+  } else {
+    eject();
+  }
+}
+
+void ServerKeeper::take_out(base::Millis grace) {
+  context_.log.write(base::LogLevel::Notice, "pool", "an operator takes a backend out of use",
+                     {{"pool", options_.name},
+                      {"backend", server_.label},
+                      {"grace_ms", std::to_string(grace.count())}});
+  health_->set_order(backend::BackendHealth::Order::Drain);
+  context_.publish();  // The change reaches the workers before the reply to the command does.
+  context_.loop.timers().arm(grace_timer_, context_.loop.now() + grace);
+}
+
+void ServerKeeper::cut() {
+  health_->set_order(backend::BackendHealth::Order::Out);
+  context_.publish();
+}
+
+void ServerKeeper::let_in() {
+  report(base::LogLevel::Notice, "an operator lets a backend back into use");
+  grace_timer_.cancel();
+  timer_.cancel();
+  watch_.on_returned(context_.loop.now());
+  health_->set_order(backend::BackendHealth::Order::None);
+  if (!server_.host.empty()) {
+    health_->on_probed();
+  }
+  await_check();
+  context_.publish();
+}
+
+void ServerKeeper::eject() {
+  ++ejections_;
+  ejected_at_ = base::WallTime::clock::now();
+  context_.log.write(base::LogLevel::Warning, "pool", "backend ejected",
+                     {{"pool", options_.name},
+                      {"backend", server_.label},
+                      {"for_ms", std::to_string(watch_.out_time().count())}});
+  await_check();
+  context_.publish_soon();
+}
+
+void ServerKeeper::probe() {
+  if (!address_.is_set()) {
+    on_probed(false);
+    return;
+  }
+  if (prober_ != nullptr && prober_->is_asking()) {
+    return;  // Its verdict goes on from here.
+  }
+  if (prober_ == nullptr) {
+    prober_ = std::make_unique<backend::Probe>(
+        context_.loop, options_.check_timeout,
+        [this](bool is_well) {
+          if (prober_->lacked_descriptor()) {
+            probe();  // The verdict took check_timeout, so this does not spin.
+          } else {
+            on_probed(is_well);
+          }
+        },
+        backend::probe_question(options_));
+  }
+  prober_->start(address_, tls_, server_.host);
+}
+
+void ServerKeeper::on_probed(bool is_well) {
+  if (!is_well) {
+    search_addresses();
+  }
+  switch (watch_.on_checked(is_well, context_.loop.now())) {
+    case WatchChange::None:
+      break;
+    case WatchChange::Fallen:
+      health_->set_down();
+      context_.log.write(base::LogLevel::Warning, "pool", "backend does not answer",
+                         {{"pool", options_.name},
+                          {"backend", server_.label},
+                          {"reason", failed_check_reason(prober_.get())}});
+      if (has_fallen()) {
+        eject();
+        return;
+      }
+      break;
+    case WatchChange::Ready:
+      if (options_.on_return == backend::OnReturn::Flush) {
+        flush();
+        return;
+      }
+      bring_back();
+      return;
+  }
+  await_check();
+}
+
+/// The server's items are older than what its clients have written elsewhere, or could not write.
+void ServerKeeper::flush() {
+  if (flusher_ == nullptr) {
+    flusher_ = std::make_unique<backend::Probe>(
+        context_.loop, kFlushTimeout, [this](bool is_done) { on_flushed(is_done); },
+        backend::flush_question(options_));
+  }
+  flusher_->start(address_, tls_, server_.host);
+}
+
+void ServerKeeper::on_flushed(bool is_done) {
+  if (is_done) {
+    bring_back();
+    return;
+  }
+  report(base::LogLevel::Warning, "backend could not be flushed and stays out of use");
+  await_check();
+}
+
+void ServerKeeper::bring_back() {
+  watch_.on_returned(context_.loop.now());
+  health_->on_probed();
+  report(base::LogLevel::Notice, "backend is back");
+  await_check();
+  context_.publish_soon();
+}
+
+void ServerKeeper::report(base::LogLevel level, std::string_view what) const {
+  context_.log.write(level, "pool", what, {{"pool", options_.name}, {"backend", server_.label}});
+}
+
+}  // namespace kvferry::runtime

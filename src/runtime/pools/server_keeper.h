@@ -1,0 +1,121 @@
+// ServerKeeper: the address and the health of one server of a pool.
+//
+//   worker: failure limit reached --> on_down() -----+
+//   checks every check_interval --fall bad ones------+--> out of use
+//                                                              |
+//   in use <-- (flushed, where that is wanted) <-- healthy for long enough (backend::ServerWatch)
+//
+// Under `on_down: keep` and `on_return: serve` workers find out by themselves when a server is
+// back; checks only tell them earlier. In a pool with replicas, reads avoid a server that is down,
+// so the keeper checks that server until it is back.
+//
+// A server whose name has no address is down. When a server gets a new address, from DNS or from an
+// AddressSearch, the failures of the old one no longer count against it.
+//
+// Threads: control.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "backend/address_search.h"
+#include "backend/health.h"
+#include "backend/options.h"
+#include "backend/probe.h"
+#include "backend/server_watch.h"
+#include "base/result.h"
+#include "net/dns_tracker.h"
+#include "net/timer.h"
+#include "runtime/pools/keeper_context.h"
+
+namespace kvferry::runtime {
+
+class ServerKeeper {
+ public:
+  /// The interval between checks of a server that is down, in a pool with replicas and without
+  /// `check_interval`.
+  static constexpr base::Millis kReturnCheckInterval{500};
+
+  /// The references outlive the keeper.
+  struct Pool {
+    const KeeperContext& context;
+    const backend::PoolOptions& options;
+    const net::TlsContextPtr& tls;
+  };
+
+  /// `before` is the keeper of the same server before a reload, or null. A server without a host
+  /// stands for an unknown primary, and is always down.
+  static base::Result<std::unique_ptr<ServerKeeper>> make(const Pool& pool,
+                                                          placement::ServerOptions server,
+                                                          const ServerKeeper* before);
+  ServerKeeper(const ServerKeeper&) = delete;
+  ServerKeeper& operator=(const ServerKeeper&) = delete;
+
+  /// Starts the name lookup and the health checks.
+  void start();
+  /// Returns true if `other` has the same host, port and name.
+  bool is_same(const placement::ServerOptions& other) const;
+  /// Takes the weight and the zone of a new layout. Requires is_same(server).
+  void update(placement::ServerOptions server) { server_ = std::move(server); }
+
+  const placement::ServerOptions& server() const { return server_; }
+  /// The address is unset while the server's name has none.
+  const net::Address& address() const { return address_; }
+  const std::shared_ptr<backend::BackendHealth>& health() const { return health_; }
+  /// Returns true while the first lookup of the server's name has no outcome.
+  bool is_resolving() const;
+  bool is_taken_out() const { return health_->order() != backend::BackendHealth::Order::None; }
+  /// Returns true from an ejection until the server is back.
+  bool has_fallen() const;
+  std::uint64_t ejections() const { return ejections_; }
+  /// Returns the epoch if the server was never ejected.
+  base::WallTime ejected_at() const { return ejected_at_; }
+
+  /// The server gets no new requests, and those that it has may end for `grace`.
+  void take_out(base::Millis grace);
+  void let_in();
+  /// A worker saw the failure that took the server down.
+  void on_down();
+  /// A connection failed, so the server's name may mean another address now.
+  void on_failed();
+
+ private:
+  ServerKeeper(const Pool& pool, placement::ServerOptions server);
+
+  void take_over(const ServerKeeper& before);
+  bool has_replicas() const;
+  backend::ServerWatch::Rules rules() const;
+  void on_resolved(const base::Result<net::Resolution>& answer);
+  void search_addresses();
+  void on_moved();
+  void await_check();
+  void eject();
+  void cut();
+  void probe();
+  void on_probed(bool is_well);
+  void flush();
+  void on_flushed(bool is_done);
+  void bring_back();
+  void report(base::LogLevel level, std::string_view what) const;
+
+  const KeeperContext& context_;
+  const backend::PoolOptions& options_;
+  const net::TlsContextPtr& tls_;
+  placement::ServerOptions server_;
+  net::Address address_;
+  std::vector<net::Address> addresses_;  // All addresses of its name; empty unless it has a name.
+  std::shared_ptr<backend::BackendHealth> health_;
+  backend::ServerWatch watch_;
+  net::Timer timer_;                      // Until the next check.
+  net::Timer grace_timer_;                // Until the requests that it still has are given up.
+  std::unique_ptr<net::DnsTracker> dns_;  // Null unless the host is a name.
+  std::unique_ptr<backend::AddressSearch> search_;
+  std::unique_ptr<backend::Probe> prober_;
+  std::unique_ptr<backend::Probe> flusher_;
+  std::uint64_t ejections_ = 0;
+  base::WallTime ejected_at_{};
+};
+
+}  // namespace kvferry::runtime
