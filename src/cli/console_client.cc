@@ -25,6 +25,9 @@ class UnixSocketResolver final : public net::Resolver {
   void resolve_txt(const std::string& name, TxtCallback callback) override {
     callback(base::Error(base::ErrorCode::NotFound, name + " has no TXT records"));
   }
+  void resolve_srv(const std::string& name, SrvCallback callback) override {
+    callback(base::Error(base::ErrorCode::NotFound, name + " has no SRV records"));
+  }
 
  private:
   net::Address address_;

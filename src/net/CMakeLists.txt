@@ -19,6 +19,7 @@ kvferry_library(net
     uring_probe.cc
     uring_ring.cc
     uring_sources.cc
+    srv_answer.cc
   HEADERS
     address.h
     batching.h
@@ -30,6 +31,7 @@ kvferry_library(net
     mailbox.h
     resolver.h
     socket.h
+    srv_answer.h
     stream.h
     timer.h
     tls_context.h

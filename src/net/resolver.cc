@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "net/loop.h"
+#include "net/srv_answer.h"
 
 namespace kvferry::net {
 namespace {
@@ -122,6 +123,29 @@ void on_txt_answer(void* query_pointer, int status, int /*timeouts*/, unsigned c
   query->callback(std::move(records));
 }
 
+struct SrvQuery {
+  std::string name;
+  Resolver::SrvCallback callback;
+};
+
+void on_srv_answer(void* query_pointer, int status, int /*timeouts*/, unsigned char* answer,
+                   int size) {
+  const std::unique_ptr<SrvQuery> query(static_cast<SrvQuery*>(query_pointer));
+  if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
+    return;
+  }
+  if (status != ARES_SUCCESS) {
+    query->callback(lookup_error(query->name, status));
+    return;
+  }
+  auto parsed = parse_srv_answer({answer, static_cast<std::size_t>(size)});
+  if (!parsed) {
+    const bool is_empty = parsed.error().code() == ErrorCode::NotFound;
+    parsed = lookup_error(query->name, is_empty ? ARES_ENODATA : ARES_EBADRESP);
+  }
+  query->callback(std::move(parsed));
+}
+
 /// One c-ares channel on a loop. c-ares reads its configuration only when a channel is opened.
 class AresChannel {
  public:
@@ -141,6 +165,7 @@ class AresChannel {
   Result<void> start(const ResolverOptions& options);
   void resolve(const std::string& host, std::uint16_t port, Resolver::Callback callback);
   void resolve_txt(const std::string& name, Resolver::TxtCallback callback);
+  void resolve_srv(const std::string& name, Resolver::SrvCallback callback);
   /// Whether no lookup is in flight and none of its callbacks is running.
   bool is_idle() const { return depth_ == 0 && !timer_.is_armed(); }
 
@@ -229,6 +254,11 @@ void AresChannel::resolve_txt(const std::string& name, Resolver::TxtCallback cal
   call_ares([&] { ares_search(channel_, name.c_str(), ns_c_in, ns_t_txt, &on_txt_answer, query); });
 }
 
+void AresChannel::resolve_srv(const std::string& name, Resolver::SrvCallback callback) {
+  auto* query = std::make_unique<SrvQuery>(SrvQuery{name, std::move(callback)}).release();
+  call_ares([&] { ares_search(channel_, name.c_str(), ns_c_in, ns_t_srv, &on_srv_answer, query); });
+}
+
 void AresChannel::on_answer(void* query_pointer, int status, int, ares_addrinfo* info) {
   const std::unique_ptr<Query> query(static_cast<Query*>(query_pointer));
   const std::unique_ptr<ares_addrinfo, decltype(&ares_freeaddrinfo)> owned(info,
@@ -307,6 +337,9 @@ class AresResolver final : public Resolver {
   }
   void resolve_txt(const std::string& name, TxtCallback callback) override {
     current_channel().resolve_txt(name, std::move(callback));
+  }
+  void resolve_srv(const std::string& name, SrvCallback callback) override {
+    current_channel().resolve_srv(name, std::move(callback));
   }
 
  private:

@@ -28,6 +28,18 @@ struct Resolution {
 /// TXT records, each with its strings.
 using TxtRecords = std::vector<std::vector<std::string>>;
 
+struct SrvRecord {
+  std::string target;
+  std::uint16_t port = 0;
+  std::uint16_t priority = 0;
+  std::uint16_t weight = 0;
+};
+
+struct SrvAnswer {
+  std::vector<SrvRecord> records;  // Never empty.
+  base::Seconds ttl{0};            // The smallest of the answer, including its CNAME records.
+};
+
 struct ResolverOptions {
   base::Millis timeout{2000};
   int tries = 3;
@@ -43,6 +55,7 @@ class Resolver {
 
   using Callback = std::function<void(base::Result<Resolution>)>;
   using TxtCallback = std::function<void(base::Result<TxtRecords>)>;
+  using SrvCallback = std::function<void(base::Result<SrvAnswer>)>;
 
   /// `loop` must outlive the resolver.
   static base::Result<std::unique_ptr<Resolver>> open(Loop& loop, const ResolverOptions& options);
@@ -54,6 +67,8 @@ class Resolver {
   virtual void resolve(const std::string& host, std::uint16_t port, Callback callback) = 0;
   /// The same for the TXT records of `name`.
   virtual void resolve_txt(const std::string& name, TxtCallback callback) = 0;
+  /// The same for its SRV records.
+  virtual void resolve_srv(const std::string& name, SrvCallback callback) = 0;
 };
 
 }  // namespace kvferry::net

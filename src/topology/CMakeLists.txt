@@ -4,9 +4,14 @@ kvferry_library(topology
     cluster_replies.cc
     cluster_source.cc
     cluster_view.cc
+    dns_servers.cc
+    dns_source.cc
+    group_source.cc
     node_connection.cc
     node_rules.cc
     refresh_schedule.cc
+    replica_monitor.cc
+    replica_state.cc
     reply_value.cc
     role_replies.cc
     sentinel_link.cc
@@ -19,11 +24,16 @@ kvferry_library(topology
     cluster_replies.h
     cluster_source.h
     cluster_view.h
+    dns_servers.h
+    dns_source.h
+    group_source.h
     layout.h
     layout_servers.h
     node_connection.h
     node_rules.h
     refresh_schedule.h
+    replica_monitor.h
+    replica_state.h
     reply_value.h
     role_replies.h
     sentinel_link.h

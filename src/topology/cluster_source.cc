@@ -23,12 +23,8 @@ ClusterSource::ClusterSource(SourceContext context)
   for (const placement::ServerOptions& seed : context_.options.servers) {
     add_node(seed, true);
   }
-  // A reload may point the pool to another cluster, so the old nodes count only beside a seed.
   if (context_.before != nullptr) {
-    const std::set<std::string> known = labels_of(*context_.before);
-    if (std::ranges::any_of(nodes_, [&](const auto& seed) { return known.contains(seed->label); })) {
-      track_nodes(*context_.before);
-    }
+    track_nodes(*context_.before);
   }
 }
 

@@ -31,7 +31,9 @@ struct Shard {
   /// Its host is empty, and its label is the shard's name, while the primary is unknown.
   placement::ServerOptions primary;
   std::vector<Replica> replicas;
-  std::vector<placement::SlotRange> slots;  // In a Redis Cluster only.
+  /// In a Redis Cluster only. There, a server's `point_label` is its address as redirects spell it.
+  std::vector<placement::SlotRange> slots;
+  std::string origin{};  // The `dns+` or `dnssrv+` entry that has yielded the primary, if any.
 
   friend bool operator==(const Shard&, const Shard&) = default;
 };

@@ -106,7 +106,8 @@ void NodeConnection::on_data(std::string_view bytes) {
       return;
     }
     if (answer_bytes_ > kAnswerBytesMax) {
-      fail("its reply is larger than " + std::to_string(kAnswerBytesMax) + " bytes", base::ErrorCode::InvalidInput);
+      fail("its reply is larger than " + std::to_string(kAnswerBytesMax) + " bytes",
+           base::ErrorCode::InvalidInput);
       return;
     }
     partial_reply_ += bytes.substr(0, scan.taken_bytes);
@@ -134,7 +135,8 @@ void NodeConnection::on_reply(ReplyValue reply) {
       // The rest of the error may repeat the arguments, which hold the password.
       std::string_view words = reply.text;
       fail("it refused the login with " + excerpt(take_until(words, ' ')) + "; check " +
-           login_keys(kind_), base::ErrorCode::Refused);
+               login_keys(kind_),
+           base::ErrorCode::Refused);
     }
   } else if (reply.is_error() && reply.text.starts_with("NOAUTH")) {
     fail("it requires a password; check " + login_keys(kind_), base::ErrorCode::Refused);

@@ -13,7 +13,7 @@ namespace {
 constexpr std::string_view kSwitchChannel = "+switch-master";
 /// The Sentinel that leads a failover reports the new primary from +promoted-slave on.
 constexpr std::array<std::string_view, 9> kSentinelChannels = {
-    kSwitchChannel, "+promoted-slave", "+sdown", "-sdown", "+odown",
+    kSwitchChannel, "+promoted-slave", "+sdown",  "-sdown",           "+odown",
     "-odown",       "+slave",          "+reboot", "+convert-to-slave"};
 
 }  // namespace
@@ -113,9 +113,9 @@ void SentinelLink::on_answer(const NodeConnection::Answer& answer) {
 void SentinelLink::on_event(std::string_view channel, std::string_view payload) {
   const auto change = channel == kSwitchChannel ? parse_master_switch(payload) : std::nullopt;
   const std::vector<backend::ServerGroup>& names = context_.options.topology.masters;
-  const auto named = std::ranges::find(
-      names, change ? std::string_view(change->name) : master_of_event(payload),
-      &backend::ServerGroup::name);
+  const auto named =
+      std::ranges::find(names, change ? std::string_view(change->name) : master_of_event(payload),
+                        &backend::ServerGroup::name);
   if (named == names.end()) {
     return;
   }

@@ -54,7 +54,7 @@ class SentinelMaster {
   std::function<void()> on_change_;
   Shard shard_;
   ReportedAddress reported_;
-  ReportedAddress former_;  // It is left out until it works as a replica.
+  ReportedAddress former_;                      // It is left out until it works as a replica.
   std::unique_ptr<NodeConnection> connection_;  // To the reported primary, if that is allowed.
   std::string problem_;
   bool is_failing_ = false;

@@ -3,19 +3,37 @@
 #include <utility>
 
 #include "topology/cluster_source.h"
+#include "topology/dns_source.h"
+#include "topology/group_source.h"
+#include "topology/replica_monitor.h"
 #include "topology/sentinel_source.h"
 
 namespace kvferry::topology {
+namespace {
+
+template <typename Inner>
+std::unique_ptr<Source> with_replica_monitor(SourceContext context) {
+  return std::make_unique<ReplicaMonitor>(std::move(context), [](SourceContext inner) {
+    return std::make_unique<Inner>(std::move(inner));
+  });
+}
+
+}  // namespace
 
 std::unique_ptr<Source> make_source(SourceContext context) {
   switch (context.options.topology.kind) {
+    case backend::TopologyKind::Fixed:
+      break;
+    case backend::TopologyKind::Dns:
+      return std::make_unique<DnsSource>(std::move(context));
     case backend::TopologyKind::Cluster:
-      return std::make_unique<ClusterSource>(std::move(context));
+      return with_replica_monitor<ClusterSource>(std::move(context));
     case backend::TopologyKind::Sentinel:
-      return std::make_unique<SentinelSource>(std::move(context));
-    default:
-      return nullptr;
+      return with_replica_monitor<SentinelSource>(std::move(context));
+    case backend::TopologyKind::Groups:
+      return with_replica_monitor<GroupSource>(std::move(context));
   }
+  return nullptr;
 }
 
 }  // namespace kvferry::topology

@@ -21,6 +21,9 @@ class HeldResolver final : public net::Resolver {
     callbacks.push_back(std::move(callback));
   }
   void resolve_txt(const std::string& /*name*/, TxtCallback /*callback*/) override {}
+  void resolve_srv(const std::string& /*name*/, SrvCallback callback) override {
+    srv_callbacks.push_back(std::move(callback));
+  }
 
   /// Answers query number `index` with `addresses`, each at the port of that query.
   void answer(std::size_t index, const std::vector<std::string>& addresses,
@@ -35,6 +38,7 @@ class HeldResolver final : public net::Resolver {
 
   std::vector<std::string> hosts;  // "host:port" of each query.
   std::vector<Callback> callbacks;
+  std::vector<SrvCallback> srv_callbacks;
 
  private:
   std::vector<std::uint16_t> ports_;

@@ -1,0 +1,35 @@
+// Turns DNS answers into servers.
+//
+// The servers of an answer are sorted and free of duplicates, so that every proxy places keys
+// alike, whatever the order of the records.
+//
+// Source:  RFC 2782.
+// Threads: pure functions.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "base/result.h"
+#include "net/resolver.h"
+#include "placement/server_options.h"
+
+namespace kvferry::topology {
+
+inline constexpr std::size_t kDnsServersMax = 1024;  // Of one name.
+/// The weights of SRV records are scaled down to this.
+inline constexpr std::uint32_t kSrvWeightMax = 100;
+
+using DnsServers = base::Result<std::vector<placement::ServerOptions>>;
+
+/// Returns one server for each address, with the weight and the zone of `entry`.
+DnsServers servers_of_addresses(const placement::ServerOptions& entry,
+                                const net::Resolution& answer);
+
+/// Returns one server for each target of the lowest priority. Weights are reduced to their lowest
+/// terms, because some name servers divide 100 among the targets and so change all weights
+/// whenever one is added.
+DnsServers servers_of_services(const placement::ServerOptions& entry, const net::SrvAnswer& answer);
+
+}  // namespace kvferry::topology

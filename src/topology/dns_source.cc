@@ -1,0 +1,133 @@
+#include "topology/dns_source.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "net/dns_tracker.h"
+#include "topology/node_rules.h"
+#include "topology/warnings.h"
+
+namespace kvferry::topology {
+namespace {
+
+constexpr net::DnsIntervals kDnsIntervals{};
+
+}  // namespace
+
+DnsSource::Entry::Entry(DnsSource& owner, const placement::ServerOptions& configured)
+    : source(owner), options(configured), timer(net::Timer::Callback::to<&Entry::on_due>(this)) {
+  if (options.discovery == placement::Discovery::None) {
+    servers = {options};
+    return;
+  }
+  origin = (options.discovery == placement::Discovery::Services ? "dnssrv+" : "dns+") +
+           address_label(options.host, options.port);
+  is_awaited = true;
+  if (source.context_.before == nullptr) {
+    return;
+  }
+  for (const Shard& shard : source.context_.before->shards) {
+    if (shard.origin == origin) {
+      servers.push_back(shard.primary);
+    }
+  }
+}
+
+DnsSource::DnsSource(SourceContext context) : context_(std::move(context)) {
+  entries_.reserve(context_.options.servers.size());
+  for (const placement::ServerOptions& server : context_.options.servers) {
+    entries_.push_back(std::make_unique<Entry>(*this, server));
+  }
+}
+
+void DnsSource::start() {
+  for (const auto& entry : entries_) {
+    if (entry->is_awaited) {
+      context_.loop.timers().arm(entry->timer, context_.loop.now());
+    }
+  }
+}
+
+void DnsSource::refresh() {
+  for (const auto& entry : entries_) {
+    if (entry->timer.is_armed()) {
+      context_.loop.timers().arm(entry->timer,
+                                 std::max(context_.loop.now(), entry->earliest_refresh));
+    }
+  }
+}
+
+void DnsSource::look_up(Entry& entry) {
+  entry.earliest_refresh = context_.loop.now() + kDnsIntervals.min;
+  const auto receiver = [this, &entry](auto to_servers) {
+    return [this, &entry, to_servers, alive = std::weak_ptr<bool>(alive_)](const auto& answer) {
+      if (alive.expired()) {
+        return;
+      }
+      if (answer) {
+        on_answer(entry, to_servers(entry.options, *answer), answer->ttl);
+      } else {
+        on_answer(entry, answer.error(), std::nullopt);
+      }
+    };
+  };
+  if (entry.options.discovery == placement::Discovery::Services) {
+    context_.resolver.resolve_srv(entry.options.host, receiver(&servers_of_services));
+  } else {
+    context_.resolver.resolve(entry.options.host, entry.options.port,
+                              receiver(&servers_of_addresses));
+  }
+}
+
+void DnsSource::on_answer(Entry& entry, DnsServers servers, std::optional<base::Seconds> ttl) {
+  const base::Millis lifetime = std::clamp(ttl ? base::Millis(*ttl) : kDnsIntervals.max,
+                                           kDnsIntervals.min, kDnsIntervals.max);
+  context_.loop.timers().arm(entry.timer,
+                             context_.loop.now() + (servers ? lifetime : kDnsRetryInterval));
+  entry.is_awaited = false;
+  entry.problem = servers ? "" : servers.error().text();
+  if (servers) {
+    entry.servers = std::move(*servers);
+  }
+  // A layout with only some of the names would place keys on the wrong servers.
+  if (std::ranges::any_of(entries_, &Entry::is_awaited)) {
+    return;
+  }
+  std::vector<std::string> problems;
+  for (const auto& each : entries_) {
+    if (!each->problem.empty()) {
+      problems.push_back(each->problem);
+    }
+  }
+  // One failing name must not hold back the changes of the others.
+  if (Layout now = layout(); !now.shards.empty() && (problems.empty() || now != reported_)) {
+    context_.on_layout(reported_.emplace(std::move(now)));
+  }
+  if (!problems.empty()) {
+    context_.on_failure("a DNS lookup failed" + list_reasons(problems));
+  }
+}
+
+Layout DnsSource::layout() const {
+  // A fixed entry wins over a record of the same server, because it may have a name and a weight.
+  std::set<std::string> taken;
+  for (const auto& entry : entries_) {
+    if (entry->origin.empty()) {
+      taken.insert(address_label(entry->options.host, entry->options.port));
+    }
+  }
+  Layout layout;
+  for (const auto& entry : entries_) {
+    for (const placement::ServerOptions& server : entry->servers) {
+      if (entry->origin.empty() || taken.insert(server.label).second) {
+        Shard& shard = layout.shards.emplace_back();
+        shard.primary = server;
+        shard.origin = entry->origin;
+      }
+    }
+  }
+  return layout;
+}
+
+}  // namespace kvferry::topology

@@ -1,0 +1,210 @@
+#include "topology/replica_monitor.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "topology/node_rules.h"
+#include "topology/refresh_schedule.h"
+
+namespace kvferry::topology {
+namespace {
+
+/// A replica's last answer can be older than the primary's by its timeouts, which this covers.
+constexpr base::Seconds kOffsetHistoryMargin{10};
+
+/// A configured server's label may be its name, which need not be unique among groups.
+std::string monitor_key(const placement::ServerOptions& server) {
+  return address_label(server.host, server.port);
+}
+
+/// Returns what is known of a server from before a reload.
+Replica earlier_state(const Layout* before, const std::string& key) {
+  Replica state{{}, "it has not been checked yet"};
+  if (before == nullptr) {
+    return state;
+  }
+  for (const Shard& shard : before->shards) {
+    const auto replica = std::ranges::find(
+        shard.replicas, key, [](const Replica& one) { return monitor_key(one.server); });
+    if (replica != shard.replicas.end()) {
+      return *replica;
+    }
+    if (monitor_key(shard.primary) == key) {
+      state.server = shard.primary;
+    }
+  }
+  return state;
+}
+
+}  // namespace
+
+ReplicaMonitor::ReplicaMonitor(SourceContext context, const Factory& make_inner)
+    : context_(std::move(context)),
+      warnings_(context_),
+      poll_timer_(net::Timer::Callback::to<&ReplicaMonitor::poll>(this)),
+      slow_timer_(net::Timer::Callback::to<&ReplicaMonitor::conclude>(this)) {
+  SourceContext inner = context_;
+  inner.on_layout = [this](Layout layout) { on_layout(std::move(layout)); };
+  inner_ = make_inner(std::move(inner));
+}
+
+void ReplicaMonitor::on_layout(Layout layout) {
+  if (layout == found_ && reported_) {
+    context_.on_layout(*reported_);
+    return;
+  }
+  if (layout != found_) {
+    found_ = std::move(layout);
+    std::map<std::string, Server> watched;
+    for (const Shard& shard : found_.shards) {
+      for (const Replica& replica : shard.replicas) {
+        watch(watched, replica.server, true);
+      }
+      if (!shard.replicas.empty() && !shard.primary.host.empty()) {
+        watch(watched, shard.primary, false);
+      }
+    }
+    servers_ = std::move(watched);
+    poll();
+  }
+  // Only a pool's very first layout waits for the answers, so that it starts with its replicas.
+  if (reported_ || context_.before != nullptr || !is_asking()) {
+    report(annotated());
+  }
+}
+
+void ReplicaMonitor::watch(std::map<std::string, Server>& watched,
+                           const placement::ServerOptions& options, bool is_replica) {
+  const std::string key = monitor_key(options);
+  // Moving the node keeps the address of the Server, to which a running question refers.
+  watched.insert(servers_.extract(key));
+  Server& server = watched[key];
+  if (server.connection == nullptr) {
+    Replica earlier = earlier_state(reported_ ? nullptr : context_.before.get(), key);
+    server.connection = std::make_unique<NodeConnection>(context_, options, NodeKind::Server);
+    server.problem = std::move(earlier.problem);
+    server.zone = needs_zone(options) ? std::move(earlier.server.zone) : "";
+  }
+  if (server.is_replica && !is_replica) {
+    server.state.reset();
+    server.problem = "it has not been checked yet";
+  }
+  server.is_replica = is_replica;
+}
+
+bool ReplicaMonitor::needs_zone(const placement::ServerOptions& server) const {
+  const backend::ReadOptions& reads = context_.options.reads;
+  return server.zone.empty() && (!reads.zone.empty() || !reads.priorities.zones.empty());
+}
+
+void ReplicaMonitor::poll() {
+  if (servers_.empty()) {
+    return;
+  }
+  for (auto& [key, server] : servers_) {
+    ask(server);
+  }
+  const backend::PoolOptions& options = context_.options;
+  base::Millis interval = options.topology.refresh_interval;
+  if (limits_lag(options.reads)) {
+    interval = std::min(interval, kLagCheckIntervalMax);
+  }
+  if (options.reads.max_lag_time.count() != 0) {
+    interval = std::min(interval, options.reads.max_lag_time / 2);
+  }
+  const base::SteadyTime now = context_.loop.now();
+  context_.loop.timers().arm(poll_timer_, now + std::max(interval, options.topology.refresh_min));
+  if (!slow_timer_.is_armed()) {
+    context_.loop.timers().arm(slow_timer_, now + kSlowServerWait);
+  }
+}
+
+void ReplicaMonitor::ask(Server& server) {
+  NodeConnection& connection = *server.connection;
+  const bool asks_zone = !connection.is_open() && needs_zone(connection.server());
+  const bool asks_state = server.is_replica || limits_lag(context_.options.reads);
+  if (connection.is_busy() || (!asks_zone && !asks_state)) {
+    return;
+  }
+  std::vector<NodeConnection::Command> commands = {{"INFO", "replication"}};
+  if (asks_zone) {
+    commands.push_back({"INFO", "server"});
+  }
+  connection.ask(commands,
+                 [this, &server, time = context_.loop.now()](const NodeConnection::Answer& answer) {
+                   on_answer(server, time, answer);
+                 });
+}
+
+void ReplicaMonitor::on_answer(Server& server, base::SteadyTime time,
+                               const NodeConnection::Answer& answer) {
+  const backend::ReadOptions& reads = context_.options.reads;
+  server.state.reset();
+  if (answer && answer->size() > 1) {
+    server.zone = parse_zone(answer->back());
+  }
+  if (!answer) {
+    const bool is_refused = answer.error().code() == base::ErrorCode::Refused;
+    server.problem = is_refused ? "it refuses the login" : "it does not answer";
+  } else if (auto state = parse_replication(answer->front())) {
+    if (state->role == Role::Primary) {
+      server.offsets.add(time, *state, time - reads.max_lag_time - kOffsetHistoryMargin);
+    }
+    server.state = std::move(*state);
+    server.state_time = time;
+  } else {
+    // A user who may not run INFO can still read, unless a limit on lag has to be kept.
+    server.problem = limits_lag(reads) ? "its lag is unknown, because it refuses INFO" : "";
+    warnings_.write("cannot check the replication of a server",
+                    server.connection->server().label + ": " + state.error().text());
+  }
+  // The offsets of a primary and its replicas compare only once all of one poll have arrived.
+  if (!is_asking()) {
+    conclude();
+  }
+}
+
+bool ReplicaMonitor::is_asking() const {
+  return std::ranges::any_of(servers_,
+                             [](const auto& entry) { return entry.second.connection->is_busy(); });
+}
+
+void ReplicaMonitor::conclude() {
+  slow_timer_.cancel();
+  if (Layout layout = annotated(); layout != reported_) {
+    report(std::move(layout));
+  }
+}
+
+Layout ReplicaMonitor::annotated() const {
+  Layout layout = found_;
+  const OffsetHistory no_offsets;
+  for (Shard& shard : layout.shards) {
+    const auto primary = servers_.find(monitor_key(shard.primary));
+    const bool has_primary = primary != servers_.end();
+    const OffsetHistory& offsets = has_primary ? primary->second.offsets : no_offsets;
+    if (has_primary && shard.primary.zone.empty()) {
+      shard.primary.zone = primary->second.zone;
+    }
+    for (Replica& replica : shard.replicas) {
+      const Server& server = servers_.at(monitor_key(replica.server));
+      if (replica.server.zone.empty()) {
+        replica.server.zone = server.zone;
+      }
+      if (replica.problem.empty()) {
+        replica.problem = server.state ? replica_problem(*server.state, server.state_time, offsets,
+                                                         context_.options.reads)
+                                       : std::string_view(server.problem);
+      }
+    }
+  }
+  return layout;
+}
+
+void ReplicaMonitor::report(Layout layout) {
+  reported_ = layout;
+  context_.on_layout(std::move(layout));
+}
+
+}  // namespace kvferry::topology

@@ -1,0 +1,73 @@
+// ReplicaMonitor: wraps a source, and adds what the servers themselves report to its layouts.
+//
+// Replicas are always asked for INFO replication, because a client's READONLY can use them under
+// any read policy. Primaries are asked only for a limit on lag. A zone is asked for only if the
+// pool uses zones and the configuration gives the server none, and only once per connection.
+//
+// Threads: control.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/clock.h"
+#include "net/timer.h"
+#include "topology/layout.h"
+#include "topology/node_connection.h"
+#include "topology/replica_state.h"
+#include "topology/role_replies.h"
+#include "topology/source.h"
+#include "topology/warnings.h"
+
+namespace kvferry::topology {
+
+/// With a limit on lag, the servers are asked at least this often.
+inline constexpr base::Millis kLagCheckIntervalMax{1000};
+
+class ReplicaMonitor final : public Source {
+ public:
+  using Factory = std::function<std::unique_ptr<Source>(SourceContext context)>;
+
+  ReplicaMonitor(SourceContext context, const Factory& make_inner);
+
+  void start() override { inner_->start(); }
+  void refresh() override { inner_->refresh(); }
+
+ private:
+  struct Server {
+    std::unique_ptr<NodeConnection> connection;
+    bool is_replica = false;
+    std::optional<ReplicationState> state;
+    base::SteadyTime state_time{};
+    std::string problem;  // It applies to a replica without a state.
+    OffsetHistory offsets;
+    std::string zone;
+  };
+
+  void on_layout(Layout layout);
+  void watch(std::map<std::string, Server>& watched, const placement::ServerOptions& options,
+             bool is_replica);
+  bool needs_zone(const placement::ServerOptions& server) const;
+  void poll();
+  void ask(Server& server);
+  void on_answer(Server& server, base::SteadyTime time, const NodeConnection::Answer& answer);
+  bool is_asking() const;
+  /// Reports the layout if the answers have changed it.
+  void conclude();
+  Layout annotated() const;
+  void report(Layout layout);
+
+  SourceContext context_;
+  Warnings warnings_;
+  net::Timer poll_timer_;
+  net::Timer slow_timer_;
+  std::map<std::string, Server> servers_;  // By address.
+  Layout found_;                           // As the inner source has reported it.
+  std::optional<Layout> reported_;
+  std::unique_ptr<Source> inner_;
+};
+
+}  // namespace kvferry::topology
