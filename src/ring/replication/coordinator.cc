@@ -113,7 +113,9 @@ void Coordinator::dispatch(Call& call, const Request& request, const LevelOverri
         return;
       }
       view_.list_nodes(nodes_.failures(true), replicas_);
-      take_ring_call().start(call, request, {.level = Consistency::DcOne, .is_write = true},
+      // The client's next request may reach any node by another path, and must find this one done.
+      take_ring_call().start(call, request,
+                             {.level = Consistency::DcOne, .is_write = true, .awaits_all = true},
                              replicas_);
       return;
   }

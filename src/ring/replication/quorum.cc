@@ -204,7 +204,7 @@ void Quorum::decide(std::uint32_t replica) {
 
 void Quorum::decide_one(Council& council) {
   if (terms_.is_write) {
-    if (votes_.front().is_known()) {
+    if (terms_.awaits_all ? waiting_ == 0 : votes_.front().is_known()) {
       council.answer = answer_of(0, Rule::OwnRack);
     }
     return;

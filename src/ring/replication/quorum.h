@@ -63,6 +63,8 @@ class Quorum {
     /// HSCAN, SSCAN or ZSCAN. `level` applies to the first page, and later pages must come from the
     /// replica that issued the cursor (scan_cursors.h).
     bool is_cursor = false;
+    /// A write at DC_ONE is answered only when every replica has replied or failed.
+    bool awaits_all = false;
   };
 
   /// Someone who is to be asked now.

@@ -10,7 +10,7 @@ bool Unanimity::begin(const Quorum::Terms& terms, std::span<const Replica> repli
   const bool has_remote_votes =
       terms.level == Consistency::DcEachSafeQuorum && racks != replicas.size();
   if (replicas.size() > kUnanimousCopiesMax || has_remote_votes || terms.ignores_values ||
-      terms.is_cursor) {
+      terms.is_cursor || terms.awaits_all) {
     return false;
   }
   const bool is_one = terms.level == Consistency::DcOne;

@@ -311,6 +311,18 @@ TEST_F(CoordinatorTest, TellsAllNodesOfScriptsAndGivesTheOwnReply) {
   EXPECT_TRUE(coordinator_->is_idle());
 }
 
+TEST_F(CoordinatorTest, AcknowledgesACommandForAllNodesOnlyWhenTheLastHasReplied) {
+  start({});
+  test::Outcome& load = send("FUNCTION LOAD x");
+  nodes_.stores[kA1].answer("$1\r\ns\r\n");
+  for (const std::uint32_t node : {kA2, 2U, kB2, kX1, kY1}) {
+    EXPECT_FALSE(load.is_done);
+    nodes_.stores[node].answer("$1\r\no\r\n");
+  }
+  EXPECT_EQ(load.bytes, "$1\r\ns\r\n");
+  EXPECT_TRUE(coordinator_->is_idle());
+}
+
 TEST_F(CoordinatorTest, AnswersWithoutAKeyFromTheOwnStore) {
   start({});
   test::Outcome& keys = send("KEYS *");
