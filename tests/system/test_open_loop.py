@@ -11,6 +11,7 @@ import time
 import pytest
 
 from support.load import assert_clean, binary, run_load
+from support.process import wait_for
 
 # The schedule is 1,000 requests on average, with a standard deviation of 32.
 SCHEDULE = {"rate": 4000, "seconds": 0.25, "warmup": 0, "connections": 4}
@@ -79,17 +80,21 @@ def test_unanswered_requests_count_with_the_time_that_they_waited(memcached, val
 def test_a_pause_of_the_generator_shows_as_lateness_and_in_the_latency(memcached, load):
     server = memcached()
     binary()  # Compiling is not part of the time below.
-    began = time.monotonic()
-    running = load(server.port, marks=True, **SCHEDULE, **PATIENT)
-    running.wait_started()
-    running.freeze()
-    frozen_after = time.monotonic() - began
-    time.sleep(0.5)
-    running.thaw()
-    result = running.finish()
-    assert result["unanswered"] == 0 and 850 < result["offered"] < 1150
-    if frozen_after > 0.15:
-        pytest.skip("the machine was too busy to stop the generator within its schedule")
+
+    def run_paused_early():
+        """Returns None if the pause began too late to cover the rest of the schedule."""
+        began = time.monotonic()
+        running = load(server.port, marks=True, **SCHEDULE, **PATIENT)
+        running.wait_started()
+        running.freeze()
+        is_early = time.monotonic() - began <= 0.15
+        time.sleep(0.5)
+        running.thaw()
+        result = running.finish()
+        assert result["unanswered"] == 0 and 850 < result["offered"] < 1150
+        return result if is_early else None
+
+    result = wait_for(run_paused_early, 120, "a run that is paused within its schedule")
     assert result["p99_us"] >= result["late_p99_us"] > 0.25e6
 
 
