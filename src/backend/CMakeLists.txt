@@ -16,6 +16,8 @@ kvferry_library(backend
     resp_reader.cc
     sent_requests.cc
     server_watch.cc
+    redirect.cc
+    unanswered_requests.cc
   HEADERS
     address_search.h
     backend.h
@@ -31,6 +33,7 @@ kvferry_library(backend
     lookup_counts.h
     options.h
     probe.h
+    redirect.h
     redis_inquiry.h
     request_bytes.h
     resp_reader.h
@@ -40,6 +43,7 @@ kvferry_library(backend
     stand_ins.h
     stats.h
     topology_options.h
+    unanswered_requests.h
   DEPS base net memcache resp redis_commands call placement
   TESTS
     backend_test.cc
@@ -62,4 +66,5 @@ kvferry_library(backend
     resp_reader_test.cc
     retry_budget_test.cc
     sent_requests_test.cc
-    server_watch_test.cc)
+    server_watch_test.cc
+    redirect_test.cc)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backend/redirect.h"
 #include "net/tls_context.h"
 
 namespace kvferry::backend {
@@ -292,12 +293,29 @@ void Backend::retire() {
   }
 }
 
-void Backend::shut() {
+void Backend::refuse_waiting_uploads() {
   while (Call* call = waiting_.pop_front()) {
     call->stash.clear();
     call->body_sink = nullptr;
     refuse(*call, Failure{.kind = FailureKind::Draining, .error = 0, .may_have_run = false});
   }
+}
+
+void Backend::stop_sending() {
+  refuse_waiting_uploads();
+  std::vector<Link*> stopped;
+  for_each_link([&](Link& link) { stopped.push_back(&link); });
+  for (auto& link : links_) {
+    aside_.push_back(std::exchange(link, std::make_unique<Link>(*this, loop_, Link::Use::Shared)));
+  }
+  for (Link* const link : stopped) {
+    link->stop_sending();
+  }
+  loop_.defer(reap_task_);
+}
+
+void Backend::shut() {
+  refuse_waiting_uploads();
   for (Links* links : {&links_, &uploads_, &aside_}) {
     for (auto& link : *links) {
       link->retire();
@@ -404,6 +422,12 @@ void Backend::on_link_failed(Link& /*link*/, const Failure& failure) {
   events_.on_backend_failure(options(), setup_.server, failure);
   if (speaks_against_server(options(), failure) && setup_.health->on_failure()) {
     events_.on_backend_down(options(), setup_.server);
+  }
+}
+
+void Backend::on_error_reply(Call& call, std::string_view error) {
+  if (setup_.redirects != nullptr && parse_redirect(error).kind != Redirect::Kind::None) {
+    setup_.redirects->on_redirect(*this, call, error);
   }
 }
 

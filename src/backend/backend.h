@@ -55,6 +55,16 @@ class PoolEvents {
   ~PoolEvents() = default;
 };
 
+/// Receives the error replies of a Redis server that parse_redirect() recognises.
+class RedirectHandler {
+ public:
+  /// See LinkHost::on_error_reply().
+  virtual void on_redirect(Backend& backend, call::Call& call, std::string_view error) = 0;
+
+ protected:
+  ~RedirectHandler() = default;
+};
+
 /// How many links for streamed requests are kept while idle.
 inline constexpr std::size_t kUploadLinksIdleMax = 1;
 /// How long a streamed request waits for a link when its pool has no timeout.
@@ -75,6 +85,7 @@ class Backend final : public LinkHost, public call::BodySink {
     Greeting greeting{};                          // What fresh connections say first.
     std::shared_ptr<BackendStats> stats{};        // Null: it counts for itself.
     std::shared_ptr<ConnectRate> connect_rate{};  // Null: it connects as it needs to.
+    RedirectHandler* redirects = nullptr;         // Outlives the backend. May be null.
   };
   Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t random_seed);
   ~Backend();
@@ -99,6 +110,17 @@ class Backend final : public LinkHost, public call::BodySink {
   void retire();
   /// Fails what is still outstanding.
   void shut();
+  /// The server is no longer a primary: see Link::stop_sending(). Later calls get new links.
+  void stop_sending();
+  /// Calls `use(Link&)` for each link, which must not send or answer calls.
+  template <typename Use>
+  void for_each_link(Use use) {
+    for (const Links* links : {&aside_, &links_, &uploads_}) {
+      for (const auto& link : *links) {
+        use(*link);
+      }
+    }
+  }
   bool is_drained() const;
   /// Closes connections that nobody waits on; the next call makes new ones.
   void rest();
@@ -140,6 +162,8 @@ class Backend final : public LinkHost, public call::BodySink {
   void on_link_proven(Link& link) override;
   void on_link_lost(Link& link) override;
   void on_link_failed(Link& link, const Failure& failure) override;
+  void on_error_reply(call::Call& call, std::string_view error) override;
+  bool keeps_uploads() const override { return options().topology.kind == TopologyKind::Cluster; }
   void on_link_stalled(Link& link) override;
   void ask_again(call::Call& call, std::string_view request) override;
   void on_link_empty(Link& link) override;
@@ -170,6 +194,7 @@ class Backend final : public LinkHost, public call::BodySink {
   bool admit_upload(Link& link, call::Call& call);
   void begin_upload(Link& link, call::Call& call, std::string_view line);
   void start_waiting_uploads();
+  void refuse_waiting_uploads();
   void set_aside(std::unique_ptr<Link>& link);
   void renumber_links();
   void retire_empty_aside();

@@ -198,7 +198,7 @@ void Link::connect() {
     return;
   }
   stream_ = std::move(opened).value();
-  if (use_ == Use::Shared) {
+  if (use_ == Use::Shared || (use_ == Use::Exclusive && host_.keeps_uploads())) {
     stream_->keep_sent(kept_);
   }
   // Half of the window is when a paused upload goes on.
@@ -435,6 +435,11 @@ Flow Link::on_body(Call& call, std::string_view bytes, bool is_last) {
   call.sent_at_ms = now_ms();
   stats_.bytes_sent.add(bytes.size());
   write(bytes);
+  call.written_to = written_;
+  if (written_ - answered_to_ > kUploadKeptBytesMax) {
+    kept_from_ += kept_.size();
+    kept_.clear();
+  }
   if (phase_ == Phase::Up) {
     stream_->mark_dirty();
   }

@@ -90,6 +90,11 @@ class LinkHost {
   /// The link failed with calls outstanding, or could not connect, or calls on it ran out of time.
   /// They are answered after this.
   virtual void on_link_failed(Link& link, const Failure& failure) = 0;
+  /// A Redis server's reply to `call`, or one of its replies, begins with `error`. The call's sink
+  /// receives it next, and the host may replace that sink.
+  virtual void on_error_reply(call::Call& /*call*/, std::string_view /*error*/) {}
+  /// Whether exclusive links keep what they send, up to kUploadKeptBytesMax, as shared links do.
+  virtual bool keeps_uploads() const { return false; }
   /// A client that does not read has blocked the link for kStallNotice.
   virtual void on_link_stalled(Link& link) = 0;
   /// Sends the read `request` anew: its `call` waits on a link that a client blocks. Only shared
@@ -106,6 +111,9 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
  public:
   enum class Phase : std::uint8_t { Down, Connecting, Idle, Up };
   enum class Use : std::uint8_t { Shared, Exclusive, Pinned };
+
+  /// Call::repeats of a call that must not be sent again; above what `retries` may say.
+  static constexpr std::uint8_t kNeverAgain = 255;
 
   Link(LinkHost& host, net::Loop& loop, Use use);
   Link(const Link&) = delete;
@@ -164,6 +172,9 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   void retire();
   /// Fails every outstanding call and closes.
   void shut(FailureKind kind);
+  /// Retires the link and sends no further byte. Unsent calls fail as Draining. Sent calls keep
+  /// waiting for their replies, unless a request is half sent, which ends the connection.
+  void stop_sending();
 
   Phase phase() const { return phase_; }
   Use use() const { return use_; }
@@ -205,10 +216,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   void on_body_lost(call::Call& call) override;
 
  private:
+  friend class UnansweredRequests;
   using CallFifo = base::Fifo<call::Call, &call::Call::next_at_target>;
-
-  /// Call::repeats of a call that must not be sent again; above what `retries` may say.
-  static constexpr std::uint8_t kNeverAgain = 255;
 
   /// Why the next bytes are not simply the front call's; bits.
   enum Obstacle : std::uint8_t {
@@ -370,6 +379,8 @@ inline constexpr base::Millis kStallNotice{200};
 inline constexpr base::Millis kRepeatedStallNotice{20};
 /// Unsent bytes of a streamed request from which its sender is paused.
 inline constexpr std::size_t kUploadWindowBytes = std::size_t{256} * 1024;
+/// A longer request on an exclusive link is not kept, so it cannot follow a redirect.
+inline constexpr std::size_t kUploadKeptBytesMax = std::size_t{16} << 20;
 /// A backend that has refused our credentials is not asked again before this.
 inline constexpr base::Millis kCredentialsRetryMin{5000};
 

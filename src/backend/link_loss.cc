@@ -66,6 +66,30 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   }
 }
 
+void Link::stop_sending() {
+  is_retired_ = true;
+  const std::uint64_t sent_to = written_ - queued_bytes();
+  bool is_between_requests = sent_to == answered_to_;
+  for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
+    is_between_requests = is_between_requests || call->written_to == sent_to;
+  }
+  if (!is_connected() || upload_ != nullptr || !is_between_requests) {
+    shut(FailureKind::Draining);
+    return;
+  }
+  stream_->output().clear();
+  written_ = sent_to;
+  CallFifo calls = std::exchange(calls_, CallFifo{});
+  CallFifo unsent;
+  while (Call* call = calls.pop_front()) {
+    const bool is_sent = call->written_to <= sent_to;
+    (is_sent ? calls_ : unsent).push_back(*call);
+    inflight_ -= is_sent ? 0 : 1;
+  }
+  retire();
+  answer_lost(unsent, Failure{.kind = FailureKind::Draining}, sent_to, false);
+}
+
 Link::Remains Link::take_remains() {
   Remains remains;
   if (!is_connected()) {

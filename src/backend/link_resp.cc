@@ -101,9 +101,11 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       continue;
     }
     KVF_CHECK(call != nullptr);  // Without one only pushes begin.
-    if (starts_error(chunk) && fail_if_refused(*call, rest.substr(0, chunk.size_bytes)))
-        [[unlikely]] {
-      return bytes.size();
+    if (starts_error(chunk)) [[unlikely]] {
+      if (fail_if_refused(*call, rest.substr(0, chunk.size_bytes))) {
+        return bytes.size();
+      }
+      host_.on_error_reply(*call, rest.substr(0, chunk.size_bytes));
     }
     if (chunk.is_first) {
       is_in_reply_ = true;

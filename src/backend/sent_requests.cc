@@ -25,8 +25,8 @@ Effect effect_of_sent(Protocol protocol, const Call& call, std::string_view byte
   }
   resp::RequestParser parser({.stream_bytes_min = bytes.size() + 1});
   const auto parsed = parser.parse(bytes);
-  if (!parsed.is_done()) {
-    return Effect::Write;
+  if (!parsed.is_done() || parsed.value().size_bytes != bytes.size()) {
+    return Effect::Write;  // A call with several requests, such as ASKING and a write.
   }
   const auto args = parsed.value().args;
   return redis::effect_of({.command = command,
