@@ -47,6 +47,14 @@ kvferry_library(pool
     redis/scan_cursor.cc
     redis/scan_positions.cc
     redis/script_cache.cc
+    redis/key_placer.cc
+    redis/redirects/client_queue.cc
+    redis/redirects/held_request.cc
+    redis/redirects/kept_request.cc
+    redis/redirects/redirect_policy.cc
+    redis/redirects/redirector.cc
+    redis/redirects/routes.cc
+    redis/redirects/client_queue_replies.cc
   HEADERS
     kept_backends.h
     pool_context.h
@@ -69,6 +77,7 @@ kvferry_library(pool
     memcache/pool.h
     memcache/pool_gets.h
     redis/database_numbers.h
+    redis/key_placer.h
     redis/known_scripts.h
     redis/pubsub/pubsub_replies.h
     redis/pubsub/pubsub_stats.h
@@ -77,6 +86,13 @@ kvferry_library(pool
     redis/pubsub/redis_hubs.h
     redis/pubsub/subscriber_feed.h
     redis/pubsub/subscription_counts.h
+    redis/redirects/client_queue.h
+    redis/redirects/held_request.h
+    redis/redirects/kept_request.h
+    redis/redirects/redirect_policy.h
+    redis/redirects/redirector.h
+    redis/redirects/routes.h
+    redis/redirects/tracked_call.h
     redis/redis_backend.h
     redis/redis_block.h
     redis/redis_broadcast.h
@@ -132,4 +148,5 @@ kvferry_library(pool
     redis/redis_upload_test.cc
     redis/redis_wait_test.cc
     redis/scan_positions_test.cc
-    redis/script_cache_test.cc)
+    redis/script_cache_test.cc
+    redis/redirects/redirector_test.cc)

@@ -25,15 +25,16 @@ class KeptBackends {
  public:
   using List = std::vector<std::unique_ptr<BackendType>>;
 
-  KeptBackends(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot)
-      : context_(context), random_state_(seed_from(context.loop)) {
+  KeptBackends(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot,
+               backend::RedirectHandler* redirects = nullptr)
+      : context_(context), redirects_(redirects), random_state_(seed_from(context.loop)) {
     apply(std::move(snapshot));
   }
   KeptBackends(const KeptBackends&) = delete;
   KeptBackends& operator=(const KeptBackends&) = delete;
 
-  /// Takes a new snapshot over.
-  void apply(std::shared_ptr<const PoolSnapshot> snapshot) {
+  /// Takes a new snapshot over. Removed backends that have drained are destroyed if `may_destroy`.
+  void apply(std::shared_ptr<const PoolSnapshot> snapshot, bool may_destroy = true) {
     List before = std::exchange(backends_, {});
     // The old snapshot lives until every backend has let go of its options.
     const std::shared_ptr<const PoolSnapshot> old = std::exchange(snapshot_, std::move(snapshot));
@@ -43,7 +44,9 @@ class KeptBackends {
         backends_.back()->preconnect();
       }
     }
-    std::erase_if(draining_, [](const Draining& entry) { return entry.backend->is_drained(); });
+    std::erase_if(draining_, [&](const Draining& entry) {
+      return may_destroy && entry.backend->is_drained();
+    });
     for (auto& backend : before) {
       if (backend != nullptr) {
         backend->retire();
@@ -85,6 +88,16 @@ class KeptBackends {
   std::span<const std::unique_ptr<BackendType>> primaries() const {
     return {backends_.data(), snapshot_->shard_count()};
   }
+  /// Calls `use` with each backend, including the removed ones that are draining.
+  template <typename Use>
+  void for_each(Use use) const {
+    for (const Draining& entry : draining_) {
+      use(*entry.backend);
+    }
+    for (const auto& backend : backends_) {
+      use(*backend);
+    }
+  }
   /// Of this pool, for what is drawn by lot.
   std::uint64_t& random_state() { return random_state_; }
 
@@ -113,7 +126,8 @@ class KeptBackends {
                                   .address = snapshot_->addresses[index],
                                   .health = snapshot_->health[index],
                                   .tls = snapshot_->tls,
-                                  .connect_rate = snapshot_->connect_rate};
+                                  .connect_rate = snapshot_->connect_rate,
+                                  .redirects = redirects_};
     if (index < snapshot_->stats.size()) {
       setup.stats = snapshot_->stats[index];
     }
@@ -133,6 +147,7 @@ class KeptBackends {
   }
 
   PoolContext context_;
+  backend::RedirectHandler* redirects_;
   std::shared_ptr<const PoolSnapshot> snapshot_;
   List backends_;
   std::vector<Draining> draining_;

@@ -122,11 +122,12 @@ Flow RedisBlock::on_reply(Call& call, const ReplyPart& part) {
     return flow;
   }
   const bool is_misplaced = left == 1 && exec_left_ == 2 && memcache::is_error(part.code);
-  auto& link = static_cast<backend::Link&>(*call.source);  // It may have moved before it was sent.
+  // The call may have moved to another link.
+  auto* const link = is_misplaced ? static_cast<backend::Link*>(call.source) : nullptr;
   context_.calls.release(call);
   leave();
-  if (is_misplaced && link.phase() == backend::Link::Phase::Up) {
-    link.shut(call::FailureKind::BadReply);  // It is in a database that it is not to be in.
+  if (link != nullptr && link->phase() == backend::Link::Phase::Up) {
+    link->shut(call::FailureKind::BadReply);  // It is in a database that it is not to be in.
   }
   return flow;
 }

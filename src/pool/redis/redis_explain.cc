@@ -12,21 +12,14 @@ using call::Explanation;
 using redis::Request;
 using redis::Routing;
 
-namespace {
-
-constexpr std::string_view kElsewhereError =
-    "CROSSSLOT Keys in request don't hash to the same slot";
-
-}  // namespace
-
 Explanation RedisPool::explain(const Request& request) {
   Explanation told;
   redis::KeyOutcome outcome = redis::KeyOutcome::Found;
-  const std::string_view error = find_all_keys(request, outcome);
+  const std::string_view error = placer_.find_all_keys(request, outcome);
   told.error = has_one_shard() ? std::string_view() : error;
   const placement::Placement& placement = *kept_.snapshot().placement;
   std::set<std::string> servers;
-  for (const redis::KeyPlace& place : keys_.all()) {
+  for (const redis::KeyPlace& place : placer_.keys().all()) {
     const std::string_view key = request.args[place.index];
     placement::Placement::Explained found = placement.explain(key);
     const bool is_found = found.index != placement::kNoServer;
@@ -38,11 +31,11 @@ Explanation RedisPool::explain(const Request& request) {
          .reason = std::move(found.reason)});
     servers.insert(told.keys.back().server);
   }
-  const bool is_apart = !keys_.is_empty() && !has_one_shard() &&
+  const bool is_apart = !placer_.keys().is_empty() && !has_one_shard() &&
                         request.command.routing != Routing::SplitKeys &&
-                        place_together(request) == RedisSplits::kSeveral;
+                        placer_.place_together(request) == KeyPlacer::kSeveral;
   if (is_apart && told.error.empty()) {
-    told.error = kElsewhereError;
+    told.error = kCrossSlotError;
   }
   if (servers.size() == 1) {
     told.server = *servers.begin();

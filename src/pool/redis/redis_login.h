@@ -83,6 +83,10 @@ class RedisLogin final : public call::RedisLogin,
                        const placement::ServerOptions& server) override;
   void on_backend_failure(const backend::PoolOptions& pool, const placement::ServerOptions& server,
                           const backend::Failure& failure) override;
+  void on_layout_outdated(const backend::PoolOptions& pool, const placement::ServerOptions& server,
+                          std::string_view error) override {
+    events_.on_layout_outdated(pool, server, error);
+  }
 
   /// Whether requests may go to its pool; else `call` is answered.
   bool is_ready(call::Call& call);

@@ -1,7 +1,5 @@
 #include "pool/redis/redis_pool.h"
 
-#include <algorithm>
-#include <functional>
 #include <string>
 
 #include "backend/failure_text.h"
@@ -14,8 +12,6 @@
 #include "pool/redis/redis_scan.h"
 #include "pool/redis/redis_upload.h"
 #include "pool/redis/redis_wait.h"
-#include "protocol/redis_commands/block_requests.h"
-#include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_names.h"
 
 namespace kvferry::pool {
@@ -28,22 +24,8 @@ using redis::Routing;
 
 namespace {
 
-constexpr std::string_view kCrossSlotError =
-    "CROSSSLOT Keys in request don't hash to the same slot";
-constexpr std::string_view kSeveralServersError =
-    "ERR kvferry: a command for all servers cannot run inside a transaction, because the pool has "
-    "several";
-constexpr std::string_view kSortByError = "ERR BY option of SORT denied in Cluster mode.";
-constexpr std::string_view kSortGetError = "ERR GET option of SORT denied in Cluster mode.";
-constexpr std::string_view kKeylessError =
-    "ERR kvferry: a script without keys is refused by the proxy";
 constexpr std::uint32_t kKeyspaceCategory = redis::category_bit("keyspace");
 constexpr std::uint32_t kScripting = redis::category_bit("scripting");
-
-/// Messages go to the shard of their channel.
-bool is_placed_by_channel(const Request& request) {
-  return (request.command.flags & redis::kPubSub) != 0 && request.args.size() > 1;
-}
 
 /// WAIT and WAITAOF.
 bool asks_replicas(const redis::Command& command) {
@@ -65,6 +47,13 @@ void answer_error(Call& call, std::string_view text) {
 }  // namespace
 
 void RedisPool::send(Call& call, const Request& request) {
+  if (redirector_.is_active() && redirector_.hold(call, request)) [[unlikely]] {
+    return;
+  }
+  dispatch(call, request);
+}
+
+void RedisPool::dispatch(Call& call, const Request& request) {
   if (!has_database(call, request.database)) [[unlikely]] {
     return;
   }
@@ -79,6 +68,10 @@ void RedisPool::send(Call& call, const Request& request) {
 /// Only the bytes are translated. A gutter pool gets the client's own numbers, because it has a
 /// `db_base` of its own.
 void RedisPool::send_translated(Call& call, const Request& request) {
+  if (placer_.is_cluster() && request.command.name == "move") {
+    answer_error(call, "ERR MOVE is not allowed in cluster mode");
+    return;
+  }
   const bool is_for_gutter = request.command.routing != Routing::Broadcast &&
                              request.args.size() > 1 &&
                              place(request.args[1]) == placement::kNoServer;
@@ -114,7 +107,7 @@ void RedisPool::route(Call& call, const Request& request) {
 
 /// A reload may have left fewer; lanes are made for no others. False: `call` is answered.
 bool RedisPool::has_database(Call& call, std::uint32_t database) const {
-  if (database == 0 || database < options().redis.databases) [[likely]] {
+  if (database == 0 || (database < options().redis.databases && !placer_.is_cluster())) [[likely]] {
     return true;
   }
   answer_error(call, "ERR DB index is out of range");
@@ -141,7 +134,16 @@ void RedisPool::send_split(Call& call, const Request& request) {
   } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
     send_to(index, call, request);
   } else {
-    splits_.start(RedisLift::over(context_, kept_, call, request), request, request.command.merge);
+    start_split(call, request, request.command.merge);
+  }
+}
+
+void RedisPool::start_split(Call& call, const Request& request, redis::Merge merge) {
+  const std::uint64_t lane = call.origin.lane;
+  // With one part for each slot, one client's pipeline could otherwise fill a link.
+  if (splits_.start(RedisLift::over(context_, kept_, call, request), request, merge) ==
+      RedisSplits::Load::Crowded) [[unlikely]] {
+    redirector_.hold_next(lane);
   }
 }
 
@@ -151,7 +153,7 @@ void RedisPool::send_together(Call& call, const Request& request) {
     return;
   }
   redis::KeyOutcome outcome = redis::KeyOutcome::Found;
-  const std::string_view error = find_all_keys(request, outcome);
+  const std::string_view error = placer_.find_all_keys(request, outcome);
   if (outcome == redis::KeyOutcome::NotHere) {
     refuse_large(call);
     return;
@@ -160,16 +162,16 @@ void RedisPool::send_together(Call& call, const Request& request) {
     answer_error(call, error);
     return;
   }
-  if (keys_.is_empty() && request.command.key_rule == redis::KeyRule::Script) {
+  if (placer_.keys().is_empty() && request.command.key_rule == redis::KeyRule::Script) {
     send_keyless_script(call, request);
     return;
   }
-  if (outcome == redis::KeyOutcome::Refused || keys_.is_empty()) {
+  if (outcome == redis::KeyOutcome::Refused || placer_.keys().is_empty()) {
     send_keyless(call, request);
     return;
   }
-  const std::uint32_t index = place_together(request);
-  if (index == RedisSplits::kSeveral) {
+  const std::uint32_t index = placer_.place_together(request);
+  if (index == KeyPlacer::kSeveral) {
     send_apart(call, request);
     return;
   }
@@ -186,42 +188,13 @@ void RedisPool::send_apart(Call& call, const Request& request) {
   } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
     send_to(index, call, request);  // `same_slot: strict` is not what keeps it whole.
   } else {
-    splits_.start(RedisLift::over(context_, kept_, call, request), request, redis::Merge::Minimum);
+    start_split(call, request, redis::Merge::Minimum);
   }
-}
-
-std::string_view RedisPool::find_all_keys(const Request& request, redis::KeyOutcome& outcome) {
-  outcome = redis::find_keys(request.command, request.args, request.arg_count, keys_);
-  if (const std::string_view error = redis::key_error(request.command, outcome); !error.empty()) {
-    return error;
-  }
-  if (request.command.key_rule == redis::KeyRule::Sort && request.is_complete()) {
-    const redis::SortPatterns patterns = redis::find_sort_patterns(request.args);
-    if (patterns.has_by || patterns.has_get) {
-      return patterns.has_by ? kSortByError : kSortGetError;
-    }
-  }
-  return {};
-}
-
-std::uint32_t RedisPool::place_together(const Request& request) {
-  const placement::Placement& placement = *kept_.snapshot().placement;
-  const bool is_strict = options().redis.same_slot == backend::SameSlot::Strict;
-  const std::string_view first = request.args[keys_.all().front().index];
-  const std::uint32_t index = place(first);
-  for (const redis::KeyPlace& key : keys_.all().subspan(1)) {
-    const std::string_view other = request.args[key.index];
-    if (place(other) != index ||
-        (is_strict && placement.hashed_part(other) != placement.hashed_part(first))) {
-      return RedisSplits::kSeveral;
-    }
-  }
-  return index;
 }
 
 void RedisPool::send_keyless(Call& call, const Request& request) {
   static const redis::Command* const kRandomKey = redis::find_command("randomkey");
-  if (is_placed_by_channel(request)) {
+  if (KeyPlacer::is_placed_by_channel(request)) {
     send_to(place(request.args[1]), call, request);
     return;
   }
@@ -235,7 +208,7 @@ void RedisPool::send_keyless(Call& call, const Request& request) {
             request);  // All have the same functions; the first is asked for them.
     return;
   }
-  send_to(next_up(), call, request);
+  send_to(placer_.next_up(), call, request);
 }
 
 void RedisPool::send_keyless_script(Call& call, const Request& request) {
@@ -244,7 +217,7 @@ void RedisPool::send_keyless_script(Call& call, const Request& request) {
       send_script(first_up(), call, request);
       return;
     case backend::KeylessScripts::Any:
-      send_script(next_up(), call, request);
+      send_script(placer_.next_up(), call, request);
       return;
     case backend::KeylessScripts::All: {
       scripts_.note(request);
@@ -258,27 +231,6 @@ void RedisPool::send_keyless_script(Call& call, const Request& request) {
       reject(call, kKeylessError, options());
       return;
   }
-}
-
-std::uint32_t RedisPool::first_up() const {
-  for (std::uint32_t i = 0; i < shard_count(); ++i) {
-    if (!backends()[i]->shared_health()->is_down()) {
-      return i;
-    }
-  }
-  // A call may be what finds the server well again.
-  return backends().empty() ? placement::kNoServer : 0;
-}
-
-std::uint32_t RedisPool::next_up() {
-  const auto count = static_cast<std::uint32_t>(shard_count());
-  for (std::uint32_t i = 0; i < count; ++i) {
-    const std::uint32_t index = next_keyless_++ % count;
-    if (i + 1 == count || !backends()[index]->shared_health()->is_down()) {
-      return index;
-    }
-  }
-  return placement::kNoServer;
 }
 
 void RedisPool::send_to_all(Call& call, const Request& request) {
@@ -318,50 +270,19 @@ void RedisPool::ask_who_listens(Call& call, const Request& request) {
   }
 }
 
-std::string_view RedisPool::join(const Request& request, call::BlockPlace& place) {
-  const placement::Placement& placement = *kept_.snapshot().placement;
-  place.is_sole_server = has_one_shard();
-  if (has_one_shard()) {
-    return {};
+void RedisPool::execute(Call& call, const Block& block) {
+  if (redirector_.is_active() && redirector_.hold(call, block)) [[unlikely]] {
+    return;
   }
-  if (request.command.routing == Routing::Broadcast) {
-    return kSeveralServersError;
-  }
-  if (!placement.is_stable()) {
-    return {};
-  }
-  redis::KeyOutcome outcome = redis::KeyOutcome::Found;
-  if (const std::string_view error = find_all_keys(request, outcome); !error.empty()) {
-    return error;
-  }
-  if (keys_.is_empty() && request.command.key_rule == redis::KeyRule::Script &&
-      options().redis.keyless_scripts == backend::KeylessScripts::Refuse) {
-    return kKeylessError;
-  }
-  const auto fits = [&](std::string_view key) {
-    const std::uint32_t shard = this->place(key);
-    const std::uint64_t slot = options().redis.same_slot == backend::SameSlot::Strict
-                                   ? std::hash<std::string_view>()(placement.hashed_part(key))
-                                   : shard;
-    if (!place.is_known) {
-      place = {.is_known = true, .shard = shard, .slot = slot};
-    }
-    return place.slot == slot;
-  };
-  const bool has_channel = is_placed_by_channel(request);
-  const bool fits_all = (!has_channel || fits(request.args[1])) &&
-                        std::ranges::all_of(keys_.all(), [&](const redis::KeyPlace& key) {
-                          return fits(request.args[key.index]);
-                        });
-  return fits_all ? std::string_view() : kCrossSlotError;
+  dispatch(call, block);
 }
 
-void RedisPool::execute(Call& call, const Block& block) {
+void RedisPool::dispatch(Call& call, const Block& block) {
   if (!has_database(call, block.database)) {
     return;
   }
   std::uint32_t index = placement::kNoServer;
-  if (const std::string_view error = place_block(block, index); !error.empty()) {
+  if (const std::string_view error = placer_.place_block(block, index); !error.empty()) {
     answer_error(call, "EXECABORT Transaction discarded because of: " + std::string(error));
   } else if (index == placement::kNoServer && gutter_.is_there()) {
     gutter_.execute(call, block);
@@ -379,40 +300,6 @@ void RedisPool::execute(Call& call, const Block& block) {
   }
 }
 
-std::string_view RedisPool::place_block(const Block& block, std::uint32_t& index) {
-  if (has_one_shard()) {
-    index = place({});
-    return {};
-  }
-  // Each command was let in when it was queued, but keys may have moved since.
-  call::BlockPlace place;
-  std::string_view error;
-  redis::for_each_request(block, [&](const Request& request) {
-    error = join(request, place);
-    return error.empty();
-  });
-  if (!kept_.snapshot().placement->is_stable()) {
-    index = this->place({});
-  } else {
-    index = place.is_known ? place.shard : first_up();
-  }
-  return error;
-}
-
-std::string_view RedisPool::place_pin(const Request& request, std::uint32_t& index) {
-  if (has_one_shard() || !kept_.snapshot().placement->is_stable()) {
-    index = place({});
-    return {};
-  }
-  redis::KeyOutcome outcome = redis::KeyOutcome::Found;
-  if (const std::string_view error = find_all_keys(request, outcome); !error.empty()) {
-    return error;
-  }
-  const bool has_keys = outcome == redis::KeyOutcome::Found && !keys_.is_empty();
-  index = has_keys ? place_together(request) : first_up();  // Any server says what is wrong.
-  return index == RedisSplits::kSeveral ? kCrossSlotError : std::string_view();
-}
-
 call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUse use) {
   if (!has_database(call, request.database)) {
     return nullptr;
@@ -425,7 +312,7 @@ call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUs
     return nullptr;
   }
   std::uint32_t index = placement::kNoServer;
-  if (const std::string_view error = place_pin(request, index); !error.empty()) {
+  if (const std::string_view error = placer_.place_pin(request, index); !error.empty()) {
     answer_error(call, error);
     return nullptr;
   }

@@ -14,6 +14,7 @@
 //   big argument         -> an exclusive link of the key's backend, streamed
 //   big request          -> the same, or one of each backend of its keys (redis_upload.h)
 //
+// Redirects of a cluster and changes of a primary: redirects/redirector.h.
 // A client that speaks version 3 may have servers that do not: redis_lift.h.
 //
 // Which of these it is, the command table says. Commands that a session answers by itself, or that
@@ -37,14 +38,15 @@
 #include "call/target.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
+#include "pool/redis/key_placer.h"
 #include "pool/redis/pubsub/redis_hubs.h"
+#include "pool/redis/redirects/redirector.h"
 #include "pool/redis/redis_backend.h"
 #include "pool/redis/redis_gutter.h"
 #include "pool/redis/redis_scripts.h"
 #include "pool/redis/redis_shared.h"
 #include "pool/redis/redis_splits.h"
 #include "pool/snapshot.h"
-#include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
 
 namespace kvferry::call {
@@ -55,7 +57,7 @@ namespace kvferry::pool {
 
 class RedisLogins;
 
-class RedisPool final : public call::Target {
+class RedisPool final : public call::Target, private Dispatcher {
  public:
   using call::Target::send;
   using Backends = KeptBackends<RedisBackend>::List;
@@ -65,7 +67,9 @@ class RedisPool final : public call::Target {
 
   void send(call::Call& call, const redis::Request& request) override;
   void execute(call::Call& call, const redis::Block& block) override;
-  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
+    return placer_.join(request, place);
+  }
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
   call::Explanation explain(const redis::Request& request) override;  // redis_explain.cc
   call::SubscriptionHub* hub(std::string_view /*channel*/) override { return &hub_; }
@@ -99,20 +103,21 @@ class RedisPool final : public call::Target {
   /// The servers judge who clients are (auth_mode: passthrough); null: kvferry does.
   call::RedisLogins* logins() const;
   /// Where scripts without keys run, so that they all meet at one backend.
-  std::uint32_t first_up() const;
+  std::uint32_t first_up() const { return placer_.first_up(); }
 
   const backend::PoolOptions& options() const { return kept_.options(); }
   const Backends& backends() const { return kept_.list(); }
   std::size_t shard_count() const { return kept_.snapshot().shard_count(); }
 
  private:
-  std::uint32_t place(std::string_view key) {
-    return kept_.snapshot().placement->select(key, kept_.random_state());
-  }
+  std::uint32_t place(std::string_view key) { return placer_.place(key); }
+  void dispatch(call::Call& call, const redis::Request& request) override;
+  void dispatch(call::Call& call, const redis::Block& block) override;
   void send_translated(call::Call& call, const redis::Request& request);
   void route(call::Call& call, const redis::Request& request);
   void send_single(call::Call& call, const redis::Request& request);
   void send_split(call::Call& call, const redis::Request& request);
+  void start_split(call::Call& call, const redis::Request& request, redis::Merge merge);
   void send_together(call::Call& call, const redis::Request& request);
   void send_apart(call::Call& call, const redis::Request& request);
   void send_keyless(call::Call& call, const redis::Request& request);
@@ -123,8 +128,6 @@ class RedisPool final : public call::Target {
   void follow_auth_mode();
   void follow_slow_lane();
   std::vector<std::shared_ptr<backend::BackendStats>> shared_stats() const;
-  /// Where a command runs that has no key: one after the other.
-  std::uint32_t next_up();
   void send_to(std::uint32_t index, call::Call& call, const redis::Request& request);
   /// As send_to(), for commands that may name a script.
   void send_script(std::uint32_t index, call::Call& call, const redis::Request& request);
@@ -134,29 +137,20 @@ class RedisPool final : public call::Target {
   void send_elsewhere(call::Call& call, const redis::Request& request);
   void refuse_command(call::Call& call, const redis::Request& request) const;
   void refuse_large(call::Call& call) const;
-  bool has_one_shard() const { return shard_count() == 1; }
+  bool has_one_shard() const { return placer_.has_one_shard(); }
   bool has_database(call::Call& call, std::uint32_t database) const;
-  /// Fills keys_. An error when they are not all that the request touches, or wrong.
-  std::string_view find_all_keys(const redis::Request& request, redis::KeyOutcome& outcome);
-  /// The backend of all keys of `block`, or the error when there is no such.
-  std::string_view place_block(const redis::Block& block, std::uint32_t& index);
-  /// The backend of all keys in keys_, kSeveral or kNoServer.
-  std::uint32_t place_together(const redis::Request& request);
-  /// The backend of all keys of a request that gets a connection of its own, or the error when
-  /// there is no such.
-  std::string_view place_pin(const redis::Request& request, std::uint32_t& index);
 
   PoolContext context_;
-  KeptBackends<RedisBackend> kept_;
   std::shared_ptr<RedisShared> shared_;
+  Redirector redirector_;  // The backends point to it.
+  KeptBackends<RedisBackend> kept_;
+  KeyPlacer placer_;
   RedisHubs hub_;
   RedisGutter gutter_;
   RedisSplits splits_;
   RedisScripts scripts_;
   std::unique_ptr<RedisPool> slow_lane_;
   std::unique_ptr<RedisLogins> logins_;  // Since they were first judged by the servers.
-  redis::KeyPlaces keys_;                // Of the request that is being sent.
-  std::uint32_t next_keyless_ = 0;       // Backend of the next command without a key.
 };
 
 }  // namespace kvferry::pool

@@ -11,13 +11,17 @@ namespace kvferry::pool {
 
 RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot)
     : context_(context),
-      kept_(context, std::move(snapshot)),
-      shared_(kept_.snapshot().redis != nullptr ? kept_.snapshot().redis
-                                                : std::make_shared<RedisShared>()),
+      shared_(snapshot->redis != nullptr ? snapshot->redis : std::make_shared<RedisShared>()),
+      redirector_(context,
+                  {.kept = kept_, .scripts = scripts_, .splits = splits_, .dispatcher = *this},
+                  shared_->counts),
+      kept_(context, std::move(snapshot), &redirector_),
+      placer_(kept_),
       hub_(context, kept_),
       gutter_(context_),
       splits_(context_, kept_, shared_->counts, gutter_),
       scripts_(context_, *shared_) {
+  redirector_.after_snapshot();
   follow_slow_lane();
   follow_auth_mode();
 }
@@ -25,7 +29,9 @@ RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnaps
 RedisPool::~RedisPool() = default;
 
 void RedisPool::apply(std::shared_ptr<const PoolSnapshot> snapshot) {
-  kept_.apply(std::move(snapshot));
+  redirector_.before_snapshot(*snapshot);
+  kept_.apply(std::move(snapshot), redirector_.is_idle());
+  redirector_.after_snapshot();
   hub_.follow();
   follow_slow_lane();
   follow_auth_mode();
@@ -105,6 +111,7 @@ void RedisPool::retire() {
 
 void RedisPool::shut() {
   hub_.retire();
+  redirector_.shut();
   kept_.shut();
   if (slow_lane_ != nullptr) {
     slow_lane_->shut();
@@ -115,7 +122,8 @@ void RedisPool::shut() {
 }
 
 bool RedisPool::is_drained() const {
-  return kept_.is_drained() && (slow_lane_ == nullptr || slow_lane_->is_drained()) &&
+  return kept_.is_drained() && redirector_.is_idle() &&
+         (slow_lane_ == nullptr || slow_lane_->is_drained()) &&
          (logins_ == nullptr || logins_->is_drained());
 }
 

@@ -67,6 +67,7 @@ void RedisScriptCall::give_up() {
 Flow RedisScriptCall::on_reply(Call& call, const ReplyPart& part) {
   const bool is_of_load = left_ == 2 && !part.is_last;
   left_ = part.is_last ? 0 : call.reply_count;
+  is_elsewhere_ = call.source != link_;
   if (is_of_load) {
     has_load_ = left_ == 2;
     return Flow::Continue;  // What came of it shows in the next reply.
@@ -90,7 +91,7 @@ Flow RedisScriptCall::on_reply(Call& call, const ReplyPart& part) {
 
 /// The last part ends this object.
 Flow RedisScriptCall::pass_on(const ReplyPart& part) {
-  if (part.is_first && !memcache::is_error(part.code)) {
+  if (part.is_first && !memcache::is_error(part.code) && !is_elsewhere_) {
     home_.note_known(backend_, digest_);
   }
   Call& parent = parent_;

@@ -49,6 +49,9 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   }
   /// The server was given the script, and does not have it all the same.
   bool was_loaded() const { return is_loaded_; }
+  /// The reply has come from another link than the one that the request was written to, which may
+  /// be gone.
+  bool is_elsewhere() const { return is_elsewhere_; }
   /// Calls of the client that wait at the link.
   std::uint32_t later_calls() const { return link_->count_lane(parent_.origin.lane); }
   /// SCRIPT LOAD was written to `link` with it, and is not answered.
@@ -74,6 +77,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   std::uint32_t left_ = 0;  // Replies that have not ended.
   bool has_load_ = false;   // SCRIPT LOAD is what the first of them answers.
   bool is_loaded_ = false;  // The server was given the script.
+  bool is_elsewhere_ = false;
 };
 
 }  // namespace kvferry::pool

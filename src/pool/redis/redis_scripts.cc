@@ -172,13 +172,13 @@ void RedisScripts::take_waiting(const RedisScriptCall& like, Use use) {
 void RedisScripts::on_missing(RedisScriptCall& missing) {
   const auto ask_again = [](RedisScriptCall& call) { call.ask_again(); };
   const auto give_up = [](RedisScriptCall& call) { call.give_up(); };
-  const bool is_hopeless =
-      missing.was_loaded() || shared_.scripts.find(missing.digest()) == nullptr;
+  const bool is_hopeless = missing.is_elsewhere() || missing.was_loaded() ||
+                           shared_.scripts.find(missing.digest()) == nullptr;
   std::uint32_t asked = 0;
   for (RedisScriptCall* call = asked_.front(); call != nullptr; call = asked_.next(*call)) {
     asked += call->is_like(missing) ? 1 : 0;
   }
-  const std::uint32_t later = missing.later_calls();
+  const std::uint32_t later = is_hopeless ? 0 : missing.later_calls();
   if (is_hopeless || later != asked) {
     take_waiting(missing, give_up);
     missing.give_up();

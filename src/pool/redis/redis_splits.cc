@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "fanout/multigets.h"
+#include "placement/key_hash.h"
 #include "pool/redis/redis_upload.h"
 #include "protocol/resp/request_writer.h"
 
@@ -16,7 +17,25 @@ namespace kvferry::pool {
 using call::Call;
 using redis::Request;
 
+/// A node refuses keys of different slots even if it owns them all.
+std::uint32_t RedisSplits::place_slots(const Request& request) {
+  const std::uint32_t stride = stride_of(request.command);
+  places_.resize((request.args.size() - 1) / stride);
+  std::uint32_t differences = 0;
+  for (std::size_t i = 0; i < places_.size(); ++i) {
+    places_[i] = placement::cluster_slot(request.args[1 + i * stride]);
+    differences |= places_[i] ^ places_.front();
+  }
+  const std::uint32_t batch = options().redis.split_batch;
+  return differences == 0 && (batch == 0 || places_.size() <= batch)
+             ? kept_.snapshot().placement->shard_of_slot(places_.front())
+             : kSeveral;
+}
+
 std::uint32_t RedisSplits::place(const Request& request) {
+  if (is_cluster()) {
+    return place_slots(request);
+  }
   const std::uint32_t stride = stride_of(request.command);
   places_.resize((request.args.size() - 1) / stride);
   kept_.snapshot().placement->select_each(request.args.subspan(1), stride, places_,
@@ -40,13 +59,13 @@ std::uint32_t RedisSplits::place(const Request& request) {
   return is_one && (batch == 0 || places_.size() <= batch) ? first : kSeveral;
 }
 
-void RedisSplits::number_parts() {
-  const std::uint32_t batch = options().redis.split_batch;
-  part_of_backend_.assign(kept_.list().size() + 1, placement::kNoServer);
+void RedisSplits::number_parts(std::uint32_t batch) {
+  part_of_place_.resize(is_cluster() ? placement::kSlotCount : kept_.list().size() + 1,
+                        placement::kNoServer);
   backend_of_part_.clear();
   keys_of_part_.clear();
   for (std::uint32_t& place : places_) {
-    std::uint32_t& part = part_of_backend_[place];
+    std::uint32_t& part = part_of_place_[place];
     if (part == placement::kNoServer || (batch != 0 && keys_of_part_[part] == batch)) {
       part = static_cast<std::uint32_t>(backend_of_part_.size());
       backend_of_part_.push_back(place);
@@ -55,10 +74,26 @@ void RedisSplits::number_parts() {
     ++keys_of_part_[part];
     place = part;
   }
+  for (std::uint32_t& place : backend_of_part_) {
+    part_of_place_[place] = placement::kNoServer;
+    place = is_cluster() ? kept_.snapshot().placement->shard_of_slot(place) : place;
+  }
 }
 
-void RedisSplits::start(Call& parent, const Request& request, redis::Merge merge) {
-  number_parts();
+RedisSplits::Load RedisSplits::start(Call& parent, const Request& request, redis::Merge merge) {
+  number_parts(options().redis.split_batch);
+  return send_parts(parent, request, merge);
+}
+
+void RedisSplits::start_key_by_key(Call& parent, const Request& request) {
+  place_slots(request);
+  number_parts(1);
+  send_parts(parent, request, request.command.merge);
+}
+
+RedisSplits::Load RedisSplits::send_parts(Call& parent, const Request& request,
+                                          redis::Merge merge) {
+  inflight_max_ = 0;
   RedisSplit& split = make(parent, request, merge);
   const std::uint32_t count = split.part_count_;
   for (std::uint32_t part = 0; part < count; ++part) {
@@ -69,6 +104,7 @@ void RedisSplits::start(Call& parent, const Request& request, redis::Merge merge
   if (split.parts_left_ == 0) {
     split.finish_all();
   }
+  return is_cluster() && inflight_max_ > options().max_inflight / 2 ? Load::Crowded : Load::Normal;
 }
 
 RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge merge) {
@@ -145,10 +181,15 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
     return;
   }
   Call& call = *split.parts_[index].call;
+  if (split.parts_[index].shard == placement::kNoServer) [[unlikely]] {
+    backend::answer_no_backend(call, options());
+    return;
+  }
   backend::Backend& lane =
       kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
+  // A cluster may get thousands of small parts, which would take turns on the exclusive links.
   if (request.bytes.size() >= call::kApartBytesMin && options().sends_large_apart &&
-      !call.origin.is_unawaited) [[unlikely]] {
+      !is_cluster() && !call.origin.is_unawaited) [[unlikely]] {
     base::ByteChain bytes;
     write_part(split, index, request,
                [&](std::string_view piece) { bytes.append(loop_.blocks(), piece); });
@@ -169,6 +210,7 @@ void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Reques
   lane.stats().bytes_sent.add(bytes);
   lane.stats().fragments.add(1);
   link->commit(call);
+  inflight_max_ = std::max(inflight_max_, link->inflight());
 }
 
 /// Room that a request of very many keys took is not kept.

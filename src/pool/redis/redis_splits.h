@@ -41,19 +41,26 @@ class RedisSplits {
 
   /// Places the keys of `request`, which is complete and has whole strides of arguments. The
   /// backend of all of them, or kSeveral, or kNoServer when none is live. More keys than
-  /// `split_batch` are kSeveral too.
+  /// `split_batch` are kSeveral too, and so are several slots of a cluster.
   std::uint32_t place(const redis::Request& request);
   static constexpr std::uint32_t kSeveral = placement::kNoServer - 1;
+  /// Crowded means that a link to a cluster node has reached half of `max_inflight`.
+  enum class Load : std::uint8_t { Normal, Crowded };
   /// Sends the parts of `request`, whose keys were just placed: kSeveral. Their replies are merged
   /// by KeyedArray, Sum, Minimum or AllOk.
-  void start(call::Call& parent, const redis::Request& request, redis::Merge merge);
+  Load start(call::Call& parent, const redis::Request& request, redis::Merge merge);
+  /// Sends one part for each key of `request`, whose slot is migrating in a cluster.
+  void start_key_by_key(call::Call& parent, const redis::Request& request);
 
  private:
   friend class RedisSplit;
 
   const backend::PoolOptions& options() const { return kept_.options(); }
   void count(RedisEvent event) { counts_.add(event); }
-  void number_parts();
+  bool is_cluster() const { return options().topology.kind == backend::TopologyKind::Cluster; }
+  std::uint32_t place_slots(const redis::Request& request);
+  void number_parts(std::uint32_t batch);
+  Load send_parts(call::Call& parent, const redis::Request& request, redis::Merge merge);
   RedisSplit& make(call::Call& parent, const redis::Request& request, redis::Merge merge);
   void send_part(RedisSplit& split, std::uint32_t index, const redis::Request& request);
   /// Passes the request of a part to `write(std::string_view)`.
@@ -73,12 +80,13 @@ class RedisSplits {
   RedisCounts& counts_;
   RedisGutter& gutter_;
   // Scratch, kept to spare allocations.
-  std::vector<std::uint32_t> places_;           // Of each key, its backend; then its part.
-  std::vector<std::uint32_t> part_of_backend_;  // The one that takes further keys.
+  std::vector<std::uint32_t> places_;         // Of each key, its backend or slot; then its part.
+  std::vector<std::uint32_t> part_of_place_;  // The part that takes further keys.
   std::vector<std::uint32_t> backend_of_part_;
   std::vector<std::uint32_t> keys_of_part_;
   std::vector<iovec> runs_;
   std::string text_;
+  std::uint32_t inflight_max_ = 0;  // Among the links that the parts were written to.
 };
 
 }  // namespace kvferry::pool

@@ -1,0 +1,41 @@
+// The rules for a call that a server has declined: whether, where and when it is sent again.
+//
+// Threads: one worker. The functions do no I/O.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "backend/options.h"
+#include "base/clock.h"
+#include "pool/redis/redirects/tracked_call.h"
+
+namespace kvferry::pool {
+
+inline constexpr std::uint32_t kRedirectsMax = 5;
+/// An older ASK is not followed; the slot's owner is asked again.
+inline constexpr base::Millis kAskAgeMax{100};
+/// How long a request is held in a pool that has neither `queue_timeout` nor `timeout`.
+inline constexpr base::Millis kHoldWithoutTimeout{5000};
+
+/// How long a request may be held, or wait to be resent.
+base::Millis hold_time_max(const backend::PoolOptions& options);
+/// How long a replaced primary may take to answer the calls that it has received.
+base::Millis replaced_primary_grace(const backend::PoolOptions& options);
+
+/// Whether the pool keeps `error` from the client, to send `tracked` again.
+bool is_followed(const backend::PoolOptions& options, const TrackedCall& tracked,
+                 std::string_view error);
+
+enum class RetryVerdict : std::uint8_t {
+  Resend,
+  TooLarge,
+  TooManyRedirects,
+  AskingRefused,
+  OutOfTime
+};
+/// Sets the way and the time of the next attempt after `tracked.error`.
+RetryVerdict plan_retry(const backend::PoolOptions& options, TrackedCall& tracked,
+                        base::SteadyTime now);
+
+}  // namespace kvferry::pool

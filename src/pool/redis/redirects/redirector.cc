@@ -1,0 +1,310 @@
+#include "pool/redis/redirects/redirector.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "backend/unanswered_requests.h"
+#include "placement/key_hash.h"
+#include "pool/redis/redirects/client_queue.h"
+#include "pool/redis/redirects/redirect_policy.h"
+#include "protocol/redis_commands/block_requests.h"
+
+namespace kvferry::pool {
+
+using backend::Redirect;
+using backend::UnansweredRequests;
+using call::Call;
+using redis::Block;
+using redis::Request;
+
+namespace {
+
+/// Deadlines and delays are checked at this interval while any queue exists.
+constexpr base::Millis kRedirectTick{4};
+/// The shortest time between two reports to the control thread.
+constexpr base::Millis kFleetReportInterval{20};
+constexpr base::Millis kStaticReportInterval{1000};
+/// A slot counts as migrating for this long after an ASK or TRYAGAIN.
+constexpr base::Millis kMigrationMemory{1000};
+
+}  // namespace
+
+Redirector::Redirector(const PoolContext& context, const Parts& parts, RedisCounts& counts)
+    : context_(context),
+      kept_(parts.kept),
+      scripts_(parts.scripts),
+      splits_(parts.splits),
+      dispatcher_(parts.dispatcher),
+      counts_(counts),
+      routes_(parts.kept),
+      wake_task_(net::Task::Callback::to<&Redirector::on_wake>(this)),
+      tick_timer_(net::Timer::Callback::to<&Redirector::on_tick>(this)) {}
+
+Redirector::~Redirector() = default;
+
+ClientQueue& Redirector::queue_of(std::uint64_t lane) {
+  std::unique_ptr<ClientQueue>& queue = queues_[lane];
+  if (queue == nullptr) {
+    queue = std::make_unique<ClientQueue>(*this);
+    update_activity();
+  }
+  return *queue;
+}
+
+ClientQueue* Redirector::busy_queue(std::uint64_t lane) const {
+  const auto found = queues_.find(lane);
+  return found != queues_.end() && found->second->is_busy() ? found->second.get() : nullptr;
+}
+
+bool Redirector::is_idle() const {
+  return std::ranges::none_of(queues_, [](const auto& entry) { return entry.second->is_busy(); });
+}
+
+void Redirector::hold_next(std::uint64_t lane) {
+  if (!is_shut_) {
+    queue_of(lane).request_scan();
+  }
+}
+
+template <typename Held>
+bool Redirector::hold_if_needed(Call& call, const Held& held) {
+  const std::uint64_t lane = call.origin.lane;
+  if (is_shut_) {
+    return false;
+  }
+  if (!is_applying_ && busy_queue(lane) == nullptr && find_gap(held).empty()) {
+    if (may_be_declined_alone(held)) {
+      hold_next(lane);
+    }
+    return false;
+  }
+  if (held_bytes_ >= options().max_queue_bytes) {
+    const backend::Failure failure{
+        .kind = call::FailureKind::Overload,
+        .detail = "too many commands wait for a redirect or failover; the command did not run"};
+    call::fail(call, backend::failure_line(options(), {}, failure), failure.summary());
+  } else {
+    queue_of(lane).hold(std::make_unique<HeldRequest>(call, held, now()));
+  }
+  return true;
+}
+
+bool Redirector::hold(Call& call, const Request& request) {
+  return hold_if_needed(call, request);
+}
+
+bool Redirector::hold(Call& call, const Block& block) {
+  return hold_if_needed(call, block);
+}
+
+std::string Redirector::find_gap(const Request& request) {
+  std::string gap;
+  if (!has_gaps_) {
+    return gap;
+  }
+  if (routes_.lacks_layout()) {
+    return "the pool has not found its servers yet; the command did not run";
+  }
+  for_each_key(request, keys_, [&](std::string_view key) {
+    if (gap.empty() && routes_.primary_of(routes_.shard_of(key)) == nullptr) {
+      gap = routes_.is_cluster()
+                ? "no known node serves hash slot " + std::to_string(placement::cluster_slot(key))
+                : "the primary of the key's shard is unknown";
+      gap += "; the command did not run";
+    }
+  });
+  return gap;
+}
+
+std::string Redirector::find_gap(const Block& block) {
+  std::string gap;
+  if (has_gaps_) {
+    redis::for_each_request(block, [&](const Request& request) {
+      gap = find_gap(request);
+      return gap.empty();
+    });
+  }
+  return gap;
+}
+
+std::size_t Redirector::count_migrating_keys(const Request& request) {
+  std::size_t keys = 0;
+  for_each_key(request, keys_, [&](std::string_view key) {
+    keys += migrating_.count(placement::cluster_slot(key));
+  });
+  return keys;
+}
+
+std::size_t Redirector::count_migrating_keys(const Block& block) {
+  std::size_t keys = 0;
+  redis::for_each_request(block, [&](const Request& request) {
+    keys += count_migrating_keys(request);
+    return true;
+  });
+  return keys;
+}
+
+template <typename Use>
+void Redirector::scan(RedisBackend& node, Use use) {
+  node.for_each_lane([&](resp::Version version, std::uint32_t database, backend::Backend& lane) {
+    const LanePlace place{.node = node, .version = version, .database = database};
+    lane.for_each_link([&](backend::Link& link) {
+      UnansweredRequests requests(link);
+      while (Call* const call = requests.next()) {
+        use(*call, requests, place);
+      }
+    });
+  });
+}
+
+void Redirector::scan_for(ClientQueue& queue) {
+  kept_.for_each([&](RedisBackend& node) {
+    scan(node, [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
+      if (busy_queue(call.origin.lane) == &queue) {
+        queue.track(call, requests, place);
+      }
+    });
+  });
+}
+
+void Redirector::report(const placement::ServerOptions& server, std::string_view error) {
+  if (now() >= next_report_at_) {
+    next_report_at_ =
+        now() + (routes_.has_failover() ? kFleetReportInterval : kStaticReportInterval);
+    context_.events.on_layout_outdated(options(), server, error.substr(0, error.find('\r')));
+  }
+}
+
+void Redirector::on_redirect(backend::Backend& backend, Call& call, std::string_view error) {
+  const Redirect redirect = backend::parse_redirect(error);
+  const bool is_script = redis::command(call.redis_command).key_rule == redis::KeyRule::Script;
+  const bool is_of_layout = redirect.kind == Redirect::Kind::Moved ||
+                            redirect.kind == Redirect::Kind::ReadOnly ||
+                            redirect.kind == Redirect::Kind::ClusterDown;
+  if (!routes_.has_failover()) {
+    if ((is_of_layout || redirect.names_node()) && !is_script) {
+      report(backend.server(), error);
+    }
+    return;
+  }
+  if (is_of_layout) {
+    report(backend.server(), error);
+  }
+  const bool is_passed_on = redirect.kind == Redirect::Kind::ClusterDown &&
+                            options().topology.clusterdown_wait.count() == 0;
+  const ClientQueue* const known = busy_queue(call.origin.lane);
+  if (is_shut_ || is_passed_on || (known != nullptr && known->tracks(call))) {
+    return;
+  }
+  const bool is_of_replicas =
+      redirect.kind == Redirect::Kind::Loading || redirect.kind == Redirect::Kind::MasterDown;
+  // The replies to the client's later calls on this link may follow at once.
+  kept_.for_each([&](RedisBackend& node) {
+    if (node.shared_stats() != backend.shared_stats() ||
+        (is_of_replicas && !routes_.is_replica(node))) {
+      return;
+    }
+    ClientQueue& queue = queue_of(call.origin.lane);
+    queue.request_scan();
+    scan(node, [&](Call& other, UnansweredRequests& requests, const LanePlace& place) {
+      if (other.origin.lane == call.origin.lane) {
+        queue.track(other, requests, place);
+      }
+    });
+  });
+}
+
+void Redirector::note_redirect(const Redirect& redirect, const TrackedCall& tracked) {
+  if (redirect.names_node()) {
+    count(redirect.kind == Redirect::Kind::Moved ? RedisEvent::Moved : RedisEvent::Asked);
+  }
+  const auto& key = tracked.request.first_key;
+  if (key && (redirect.kind == Redirect::Kind::Ask || redirect.kind == Redirect::Kind::TryAgain)) {
+    migrating_[placement::cluster_slot(*key)] = now();
+  }
+  if (redirect.kind == Redirect::Kind::Ask &&
+      routes_.node_named(redirect, *tracked.node) == nullptr) {
+    report(tracked.node->server(), tracked.error);
+  }
+}
+
+void Redirector::before_snapshot(const PoolSnapshot& next) {
+  is_applying_ = is_active_ = true;
+  const std::vector<RouteChange> changes = compare_routes(kept_.snapshot(), next);
+  const base::SteadyTime cut_at = now() + replaced_primary_grace(options());
+  for (std::size_t shard = 0; shard < changes.size() && !is_shut_; ++shard) {
+    const RouteChange& change = changes[shard];
+    RedisBackend& node = *kept_.primaries()[shard];
+    if (!change.loses_keys) {
+      continue;
+    }
+    scan(node, [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
+      ClientQueue& queue = queue_of(call.origin.lane);
+      queue.request_scan();
+      TrackedCall& tracked = queue.track(call, requests, place);
+      if (change.is_replaced) {
+        tracked.cut_at = cut_at;
+        tracked.shard = change.successor;
+      }
+    });
+    if (change.is_replaced) {
+      node.for_each_lane([](resp::Version /*version*/, std::uint32_t /*database*/,
+                            backend::Backend& lane) { lane.stop_sending(); });
+    }
+  }
+}
+
+void Redirector::after_snapshot() {
+  is_applying_ = false;
+  has_gaps_ = routes_.has_gaps();
+  update_activity();
+}
+
+void Redirector::shut() {
+  is_shut_ = true;
+  for (const auto& [lane, queue] : queues_) {
+    queue->shut();  // No queue is added from now on.
+  }
+}
+
+void Redirector::wake() {
+  context_.loop.defer(wake_task_);
+}
+
+void Redirector::advance(bool is_tick) {
+  std::vector<ClientQueue*> queues;
+  queues.reserve(queues_.size());
+  for (const auto& [lane, queue] : queues_) {
+    queues.push_back(queue.get());
+  }
+  if (std::ranges::any_of(queues, &ClientQueue::wants_scan)) {
+    kept_.for_each([&](RedisBackend& node) {
+      scan(node, [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
+        if (ClientQueue* const queue = busy_queue(call.origin.lane)) {
+          queue->track(call, requests, place);
+        }
+      });
+    });
+    std::ranges::for_each(queues, &ClientQueue::on_scanned);
+  }
+  for (ClientQueue* const queue : queues) {
+    queue->advance(is_tick);
+  }
+  std::erase_if(queues_, [](const auto& entry) { return !entry.second->is_busy(); });
+  if (is_tick) {
+    std::erase_if(migrating_,
+                  [&](const auto& slot) { return now() - slot.second > kMigrationMemory; });
+  }
+  update_activity();
+}
+
+void Redirector::update_activity() {
+  const bool needs_tick = !queues_.empty() || !migrating_.empty();
+  is_active_ = needs_tick || has_gaps_ || is_applying_;
+  if (needs_tick && !tick_timer_.is_armed()) {
+    context_.loop.timers().arm(tick_timer_, now() + kRedirectTick);
+  }
+}
+
+}  // namespace kvferry::pool

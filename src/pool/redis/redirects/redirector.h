@@ -1,0 +1,127 @@
+// Redirector: follows MOVED, ASK and similar errors for one Redis pool, and keeps each client's
+// order when a snapshot changes the routes. README.md has the invariants.
+//
+// A pool with a fixed list of servers only reports such errors, and its clients receive them.
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+
+#include "backend/backend.h"
+#include "backend/redirect.h"
+#include "net/loop.h"
+#include "net/timer.h"
+#include "pool/kept_backends.h"
+#include "pool/pool_context.h"
+#include "pool/redis/redirects/held_request.h"
+#include "pool/redis/redirects/routes.h"
+#include "pool/redis/redis_scripts.h"
+#include "pool/redis/redis_shared.h"
+#include "pool/redis/redis_splits.h"
+#include "protocol/redis_commands/key_places.h"
+
+namespace kvferry::pool {
+
+class ClientQueue;
+struct TrackedCall;
+
+class Redirector final : public backend::RedirectHandler {
+ public:
+  /// The other parts of the pool. The constructor only stores these references.
+  struct Parts {
+    KeptBackends<RedisBackend>& kept;
+    RedisScripts& scripts;
+    RedisSplits& splits;
+    Dispatcher& dispatcher;
+  };
+  Redirector(const PoolContext& context, const Parts& parts, RedisCounts& counts);
+  ~Redirector();
+  Redirector(const Redirector&) = delete;
+  Redirector& operator=(const Redirector&) = delete;
+
+  /// While this is false, hold() would take no request.
+  bool is_active() const { return is_active_; }
+  /// Takes the call over and returns true if it must not be sent now.
+  bool hold(call::Call& call, const redis::Request& request);
+  bool hold(call::Call& call, const redis::Block& block);
+  /// Holds the client's next requests until its outstanding calls have ended.
+  void hold_next(std::uint64_t lane);
+
+  /// Call these around a change of the snapshot, and the second one after the first snapshot too.
+  /// All requests are held in between.
+  void before_snapshot(const PoolSnapshot& next);
+  void after_snapshot();
+  /// Fails every call that is on no link, and resends nothing from now on.
+  void shut();
+  /// Whether no call is held or tracked. Tracked calls point to backends, even to removed ones.
+  bool is_idle() const;
+
+  void on_redirect(backend::Backend& backend, call::Call& call, std::string_view error) override;
+
+ private:
+  friend class ClientQueue;
+
+  const backend::PoolOptions& options() const { return kept_.options(); }
+  base::SteadyTime now() const { return context_.loop.now(); }
+  void count(RedisEvent event) { counts_.add(event); }
+  ClientQueue& queue_of(std::uint64_t lane);
+  ClientQueue* busy_queue(std::uint64_t lane) const;
+  template <typename Held>
+  bool hold_if_needed(call::Call& call, const Held& held);
+  void report(const placement::ServerOptions& server, std::string_view error);
+  void note_redirect(const backend::Redirect& redirect, const TrackedCall& tracked);
+
+  /// Returns why the request has no server, or an empty string if it has one.
+  std::string find_gap(const redis::Request& request);
+  std::string find_gap(const redis::Block& block);
+  bool has_gutter_for_gaps() const { return options().on_down == backend::OnDown::Pool; }
+  /// Whether the request has several keys in slots that were migrating a moment ago. It may get
+  /// TRYAGAIN while a later request on one of its keys runs.
+  template <typename Held>
+  bool may_be_declined_alone(const Held& held) {
+    return !migrating_.empty() && count_migrating_keys(held) > 1;
+  }
+  std::size_t count_migrating_keys(const redis::Request& request);
+  std::size_t count_migrating_keys(const redis::Block& block);
+
+  /// Offers each call on the shared and exclusive links of `node` to `use`, with its requests and
+  /// its LanePlace.
+  template <typename Use>
+  void scan(RedisBackend& node, Use use);
+  /// Makes `queue` track all calls of its client.
+  void scan_for(ClientQueue& queue);
+
+  void wake();
+  void on_wake() { advance(false); }
+  void on_tick() { advance(true); }
+  void advance(bool is_tick);
+  void update_activity();
+
+  bool is_active_ = false;
+  bool is_applying_ = false;
+  bool has_gaps_ = false;
+  bool is_shut_ = false;
+  PoolContext context_;
+  KeptBackends<RedisBackend>& kept_;
+  RedisScripts& scripts_;
+  RedisSplits& splits_;
+  Dispatcher& dispatcher_;
+  RedisCounts& counts_;
+  Routes routes_;
+  std::unordered_map<std::uint64_t, std::unique_ptr<ClientQueue>> queues_;  // By Origin::lane.
+  std::unordered_map<std::uint32_t, base::SteadyTime>
+      migrating_;  // Slots, and when they were seen.
+  std::size_t held_bytes_ = 0;
+  base::SteadyTime next_report_at_{};
+  redis::KeyPlaces keys_;  // Scratch.
+  net::Task wake_task_;
+  net::Timer tick_timer_;
+};
+
+}  // namespace kvferry::pool
