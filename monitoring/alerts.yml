@@ -90,6 +90,22 @@ groups:
           summary: Pool {{ $labels.pool }} on {{ $labels.instance }} has no healthy backend.
           description: Its requests fail, unless a gutter pool or a route takes them. Check the servers, DNS and the network.
 
+      - alert: KvferryTopologyStale
+        expr: kvferry_topology_age_seconds > 120 and kvferry_topology_last_refresh_failed == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not refreshed the topology of pool {{ $labels.pool }} for {{ $value | humanizeDuration }}."
+          description: The pool keeps its last known servers and would miss a failover. The log and /topology.json show the error.
+
+      - alert: KvferryClusterSlotsUncovered
+        expr: kvferry_topology_slots_covered < 16384
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows the owners of only {{ $value }} of the 16384 slots of pool {{ $labels.pool }}."
+          description: Requests for the other slots fail. Check the cluster with redis-cli --cluster check, and the pool's allow_nodes.
+
   - name: kvferry-ring
     rules:
       - alert: KvferryRingPeerDown

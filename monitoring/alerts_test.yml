@@ -136,6 +136,22 @@ tests:
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryBackendDown", severity="warning", pool="p", backend="one"}', value: 1}
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryPoolDown", severity="critical", pool="p"}', value: 1}
 
+  - name: failing refreshes and missing slots alert, and a long refresh interval does not
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_topology_age_seconds{pool="failing"}', values: 0+60x10}
+      - {series: 'kvferry_topology_last_refresh_failed{pool="failing"}', values: 1x10}
+      - {series: 'kvferry_topology_slots_covered{pool="failing"}', values: 16384x10}
+      - {series: 'kvferry_topology_age_seconds{pool="partial"}', values: 0+60x10}
+      - {series: 'kvferry_topology_last_refresh_failed{pool="partial"}', values: 0x10}
+      - {series: 'kvferry_topology_slots_covered{pool="partial"}', values: 16000x10}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryTopologyStale", severity="warning", pool="failing"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryClusterSlotsUncovered", severity="critical", pool="partial"}', value: 1}
+
   - name: an unreachable peer alerts, and later falls behind
     interval: 1m
     input_series:

@@ -217,6 +217,58 @@ void write_backends(MetricsWriter& out, const std::vector<BackendMetrics>& backe
   }
 }
 
+void write_backend_roles(MetricsWriter& out, const std::vector<BackendMetrics>& backends) {
+  out.family("kvferry_backend_role_info", "Role, shard and zone of each backend; always 1.", Gauge);
+  for (const BackendMetrics& backend : backends) {
+    if (!backend.role.empty()) {
+      out.sample({{"pool", backend.pool},
+                  {"backend", backend.label},
+                  {"role", backend.role},
+                  {"shard", backend.shard},
+                  {"zone", backend.zone}},
+                 std::uint64_t{1});
+    }
+  }
+  out.family("kvferry_backend_cross_zone_reads_total",
+             "Reads sent to a backend outside the zone of this process.", Counter);
+  for (const BackendMetrics& backend : backends) {
+    if (!backend.role.empty()) {
+      out.sample(backend_labels(backend), backend.cross_zone_reads);
+    }
+  }
+}
+
+void write_topologies(MetricsWriter& out, const std::vector<TopologyMetrics>& topologies) {
+  const auto write = [&](std::string_view name, std::string_view help, auto value_of) {
+    out.family(name, help, name.ends_with("_total") ? Counter : Gauge);
+    for (const TopologyMetrics& topology : topologies) {
+      out.sample({{"pool", topology.pool}}, static_cast<std::uint64_t>(value_of(topology)));
+    }
+  };
+  write("kvferry_topology_shards", "Shards of the pool.",
+        [](const TopologyMetrics& topology) { return topology.shards; });
+  write("kvferry_topology_shards_without_primary", "Shards whose primary is unknown.",
+        [](const TopologyMetrics& topology) { return topology.shards_without_primary; });
+  write("kvferry_topology_changes_total", "Refreshes that found a new topology.",
+        [](const TopologyMetrics& topology) { return topology.changes; });
+  write("kvferry_topology_age_seconds", "Time since the last successful refresh.",
+        [](const TopologyMetrics& topology) { return topology.age.count(); });
+  write("kvferry_topology_last_refresh_failed", "1 if the latest refresh failed.",
+        [](const TopologyMetrics& topology) { return !topology.error.empty(); });
+  out.family("kvferry_topology_refreshes_total", "Topology refreshes by result.", Counter);
+  for (const TopologyMetrics& topology : topologies) {
+    out.sample({{"pool", topology.pool}, {"result", "ok"}}, topology.refreshes_ok);
+    out.sample({{"pool", topology.pool}, {"result", "failed"}}, topology.refreshes_failed);
+  }
+  out.family("kvferry_topology_slots_covered", "Slots of a Redis Cluster that have an owner.",
+             Gauge);
+  for (const TopologyMetrics& topology : topologies) {
+    if (topology.has_slots) {
+      out.sample({{"pool", topology.pool}}, topology.slots_covered);
+    }
+  }
+}
+
 void write_missed_writes(MetricsWriter& out, const std::vector<MissedWriteMetrics>& nodes) {
   out.family("kvferry_ring_missed_writes_total", "Writes that a node has not acknowledged.",
              Counter);
@@ -383,6 +435,8 @@ std::string compose_metrics(const MetricsModel& model) {
   write_fronts(out, model.fronts);
   write_backends(out, model.backends);
   write_lookups(out, model);
+  write_backend_roles(out, model.backends);
+  write_topologies(out, model.topologies);
   write_redis_pools(out, model.redis_pools);
   write_pubsubs(out, model.pubsubs);
   write_ring(out, model);

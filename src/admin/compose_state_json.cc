@@ -99,6 +99,11 @@ void write_backend(JsonWriter& out, const BackendMetrics& backend) {
   out.field("label", backend.label);
   out.field("address", backend.address);
   out.field("state", backend_state_name(backend.state));
+  if (!backend.role.empty()) {
+    out.field("role", backend.role);
+    out.field("shard", backend.shard);
+    out.field("zone", backend.zone);
+  }
   out.field("links", backend.links);
   out.field("inflight", backend.inflight);
   out.field("queue_bytes", backend.queue_bytes);
@@ -132,6 +137,20 @@ void write_script_backends(JsonWriter& out, const std::vector<ScriptBackendMetri
     out.field("label", backend.label);
     out.field("hits", backend.hits);
     out.field("misses", backend.misses);
+    out.close('}');
+  }
+  out.close(']');
+}
+
+void write_topology_states(JsonWriter& out, const std::vector<TopologyMetrics>& topologies) {
+  if (topologies.empty()) {
+    return;
+  }
+  out.key("topologies");
+  out.open('[');
+  for (const TopologyMetrics& topology : topologies) {
+    out.open('{');
+    write_topology_fields(out, topology);
     out.close('}');
   }
   out.close(']');
@@ -177,6 +196,21 @@ std::string_view backend_state_name(BackendState state) noexcept {
   return kNames[static_cast<std::size_t>(state)];
 }
 
+void write_topology_fields(JsonWriter& out, const TopologyMetrics& topology) {
+  out.field("pool", topology.pool);
+  out.field("source", topology.source);
+  out.field("shards", topology.shards);
+  out.field("shards_without_primary", topology.shards_without_primary);
+  if (topology.has_slots) {
+    out.field("slots_covered", topology.slots_covered);
+  }
+  out.field("refreshes_ok", topology.refreshes_ok);
+  out.field("refreshes_failed", topology.refreshes_failed);
+  out.field("changes", topology.changes);
+  out.field("age_seconds", static_cast<std::uint64_t>(topology.age.count()));
+  out.field("error", topology.error);
+}
+
 std::string compose_state_json(const MetricsModel& model) {
   JsonWriter out;
   out.open('{');
@@ -194,6 +228,7 @@ std::string compose_state_json(const MetricsModel& model) {
   }
   out.close(']');
   write_script_backends(out, model.script_backends);
+  write_topology_states(out, model.topologies);
   write_pubsub_states(out, model.pubsubs);
   write_tls_state(out, model);
   write_counts(out, "store", model.store);

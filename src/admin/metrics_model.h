@@ -18,6 +18,8 @@
 
 namespace kvferry::admin {
 
+class JsonWriter;
+
 struct NamedCount {
   std::string name;
   std::uint64_t value = 0;
@@ -99,6 +101,26 @@ struct BackendMetrics {
   std::uint64_t unsent_calls = 0;   // Those of `inflight` that wait to be sent.
   std::uint64_t awaited_bytes = 0;  // The size of the others.
   std::uint64_t ejected_at_us = 0;  // Unix time of the last ejection, or 0.
+
+  std::string role = {};  // primary, replica or spare; empty in a pool with a fixed list.
+  std::string shard = {};
+  std::string zone = {};
+  std::uint64_t cross_zone_reads = 0;
+};
+
+/// A pool whose servers come from DNS, a Redis Cluster, Sentinels or groups.
+struct TopologyMetrics {
+  std::string pool = {};
+  std::string source = {};
+  bool has_slots = false;  // It is a Redis Cluster.
+  std::uint64_t shards = 0;
+  std::uint64_t shards_without_primary = 0;
+  std::uint64_t slots_covered = 0;
+  std::uint64_t refreshes_ok = 0;
+  std::uint64_t refreshes_failed = 0;
+  std::uint64_t changes = 0;
+  base::Seconds age{0};    // Since the last good refresh, or since the pool was created.
+  std::string error = {};  // Why the latest refresh failed; empty if it succeeded.
 };
 
 /// A memcached backend of the Lua scripts. Their Redis backends have BackendMetrics.
@@ -166,6 +188,7 @@ struct MetricsModel {
   std::vector<BackendMetrics> backends = {};
   std::vector<ScriptBackendMetrics> script_backends = {};  // Those that have been read from.
   std::vector<RedisPoolMetrics> redis_pools = {};
+  std::vector<TopologyMetrics> topologies = {};
   std::vector<NamedCount> seed_events = {};  // Of a seed provider; empty: there is none.
   std::vector<NamedCount> seed_state = {};
   std::vector<PubsubMetrics> pubsubs = {};
@@ -190,5 +213,7 @@ std::string compose_metrics(const MetricsModel& model);
 /// The same state as one JSON object, with latency quantiles in microseconds, for people and
 /// scripts.
 std::string compose_state_json(const MetricsModel& model);
+/// Writes the fields of `topology` into the object that is open.
+void write_topology_fields(JsonWriter& out, const TopologyMetrics& topology);
 
 }  // namespace kvferry::admin

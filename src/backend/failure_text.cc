@@ -91,7 +91,9 @@ std::string reason(const PoolOptions& options, const Failure& failure) {
     case FailureKind::Overload:
       return failure.detail.empty() ? "backend queue is full" : std::string(failure.detail);
     case FailureKind::Down:
-      return "no usable backend";
+      return options.servers.empty() && options.topology.kind != TopologyKind::Fixed
+                 ? "the pool's topology is not known yet"
+                 : "no usable backend";
     case FailureKind::Draining:
       return failure.detail.empty() ? "backend was removed" : std::string(failure.detail);
     case FailureKind::Handshake:

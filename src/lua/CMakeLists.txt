@@ -63,6 +63,7 @@ kvferry_library(lua
     bindings/tls_binding.cc
     bindings/worker_bindings.cc
     ${routelib_source}
+    bindings/redis_topologies.cc
   HEADERS
     box_type.h
     boxes.h
@@ -99,6 +100,7 @@ kvferry_library(lua
     bindings/named_pools.h
     bindings/redis_objects.h
     bindings/redis_pools.h
+    bindings/redis_topologies.h
     bindings/ring_levels.h
     bindings/step_reader.h
     bindings/string_patterns.h

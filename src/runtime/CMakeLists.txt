@@ -55,6 +55,7 @@ kvferry_library(runtime
     pools/layout_text.cc
     pools/protocol_hints.cc
     pools/server_keeper.cc
+    management/topology_report.cc
   HEADERS
     auth_file.h
     auto_reload.h
@@ -95,6 +96,7 @@ kvferry_library(runtime
     management/route_paths.h
     management/script_stats_text.h
     management/stats_command.h
+    management/topology_report.h
     management/topology_routes.h
     management/trace_exporter.h
     management/traffic_routes.h

@@ -9,13 +9,35 @@ namespace {
 /// Clients keep at least one in this many of the available descriptors.
 constexpr std::size_t kClientShareDivisor = 4;
 
+/// The plan is made before any topology is known, so it assumes these sizes.
+constexpr std::size_t kDiscoveredServersAssumed =
+    16;  // Of a cluster, or behind the names of a pool.
+constexpr std::size_t kServersPerMasterAssumed = 3;
+
+std::size_t expected_servers(const backend::PoolOptions& pool) {
+  const backend::TopologyOptions& topology = pool.topology;
+  if (topology.kind == backend::TopologyKind::Cluster ||
+      topology.kind == backend::TopologyKind::Dns) {
+    return std::max(pool.servers.size(), kDiscoveredServersAssumed);
+  }
+  std::size_t servers = pool.servers.size() + topology.masters.size() * kServersPerMasterAssumed;
+  for (const backend::ServerGroup& group : topology.groups) {
+    servers += group.servers.size();
+  }
+  return servers;
+}
+
 std::size_t needed_descriptors(const Configuration& configuration, std::size_t workers) {
   std::size_t per_worker = 0;
   std::size_t health_checks = 0;
   for (const config::PoolConfig& pool : configuration.model.pools) {
-    const std::size_t servers = pool.options.servers.size();
+    const std::size_t servers = expected_servers(pool.options);
     per_worker += pool.listeners.size() + servers * pool.options.server_connections;
     health_checks += pool.options.check_interval.count() != 0 ? servers : 0;
+    if (pool.has_topology() && pool.options.topology.kind != backend::TopologyKind::Dns) {
+      // A source asks the servers for their roles, and subscribes to each Sentinel.
+      health_checks += servers + 2 * pool.options.topology.sentinels.size();
+    }
   }
   for (const config::RouteConfig& route : configuration.model.process.routes) {
     per_worker += route.listeners.size();

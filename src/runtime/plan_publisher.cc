@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "runtime/auth_file.h"
+#include "runtime/pools/layout_text.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -19,6 +20,22 @@ void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& opti
   // A value goes to several replicas, so it cannot be streamed.
   options.resp.streams_values = false;
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
+}
+
+stats::StatsRegistry::Memberships memberships_of(const Plan& plan) {
+  stats::StatsRegistry::Memberships memberships;
+  for (const auto& pool : plan.pools) {
+    if (pool->options.topology.kind == backend::TopologyKind::Fixed) {
+      continue;
+    }
+    auto& members = memberships[pool->options.name];
+    for (const LayoutMember& member : members_of(*pool)) {
+      members[member.server->label] = {.role = std::string(member.role),
+                                       .shard = std::string(member.shard),
+                                       .zone = member.server->zone};
+    }
+  }
+  return memberships;
 }
 
 }  // namespace
@@ -90,6 +107,7 @@ void PlanPublisher::publish() {
   for (std::size_t i = 0; i < workers.size(); ++i) {
     workers[i]->apply(plan, listeners_->take_sockets(i), on_applied);
   }
+  setup_.registry.set_memberships(memberships_of(*plan));
 }
 
 /// Adds to `listener` what depends on the servers behind it.

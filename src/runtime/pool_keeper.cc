@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "placement/placement.h"
-#include "placement/server_label.h"
 #include "runtime/pools/layout_text.h"
 
 namespace kvferry::runtime {
@@ -33,6 +32,11 @@ std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout)
   return servers;
 }
 
+bool has_same_primaries(const pool::PoolSnapshot& left, const pool::PoolSnapshot& right) {
+  return left.layout == right.layout || (left.layout != nullptr && right.layout != nullptr &&
+                                         place_alike(*left.layout, *right.layout));
+}
+
 PlacementResult place_slots(const topology::Layout* layout) {
   std::vector<std::vector<placement::SlotRange>> slots;
   if (layout != nullptr) {
@@ -52,12 +56,8 @@ PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vect
   std::vector<placement::ServerOptions> owners = options.servers;
   owners.resize(snapshot.shard_count());
   for (std::size_t i = 0; i < snapshot.shards.size(); ++i) {
-    // A named shard is placed without its primary's address, so a failover moves no key.
     if (const topology::Shard& shard = snapshot.layout->shards[i]; !shard.name.empty()) {
-      owners[i] = {};
-      owners[i].host = owners[i].name = shard.name;
-      owners[i].weight = shard.weight;
-      placement::fill_labels(owners[i]);
+      owners[i] = shard_owner(shard.name, shard.weight);
     }
     if (options.placement.distribution == placement::DistributionKind::Jump) {
       owners[i].weight = 1;  // SRV records may have weights.
@@ -246,7 +246,8 @@ base::Result<void> PoolKeeper::make_snapshot() const {
     snapshot->shards = make_shards();
   }
   std::vector<bool> is_live = find_live_shards(snapshot->shard_count());
-  if (snapshot_ != nullptr && is_live == is_live_ && snapshot->layout == snapshot_->layout) {
+  // Workers treat a new placement as a sign that keys have moved.
+  if (snapshot_ != nullptr && is_live == is_live_ && has_same_primaries(*snapshot, *snapshot_)) {
     snapshot->placement = snapshot_->placement;
   } else {
     PlacementResult placement = place_shards(*snapshot, is_live);

@@ -16,6 +16,11 @@ std::string ScriptPools::make_name(const backend::PoolOptions& options) const {
   for (const placement::ServerOptions& server : options.servers) {
     name.append(name.back() == ':' ? "" : "+").append(server.label);
   }
+  for (const auto* const shards : {&options.topology.masters, &options.topology.groups}) {
+    for (const backend::ServerGroup& shard : *shards) {
+      name.append(name.back() == ':' ? "" : "+").append(shard.name);
+    }
+  }
   name.resize(std::min(name.size(), kNameBytesMax));
   std::string unused = name;
   for (int number = 2; find(unused) != nullptr; ++number) {

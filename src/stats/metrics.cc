@@ -161,6 +161,7 @@ void add(admin::BackendMetrics& backend, const backend::BackendStats& stats) {
   backend.pins += stats.pins.get();
   backend.waiting += stats.waiting.get();
   backend.watch_lost += stats.watch_lost.get();
+  backend.cross_zone_reads += stats.cross_zone_reads.get();
   for (std::size_t i = 0; i < backend::kFailureKinds; ++i) {
     backend.errors[i].value += stats.failures[i].get();
   }
@@ -206,6 +207,10 @@ std::vector<admin::BackendMetrics> sum_backend_metrics(
   backends.reserve(groups.size());
   for (const BackendEntries& group : groups) {
     backends.push_back(begin_backend(*group.front()));
+    const StatsRegistry::Membership& membership = group.front()->membership;
+    backends.back().role = membership.role;
+    backends.back().shard = membership.shard;
+    backends.back().zone = membership.zone;
     for (const StatsRegistry::BackendEntry* const entry : group) {
       add(backends.back(), *entry->stats);
     }

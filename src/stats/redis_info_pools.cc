@@ -14,6 +14,7 @@ namespace {
 struct Sum {
   std::string address;
   std::string state;
+  bool is_replica = false;
   std::uint64_t links = 0;
   std::uint64_t inflight = 0;
   std::uint64_t queue_bytes = 0;
@@ -26,6 +27,7 @@ std::map<std::pair<std::string, std::string>, Sum> sum_backends(const RedisInfoS
   for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
     Sum& sum = sums[{entry.pool, entry.label}];
     sum.address = entry.address;
+    sum.is_replica = entry.membership.role == "replica";
     sum.state = StatsRegistry::state_of(entry, sum.state);
     sum.links += entry.stats->links_up.get();
     sum.inflight += entry.stats->inflight.get();
@@ -66,8 +68,8 @@ std::string figures_text(const Sum& sum) {
 void info_backends(const RedisInfoSources& sources, std::string& out) {
   for (const auto& [name, sum] : sum_backends(sources)) {
     info_line(out, "backend_" + name.first + "/" + name.second,
-              fmt::format("address={},state={},role=master,{}", sum.address, sum.state,
-                          figures_text(sum)));
+              fmt::format("address={},state={},role={},{}", sum.address, sum.state,
+                          sum.is_replica ? "replica" : "master", figures_text(sum)));
   }
 }
 

@@ -160,22 +160,38 @@ std::vector<StatsRegistry::ServiceEntry> StatsRegistry::services() {
   return alive;
 }
 
-std::vector<StatsRegistry::BackendEntry> StatsRegistry::backends() {
-  const std::lock_guard lock(mutex_);
+void StatsRegistry::drop_expired_backends() {
   drop_expired(backends_, backend_positions_, [](const WeakBackend& weak) {
     return weak.stats.expired() || weak.health.expired();
   });
+}
+
+void StatsRegistry::set_memberships(Memberships memberships) {
+  const std::lock_guard lock(mutex_);
+  memberships_ = std::move(memberships);
+  drop_expired_backends();  // Servers also come and go while nobody reads the statistics.
+}
+
+std::vector<StatsRegistry::BackendEntry> StatsRegistry::backends() {
+  const std::lock_guard lock(mutex_);
+  drop_expired_backends();
   std::vector<BackendEntry> alive;
   for (const WeakBackend& weak : backends_) {
-    auto stats = weak.stats.lock();
-    auto health = weak.health.lock();
-    if (stats && health) {
-      alive.push_back(BackendEntry{.pool = weak.pool,
-                                   .label = weak.label,
-                                   .address = weak.address,
-                                   .is_ejecting = weak.is_ejecting,
-                                   .health = std::move(health),
-                                   .stats = std::move(stats)});
+    BackendEntry entry{.pool = weak.pool,
+                       .label = weak.label,
+                       .address = weak.address,
+                       .is_ejecting = weak.is_ejecting,
+                       .health = weak.health.lock(),
+                       .stats = weak.stats.lock()};
+    if (const auto pool = memberships_.find(weak.pool); pool != memberships_.end()) {
+      const auto member = pool->second.find(weak.label);
+      if (member == pool->second.end()) {
+        continue;
+      }
+      entry.membership = member->second;
+    }
+    if (entry.stats && entry.health) {
+      alive.push_back(std::move(entry));
     }
   }
   return alive;

@@ -33,6 +33,15 @@ class StatsRegistry {
     std::string address;
     std::shared_ptr<const front::ServiceStats> stats;
   };
+  /// The part that a backend plays in a pool with a topology source. It is empty in other pools.
+  struct Membership {
+    std::string role{};  // primary, replica or spare.
+    std::string shard{};
+    std::string zone{};
+  };
+  /// The current members of those pools, by pool and label.
+  using Memberships = std::map<std::string, std::unordered_map<std::string, Membership>>;
+
   struct BackendEntry {
     std::string pool;
     std::string label;
@@ -40,6 +49,7 @@ class StatsRegistry {
     bool is_ejecting = false;  // The pool takes backends that are down out of its placement.
     std::shared_ptr<const backend::BackendHealth> health;
     std::shared_ptr<const backend::BackendStats> stats;
+    Membership membership{};  // backends() fills it in.
   };
 
   /// up, down, ejected (its keys are elsewhere), draining, forced_down: as operators read it.
@@ -71,6 +81,10 @@ class StatsRegistry {
   /// What native routes of YAML count, by name; of the configuration that was set last.
   void set_route_counters(RouteCounters counters);
   std::map<std::string, std::uint64_t> route_counts();
+
+  /// From now on, backends() omits the servers that have left these pools, although workers may
+  /// still hold their counters.
+  void set_memberships(Memberships memberships);
 
   /// Everything that is alive now, in the order it was added.
   std::vector<ServiceEntry> services();
@@ -108,6 +122,8 @@ class StatsRegistry {
   std::unordered_map<const void*, std::size_t> backend_positions_;
   std::unordered_map<const void*, std::size_t> pubsub_positions_;
   RouteCounters route_counters_;
+  Memberships memberships_;
+  void drop_expired_backends();
   local::StoreCommandTotals sum_stores() const;
   local::StoreCommandTotals sum_pools() const;
 

@@ -121,6 +121,16 @@ def test_redis_hits_and_errors_are_counted(page, kvferry, redis_server, redis_wi
         page.wait(lambda: 0.25 < readout(page, "errors")[0] / (readout(page, "requests")[0] or 1) < 0.4, "a third fails")
 
 
+def test_roles_and_failing_topologies_are_shown(page, kvferry, redis_server):
+    admin, first, second = AdminPort(), redis_server(), redis_server()
+    groups = "pairs:\n  protocol: redis\n  listen: 127.0.0.1:0\n  groups: [{name: g1, servers: [%s, %s]}]\n" % (
+        first.address, second.address)
+    kvferry(groups + pool("nodes", [first.port], protocol="redis_cluster") + "kvferry:\n" + admin.settings)
+    page.driver.get(admin.url)
+    for text in ("primary of g1", "replica of g1", "nodes (cluster): the topology is not known yet. The latest refresh failed"):
+        page.wait_text("#pools", text)
+
+
 def test_the_token_guards_the_data(page, kvferry):
     admin = AdminPort("sécret")
     kvferry(store() + "kvferry:\n" + admin.settings)

@@ -38,7 +38,7 @@ def test_only_the_files_need_no_token(kvferry):
     assert files
     for file in files:
         assert admin.request("dashboard/" + file.name)[::2] == (200, file.read_text())
-    for path in ("stats.json", "metrics", "ring.json", "explain?key=a", "hotkeys", "bigkeys", "slowlog",
+    for path in ("stats.json", "metrics", "ring.json", "topology.json", "explain?key=a", "hotkeys", "bigkeys", "slowlog",
                  "dashboard/", "dashboard/missing.js", "dashboard/../stats.json"):
         assert admin.request(path, Accept=BROWSER_ACCEPTS)[0] == 401, path
     assert admin.request("")[0] == 401

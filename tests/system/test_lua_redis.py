@@ -272,7 +272,7 @@ def test_a_reload_keeps_pools_that_stay_and_lets_others_go(run):
 
 def test_a_bad_pool_is_refused(run):
     started = run(POOLS + FORWARD + "function mcp_config_routes(pools) mcp.attach(mcp.RESP_ANY, forward(pools.a, 'a')) end")
-    for options in ('protocol = "redis_cluster"', 'protocol = "redis", same_slot = "maybe"', 'protocol = "redis", databases = 0'):
+    for options in ('protocol = "redis_sentinel"', 'protocol = "redis", same_slot = "maybe"', 'protocol = "redis", databases = 0'):
         broken = POOLS.replace('{ protocol = "redis" })', "{ %s })" % options)
         assert not started.server.reload_and_wait(started.adapt(broken + "function mcp_config_routes() end")), options
     assert started.client().value("SET", "k", "1") == b"OK"

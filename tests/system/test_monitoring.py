@@ -66,7 +66,7 @@ class Prometheus:
 
 @pytest.fixture(name="prometheus", scope="module")
 def fixture_prometheus(tmp_path_factory):
-    """Watches a ring node, and a busy proxy that has TLS, an embedded store, a healthy pool and a failing one."""
+    """Watches a ring node, and a busy proxy that has TLS, an embedded store, a healthy pool and two failing ones."""
     folder, io, admin = tmp_path_factory.mktemp("monitoring"), engine_in_turn(0), AdminPort()
     with contextlib.ExitStack() as ends:
         ring = ends.enter_context(AdministeredRing(folder, io, {"dc/a": 1, "dc/b": 1}, kind="embedded-redis")).wait_serving()
@@ -75,6 +75,7 @@ def fixture_prometheus(tmp_path_factory):
         secure = listener(Authority(folder).issue("proxy"), pool("secure", [backend.port]), free_port())
         ports = {name: free_port() for name in ("healthy", "failing", "cache")}
         proxy = Kvferry(folder, pool("healthy", [backend.port], ports["healthy"]) + store("cache", ports["cache"]) + secure
+                        + pool("cluster", [free_port()], protocol="redis_cluster")
                         + pool("failing", [free_port()], ports["failing"]) + "kvferry:\n" + admin.settings
                         + "  hot_keys: { sampling: 1 }\n",
                         io, ports=ports.values())

@@ -12,6 +12,7 @@
 #include "placement/key_hash.h"
 #include "placement/placement.h"
 #include "runtime/management/route_paths.h"
+#include "runtime/pools/layout_text.h"
 
 namespace kvferry::cli {
 namespace {
@@ -20,9 +21,39 @@ using runtime::follow_routes;
 using runtime::RoutePath;
 using PlacementPointer = std::shared_ptr<const placement::Placement>;
 
+constexpr std::string_view kLiveAdvice =
+    "GET /explain on the admin port of a running kvferry has the answer";
+
+/// Returns what the pool's keys are placed on: its servers, or its named shards.
+std::vector<placement::ServerOptions> key_owners(const backend::PoolOptions& pool) {
+  std::vector<placement::ServerOptions> owners = pool.servers;
+  for (const auto* const shards : {&pool.topology.masters, &pool.topology.groups}) {
+    for (const backend::ServerGroup& shard : *shards) {
+      owners.push_back(runtime::shard_owner(shard.name, shard.weight));
+    }
+  }
+  return owners;
+}
+
+std::string shard_text(const backend::TopologyOptions& topology, std::uint32_t index) {
+  if (topology.kind == backend::TopologyKind::Sentinel) {
+    return fmt::format("the primary of {}, which only the Sentinels know; {}",
+                       topology.masters[index].name, kLiveAdvice);
+  }
+  const backend::ServerGroup& group = topology.groups[index];
+  if (topology.role_source == backend::RoleSource::Probe) {
+    return fmt::format("the server of {} that reports itself as primary; {}", group.name,
+                       kLiveAdvice);
+  }
+  return fmt::format("{}, the primary of {}", group.servers.front().label, group.name);
+}
+
 std::string backend_text(const config::PoolConfig& pool, std::uint32_t index) {
   if (index == placement::kNoServer) {
     return "a new choice for every request";
+  }
+  if (pool.has_topology()) {
+    return shard_text(pool.options.topology, index);
   }
   const placement::ServerOptions& server = pool.options.servers[index];
   const std::string address =
@@ -39,7 +70,8 @@ class PoolExplainer final : public KeyExplainer {
                 std::FILE* out)
       : pool_(pool),
         placement_(std::move(placement)),
-        counts_(pool.options.servers.size()),
+        owners_(key_owners(pool.options)),
+        counts_(owners_.size()),
         is_tsv_(is_tsv),
         out_(out) {}
 
@@ -79,7 +111,7 @@ class PoolExplainer final : public KeyExplainer {
                           : static_cast<double>(counts_[index]) / static_cast<double>(key_count_);
       fmt::print(out_, "  {:>10} {:>6.2f} % {:>6.2f} % {:>6.2f} %  {}\n", counts_[index],
                  part * 100, shares[index].actual * 100, shares[index].expected * 100,
-                 pool_.options.servers[index].label);
+                 owners_[index].label);
     }
   }
 
@@ -93,7 +125,7 @@ class PoolExplainer final : public KeyExplainer {
     const bool is_found = found.index != placement::kNoServer;
     fmt::print(out_, "{}\t{}\t{}\t{}\t{}\n", to_hex(key), to_hex(found.hashed_part), found.hash,
                is_found ? fmt::format("{}", found.index) : "-",
-               is_found ? pool_.options.servers[found.index].label : "-");
+               is_found ? owners_[found.index].label : "-");
   }
 
   void print_for_people(std::string_view key) const {
@@ -117,10 +149,53 @@ class PoolExplainer final : public KeyExplainer {
 
   const config::PoolConfig& pool_;
   PlacementPointer placement_;
+  std::vector<placement::ServerOptions> owners_;
   std::vector<std::uint64_t> counts_;  // By server.
   std::uint64_t key_count_ = 0;
   bool is_tsv_;
   std::FILE* out_;
+};
+
+/// Explains the keys of a Redis Cluster or a DNS pool, whose servers the configuration does not
+/// list.
+class DiscoveredPoolExplainer final : public KeyExplainer {
+ public:
+  DiscoveredPoolExplainer(const backend::PoolOptions& pool, bool is_tsv, std::FILE* out)
+      : options_(pool.placement),
+        is_cluster_(pool.topology.kind == backend::TopologyKind::Cluster),
+        is_tsv_(is_tsv),
+        out_(out) {}
+
+  void show(std::string_view key) override {
+    const std::string_view part = placement::hashed_part(key, options_.hash_tag);
+    const std::uint64_t hash = placement::hash_key(options_.hash, part);
+    if (is_tsv_) {
+      fmt::print(out_, "{}\t{}\t{}\t-\t-\n", to_hex(key), to_hex(part), hash);
+      return;
+    }
+    fmt::print(out_, "  hashed   {}\n", shown(part));
+    if (is_cluster_) {
+      fmt::print(out_, "  slot     {}\n", hash);
+    } else {
+      fmt::print(out_, "  hash     {} ({})\n", hash, placement::name_of(options_.hash));
+    }
+    fmt::print(out_, "  backend  unknown, because {}; {}\n", reason(), kLiveAdvice);
+  }
+  void count(std::string_view /*key*/) override { ++key_count_; }
+  void print_counts() override {
+    fmt::print(out_, "{} keys\n  their spread is unknown, because {}\n", key_count_, reason());
+  }
+
+ private:
+  std::string_view reason() const {
+    return is_cluster_ ? "the cluster assigns the slots" : "the servers come from DNS";
+  }
+
+  const placement::PlacementOptions& options_;
+  bool is_cluster_;
+  bool is_tsv_;
+  std::FILE* out_;
+  std::uint64_t key_count_ = 0;
 };
 
 using PoolExplainers = std::map<std::string, std::unique_ptr<KeyExplainer>>;
@@ -219,12 +294,14 @@ class PlacementCache {
     }
     const backend::PoolOptions& options = pool.options;
     for (const auto& [other, placement] : built_) {
-      if (other->placement == options.placement && other->servers == options.servers) {
+      if (other->placement == options.placement && other->servers == options.servers &&
+          other->topology == options.topology) {
         return placement;
       }
     }
-    auto made = placement::Placement::make(options.placement, options.servers,
-                                           std::vector<bool>(options.servers.size(), true));
+    const std::vector<placement::ServerOptions> owners = key_owners(options);
+    auto made = placement::Placement::make(options.placement, owners,
+                                           std::vector<bool>(owners.size(), true));
     if (!made) {
       return base::Error(made.error().code(),
                          fmt::format("pool '{}': {}", pool.name, made.error().text()));
@@ -271,6 +348,12 @@ base::Result<std::unique_ptr<KeyExplainer>> explain_model(const config::Model& m
   PlacementCache placements;
   for (const config::PoolConfig& pool : model.pools) {
     if (pool.is_ring() || (!options.pool.empty() && pool.name != options.pool)) {
+      continue;
+    }
+    const backend::TopologyKind kind = pool.options.topology.kind;
+    if (kind == backend::TopologyKind::Cluster || kind == backend::TopologyKind::Dns) {
+      pools.emplace(pool.name,
+                    std::make_unique<DiscoveredPoolExplainer>(pool.options, options.tsv, out));
       continue;
     }
     auto placement = placements.of(pool);

@@ -55,6 +55,7 @@ function pathCard(path, key) {
   return element("div", "path",
     muted(steps.filter(Boolean).join(" → ")),
     ...placesOf(path),
+    Boolean(path.read_replicas?.length) && note(`Replicas that can serve reads: ${path.read_replicas?.join(", ")}.`),
     path.key !== key && note("The key is renamed to ", code(path.key), "."),
     path.hash && note(code(path.hashed ?? ""), ` hashes to ${path.hash}`, path.hash_function && ` with ${path.hash_function}`,
       path.reason && `; ${path.reason}`, "."));

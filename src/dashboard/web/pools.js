@@ -6,10 +6,11 @@ import { hitRateOf } from "./rates.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
 
 /** @import { BackendRates, Rates } from "./rates.js" */
-/** @import { Backend, Counts, Stats } from "./types.js" */
+/** @import { Backend, Counts, Stats, Topology } from "./types.js" */
 /** @import { Column } from "./widgets.js" */
 
 const POOL_ROWS_MAX = 200;
+const SLOT_COUNT = 16384;
 
 /** @param {Backend} backend */
 function isHealthy(backend) {
@@ -22,15 +23,22 @@ function failureCell(rates) {
   return [kinds && element("span", "muted detail", `(${kinds}) `), failures(rates?.failures)];
 }
 
+/** @param {Backend} backend */
+function roleText({ label, role = "", shard, zone }) {
+  return role + (shard && shard !== label ? ` of ${shard}` : "") + (zone ? ` in ${zone}` : "");
+}
+
 /**
  * @param {Rates | null} rates
+ * @param {boolean} hasRoles
  * @returns {Column<Backend>[]}
  */
-function backendColumns(rates) {
+function backendColumns(rates, hasRoles) {
   const ratesOf = (/** @type {Backend} */ backend) => rates?.backends.get(backend);
   return [
     { title: "Backend", cell: (row) => row.label },
     { title: "State", cell: (row) => stateBadge(row.state) },
+    ...hasRoles ? [{ title: "Role", classes: "detail", cell: roleText }] : [],
     { title: "Address", classes: "detail", cell: (row) => muted(row.address) },
     { title: "Requests/s", classes: "number", cell: (row) => count(ratesOf(row)?.requests) },
     { title: "Hit rate", classes: "number detail", cell: (row) => percent(hitRateOf(ratesOf(row)?.hits ?? 0, ratesOf(row)?.misses ?? 0)) },
@@ -63,6 +71,14 @@ function poolGroups(backends) {
   });
 }
 
+/** @param {Topology} topology */
+function topologyNote({ pool, source, shards, slots_covered: slots, age_seconds: age, error }) {
+  const found = shards === 0 ? "the topology is not known yet" : `${plural(shards, "shard")}, last confirmed ${age} s ago`;
+  return note(element("b", "", `${pool} (${source}): `), `${found}. `,
+    shards > 0 && slots !== undefined && slots < SLOT_COUNT && element("span", "bad", `No node owns ${plural(SLOT_COUNT - slots, "slot")}. `),
+    error && element("span", "bad", `The latest refresh failed: ${error}`));
+}
+
 /** @param {Counts} store */
 function storeNote(store) {
   return note(element("b", "", "Embedded store: "), `${plural(store.curr_items, "item")} in ${bytes(store.bytes)}`,
@@ -73,10 +89,12 @@ function storeNote(store) {
  * @param {Stats} stats
  * @param {Rates | null} rates
  */
-export function showPools({ backends, script_backends: scripted, store }, rates) {
+export function showPools({ backends, script_backends: scripted, store, topologies = [] }, rates) {
+  const hasRoles = topologies.some(({ source }) => source !== "dns");
   render("#pools",
-    backends.length > 0 && groupedTable(backendColumns(rates), poolGroups(backends)),
-    backends.length === 0 && !scripted &&
+    backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends)),
+    ...topologies.map(topologyNote),
+    backends.length === 0 && topologies.length === 0 && !scripted &&
       note("No pool has backends. To proxy memcached or Redis, list them under a pool's ", code("servers"), " and reload."),
     scripted && note("The memcached backends of Lua scripts count towards the hit rate, but are not listed here. The command ",
       code("stats proxybe"), " reports on them."),

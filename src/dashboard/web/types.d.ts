@@ -17,6 +17,10 @@ export interface Backend {
   label: string;
   address: string;
   state: string;
+  /** Only backends of a pool with a topology source have these three. */
+  role?: string;
+  shard?: string;
+  zone?: string;
   links: number;
   inflight: number;
   requests: number;
@@ -24,6 +28,15 @@ export interface Backend {
   misses?: number;
   errors: Counts;
   latency_us: { count: number; sum: number };
+}
+
+export interface Topology {
+  pool: string;
+  source: string;
+  shards: number;
+  slots_covered?: number;
+  age_seconds: number;
+  error: string;
 }
 
 /** /stats.json */
@@ -41,6 +54,7 @@ export interface Stats {
   backends: Backend[];
   /** The memcached backends of Lua scripts that have been read from. */
   script_backends?: { label: string; hits: number; misses: number }[];
+  topologies?: Topology[];
   store: Counts;
 }
 
@@ -82,6 +96,7 @@ export interface KeyPath {
   reason?: string;
   gutter?: string;
   backend?: { label: string; address: string; state: string };
+  read_replicas?: string[];
   replicas?: RingNode[];
 }
 

@@ -8,6 +8,7 @@
 #include "lua/bindings/config_numbers.h"
 #include "lua/bindings/named_pools.h"
 #include "lua/bindings/redis_pools.h"
+#include "lua/bindings/redis_topologies.h"
 #include "lua/config_state.h"
 #include "lua/stack.h"
 #include "placement/hash_range.h"
@@ -153,6 +154,12 @@ std::size_t read_protocol(lua_State* lua, int index, const char* const* protocol
       raise_format(lua, "protocol '%s' is not available", lua_tostring(lua, -1)));
 }
 constexpr const char* kProtocols[] = {"memcache", "redis", nullptr};
+constexpr const char* kPoolProtocols[] = {"memcache",       "redis",        "redis_cluster",
+                                          "redis_sentinel", "redis_groups", nullptr};
+/// The topology of each of kPoolProtocols.
+constexpr backend::TopologyKind kPoolTopologies[] = {
+    backend::TopologyKind::Fixed, backend::TopologyKind::Fixed, backend::TopologyKind::Cluster,
+    backend::TopologyKind::Sentinel, backend::TopologyKind::Groups};
 
 void read_backend(lua_State* lua, ScriptBackend& backend) {
   lua_getfield(lua, 1, "label");
@@ -373,20 +380,38 @@ int collect_redis_pool(lua_State* lua) {
   return 0;
 }
 
-int make_redis_pool(lua_State* lua) {
+/// Reads the list of backends at the top of the stack.
+void read_redis_group(lua_State* lua, backend::PoolOptions& options) {
+  begin_redis_group(lua, options);
+  const auto count = static_cast<lua_Integer>(lua_rawlen(lua, -1));
+  for (lua_Integer i = 1; i <= count; ++i) {
+    lua_rawgeti(lua, -1, i);
+    const ScriptBackend& backend = check_backend(lua);
+    add_redis_backend(lua, backend, options);
+    add_to_redis_group(lua, backend, options);
+    lua_pop(lua, 1);
+  }
+}
+
+int make_redis_pool(lua_State* lua, backend::TopologyKind kind) {
   void* memory = lua_newuserdatauv(lua, sizeof(ConfigValue::RedisPool), 0);
   auto* const pointer = std::construct_at(static_cast<ConfigValue::RedisPool*>(memory));
   luaL_setmetatable(lua, kConfigRedisPoolType);
   *pointer = std::make_shared<ScriptRedisPool>();
   backend::PoolOptions& options = (*pointer)->options;
   options.protocol = backend::Protocol::Redis;
+  options.topology.kind = kind;
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, 1));
   if (count == 0) {
     return raise(lua, "mcp.pool: a pool of Redis needs a backend");
   }
   for (lua_Integer i = 1; i <= count; ++i) {
     lua_rawgeti(lua, 1, i);
-    add_redis_backend(lua, check_backend(lua), options);
+    if (kind == backend::TopologyKind::Groups) {
+      read_redis_group(lua, options);
+    } else {
+      add_redis_backend(lua, check_backend(lua), options);
+    }
     lua_pop(lua, 1);
   }
   read_redis_pool(lua, options);
@@ -398,7 +423,11 @@ int make_redis_pool(lua_State* lua) {
   if (options.placement.distribution == placement::DistributionKind::RingMemcached) {
     read_ring(lua, options.placement);
   }
-  warn_of_narrow_hash(lua, options.placement, count);
+  read_redis_topology(lua, options);
+  if (kind != backend::TopologyKind::Cluster) {
+    const auto masters = static_cast<lua_Integer>(options.topology.masters.size());
+    warn_of_narrow_hash(lua, options.placement, masters == 0 ? count : masters);
+  }
   return 1;
 }
 
@@ -410,8 +439,8 @@ int make_pool(lua_State* lua) {
     lua_replace(lua, 2);
   }
   luaL_checktype(lua, 2, LUA_TTABLE);
-  if (read_protocol(lua, 2, kProtocols) == 1) {
-    return make_redis_pool(lua);
+  if (const std::size_t protocol = read_protocol(lua, 2, kPoolProtocols); protocol != 0) {
+    return make_redis_pool(lua, kPoolTopologies[protocol]);
   }
   void* memory = lua_newuserdatauv(lua, sizeof(PoolPointer), 0);
   auto* pointer = std::construct_at(static_cast<PoolPointer*>(memory));

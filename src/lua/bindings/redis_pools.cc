@@ -99,6 +99,8 @@ bool goes_with(const ScriptBackend& backend, const PoolOptions& pool) {
 void read_redis_backend(lua_State* lua, ScriptBackend& backend) {
   read_text(lua, "user", backend.user);
   read_text(lua, "password", backend.password);
+  read_text(lua, "zone", backend.zone);
+  read_text(lua, "role", backend.role);
   read_number(lua, 1, "db", 0, kDatabasesMax - 1, backend.database);
   read_number(lua, 1, "weight", 1, kWeightMax, backend.weight);
   if (backend.is_down) {

@@ -24,6 +24,8 @@ struct ScriptBackend : pool::McpBackendOptions {
   std::string password;
   std::uint32_t database = 0;  // That is database 0 of clients.
   std::uint32_t weight = 1;
+  std::string zone;  // Of a member of a group, as is its role.
+  std::string role;
 };
 
 /// Reads the fields of the table at 1 that only backends with protocol = "redis" have.

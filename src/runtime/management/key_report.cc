@@ -9,6 +9,7 @@
 #include "placement/placement.h"
 #include "runtime/management/ring_report.h"
 #include "runtime/management/route_paths.h"
+#include "runtime/pools/layout_text.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -21,10 +22,22 @@ void write_placed_backend(admin::JsonWriter& out, const pool::PoolSnapshot& pool
   out.key("backend");
   out.open('{');
   out.field("label", server.label);
-  out.field("address",
-            server.is_unix ? server.host : fmt::format("{}:{}", server.host, server.port));
+  out.field("address", server.is_unix || server.host.empty()
+                           ? server.host
+                           : fmt::format("{}:{}", server.host, server.port));
   out.field("state", pool.health[index]->is_down() ? failed_state : "up");
   out.close('}');
+}
+
+void write_placed_shard(admin::JsonWriter& out, const pool::PoolSnapshot& pool,
+                        std::uint32_t index) {
+  out.field("shard", shard_name(pool.layout->shards[index]));
+  out.key("read_replicas");
+  out.open('[');
+  for (const std::uint32_t replica : pool.shards[index].replicas) {
+    out.value(std::string_view(pool.options.servers[replica].label));
+  }
+  out.close(']');
 }
 
 /// Returns false if no backend of the pool takes the key.
@@ -34,10 +47,14 @@ bool write_pool_placement(admin::JsonWriter& out, const pool::PoolSnapshot& pool
   out.field("hashed", found.hashed_part);
   out.field("hash", std::to_string(found.hash));  // JavaScript's numbers have only 53 bits.
   out.field("hash_function", placement::name_of(pool.options.placement.hash));
-  out.field("reason", found.reason);
+  out.field("reason",
+            pool.options.servers.empty() ? "the topology is not known yet" : found.reason);
   if (found.index != placement::kNoServer) {
     out.field("target", "backend");
     write_placed_backend(out, pool, found.index);
+    if (pool.layout != nullptr) {
+      write_placed_shard(out, pool, found.index);
+    }
     return true;
   }
   const bool is_random = !pool.placement->is_stable();

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "runtime/management/topology_report.h"
 #include "stats/metrics.h"
 #include "stats/version.h"
 
@@ -19,6 +20,7 @@ admin::MetricsModel MetricsCollector::collect() const {
   model.near_caches = sources_.store.near_cache_counts();
   add_tls(model);
   add_pools(model);
+  model.topologies = measure_topologies(sources_.pools, sources_.control.loop->now());
   add_script_backends(model);
   sources_.ring.add_metrics_to(model);
   sources_.observation.add_metrics_to(model.observation);

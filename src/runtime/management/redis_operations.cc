@@ -11,6 +11,7 @@
 #include "pool/redis/redis_pool.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
+#include "runtime/pools/layout_text.h"
 #include "runtime/worker/worker_pools.h"
 #include "stats/version.h"
 
@@ -131,7 +132,10 @@ void RedisOperations::pools(const Words& /*words*/, ReplyWriter& reply) const {
   const auto backends = setup_.registry.backends();
   reply.map(setup_.model.pools.size());
   for (const config::PoolConfig& pool : setup_.model.pools) {
-    const backend::PoolOptions& options = pool.options;
+    const auto keeper = setup_.keepers.find(pool.name);
+    const backend::PoolOptions& options =
+        keeper == setup_.keepers.end() ? pool.options : keeper->second->snapshot()->options;
+    const bool is_cluster = options.topology.kind == backend::TopologyKind::Cluster;
     // Each worker has an entry for each of its backends; the state is that of all.
     const auto is_up = [&](const placement::ServerOptions& server) {
       return std::ranges::none_of(backends, [&](const stats::StatsRegistry::BackendEntry& entry) {
@@ -147,11 +151,12 @@ void RedisOperations::pools(const Words& /*words*/, ReplyWriter& reply) const {
     };
     reply.bulk(pool.name);
     write_fields(
-        {{"protocol", word(config::kProtocolWords, pool.protocol)},
+        {{"protocol", std::string(pool.protocol_word())},
          {"listen", listeners},
          {"servers", std::to_string(options.servers.size())},
          {"up", std::to_string(std::ranges::count_if(options.servers, is_up))},
-         {"distribution", word(config::kDistributionWords, options.placement.distribution)},
+         {"distribution",
+          is_cluster ? "slots" : word(config::kDistributionWords, options.placement.distribution)},
          {"hash", word(config::kHashWords, options.placement.hash)},
          {"on_down", word(config::kOnDownWords, options.on_down)}},
         reply);
@@ -199,7 +204,7 @@ void RedisOperations::backends(const Words& words, ReplyWriter& reply) const {
   }
 }
 
-/// The servers of a pool as keys are placed now, in the order of the file.
+/// The servers of a pool as keys are placed now: the primaries, and then all others.
 void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
   const auto found = setup_.keepers.find(words[1]);
   if (found == setup_.keepers.end()) {
@@ -208,17 +213,25 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
   }
   const pool::PoolSnapshot& snapshot = *found->second->snapshot();
   const std::vector<placement::Placement::Share> shares = snapshot.placement->shares();
-  reply.array(shares.size());
-  for (std::size_t i = 0; i < shares.size(); ++i) {
-    const placement::ServerOptions& server = snapshot.options.servers[i];
+  const std::vector<LayoutMember> members = members_of(snapshot);
+  reply.array(members.size());
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    const LayoutMember& member = members[i];
     const net::Address& address = snapshot.addresses[i];
-    write_fields({{"server", server.label},
-                  {"address", address.is_set() ? address.to_string() : std::string("unresolved")},
-                  {"role", "master"},
-                  {"weight", std::to_string(server.weight)},
-                  {"keys", fmt::format("{:.2f}%", shares[i].actual * 100)},
-                  {"state", snapshot.health[i]->is_down() ? "down" : "up"}},
-                 reply);
+    Fields fields = {
+        {"server", member.server->label},
+        {"address", address.is_set() ? address.to_string() : std::string("unresolved")},
+        {"role", member.role == "replica" ? "replica" : "master"},
+        {"weight", std::to_string(member.server->weight)},
+        {"keys", fmt::format("{:.2f}%", i < shares.size() ? shares[i].actual * 100 : 0.0)},
+        {"state", snapshot.health[i]->is_down() ? "down" : "up"}};
+    if (snapshot.layout != nullptr) {
+      fields.insert(fields.end(), {{"shard", std::string(member.shard)},
+                                   {"zone", member.server->zone},
+                                   {"slots", slots_text(member.slots)},
+                                   {"problem", std::string(member.problem)}});
+    }
+    write_fields(fields, reply);
   }
 }
 
@@ -227,7 +240,7 @@ template <typename Act>
 void RedisOperations::act_on_server(const std::string& name, ReplyWriter& reply, Act act) const {
   std::vector<std::pair<PoolKeeper*, std::string>> found;
   for (const auto& [pool, keeper] : setup_.keepers) {
-    for (const placement::ServerOptions& server : keeper->options().servers) {
+    for (const placement::ServerOptions& server : keeper->snapshot()->options.servers) {
       if (server.label == name || pool + "/" + server.label == name) {
         found.emplace_back(keeper.get(), server.label);
       }

@@ -1,4 +1,4 @@
-// Registers the admin routes that show where data lives: /explain and /ring.json.
+// Registers the admin routes that show where data lives: /explain, /topology.json and /ring.json.
 //
 // Threads: control.
 #pragma once

@@ -17,12 +17,6 @@ bool have_common_seed(const backend::PoolOptions& left, const backend::PoolOptio
   });
 }
 
-bool have_same_primaries(const topology::Layout& left, const topology::Layout& right) {
-  return std::ranges::equal(left.shards, right.shards, [](const auto& one, const auto& other) {
-    return one.primary.label == other.primary.label && one.slots == other.slots;
-  });
-}
-
 }  // namespace
 
 LayoutKeeper::LayoutKeeper(Setup setup, const LayoutKeeper* before)
@@ -53,9 +47,7 @@ void LayoutKeeper::start() {
        .before = is_layout_foreign_ ? nullptr : layout_,
        .on_layout = [this](topology::Layout layout) { on_layout(std::move(layout)); },
        .on_failure = [this](std::string reason) { on_failure(std::move(reason)); }});
-  if (source_ != nullptr) {
-    source_->start();
-  }
+  source_->start();
 }
 
 void LayoutKeeper::refresh() {
@@ -87,7 +79,7 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
       std::exchange(layout_, std::make_shared<const topology::Layout>(std::move(layout)));
   ++status_.changes;
   // The workers come first, because they may still be writing to a former primary.
-  setup_.on_change(before == nullptr || !have_same_primaries(*before, *layout_));
+  setup_.on_change(before == nullptr || !place_alike(*before, *layout_));
   log.write(base::LogLevel::Notice, "pool",
             before == nullptr ? "topology found" : "topology changed",
             {{"pool", pool},

@@ -39,8 +39,8 @@ class LayoutKeeper {
     const KeeperContext& context;
     const backend::PoolOptions& options;
     const net::TlsContextPtr& tls;
-    /// Called after layout() has changed. `is_urgent` is true if a shard has lost its primary or
-    /// some of its slots.
+    /// Called after layout() has changed. `is_urgent` is true if some keys have another primary
+    /// now.
     std::function<void(bool is_urgent)> on_change;
   };
 

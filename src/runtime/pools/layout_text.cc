@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
+
+#include "placement/server_label.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -61,6 +64,34 @@ std::vector<LayoutMember> members_of(const topology::Layout& layout) {
     members.push_back({.server = &spare, .role = "spare"});
   }
   return members;
+}
+
+std::vector<LayoutMember> members_of(const pool::PoolSnapshot& snapshot) {
+  if (snapshot.layout != nullptr) {
+    return members_of(*snapshot.layout);
+  }
+  std::vector<LayoutMember> members;
+  members.reserve(snapshot.options.servers.size());
+  for (const placement::ServerOptions& server : snapshot.options.servers) {
+    members.push_back({.server = &server, .role = "primary", .shard = server.label});
+  }
+  return members;
+}
+
+bool place_alike(const topology::Layout& left, const topology::Layout& right) {
+  const auto owner = [](const topology::Shard& shard) {
+    return std::tie(shard.name, shard.weight, shard.slots, shard.primary.label,
+                    shard.primary.weight);
+  };
+  return std::ranges::equal(left.shards, right.shards, {}, owner, owner);
+}
+
+placement::ServerOptions shard_owner(const std::string& name, std::uint32_t weight) {
+  placement::ServerOptions owner;
+  owner.host = owner.name = name;
+  owner.weight = weight;
+  placement::fill_labels(owner);
+  return owner;
 }
 
 std::uint32_t slot_count(std::span<const placement::SlotRange> slots) {

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "pool/snapshot.h"
 #include "topology/layout.h"
 
 namespace kvferry::runtime {
@@ -25,6 +26,15 @@ struct LayoutMember {
 
 /// Returns the servers in the order of a snapshot: primaries, replicas shard by shard, then spares.
 std::vector<LayoutMember> members_of(const topology::Layout& layout);
+/// Returns one member for each server of `snapshot`. In a fixed list, each is a shard of its own.
+std::vector<LayoutMember> members_of(const pool::PoolSnapshot& snapshot);
+
+/// Returns what stands for a named shard in a placement. It has no address, so a failover moves no
+/// key.
+placement::ServerOptions shard_owner(const std::string& name, std::uint32_t weight);
+
+/// Returns true if both layouts send each key to the same primary.
+bool place_alike(const topology::Layout& left, const topology::Layout& right);
 
 std::string_view shard_name(const topology::Shard& shard);
 std::uint32_t slot_count(std::span<const placement::SlotRange> slots);

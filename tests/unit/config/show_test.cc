@@ -113,7 +113,12 @@ TEST(Show, LeavesOutNoKey) {
       "  servers: [h:1]\n  tls: {verify: none}\n  present_as: cluster\n  cluster_announce: h:1\n"
       "  latency_monitors: {a: {commands: [get], buckets_us: [1]}}\n  commands: {m.get: {}}\n"
       "  emulate: {server: valkey}\n  queue_timeout: 1s\n  stall_timeout: 9s\n  on_down: pool\n"
-      "  gutter: b\n  slow_lane: [sort]\nb:\n  protocol: store\n");
+      "  gutter: b\n  slow_lane: [sort]\nb:\n  protocol: store\n"
+      "c: {protocol: redis_cluster, listen: h:2, servers: [h:1], rewrite: {a: b}, zones: {a: z},\n"
+      "    allow_nodes: [a], read: zone, zone: z, max_lag: 1s}\n"
+      "d: {protocol: redis_sentinel, listen: h:3, sentinels: [h:1], masters: [m],\n"
+      "    sentinel_user: u, sentinel_auth: x}\n"
+      "e: {protocol: redis, listen: h:4, groups: [{name: g, servers: [h:1]}]}\n");
   ASSERT_TRUE(loaded.model) << loaded.text();
   const std::string shown = to_yaml(*loaded.model, YamlForm::Everything);
   for (const Key<PoolDraft>& key : pool_keys()) {

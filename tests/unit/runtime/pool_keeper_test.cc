@@ -302,6 +302,54 @@ TEST_F(PoolKeeperTest, AUnixPathThatDoesNotFitIsRefused) {
   EXPECT_FALSE(PoolKeeper::make(context(), options_, nullptr).has_value());
 }
 
+TEST_F(PoolKeeperTest, ServersThatStayInALayoutKeepTheirHealthAlsoOverAReload) {
+  options_.topology.kind = backend::TopologyKind::Dns;
+  options_.servers.clear();
+  add("cache.example", 11211, "dns+cache.example:11211");
+  options_.servers[0].discovery = placement::Discovery::Addresses;
+  const auto keeper = make();
+  const auto answer = [&](const std::vector<std::string>& addresses) {
+    const std::uint64_t refreshes = keeper->layout_status()->refreshes_ok;
+    ASSERT_TRUE(rig_.run_until([&] { return resolver_.hosts.size() > refreshes; }));
+    resolver_.answer(refreshes, addresses, base::Seconds(0));
+    ASSERT_TRUE(rig_.run_until([&] { return keeper->layout_status()->refreshes_ok > refreshes; }));
+  };
+  EXPECT_TRUE(keeper->snapshot()->options.servers.empty());
+  keeper->start();
+  EXPECT_TRUE(keeper->awaits_first_layout());
+  answer({"127.0.0.2"});
+  EXPECT_FALSE(keeper->awaits_first_layout());
+  const auto first = keeper->snapshot();
+
+  answer({"127.0.0.2"});
+  EXPECT_EQ(keeper->snapshot(), first) << "an unchanged layout publishes nothing";
+
+  answer({"127.0.0.1", "127.0.0.2"});
+  ASSERT_EQ(keeper->snapshot()->health.size(), 2U);
+  EXPECT_EQ(keeper->snapshot()->health[1], first->health[0]);
+
+  const auto reloaded = make(keeper.get());
+  EXPECT_FALSE(reloaded->awaits_first_layout());
+  EXPECT_EQ(reloaded->snapshot()->health, keeper->snapshot()->health);
+}
+
+TEST_F(PoolKeeperTest, AReplicaThatIsDownIsCheckedUntilItIsBack) {
+  Questioned replica(*rig_.loop);
+  options_.on_down = backend::OnDown::Keep;
+  options_.topology.kind = backend::TopologyKind::Groups;
+  options_.servers[1].port = replica.fake.address().port();
+  const backend::PoolOptions options = options_;
+  const KeeperContext pool_context = context();
+  const net::TlsContextPtr tls;
+  const auto server =
+      ServerKeeper::make({pool_context, options, tls}, options.servers[1], nullptr).value();
+  server->start();
+  server->health()->set_down();
+  server->on_down();
+  EXPECT_TRUE(rig_.run_until([&] { return !server->health()->is_down(); }));
+  EXPECT_EQ(server->ejections(), 0U);
+}
+
 TEST_F(PoolKeeperTest, AnOperatorTakesABackendOutAndLetsItBack) {
   using Order = backend::BackendHealth::Order;
   const auto keeper = make();
