@@ -1,11 +1,13 @@
 #!/usr/bin/python3
-"""Measures how long a client waits while another client or a backend misbehaves, and how late timeouts fire.
+"""Measures how long a client waits while another client or a backend misbehaves, how late timeouts fire, and failovers.
 
 KVFERRY_BINARY names the program (default: build/release/kvferry). The exit status is 1 if a time exceeds its limit.
 """
 
 import argparse
+import math
 import resource
+import select
 import socket
 import sys
 import tempfile
@@ -25,6 +27,7 @@ from support.load import Load  # noqa: E402
 from support.memcached import Memcached  # noqa: E402
 from support.process import wait_for, wait_idle  # noqa: E402
 from support.redis import RedisServer, RedisWire, request  # noqa: E402
+from support.redis_sentinel import SentinelSetup  # noqa: E402
 from support.wire import Wire, storage  # noqa: E402
 
 SAMPLE_SECONDS = 2.0
@@ -253,9 +256,49 @@ def timeouts(rig: Rig) -> Iterator[Figure]:
     yield Figure(f"exit with drain_timeout: {setting}", duration(proxy.stop), limit + 1)
 
 
+def writes_around_failover(rig: Rig, fault: str) -> tuple[float, list[tuple[float, float, object]]]:
+    """Returns the time of the first +switch-master, and the start, end and reply of each write. A reply names its server."""
+    setup = rig.ends.enter_context(SentinelSetup(rig.folder(), sentinels=3, down_after_ms=1000, config=["replica-read-only no"]))
+    old, new = setup.primary(), setup.replicas()[0]
+    old.run("SET", "server", "old")
+    new.wait_synced(old)
+    new.run("SET", "server", "new")
+    port = rig.kvferry("main:\n  dialect: kvferry\n  listen: 127.0.0.1:0\n  protocol: redis_sentinel\n  masters: [main]\n"
+                       f"  sentinels: {setup.addresses}\n").port()
+    subscribers = [rig.redis_client(sentinel.port) for sentinel in setup.sentinels]
+    for subscriber in subscribers:
+        subscriber.command("SUBSCRIBE", "+switch-master")
+    client = rig.redis_client(port)
+    writes: list[tuple[float, float, object]] = []
+
+    def write() -> None:
+        started = time.monotonic()
+        reply = client.value("GETEX", "server", "PERSIST")
+        writes.append((started, time.monotonic(), reply))
+        time.sleep(0.001)
+
+    with repeating(write):
+        {"planned": setup.begin_failover, "killed": old.kill, "frozen": old.freeze}[fault]()
+        assert select.select([each.socket for each in subscribers], [], [], PATIENCE_SECONDS)[0], "no failover happened"
+        switched = time.monotonic()
+        time.sleep(SAMPLE_SECONDS)
+    return switched, writes
+
+
+def sentinel_failover(rig: Rig) -> Iterator[Figure]:
+    for fault in ("planned", "killed", "frozen"):
+        switched, writes = writes_around_failover(rig, fault)
+        first_new = min((ended for _, ended, reply in writes if reply == b"new"), default=math.inf)
+        last_old = max((started for started, _, reply in writes if reply == b"old"), default=-math.inf)
+        # A negative time is before +switch-master.
+        yield Figure(f"{fault}: first write to the new primary", first_new - switched, 0.3)
+        if fault == "planned":
+            yield Figure(f"{fault}: last write to the old primary", last_old - switched, 0)
+
+
 SCENARIOS = {scenario.__name__.replace("_", "-"): scenario for scenario in (
     frozen_backend, client_never_reads, large_value, full_store, slow_reader, large_request, blocked_clients,
-    denied_clients, timeouts)}
+    denied_clients, timeouts, sentinel_failover)}
 
 
 def main() -> int:

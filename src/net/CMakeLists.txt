@@ -52,4 +52,5 @@ kvferry_library(net
     timer_test.cc
     tls_context_test.cc
     tls_peer_test.cc
-    tls_stream_test.cc)
+    tls_stream_test.cc
+    srv_answer_test.cc)

@@ -38,4 +38,5 @@ kvferry_library(placement
     placement_vectors_test.cc
     ring_points_test.cc
     server_label_test.cc
+    address_pattern_test.cc
   TEST_DEPS backend)

@@ -43,4 +43,12 @@ kvferry_library(topology
     source.h
     sources.h
     warnings.h
-  DEPS base net resp placement backend)
+  DEPS base net resp placement backend
+  TESTS
+    cluster_replies_test.cc
+    cluster_view_test.cc
+    dns_source_test.cc
+    replica_state_test.cc
+    reply_value_test.cc
+    role_replies_test.cc
+    sentinel_replies_test.cc)

@@ -28,12 +28,13 @@ Result<SlotRange> slot_range_of(const ReplyValue& first_value, const ReplyValue&
   return SlotRange{static_cast<std::uint16_t>(*first), static_cast<std::uint16_t>(*last)};
 }
 
+/// The ranges may overlap, because Valkey can list those of one node twice.
 std::vector<SlotRange> joined_ranges(std::vector<SlotRange> ranges) {
   std::ranges::sort(ranges, {}, &SlotRange::first);
   std::vector<SlotRange> joined;
   for (const SlotRange& range : ranges) {
-    if (!joined.empty() && joined.back().last + 1 == range.first) {
-      joined.back().last = range.last;
+    if (!joined.empty() && joined.back().last + 1 >= range.first) {
+      joined.back().last = std::max(joined.back().last, range.last);
     } else {
       joined.push_back(range);
     }

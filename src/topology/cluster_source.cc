@@ -51,11 +51,12 @@ void ClusterSource::begin_round() {
   round_ = {};
   for (const std::unique_ptr<Node>& node : nodes_) {
     if (!node->inquiry->connection().is_busy()) {
-      round_.queue.push_back(node.get());
+      // Nodes with the same turn keep their order, so the first seed is asked first.
+      round_.queue.insert(std::ranges::upper_bound(round_.queue, node->turn, {}, &Node::turn),
+                          node.get());
+      round_.queue.resize(std::min(round_.queue.size(), kNodesAskedMax));
     }
   }
-  std::ranges::stable_sort(round_.queue, {}, &Node::turn);
-  round_.queue.resize(std::min(round_.queue.size(), kNodesAskedMax));
   context_.loop.timers().arm(slow_timer_, context_.loop.now() + kSlowServerWait);
   advance();
 }

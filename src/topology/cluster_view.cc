@@ -17,8 +17,8 @@ class NodeLocator {
       : asked_host_(asked_host), rules_(rules), prefer_(prefer) {}
 
   base::Result<placement::ServerOptions> primary(const ClusterNode& node) {
-    // A failed node loses its address when another node starts there.
-    if (node.has_failed && (node.port == 0 || host_of(node).empty())) {
+    // A node loses its address when another node starts there.
+    if (node.port == 0 || (node.has_failed && host_of(node).empty())) {
       return unknown_primary(node.id);
     }
     auto server = locate(node);
@@ -59,7 +59,7 @@ class NodeLocator {
   }
 
   base::Result<placement::ServerOptions> locate(const ClusterNode& node) const {
-    if (host_of(node).empty() || node.port == 0) {
+    if (host_of(node).empty()) {
       return bad_answer("node " + excerpt(node.id) + " has no address");
     }
     auto server = rules_.locate(host_of(node), node.port);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <tuple>
 #include <utility>
 
 #include "placement/address_pattern.h"
@@ -57,8 +58,9 @@ std::vector<ReportedReplica> replicas_of_list(const ReplyValue& list) {
       replicas.push_back({std::move(*address), problem_of_entry(entry)});
     }
   }
-  std::ranges::stable_partition(replicas,
-                                [](const ReportedReplica& one) { return one.problem.empty(); });
+  std::ranges::sort(replicas, {}, [](const ReportedReplica& one) {
+    return std::tie(one.problem, one.address.host, one.address.port);
+  });
   replicas.resize(std::min(replicas.size(), kSentinelReplicasMax));
   return replicas;
 }

@@ -5,6 +5,7 @@ import itertools
 import secrets
 from pathlib import Path
 
+from support import redis_programs
 from support.ports import free_port
 from support.process import wait_for
 from support.redis_node import SETTLE_SECONDS, RedisNode
@@ -29,14 +30,17 @@ class ClusterNode(RedisNode):
     def line(self, primary=None, epoch=0, slots="") -> str:
         """Returns its line of a nodes.conf."""
         role = "master -" if primary is None else "slave " + primary.id
-        return ("%s %s@%d %s 0 0 %d connected %s" % (self.id, self.address, self.bus_port, role, epoch, slots)).strip()
+        # Newer servers group CLUSTER SHARDS by this id.
+        shard = ",,shard-id=" + (primary or self).id if redis_programs.version_of(self._program) >= (7, 2) else ""
+        return ("%s %s@%d%s %s 0 0 %d connected %s" % (self.id, self.address, self.bus_port, shard, role, epoch, slots)).strip()
 
     def start_knowing(self, lines: list, epoch: int):
         """Starts it with a prepared nodes.conf, which takes much less time than learning the cluster by gossip."""
         def marked(line):
             node_id, address, rest = line.split(" ", 2)
             return " ".join([node_id, address, "myself," + rest]) if node_id == self.id else line
-        (self.folder / "nodes.conf").write_text("\n".join([*map(marked, lines), "vars currentEpoch %d lastVoteEpoch 0\n" % epoch]))
+        variables = "vars currentEpoch %d lastVoteEpoch 0\n" % epoch
+        (self.folder / "nodes.conf").write_text("\n".join([*map(marked, lines), variables]))
         self.start()
 
     def view(self) -> dict:
@@ -150,7 +154,9 @@ class RedisCluster:
     def add_node(self, replica_of=None) -> ClusterNode:
         """Adds an empty primary, or a replica."""
         others = self.running()
-        lines = [" ".join(word for word in words if word[0] != "[").replace("myself,", "") for words in others[0].view().values()]
+        others[0].run("CLUSTER", "SAVECONFIG")
+        saved = (others[0].folder / "nodes.conf").read_text().replace("myself,", "").splitlines()
+        lines = [line.partition(" [")[0] for line in saved if not line.startswith("vars ") and "handshake" not in line]
         epoch = int(others[0].info("CLUSTER", "INFO")["cluster_current_epoch"])
         node = self._new_node()
         node.start_knowing([*lines, node.line(replica_of)], epoch)

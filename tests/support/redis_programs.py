@@ -32,6 +32,11 @@ def _installed() -> list:
     return found
 
 
+def version_of(path: str) -> tuple:
+    """Returns the major and minor version of a server that find() or program() has returned."""
+    return next(version for found, _, version in _installed() if found == path)
+
+
 def find(server: Server):
     """Returns the path of that server, or None."""
     oldest, newest = server.versions

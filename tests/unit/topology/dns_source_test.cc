@@ -1,0 +1,122 @@
+#include "topology/dns_source.h"
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "tests/support/held_resolver.h"
+#include "tests/support/loop_rig.h"
+
+namespace kvferry::topology::dns_source_test {
+
+using placement::Discovery;
+
+class DnsSourceTest : public testing::Test {
+ protected:
+  void add(const char* host, Discovery discovery) {
+    placement::ServerOptions& server = options.servers.emplace_back();
+    server.host = host;
+    server.port = discovery == Discovery::Services ? 0 : 7;
+    server.label = "fixed";
+    server.discovery = discovery;
+  }
+
+  /// Starts a source, as a reload does if there is one already.
+  void start() {
+    source = std::make_unique<DnsSource>(SourceContext{
+        *rig.loop, resolver, *log, options, nullptr, layout,
+        [this](Layout found) { layout = std::make_shared<const Layout>(std::move(found)); },
+        [this](std::string reason) { failure = std::move(reason); }});
+    source->start();
+  }
+
+  void wait_for_lookups(std::size_t count) {
+    rig.run_until(
+        [&] { return resolver.callbacks.size() + resolver.srv_callbacks.size() >= count; });
+  }
+
+  void fail(std::size_t lookup) {
+    resolver.callbacks.at(lookup)(base::Error(base::ErrorCode::NotFound, "no such name"));
+  }
+
+  std::string servers() const {
+    std::string text;
+    for (const Shard& shard : layout == nullptr ? std::vector<Shard>() : layout->shards) {
+      text += shard.primary.label + "*" + std::to_string(shard.primary.weight) + " ";
+    }
+    return text;
+  }
+
+  std::string servers_of(std::vector<net::SrvRecord> records) {
+    const std::size_t lookup = resolver.srv_callbacks.size();
+    start();
+    wait_for_lookups(lookup + 1);
+    resolver.srv_callbacks.at(lookup)(net::SrvAnswer{.records = std::move(records)});
+    return servers();
+  }
+
+  test::LoopRig rig{test::kEpoll};
+  test::HeldResolver resolver;
+  std::unique_ptr<base::Log> log = base::Log::open({}).value();
+  backend::PoolOptions options;
+  std::shared_ptr<const Layout> layout;
+  std::string failure;
+  std::unique_ptr<DnsSource> source;
+};
+
+TEST_F(DnsSourceTest, WaitsForAllNamesAndListsEachServerOnceInAStableOrder) {
+  add("a", Discovery::Addresses);
+  add("b", Discovery::Addresses);
+  add("10.0.0.3", Discovery::None);
+  start();
+  wait_for_lookups(2);
+  resolver.answer(0, {"10.0.0.2", "10.0.0.3", "10.0.0.1", "10.0.0.2"});
+  EXPECT_EQ(layout, nullptr);
+  resolver.answer(1, {"fd00::1", "10.0.0.1"});
+  EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 [fd00::1]:7*1 fixed*1 ");
+}
+
+TEST_F(DnsSourceTest, AMissingNameJoinsLaterAndAFailingOneKeepsItsServers) {
+  add("a", Discovery::Addresses);
+  add("b", Discovery::Addresses);
+  start();
+  wait_for_lookups(2);
+  resolver.answer(0, {"10.0.0.1"}, base::Seconds(1));
+  fail(1);
+  EXPECT_EQ(servers(), "10.0.0.1:7*1 ");
+  EXPECT_EQ(failure, "a DNS lookup failed: no such name");
+
+  wait_for_lookups(4);
+  ASSERT_EQ(resolver.hosts[2], "a:7");
+  fail(2);
+  resolver.answer(3, {"10.0.0.2"});
+  EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 ");
+}
+
+TEST_F(DnsSourceTest, AReloadDuringAnOutageKeepsOnlyTheNamesThatStay) {
+  add("a", Discovery::Addresses);
+  add("b", Discovery::Addresses);
+  start();
+  wait_for_lookups(2);
+  resolver.answer(0, {"10.0.0.1"});
+  resolver.answer(1, {"10.0.0.2"});
+  options.servers.pop_back();
+  start();
+  wait_for_lookups(3);
+  fail(2);
+  resolver.answer(0, {"10.0.0.9"});  // This lookup belongs to the source that is gone.
+  EXPECT_EQ(servers(), "10.0.0.1:7*1 ");
+}
+
+TEST_F(DnsSourceTest, SrvRecordsOfTheLowestPriorityCountWithReducedWeights) {
+  add("s", Discovery::Services);
+  EXPECT_EQ(servers_of({{"B", 2, 5, 50}, {"a", 1, 5, 25}, {"c", 3, 6, 1}}), "a:1*1 b:2*2 ");
+  EXPECT_EQ(servers_of({{"a", 1, 0, 33}, {"a", 2, 0, 33}, {"a", 1, 0, 33}}), "a:1*1 a:2*1 ");
+  EXPECT_EQ(servers_of({{"a", 1, 0, 0}, {"b", 1, 0, 60'000}}), "a:1*1 b:1*100 ");
+  EXPECT_EQ(servers_of({{"", 1, 0, 0}, {"c", 0, 0, 0}}), "a:1*1 b:1*100 ");
+  EXPECT_EQ(failure, "a DNS lookup failed: 's' has no usable record");
+}
+
+}  // namespace kvferry::topology::dns_source_test
