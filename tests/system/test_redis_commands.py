@@ -312,8 +312,7 @@ def test_wrong_cursors(kvferry, two, redis_wire):
 def test_wait(kvferry, two, redis_server, redis_wire):
     refusing = redis_wire(kvferry(config(two)).port())
     assert refusing.command("WAIT", 0, 0) == b"-ERR kvferry: 'wait' is refused by the proxy (pool main)\r\n"
-    for server in two:
-        redis_server("--replicaof", "127.0.0.1 %d" % server.port)
+    replicas = [redis_server("--replicaof", "127.0.0.1 %d" % server.port) for server in two]
     client = redis_wire(kvferry(config(two, wait="lanes", wait_max="3s")).port())
     for server in two:
         wait_for(lambda direct=server.client(): b"state=online" in direct.value("INFO", "replication"), 20, "a replica is there")
@@ -322,6 +321,9 @@ def test_wait(kvferry, two, redis_server, redis_wire):
     begin = time.monotonic()
     assert client.value("WAIT", 2, 200) == 1 and time.monotonic() - begin > 0.15
     assert client.command("WAIT", "x", 0) == two[0].client().command("WAIT", "x", 0)
+    replicas[0].freeze()
+    client.send(b"".join(request("SET", name, "y") for name in NAMES) + request("WAIT", 1, 50))
+    client.expect(b"+OK\r\n" * len(NAMES) + b":0\r\n")
     client.expect_in_step()
 
 

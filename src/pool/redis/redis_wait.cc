@@ -6,10 +6,12 @@
 #include <span>
 #include <utility>
 
+#include "backend/failure_text.h"
 #include "call/target.h"
 #include "fanout/merge_failure.h"
 #include "fanout/merge_text.h"
 #include "fanout/redis_merge.h"
+#include "placement/key_hash.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/request_writer.h"
@@ -25,6 +27,22 @@ using redis::Request;
 namespace {
 
 constexpr std::uint32_t kPingTag = std::numeric_limits<std::uint32_t>::max();
+constexpr std::uint32_t kMarkerTag = kPingTag - 1;
+constexpr std::string_view kMarkerName = "__kvferry__:wait";
+/// So many numbers in a hash tag reach every slot of a cluster.
+constexpr std::uint32_t kMarkerNumbersMax = 110'000;
+
+/// Returns a key in one of the slots of `shard`.
+std::string marker_key(const placement::Placement& placement, std::uint32_t shard) {
+  std::string number;
+  for (std::uint32_t i = 0; i < kMarkerNumbersMax; ++i) {
+    number = std::to_string(i);
+    if (placement.shard_of_slot(placement::cluster_slot(number)) == shard) {
+      break;
+    }
+  }
+  return std::string(kMarkerName) + ":{" + number + "}";
+}
 
 /// The time that a server may take, as text: what the client has said, but no more than `limit`.
 /// What is no time is for the server to refuse.
@@ -81,23 +99,42 @@ void RedisWait::send(Call& call, const Request& request) {
   const Request second = request_of(request.command, words, request, wait_bytes);
   replies_.resize(pins_.size());
   failures_.resize(pins_.size());
-  left_ = 2 * pins_.size() + 1;
+  left_ = 3 * pins_.size() + 1;
   for (std::size_t i = 0; i < pins_.size(); ++i) {
-    ask(i, first, true);
-    ask(i, second, false);
+    ask(i, first, kPingTag);
+    send_marker(i, request);
+    ask(i, second, static_cast<std::uint32_t>(i));
   }
   end_one();
 }
 
-void RedisWait::ask(std::size_t index, const Request& request, bool is_ping) {
+/// A cluster does not replicate messages, so there the marker is a key that expires at once.
+void RedisWait::send_marker(std::size_t index, const Request& like) {
+  const bool is_cluster = kept_.options().topology.kind == backend::TopologyKind::Cluster;
+  const std::string name =
+      is_cluster ? marker_key(*kept_.snapshot().placement, static_cast<std::uint32_t>(index))
+                 : std::string(kMarkerName);
+  std::vector<std::string_view> words = {is_cluster ? "SET" : "SPUBLISH", name, ""};
+  if (is_cluster) {
+    words.insert(words.end(), {"PX", "1"});
+  }
+  std::string bytes;
+  // Servers before Redis 7 lack SPUBLISH, and need no marker.
+  ask(index, request_of(*redis::find_command(words.front()), words, like, bytes),
+      is_cluster ? kMarkerTag : kPingTag);
+}
+
+void RedisWait::ask(std::size_t index, const Request& request, std::uint32_t tag) {
   Call& call = context_.calls.acquire_child(*parent_, *this);
   call.redis_command = parent_->redis_command;
-  call.owner_index = is_ping ? kPingTag : static_cast<std::uint32_t>(index);
+  call.owner_index = tag;
   pins_[index]->send(call, request);
 }
 
 Flow RedisWait::on_reply(Call& call, const ReplyPart& part) {
-  if (call.owner_index != kPingTag) {
+  if (call.owner_index == kMarkerTag) {
+    lacks_marker_ = lacks_marker_ || memcache::is_error(part.code);
+  } else if (call.owner_index != kPingTag) {
     std::string& reply = replies_[call.owner_index];
     failures_[call.owner_index] = part.is_broken ? fanout::kLostPart : part.failure;
     if (part.is_broken) {
@@ -127,6 +164,12 @@ void RedisWait::end_one() {
     reply = *failed;
     const auto index = static_cast<std::size_t>(failed - replies_.begin());
     failure = fanout::merged_failure(failures_[index].kind, failures_);
+  } else if (lacks_marker_) {
+    const backend::Failure refused{
+        .kind = call::FailureKind::Draining,
+        .detail = "WAIT cannot count, because a node has refused SET of a key __kvferry__:wait:*"};
+    reply = backend::failure_line(kept_.options(), {}, refused);
+    failure = refused.summary();
   } else if (!fanout::merge_replies(redis::Merge::Minimum, replies_, reply)) {
     reply = fanout::bad_part_line(kept_.options());
     failure = fanout::kBadPart;

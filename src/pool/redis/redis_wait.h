@@ -2,10 +2,11 @@
 // Every server is asked on a connection that nobody else uses meanwhile, since it answers nothing
 // else until it has counted; the smallest number is the answer.
 //
-//   pin of each backend:  PING, WAIT n ms  -->  :replicas  -->  the least of them
+//   pin of each backend:  PING, a marker, WAIT n ms  -->  :replicas  -->  the least of them
 //
 // A server counts for the last command of the connection that asks. PING makes that a command that
-// came after all that its client has written, so the answer is never better than the truth.
+// came after all that its client has written, so the answer is never better than the truth. From
+// Redis 7.2 on only a replicated command counts, so a marker follows that the server replicates.
 // Lifetime:  the client's, as of every RedisPin.
 // Threads:   one worker.
 #pragma once
@@ -48,7 +49,8 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
   RedisWait(const PoolContext& context, const Kept& kept) : context_(context), kept_(kept) {}
   ~RedisWait() = default;
 
-  void ask(std::size_t index, const redis::Request& request, bool is_ping);
+  void ask(std::size_t index, const redis::Request& request, std::uint32_t tag);
+  void send_marker(std::size_t index, const redis::Request& like);
   void end_one();
 
   PoolContext context_;
@@ -57,7 +59,8 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
   std::vector<std::string> replies_;     // In the order of pins_.
   std::vector<call::Failure> failures_;  // Beside replies_.
   call::Call* parent_ = nullptr;
-  std::size_t left_ = 0;  // Answers that have not come.
+  std::size_t left_ = 0;       // Answers that have not come.
+  bool lacks_marker_ = false;  // A node of a cluster has refused the marker.
 };
 
 }  // namespace kvferry::pool

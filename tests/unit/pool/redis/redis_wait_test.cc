@@ -26,12 +26,13 @@ class RedisWaitTest : public RedisPoolRig {
   }
   /// What a server reads of a connection on which nobody has waited before.
   void expect_question(std::size_t backend, const Words& wait) {
-    const std::string bytes = resp({"CLIENT", "ID"}) + resp({"PING"}) + resp(wait);
+    const std::string bytes = resp({"CLIENT", "ID"}) + resp({"PING"}) +
+                              resp({"SPUBLISH", "__kvferry__:wait", ""}) + resp(wait);
     ASSERT_TRUE(run_until([&] { return fakes_[backend]->received().size() >= bytes.size(); }));
     ASSERT_EQ(fakes_[backend]->peer(0).take(), bytes);
   }
   void answer(std::size_t backend, std::string_view reply) {
-    fakes_[backend]->peer(0).send(":7\r\n+PONG\r\n" + std::string(reply));
+    fakes_[backend]->peer(0).send(":7\r\n+PONG\r\n:0\r\n" + std::string(reply));
   }
 
   call::RedisPinPtr pin_;
@@ -54,10 +55,11 @@ TEST_P(RedisWaitTest, NobodyWaitsForLongerThanTheOptionSays) {
   make(1);
   for (const char* const time : {"0", "5000"}) {
     Outcome& outcome = ask({"WAIT", "1", time});
-    const std::string bytes = resp({"PING"}) + resp({"WAIT", "1", "300"});
+    const std::string bytes =
+        resp({"PING"}) + resp({"SPUBLISH", "__kvferry__:wait", ""}) + resp({"WAIT", "1", "300"});
     ASSERT_TRUE(run_until([&] { return fakes_[0]->received().ends_with(bytes); }));
     const bool is_first = fakes_[0]->peer(0).take().size() > bytes.size();
-    fakes_[0]->peer(0).send(std::string(is_first ? ":7\r\n" : "") + "+PONG\r\n:0\r\n");
+    fakes_[0]->peer(0).send(std::string(is_first ? ":7\r\n" : "") + "+PONG\r\n:0\r\n:0\r\n");
     ASSERT_TRUE(wait_for(outcome));
     EXPECT_EQ(outcome.bytes, ":0\r\n");
     pin_.reset();
