@@ -55,6 +55,17 @@ kvferry_library(pool
     redis/redirects/redirector.cc
     redis/redirects/routes.cc
     redis/redirects/client_queue_replies.cc
+    redis/fleet/displacement.cc
+    redis/fleet/fleet_pins.cc
+    redis/fleet/following_wait.cc
+    redis/fleet/following_watch.cc
+    redis/fleet/noted_write.cc
+    redis/fleet/read_plan.cc
+    redis/fleet/recent_writes.cc
+    redis/fleet/replica_read.cc
+    redis/fleet/replica_reads.cc
+    redis/fleet/scan_order.cc
+    redis/pubsub/redis_hub_cluster.cc
   HEADERS
     kept_backends.h
     pool_context.h
@@ -78,6 +89,16 @@ kvferry_library(pool
     memcache/pool_gets.h
     redis/database_numbers.h
     redis/key_placer.h
+    redis/fleet/displacement.h
+    redis/fleet/fleet_pins.h
+    redis/fleet/following_wait.h
+    redis/fleet/following_watch.h
+    redis/fleet/noted_write.h
+    redis/fleet/read_plan.h
+    redis/fleet/recent_writes.h
+    redis/fleet/replica_read.h
+    redis/fleet/replica_reads.h
+    redis/fleet/scan_order.h
     redis/known_scripts.h
     redis/pubsub/pubsub_replies.h
     redis/pubsub/pubsub_stats.h
@@ -130,6 +151,9 @@ kvferry_library(pool
     memcache/gutter_test.cc
     memcache/multiget_big_test.cc
     memcache/pool_test.cc
+    redis/fleet/read_plan_test.cc
+    redis/fleet/recent_writes_test.cc
+    redis/fleet/scan_order_test.cc
     redis/pubsub/pubsub_replies_test.cc
     redis/pubsub/push_reader_test.cc
     redis/pubsub/redis_hub_test.cc

@@ -124,6 +124,8 @@ class Context final : public call::ReplySink {
   /// After the end: all handles are idle again.
   void reset();
   std::uint32_t inflight() const { return inflight_; }
+  /// Keeps the sub-requests of the current request away from the replicas of Redis pools.
+  void require_primary() { origin_.needs_primary = true; }
   int client_fd() const { return origin_.client_fd; }
 
   // call::ReplySink

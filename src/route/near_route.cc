@@ -101,6 +101,7 @@ void NearRoute::start_read(RouteRun& run, const MetaFlags& flags) {
   host().count(RouteEvent::Miss);
   run.mark = found.token;
   run.begun = loop().now();
+  run.context().require_primary();  // A replica's older value would stay in the cache.
   forward(run);
 }
 

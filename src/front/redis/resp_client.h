@@ -202,6 +202,8 @@ class RespClient final : public call::ReplySink {
   // The connection: resp_connection_commands.cc.
   void quit(Args args, resp::ReplyWriter& reply);
   void reset(Args args, resp::ReplyWriter& reply);
+  void readonly(Args args, resp::ReplyWriter& reply);
+  void readwrite(Args args, resp::ReplyWriter& reply);
   void select(Args args, resp::ReplyWriter& reply);
   void hello(Args args, resp::ReplyWriter& reply);
   void refuse_version(Args args, resp::ReplyWriter& reply) const;
@@ -239,6 +241,7 @@ class RespClient final : public call::ReplySink {
   void restart_watch_timer();
   void on_watcher_silent();
   void send_pinned(const redis::Request& request);
+  void send_to_primary(const redis::Request& request);
   void wait(const redis::Request& request);
   void take_pinned_reply(call::Call& call, const call::ReplyPart& part);
   void end_waiting(call::Call& call);
@@ -309,6 +312,8 @@ class RespClient final : public call::ReplySink {
   Intake intake_ = Intake::Whole;
   Mute mute_ = Mute::Off;
   KeyLookahead lookahead_;
+  bool allows_replicas_ = false;  // It has sent READONLY.
+
   bool is_last_run_ = false;  // Nothing of the request follows the streamed argument.
   bool is_known_ = false;     // It has said who it is, or need not.
   bool is_silent_ = false;    // The request that is being handled is answered with nothing.

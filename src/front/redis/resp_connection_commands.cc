@@ -92,11 +92,22 @@ void RespClient::reset(Args /*args*/, ReplyWriter& reply) {
   mute_ = Mute::Off;
   is_silent_ = false;
   set_database(0);
+  allows_replicas_ = false;
   if (card_ != nullptr) {
     card_->edit_texts([](ClientCard::Texts& texts) { texts.name.clear(); });
   }
   begin_as_default();
   reply.simple("RESET");
+}
+
+void RespClient::readonly(Args /*args*/, ReplyWriter& reply) {
+  allows_replicas_ = true;
+  reply.simple("OK");
+}
+
+void RespClient::readwrite(Args /*args*/, ReplyWriter& reply) {
+  allows_replicas_ = false;
+  reply.simple("OK");
 }
 
 void RespClient::select(Args args, ReplyWriter& reply) {

@@ -326,6 +326,7 @@ Call& RespClient::make_call(const redis::Request& request) {
 
 Call& RespClient::make_call(const Command& command) {
   Call& call = session_.begin_call();
+  call.origin.allows_replicas = allows_replicas_;
   call.sink = this;
   call.redis_command = command.id;
   call.quiet = is_silent_ ? call::Quiet::All : call::Quiet::No;
@@ -369,6 +370,8 @@ RespClient::StateCommand RespClient::find_state_command(const Command& command) 
       {"psubscribe", &C::subscribe},
       {"punsubscribe", &C::unsubscribe},
       {"quit", &C::quit},
+      {"readonly", &C::readonly},
+      {"readwrite", &C::readwrite},
       {"reset", &C::reset},
       {"select", &C::select},
       {"ssubscribe", &C::subscribe},

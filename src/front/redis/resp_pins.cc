@@ -159,7 +159,7 @@ void RespClient::send_pinned(const Request& request) {
     return;
   }
   if (can_be_there && request.command.routing == Routing::SingleKey) {
-    send(request);  // Its key lives elsewhere, so no order is to be kept.
+    send_to_primary(request);  // Its key lives elsewhere, so no order is to be kept.
     return;
   }
   // It may touch keys that were written on the other connection, and those behind it may, too.
@@ -167,8 +167,17 @@ void RespClient::send_pinned(const Request& request) {
     put_off();
     return;
   }
-  send(request);
+  send_to_primary(request);
   begin_lane();
+}
+
+/// A transaction after WATCH must not be based on a replica's older data.
+void RespClient::send_to_primary(const Request& request) {
+  if (can_afford(request.command)) {
+    Call& call = make_call(request);
+    call.origin.needs_primary = true;
+    target().send(call, request);
+  }
 }
 
 /// A command that waits until something comes: the client's other requests do, too.

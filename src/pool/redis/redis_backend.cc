@@ -24,8 +24,11 @@ backend::Backend::Setup RedisBackend::setup_of(resp::Version version,
                                                std::uint32_t database) const {
   backend::Backend::Setup setup = setup_;
   const backend::RedisOptions& redis = setup_.options->redis;
-  setup.greeting = backend::redis_greeting(redis, version,
-                                           database == kNoDatabase ? 0 : redis.db_base + database);
+  setup.greeting = backend::redis_greeting(
+      redis, version, database >= kReplicaReads ? 0 : redis.db_base + database);
+  if (database == kReplicaReads) {
+    backend::add_readonly(setup.greeting);
+  }
   return setup;
 }
 

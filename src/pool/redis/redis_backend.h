@@ -34,6 +34,13 @@ class RedisBackend {
     return other_lane(version, database);
   }
 
+  /// As lane(), for reads from a replica. In a cluster these connections send READONLY. Ordinary
+  /// ones do not, so that a primary that has been demoted redirects their reads.
+  backend::Backend& replica_lane(resp::Version version, std::uint32_t database) {
+    const bool is_of_cluster = setup_.options->topology.kind == backend::TopologyKind::Cluster;
+    return is_of_cluster ? other_lane(version, kReplicaReads) : lane(version, database);
+  }
+
   /// Connections for one client each.
   RedisPins& pins() { return pins_; }
   /// Connections that carry nothing which takes long, for commands that a server answers while a
@@ -57,7 +64,7 @@ class RedisBackend {
   template <typename Use>
   void for_each_lane(Use use) const {
     for (const Lane& lane : lanes_) {
-      use(lane.version, lane.database, *lane.backend);
+      use(lane.version, lane.database == kReplicaReads ? 0 : lane.database, *lane.backend);
     }
   }
 
@@ -74,6 +81,7 @@ class RedisBackend {
 
  private:
   static constexpr std::uint32_t kNoDatabase = ~std::uint32_t{0};
+  static constexpr std::uint32_t kReplicaReads = kNoDatabase - 1;  // Stands for database 0.
 
   struct Lane {
     resp::Version version;

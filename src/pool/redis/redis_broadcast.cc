@@ -25,6 +25,27 @@ bool is_of_no_interest(const std::string& error) {
   return error.starts_with("-NOTBUSY ");
 }
 
+/// Returns the primaries. SCRIPT KILL and FUNCTION KILL also go to the replicas that serve reads,
+/// because a read-only script may run there.
+std::vector<RedisBackend*> recipients(const RedisBroadcast::Kept& kept, Merge merge) {
+  std::vector<RedisBackend*> backends;
+  backends.reserve(kept.list().size());
+  for (const auto& primary : kept.primaries()) {
+    backends.push_back(primary.get());
+  }
+  if (merge != Merge::FirstSuccess) {
+    return backends;
+  }
+  for (const SnapshotShard& shard : kept.snapshot().shards) {
+    for (const std::uint32_t index : shard.replicas) {
+      if (!kept.list()[index]->shared_health()->is_down()) {
+        backends.push_back(kept.list()[index].get());
+      }
+    }
+  }
+  return backends;
+}
+
 }  // namespace
 
 RedisBroadcast::RedisBroadcast(const PoolContext& context, const Kept& kept, Call& parent,
@@ -50,7 +71,7 @@ void RedisBroadcast::start(const PoolContext& context, const Kept& kept, Call& p
 }
 
 void RedisBroadcast::send(Call& parent, const Request& request) {
-  const auto& backends = kept_.primaries();
+  const std::vector<RedisBackend*> backends = recipients(kept_, merge_);
   const bool is_urgent = (request.command.flags & redis::kAllowBusy) != 0;
   replies_.resize(backends.size());
   failures_.resize(backends.size());

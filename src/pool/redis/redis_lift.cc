@@ -21,6 +21,28 @@ using Answer = backend::Backend::VersionAnswer;
 
 }  // namespace
 
+namespace {
+
+/// One server speaks for its shard, because the read policy may leave the others unused.
+bool has_version_everywhere(const RedisLift::Kept& kept, const Request& request) {
+  const auto is_sure = [&](const backend::Backend& lane) {
+    return lane.version_answer() == Answer::Yes;
+  };
+  const auto is_replica_sure = [&](std::uint32_t index) {
+    return is_sure(kept.list()[index]->replica_lane(request.version, request.database));
+  };
+  const std::vector<SnapshotShard>& shards = kept.snapshot().shards;
+  for (std::size_t i = 0; i < kept.primaries().size(); ++i) {
+    if (!is_sure(kept.list()[i]->lane(request.version, request.database)) &&
+        (shards.empty() || std::ranges::none_of(shards[i].replicas, is_replica_sure))) {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
 RedisLift::RedisLift(const PoolContext& context, const Answerers& answerers, Call& parent,
                      ReplyLifter lifter)
     : context_(context), answerers_(answerers), parent_(parent), lifter_(std::move(lifter)) {}
@@ -35,10 +57,7 @@ Call& RedisLift::wrap(const PoolContext& context, const Answerers& answerers, Ca
 
 Call& RedisLift::over(const PoolContext& context, const Kept& kept, Call& call,
                       const Request& request) {
-  const auto is_sure = [&](const auto& backend) {
-    return backend->lane(request.version, request.database).version_answer() == Answer::Yes;
-  };
-  if (request.version == resp::Version::Two || std::ranges::all_of(kept.list(), is_sure)) {
+  if (request.version == resp::Version::Two || has_version_everywhere(kept, request)) {
     return call;
   }
   return wrap(context, {.kept = &kept, .database = request.database}, call, request);

@@ -4,6 +4,7 @@
 
 #include "backend/failure_text.h"
 #include "pool/redis/database_numbers.h"
+#include "pool/redis/fleet/scan_order.h"
 #include "pool/redis/pubsub/pubsub_replies.h"
 #include "pool/redis/redis_block.h"
 #include "pool/redis/redis_broadcast.h"
@@ -192,10 +193,18 @@ void RedisPool::send_apart(Call& call, const Request& request) {
   }
 }
 
+/// Every node of a cluster can publish, so another one stands in for an owner that is down.
+std::uint32_t RedisPool::place_message(std::string_view channel) {
+  const std::uint32_t owner = place(channel);
+  const bool needs_other = placer_.is_cluster() && (owner == placement::kNoServer ||
+                                                    backends()[owner]->shared_health()->is_down());
+  return needs_other ? first_up() : owner;
+}
+
 void RedisPool::send_keyless(Call& call, const Request& request) {
   static const redis::Command* const kRandomKey = redis::find_command("randomkey");
   if (KeyPlacer::is_placed_by_channel(request)) {
-    send_to(place(request.args[1]), call, request);
+    send_to(place_message(request.args[1]), call, request);
     return;
   }
   if (&request.command == kRandomKey && shard_count() > 1) {
@@ -244,9 +253,10 @@ void RedisPool::send_to_all(Call& call, const Request& request) {
   }
   scripts_.note(request);
   const bool is_urgent = (request.command.flags & redis::kAllowBusy) != 0;
-  if (has_one_shard() && !is_urgent) {
+  const bool is_scan = request.command.merge == redis::Merge::Cursor;
+  if (has_one_shard() && !is_urgent && !(is_scan && has_server_tags(kept_.snapshot()))) {
     send_to(place({}), call, request);
-  } else if (request.command.merge == redis::Merge::Cursor && !backends().empty()) {
+  } else if (is_scan && !backends().empty()) {
     RedisScan::start(context_, kept_, *shared_, RedisLift::over(context_, kept_, call, request),
                      request);
   } else {
@@ -255,8 +265,11 @@ void RedisPool::send_to_all(Call& call, const Request& request) {
 }
 
 void RedisPool::broadcast(Call& call, const Request& request, redis::Merge merge) {
-  RedisBroadcast::start(context_, kept_, RedisLift::over(context_, kept_, call, request), request,
-                        {.merge = merge, .expected = RedisScripts::expected_reply(request)});
+  const bool is_write = redis::may_change_data(request.command);
+  reads_.send_to_primary(RecentWrites::kAllShards, call, is_write, [&](Call& sent) {
+    RedisBroadcast::start(context_, kept_, RedisLift::over(context_, kept_, sent, request), request,
+                          {.merge = merge, .expected = RedisScripts::expected_reply(request)});
+  });
 }
 
 /// PUBSUB: the servers know of our own connections, not of the sessions behind them.
@@ -296,7 +309,9 @@ void RedisPool::dispatch(Call& call, const Block& block) {
       run.bytes = spelled.bytes;
     }
     backend::Backend& lane = backends()[index]->lane(block.version, block.database);
-    RedisBlock::start(context_, lane, RedisLift::over(context_, lane, call, block), run);
+    reads_.send_to_primary(index, call, true, [&](Call& sent) {
+      RedisBlock::start(context_, lane, RedisLift::over(context_, lane, sent, block), run);
+    });
   }
 }
 
@@ -316,27 +331,24 @@ call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUs
     answer_error(call, error);
     return nullptr;
   }
-  if (index == placement::kNoServer) {
-    backend::answer_no_backend(call, options());
-    return nullptr;
-  }
-  RedisBackend& backend = *backends()[index];
-  backend::Backend& lane = backend.lane(request.version, request.database);
-  backend::Failure why;
-  RedisPin* const pin = backend.pins().acquire(context_, lane, use, why);
-  if (pin == nullptr) {
-    lane.refuse(call, why);
-  } else {
-    pin->set_scripts(scripts_);
-  }
-  return call::RedisPinPtr(pin);
+  return fleet_pins_.make(index, call, request, use);
 }
 
 void RedisPool::send_to(std::uint32_t index, Call& call, const Request& request) {
   if (index == placement::kNoServer) [[unlikely]] {
     send_elsewhere(call, request);
-    return;
+  } else if (reads_.is_involved(call)) [[unlikely]] {
+    send_by_policy(index, call, request);
+  } else {
+    send_to_primary(index, call, request);
   }
+}
+
+void RedisPool::send_by_policy(std::uint32_t index, Call& call, const Request& request) {
+  reads_.send(index, call, request, [&](Call& sent) { send_to_primary(index, sent, request); });
+}
+
+inline void RedisPool::send_to_primary(std::uint32_t index, Call& call, const Request& request) {
   backend::Backend& lane = backends()[index]->lane(request.version, request.database);
   call.answerer = lane.answerer();  // Another call may travel in its place.
   if (!request.is_complete() || (request.bytes.size() >= call::kApartBytesMin &&
@@ -377,9 +389,11 @@ void RedisPool::send_script(std::uint32_t index, Call& call, const Request& requ
     send_to(index, call, spelled);
     return;
   }
-  RedisBackend& backend = *backends()[index];
-  backend::Backend& lane = backend.lane(request.version, request.database);
-  scripts_.send(backend, lane, RedisLift::over(context_, lane, call, request), request);
+  reads_.send(index, call, request, [&](Call& sent) {
+    RedisBackend& backend = *backends()[index];
+    backend::Backend& lane = backend.lane(request.version, request.database);
+    scripts_.send(backend, lane, RedisLift::over(context_, lane, sent, request), request);
+  });
 }
 
 void RedisPool::send_elsewhere(Call& call, const Request& request) {

@@ -38,6 +38,8 @@
 #include "call/target.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
+#include "pool/redis/fleet/fleet_pins.h"
+#include "pool/redis/fleet/replica_reads.h"
 #include "pool/redis/key_placer.h"
 #include "pool/redis/pubsub/redis_hubs.h"
 #include "pool/redis/redirects/redirector.h"
@@ -120,6 +122,7 @@ class RedisPool final : public call::Target, private Dispatcher {
   void start_split(call::Call& call, const redis::Request& request, redis::Merge merge);
   void send_together(call::Call& call, const redis::Request& request);
   void send_apart(call::Call& call, const redis::Request& request);
+  std::uint32_t place_message(std::string_view channel);
   void send_keyless(call::Call& call, const redis::Request& request);
   void send_keyless_script(call::Call& call, const redis::Request& request);
   void send_to_all(call::Call& call, const redis::Request& request);
@@ -129,6 +132,8 @@ class RedisPool final : public call::Target, private Dispatcher {
   void follow_slow_lane();
   std::vector<std::shared_ptr<backend::BackendStats>> shared_stats() const;
   void send_to(std::uint32_t index, call::Call& call, const redis::Request& request);
+  void send_by_policy(std::uint32_t index, call::Call& call, const redis::Request& request);
+  void send_to_primary(std::uint32_t index, call::Call& call, const redis::Request& request);
   /// As send_to(), for commands that may name a script.
   void send_script(std::uint32_t index, call::Call& call, const redis::Request& request);
   /// As send_to(), for requests that are streamed or large.
@@ -149,6 +154,8 @@ class RedisPool final : public call::Target, private Dispatcher {
   RedisGutter gutter_;
   RedisSplits splits_;
   RedisScripts scripts_;
+  ReplicaReads reads_;
+  FleetPins fleet_pins_;
   std::unique_ptr<RedisPool> slow_lane_;
   std::unique_ptr<RedisLogins> logins_;  // Since they were first judged by the servers.
 };

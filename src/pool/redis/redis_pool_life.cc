@@ -19,8 +19,10 @@ RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnaps
       placer_(kept_),
       hub_(context, kept_),
       gutter_(context_),
-      splits_(context_, kept_, shared_->counts, gutter_),
-      scripts_(context_, *shared_) {
+      splits_(context_, kept_, shared_->counts, gutter_, reads_),
+      scripts_(context_, *shared_),
+      reads_(context_, kept_, static_cast<Dispatcher&>(*this), scripts_),
+      fleet_pins_(context_, kept_, *this, scripts_, reads_) {
   redirector_.after_snapshot();
   follow_slow_lane();
   follow_auth_mode();
@@ -31,11 +33,13 @@ RedisPool::~RedisPool() = default;
 void RedisPool::apply(std::shared_ptr<const PoolSnapshot> snapshot) {
   redirector_.before_snapshot(*snapshot);
   kept_.apply(std::move(snapshot), redirector_.is_idle());
+  reads_.follow();
   redirector_.after_snapshot();
   hub_.follow();
+  fleet_pins_.follow();
   follow_slow_lane();
   follow_auth_mode();
-  if (has_one_shard() || !kept_.snapshot().placement->is_stable()) {
+  if (fleet_pins_.is_on() || has_one_shard() || !kept_.snapshot().placement->is_stable()) {
     return;
   }
   for (std::uint32_t i = 0; i < backends().size(); ++i) {
@@ -62,6 +66,7 @@ void RedisPool::follow_slow_lane() {
   snapshot->stats = shared_stats();
   if (slow_lane_ == nullptr) {
     slow_lane_ = std::make_unique<RedisPool>(context_, std::move(snapshot));
+    slow_lane_->reads_.share_writes(reads_);
   } else {
     slow_lane_->apply(std::move(snapshot));
   }
@@ -100,6 +105,7 @@ void RedisPool::count_keys(std::function<void(std::string_view lines)> done) {
 
 void RedisPool::retire() {
   hub_.retire();
+  fleet_pins_.retire();
   kept_.retire();
   if (slow_lane_ != nullptr) {
     slow_lane_->retire();
@@ -111,6 +117,7 @@ void RedisPool::retire() {
 
 void RedisPool::shut() {
   hub_.retire();
+  fleet_pins_.retire();
   redirector_.shut();
   kept_.shut();
   if (slow_lane_ != nullptr) {
@@ -122,8 +129,8 @@ void RedisPool::shut() {
 }
 
 bool RedisPool::is_drained() const {
-  return kept_.is_drained() && redirector_.is_idle() &&
-         (slow_lane_ == nullptr || slow_lane_->is_drained()) &&
+  return kept_.is_drained() && redirector_.is_idle() && reads_.is_drained() &&
+         fleet_pins_.is_drained() && (slow_lane_ == nullptr || slow_lane_->is_drained()) &&
          (logins_ == nullptr || logins_->is_drained());
 }
 

@@ -1,12 +1,12 @@
 #include "pool/redis/redis_scan.h"
 
-#include <algorithm>
-#include <numeric>
+#include <bit>
 #include <vector>
 
 #include "backend/failure_text.h"
 #include "fanout/merge_failure.h"
 #include "fanout/merge_text.h"
+#include "pool/redis/fleet/scan_order.h"
 #include "protocol/resp/array_walker.h"
 #include "protocol/resp/request_writer.h"
 
@@ -25,27 +25,18 @@ static_assert(ScanPositions::kNumberBits == ScanCursor::kFingerprintShift);
 constexpr std::string_view kOver = "*2\r\n$1\r\n0\r\n*0\r\n";
 constexpr std::string_view kBadCursor = "-ERR invalid cursor\r\n";
 
-/// Indexes of the backends, by label.
-std::vector<std::uint32_t> shards_in_order(const RedisScan::Kept& kept) {
-  std::vector<std::uint32_t> order(kept.primaries().size());
-  std::iota(order.begin(), order.end(), 0U);
-  std::stable_sort(order.begin(), order.end(), [&](std::uint32_t left, std::uint32_t right) {
-    return kept.primaries()[left]->server().label < kept.primaries()[right]->server().label;
-  });
-  return order;
-}
-
-/// FNV-1a over the labels, each with an end of its own, folded.
-std::uint32_t fingerprint_of(const RedisScan::Kept& kept, const std::vector<std::uint32_t>& order) {
-  std::uint32_t hash = 2166136261U;
-  const auto mix = [&hash](unsigned char byte) { hash = (hash ^ byte) * 16777619U; };
-  for (const std::uint32_t index : order) {
-    for (const char byte : kept.primaries()[index]->server().label) {
-      mix(static_cast<unsigned char>(byte));
-    }
-    mix('\n');
+/// Removes the tag from `position`. A cursor of another server is meaningless, so the shard then
+/// begins again, which repeats keys but misses none. If the slots have moved too, the order of the
+/// shards may be another one, and the whole iteration begins again.
+void check_server_tag(const PoolSnapshot& snapshot, const ScanOrder& order,
+                      ScanPosition& position) {
+  const std::uint64_t tag = position.backend_cursor % (std::uint64_t{1} << kServerTagBits);
+  position.backend_cursor >>= kServerTagBits;
+  if (position.shard >= order.shards.size() ||
+      tag != server_tag(snapshot, order.shards[position.shard])) {
+    position.backend_cursor = 0;
+    position.shard = position.fingerprint == order.fingerprint ? position.shard : 0;
   }
-  return (hash ^ (hash >> 15U)) % ScanCursor::kFingerprints;
 }
 
 /// The bytes of "$3\r\nabc\r\n" between its ends.
@@ -70,8 +61,8 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
   if (cursor.is_kept()) {
     position = shared.positions.find(cursor.position(), context.loop.now());
   }
-  const std::vector<std::uint32_t> order = shards_in_order(kept);
-  const std::uint32_t fingerprint = fingerprint_of(kept, order);
+  const ScanOrder order = scan_order(kept.snapshot());
+  const std::uint32_t fingerprint = order.fingerprint;
   const bool is_of_others = position && *number != 0 && position->fingerprint != fingerprint;
   if (!position || (is_of_others && kept.options().redis.is_scan_strict)) {
     call::answer(parent, kBadCursor, ReplyCode::ServerError);
@@ -80,7 +71,11 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
   if (is_of_others) {
     shared.counts.add(RedisEvent::ScanTopologyBreak);
   }
-  if (position->shard >= order.size()) {
+  const bool has_tags = has_server_tags(kept.snapshot());
+  if (has_tags) {
+    check_server_tag(kept.snapshot(), order, *position);
+  }
+  if (position->shard >= order.shards.size()) {
     call::answer(parent, kOver, ReplyCode::Value);  // There were more shards once.
     return;
   }
@@ -88,7 +83,14 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself until the last part
   auto* const scan = new RedisScan(context, kept, shared, parent, *position);
   parent.source = scan;
-  scan->send(order[position->shard], request);
+  const std::uint32_t shard = order.shards[position->shard];
+  scan->is_last_shard_ = position->shard + 1 == order.shards.size();
+  if (has_tags) {
+    const std::uint32_t next = scan->is_last_shard_ ? shard : order.shards[position->shard + 1];
+    scan->tags_ = {.own = server_tag(kept.snapshot(), shard),
+                   .next = server_tag(kept.snapshot(), next)};
+  }
+  scan->send(shard, request);
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its call holds it
 }
 
@@ -109,8 +111,12 @@ std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
   ScanPosition next = position_;
   next.backend_cursor = backend_cursor;
   next.shard += backend_cursor == 0 ? 1 : 0;  // That shard is done.
-  if (next.shard >= kept_.primaries().size()) {
+  if (tags_ ? backend_cursor == 0 && is_last_shard_ : next.shard >= kept_.primaries().size()) {
     return 0;
+  }
+  if (tags_) {
+    next.backend_cursor =
+        (backend_cursor << kServerTagBits) | (backend_cursor == 0 ? tags_->next : tags_->own);
   }
   if (!ScanCursor::fits(next.backend_cursor, next.shard)) {
     return ScanCursor::of_kept(shared_.positions.keep(next, context_.loop.now()));
@@ -129,7 +135,8 @@ std::string RedisScan::translate(std::string_view bytes) const {
   bytes.remove_prefix(head.taken_bytes);
   const resp::ArrayWalker::Step element = walker.next(bytes);
   const auto cursor = ScanCursor::read(bulk_text(bytes.substr(0, element.taken_bytes)));
-  if (element.found != resp::ArrayWalker::Found::Element || !cursor) {
+  if (element.found != resp::ArrayWalker::Found::Element || !cursor ||
+      (tags_ && std::countl_zero(*cursor) < static_cast<int>(kServerTagBits))) {
     return {};
   }
   std::string out = "*2\r\n";

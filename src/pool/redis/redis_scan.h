@@ -3,13 +3,15 @@
 // when the last one is, the cursor is 0. COUNT, MATCH and TYPE are passed on.
 //
 // A cursor that was made for other shards goes on as well as it can: keys may be missed or seen
-// twice, as with a server that is resized. With `scan_strict` it is refused.
+// twice, as with a server that is resized. With `scan_strict` it is refused. After a failover the
+// shard is scanned again from its beginning (fleet/scan_order.h).
 //
 // Lifetime:  from start() to the last part of the parent's reply.
 // Threads:   one worker.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -50,6 +52,13 @@ class RedisScan final : public call::Relay {
   RedisShared& shared_;
   call::Call& parent_;
   ScanPosition position_;  // Of the shard that is asked.
+  /// The tags of that shard's primary and of the next one's, in a pool that has tags.
+  struct Tags {
+    std::uint32_t own = 0;
+    std::uint32_t next = 0;
+  };
+  std::optional<Tags> tags_;
+  bool is_last_shard_ = false;
   /// The reply is none of SCAN: its parts are dropped, an error takes its place.
   bool is_bad_ = false;
 };

@@ -9,6 +9,7 @@
 
 #include "fanout/multigets.h"
 #include "placement/key_hash.h"
+#include "pool/redis/fleet/replica_reads.h"
 #include "pool/redis/redis_upload.h"
 #include "protocol/resp/request_writer.h"
 
@@ -16,6 +17,13 @@ namespace kvferry::pool {
 
 using call::Call;
 using redis::Request;
+
+namespace {
+
+/// Larger buffers of a part's own request are freed after use.
+constexpr std::size_t kPartBytesKept = std::size_t{64} * 1024;
+
+}  // namespace
 
 /// A node refuses keys of different slots even if it owns them all.
 std::uint32_t RedisSplits::place_slots(const Request& request) {
@@ -157,34 +165,51 @@ void RedisSplits::write_part(const RedisSplit& split, std::uint32_t index, const
   batcher.flush();
 }
 
-void RedisSplits::send_to_gutter(const RedisSplit& split, std::uint32_t index,
-                                 const Request& request) {
+template <typename Use>
+void RedisSplits::with_part(const RedisSplit& split, std::uint32_t index, const Request& request,
+                            Use use) {
   const std::uint32_t stride = stride_of(request.command);
-  std::vector<std::string_view> args = {request.args.front()};
+  // The buffers are taken out, because `use` may start another split.
+  std::vector<std::string_view> args = std::exchange(part_args_, {});
+  std::string bytes = std::exchange(part_bytes_, {});
+  args.assign(1, request.args.front());
   for (std::uint32_t i = split.parts_[index].first_key; i != RedisSplit::kNone;
        i = split.keys_[i].next_of_part) {
     const auto words = request.args.subspan(1 + std::size_t{i} * stride, stride);
     args.insert(args.end(), words.begin(), words.end());
   }
-  std::string bytes;
+  bytes.clear();
   resp::append_request(args, bytes);
   Request part = request;
   part.args = args;
   part.arg_count = static_cast<std::uint32_t>(args.size());
   part.bytes = bytes;
-  gutter_.send(*split.parts_[index].call, part);
+  use(part);
+  if (bytes.capacity() <= kPartBytesKept) {
+    part_args_ = std::move(args);
+    part_bytes_ = std::move(bytes);
+  }
 }
 
 void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Request& request) {
-  if (split.parts_[index].shard == gutter_place()) [[unlikely]] {
-    send_to_gutter(split, index, request);
-    return;
-  }
   Call& call = *split.parts_[index].call;
-  if (split.parts_[index].shard == placement::kNoServer) [[unlikely]] {
+  const std::uint32_t shard = split.parts_[index].shard;
+  if (shard == gutter_place()) [[unlikely]] {
+    with_part(split, index, request, [&](const Request& part) { gutter_.send(call, part); });
+  } else if (shard == placement::kNoServer) [[unlikely]] {
     backend::answer_no_backend(call, options());
-    return;
+  } else if (!reads_.is_involved(call)) [[likely]] {
+    send_to_primary(split, index, call, request);
+  } else if (reads_.may_leave_primary(shard, call, request)) {
+    with_part(split, index, request, [&](const Request& part) { reads_.read(shard, call, part); });
+  } else {
+    reads_.send_to_primary(shard, call, request.command.is_write(),
+                           [&](Call& sent) { send_to_primary(split, index, sent, request); });
   }
+}
+
+void RedisSplits::send_to_primary(const RedisSplit& split, std::uint32_t index, Call& call,
+                                  const Request& request) {
   backend::Backend& lane =
       kept_.list()[split.parts_[index].shard]->lane(request.version, request.database);
   // A cluster may get thousands of small parts, which would take turns on the exclusive links.

@@ -18,19 +18,23 @@
 
 namespace kvferry::pool {
 
+class ReplicaReads;
+
 class RedisSplits {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
   /// All of it outlives this.
   /// All of them outlive it.
-  RedisSplits(const PoolContext& context, Kept& kept, RedisCounts& counts, RedisGutter& gutter)
+  RedisSplits(const PoolContext& context, Kept& kept, RedisCounts& counts, RedisGutter& gutter,
+              ReplicaReads& reads)
       : context_(context),
         loop_(context.loop),
         calls_(context.calls),
         kept_(kept),
         counts_(counts),
-        gutter_(gutter) {}
+        gutter_(gutter),
+        reads_(reads) {}
   RedisSplits(const RedisSplits&) = delete;
   RedisSplits& operator=(const RedisSplits&) = delete;
 
@@ -67,7 +71,12 @@ class RedisSplits {
   template <typename Write>
   static void write_part(const RedisSplit& split, std::uint32_t index,
                          const redis::Request& request, Write write);
-  void send_to_gutter(const RedisSplit& split, std::uint32_t index, const redis::Request& request);
+  void send_to_primary(const RedisSplit& split, std::uint32_t index, call::Call& call,
+                       const redis::Request& request);
+  /// Passes a part to `use(const redis::Request&)` as a request of its own.
+  template <typename Use>
+  void with_part(const RedisSplit& split, std::uint32_t index, const redis::Request& request,
+                 Use use);
   /// The place of the gutter behind the backends.
   std::uint32_t gutter_place() const { return static_cast<std::uint32_t>(kept_.list().size()); }
   void release(RedisSplit& split);
@@ -79,11 +88,14 @@ class RedisSplits {
   Kept& kept_;
   RedisCounts& counts_;
   RedisGutter& gutter_;
+  ReplicaReads& reads_;
   // Scratch, kept to spare allocations.
   std::vector<std::uint32_t> places_;         // Of each key, its backend or slot; then its part.
   std::vector<std::uint32_t> part_of_place_;  // The part that takes further keys.
   std::vector<std::uint32_t> backend_of_part_;
   std::vector<std::uint32_t> keys_of_part_;
+  std::vector<std::string_view> part_args_;
+  std::string part_bytes_;
   std::vector<iovec> runs_;
   std::string text_;
   std::uint32_t inflight_max_ = 0;  // Among the links that the parts were written to.

@@ -69,6 +69,7 @@ Waiting find_block(Args args) {
   for (std::size_t at = 1; at + 1 < args.size() && !is_word(args[at], "streams"); ++at) {
     if (is_word(args[at], "block")) {
       found = read_millis(args[++at]);
+      found.time_index = at;
     } else if (is_word(args[at], "count") || is_word(args[at], "claim")) {
       at += 1;
     } else if (is_word(args[at], "group")) {
@@ -97,7 +98,20 @@ Waiting waiting_of(const Command& command, Args args) {
   }
   // BLMPOP and BZMPOP have it before the number of their keys, the others at their end.
   const bool is_first = command.key_specs.front().find == KeySpec::Find::KeyNum;
-  return read_seconds(is_first ? args[1] : args.back());
+  const std::size_t index = is_first ? 1 : args.size() - 1;
+  Waiting waiting = read_seconds(args[index]);
+  waiting.time_index = index;
+  return waiting;
+}
+
+std::string waiting_time_text(const Command& command, base::Millis time) {
+  constexpr std::int64_t kPerSecond = 1000;
+  if (command.key_rule == KeyRule::Streams) {
+    return std::to_string(time.count());
+  }
+  // The added second pads the fraction to three digits.
+  return std::to_string(time.count() / kPerSecond) + "." +
+         std::to_string(kPerSecond + time.count() % kPerSecond).substr(1);
 }
 
 }  // namespace kvferry::redis

@@ -54,11 +54,6 @@ void server_role(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyW
   reply.array(0);
 }
 
-/// READONLY and READWRITE have no effect, because clients see no replicas.
-void set_read_mode(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
-  reply.simple("OK");
-}
-
 /// Answers the HELP subcommand of any command.
 void subcommand_help(const CommandContext& /*context*/, CommandArgs args, ReplyWriter& reply) {
   redis::compose_help(*redis::find_command(args[0]), reply);
@@ -137,8 +132,6 @@ constexpr CommandHandler kServerHandlers[] = {
     {"object|help", subcommand_help, HookAccess::Allowed},
     {"ping", ping, HookAccess::Allowed},
     {"pubsub|help", subcommand_help, HookAccess::Allowed},
-    {"readonly", set_read_mode},
-    {"readwrite", set_read_mode},
     {"role", server_role, HookAccess::Allowed},
     {"script|help", subcommand_help, HookAccess::Allowed},
     {"slowlog|help", subcommand_help, HookAccess::Allowed},

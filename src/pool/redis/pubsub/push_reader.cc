@@ -126,7 +126,7 @@ PushFrame read_array(Cursor& cursor) noexcept {
   frame.kind = found->kind;
   frame.name = cursor.word();
   if (is_pattern_message && cursor.is_good()) {
-    cursor.word();
+    frame.channel = cursor.word();
   }
   if (cursor.is_good()) {
     if (frame.verb == Verb::Message) {

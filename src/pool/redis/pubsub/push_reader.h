@@ -34,6 +34,7 @@ struct PushFrame {
   /// The channel, or pattern, that was subscribed to; of Error the line without its end. A view
   /// into the bytes.
   std::string_view name{};
+  std::string_view channel{};  // Of a message that has matched a pattern. A view into the bytes.
 };
 
 class PushReader {

@@ -34,6 +34,7 @@ RedisHub::RedisHub(const PoolContext& context, Kept& kept, const Counters& count
       stats_(counters.stats),
       timer_(net::Timer::Callback::to<&RedisHub::on_timer>(this)),
       other_servers_timer_(net::Timer::Callback::to<&RedisHub::on_other_servers_late>(this)),
+      place_timer_(net::Timer::Callback::to<&RedisHub::on_place_timer>(this)),
       on_idle_(std::move(on_idle)) {
   follow();
 }
@@ -202,14 +203,17 @@ void RedisHub::note_gap(const std::vector<Channel*>& channels) {
   }
 }
 
-std::size_t RedisHub::on_feed_message(ChannelKind kind, std::string_view name,
-                                      std::string_view frame) {
-  const Channel* const channel = channels_.find(kind, name);
+std::size_t RedisHub::on_feed_message(SubscriberFeed& feed, const PushFrame& frame,
+                                      std::string_view bytes) {
+  const Channel* const channel = channels_.find(frame.kind, frame.name);
   stats_->messages.add(1);
   if (channel == nullptr) {
     return 1;  // The last one has just left.
   }
-  call::MessageText message(frame, scratch_);
+  if (is_cluster() && is_duplicate(*channel, feed, frame)) {
+    return 1;
+  }
+  call::MessageText message(bytes, scratch_);
   const std::size_t count = call::deliver(*channel, message);
   stats_->deliveries.add(count);
   if (scratch_.capacity() > kScratchBytesKept) [[unlikely]] {
@@ -219,6 +223,7 @@ std::size_t RedisHub::on_feed_message(ChannelKind kind, std::string_view name,
 }
 
 void RedisHub::on_tap_present(Tap& tap) {
+  channel_of(tap).setbacks = 0;
   if (!std::exchange(tap.is_counted, true) && channel_of(tap).counted_taps++ == 0) {
     const std::lock_guard lock(shared_->mutex);
     shared_->counts.tap(tap.channel.kind, tap.channel.name);
@@ -242,6 +247,9 @@ void RedisHub::on_tap_absent(Tap& tap) {
 
 void RedisHub::on_tap_refused(Tap& tap, std::string_view error) {
   Channel& channel = channel_of(tap);
+  if (is_cluster() && follow_refusal(tap, error)) {
+    return;
+  }
   if (!tap.is_required) {
     tap.is_awaited = false;
     look_at(channel);
@@ -268,12 +276,16 @@ void RedisHub::on_feed_lost(SubscriberFeed& feed, const backend::Failure& failur
   std::vector<Request*> requests;
   for (Tap* tap = feed.taps().front(); tap != nullptr; tap = feed.taps().next(*tap)) {
     Channel& channel = channel_of(*tap);
-    if (tap->is_counted && !channel.subscribers.empty()) {
+    const bool was_silent =
+        is_cluster() && !tap->is_required && channel.kind != ChannelKind::Pattern;
+    if (tap->is_counted && !channel.subscribers.empty() && !was_silent) {
       heard.push_back(&channel);
     }
     (tap->is_required ? owned : others).push_back(&channel);
     tap->is_awaited = false;
-    if (tap->is_required && !feed.awaits_return()) {
+    if (tap->is_required && can_roam(channel)) {
+      place_later(channel);
+    } else if (tap->is_required && !feed.awaits_return()) {
       requests.insert(requests.end(), channel.waiting.begin(), channel.waiting.end());
     }
     uncount(*tap);

@@ -15,10 +15,13 @@
 // asked for again (on_gap: resubscribe), or their sessions are closed (disconnect). Messages of the
 // time between are gone, as with a server.
 //
+// A Redis Cluster has other rules, which redis_hub_cluster.cc states.
+//
 // Threads:   one worker; SharedSubscriptionCounts are shared by those of a pool.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <list>
 #include <memory>
@@ -26,6 +29,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "call/channel_table.h"
@@ -85,7 +89,10 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
     std::vector<std::unique_ptr<Tap>> taps;  // One for each feed; some may be on their way out.
     std::vector<Request*> waiting;           // That name it.
     std::size_t counted_taps = 0;
-    bool is_present = false;  // It has an owner, and no tap has to be waited for.
+    /// In a cluster, the node whose messages are delivered. It is only compared, and may be null.
+    const SubscriberFeed* lead = nullptr;
+    std::uint32_t setbacks = 0;  // How often nodes have refused a shard channel in a row.
+    bool is_present = false;     // It has an owner, and no tap has to be waited for.
   };
   /// A SUBSCRIBE that waits for servers.
   struct Request {
@@ -102,8 +109,9 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   };
 
   // FeedHost
-  std::size_t on_feed_message(call::ChannelKind kind, std::string_view name,
-                              std::string_view frame) override;
+  std::size_t on_feed_message(SubscriberFeed& feed, const PushFrame& frame,
+                              std::string_view bytes) override;
+  void on_shard_channel_moved(SubscriberFeed& feed, std::string_view name) override;
   void on_tap_present(Tap& tap) override;
   void on_tap_absent(Tap& tap) override;
   void on_tap_refused(Tap& tap, std::string_view error) override;
@@ -113,7 +121,9 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   static Channel& channel_of(const Tap& tap) { return static_cast<Channel&>(tap.channel); }
 
   // Where channels are heard.
-  std::vector<Home> homes_of(const Channel& channel);
+  static bool is_of_keyspace(std::string_view name);
+  static bool may_match_keyspace(std::string_view pattern);
+  std::vector<Home> homes_of(Channel& channel);
   void find_aliases();
   static bool update_tap(Tap& tap, const Home* home);
   bool place(Channel& channel);
@@ -123,6 +133,20 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   void uncount(Tap& tap);
   std::vector<std::unique_ptr<SubscriberFeed>> renew_feeds();
   std::vector<Channel*> all_channels() const;
+
+  // The same in a Redis Cluster: redis_hub_cluster.cc.
+  bool is_cluster() const { return options().topology.kind == backend::TopologyKind::Cluster; }
+  /// Whether every node of a cluster can serve `channel`, so that it moves when its node is lost.
+  bool can_roam(const Channel& channel) const;
+  std::vector<Home> homes_in_cluster(Channel& channel);
+  SubscriberFeed* choose_lead(const Channel& channel, std::uint32_t owner) const;
+  SubscriberFeed* choose_shard_lead(const Channel& channel, std::uint32_t owner) const;
+  bool is_serving(std::size_t index) const;
+  bool is_duplicate(const Channel& channel, const SubscriberFeed& feed,
+                    const PushFrame& frame) const;
+  bool follow_refusal(Tap& tap, std::string_view error);
+  void place_later(const Channel& channel);
+  void on_place_timer();
 
   // Requests.
   std::string refusal_of(const Channel& channel) const;
@@ -154,6 +178,8 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   std::unordered_map<call::Subscriber*, Requests::iterator> requests_by_subscriber_;
   net::Timer timer_;  // Until the oldest request has waited for too long.
   net::Timer other_servers_timer_;
+  net::Timer place_timer_;
+  std::vector<std::pair<call::ChannelKind, std::string>> unplaced_;  // They wait for place_timer_.
   std::function<void()> on_idle_;
   std::string scratch_;  // Of MessageText.
   bool is_retired_ = false;

@@ -1,5 +1,6 @@
 // RedisHub: at which servers channels are heard, and what a new snapshot of the pool changes.
 #include <algorithm>
+#include <span>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -13,16 +14,25 @@ using call::ChannelKind;
 
 namespace {
 
+constexpr std::string_view kKeyspacePrefixes[] = {"__keyspace@",        "__keyevent@",
+                                                  "__subkeyspace@",     "__subkeyevent@",
+                                                  "__subkeyspaceitem@", "__subkeyspaceevent@"};
+
+}  // namespace
+
 /// Notifications are published by the server that has the key, on whatever server that is.
-bool is_of_keyspace(std::string_view name) {
-  constexpr std::string_view kPrefixes[] = {"__keyspace@",        "__keyevent@",
-                                            "__subkeyspace@",     "__subkeyevent@",
-                                            "__subkeyspaceitem@", "__subkeyspaceevent@"};
-  return std::ranges::any_of(kPrefixes,
+bool RedisHub::is_of_keyspace(std::string_view name) {
+  return std::ranges::any_of(kKeyspacePrefixes,
                              [name](std::string_view prefix) { return name.starts_with(prefix); });
 }
 
-}  // namespace
+/// Only the part of the pattern before its first special character is compared.
+bool RedisHub::may_match_keyspace(std::string_view pattern) {
+  const std::string_view literal = pattern.substr(0, pattern.find_first_of("*?[\\"));
+  return std::ranges::any_of(kKeyspacePrefixes, [literal](std::string_view prefix) {
+    return literal.starts_with(prefix) || prefix.starts_with(literal);
+  });
+}
 
 /// A pool may list one server under several names. Subscribing once for each name would deliver
 /// every message several times.
@@ -38,7 +48,10 @@ void RedisHub::find_aliases() {
 }
 
 /// Returns the servers on which `channel` is to be subscribed.
-std::vector<RedisHub::Home> RedisHub::homes_of(const Channel& channel) {
+std::vector<RedisHub::Home> RedisHub::homes_of(Channel& channel) {
+  if (is_cluster()) {
+    return homes_in_cluster(channel);
+  }
   if (first_aliases_.empty()) {
     find_aliases();
   }
@@ -148,6 +161,7 @@ void RedisHub::settle(Channel& channel) {
     update_tap(*tap, nullptr);
   }
   channel.is_present = false;
+  channel.lead = nullptr;
   sweep(channel);
   if (channel.taps.empty()) {
     channels_.erase(channel);
@@ -161,7 +175,8 @@ void RedisHub::settle(Channel& channel) {
 std::vector<std::unique_ptr<SubscriberFeed>> RedisHub::renew_feeds() {
   FeedHost& host = *this;  // std::make_unique() does not see private bases.
   std::vector<std::unique_ptr<SubscriberFeed>> before = std::exchange(feeds_, {});
-  for (const auto& backend : kept_.primaries()) {
+  // The replicas of a cluster receive messages too, so a subscription outlasts a change of roles.
+  for (const auto& backend : is_cluster() ? std::span(kept_.list()) : kept_.primaries()) {
     const auto found = std::ranges::find_if(before, [&](const auto& feed) {
       return feed != nullptr && &feed->backend() == backend.get();
     });
@@ -219,6 +234,7 @@ void RedisHub::retire() {
   }
   timer_.cancel();
   other_servers_timer_.cancel();
+  place_timer_.cancel();
   while (!requests_.empty()) {
     fail(requests_.front(),
          failure_line(nullptr, backend::Failure{.kind = call::FailureKind::Draining}));

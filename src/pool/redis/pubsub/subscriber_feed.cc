@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "net/tls_context.h"
+#include "pool/redis/fleet/displacement.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::pool {
@@ -144,6 +145,7 @@ void SubscriberFeed::on_connected() {
 
 void SubscriberFeed::on_up() {
   state_ = State::Up;
+  has_failed_ = false;
   backend_.stats().connects.add(1);
   backend_.stats().links_up.add(1);
   is_heard_ = is_asked_ = false;
@@ -173,6 +175,7 @@ void SubscriberFeed::close_stream() {
 /// Gives the connection up, tells, and sees to the next one.
 void SubscriberFeed::fail(const backend::Failure& failure) {
   const bool was_proven = std::exchange(is_proven_, false);
+  has_failed_ = true;
   close_stream();
   sent_.clear();
   for (Tap* tap = taps_.front(); tap != nullptr; tap = taps_.next(*tap)) {
@@ -207,7 +210,8 @@ void SubscriberFeed::sync() {
     if (!is_missing && !is_idle) {
       continue;  // As it should be, or on its way.
     }
-    if (tap->is_alone) {
+    // A node of a cluster refuses a command with shard channels of several slots.
+    if (tap->is_alone || (tap->channel.kind == call::ChannelKind::Shard && is_of_cluster())) {
       std::vector<Tap*> only = {tap};
       send(only);
       continue;
@@ -237,9 +241,14 @@ void SubscriberFeed::send(std::vector<Tap*>& taps) {
   }
   std::string bytes;
   resp::append_request(words, bytes);
+  const bool is_fenced =
+      !subscribes && taps.front()->channel.kind == call::ChannelKind::Shard && is_of_cluster();
+  if (is_fenced) {
+    bytes += resp::kPingRequest;
+  }
   backend_.stats().bytes_sent.add(bytes.size());
   stream_->write(bytes);
-  sent_.push_back(Command{.taps = std::exchange(taps, {})});
+  sent_.push_back(Command{.taps = std::exchange(taps, {}), .is_fenced = is_fenced});
 }
 
 void SubscriberFeed::ping() {
@@ -310,8 +319,7 @@ std::size_t SubscriberFeed::take_greeting_reply(std::string_view bytes) {
 bool SubscriberFeed::take(const PushFrame& frame, std::string_view bytes) {
   switch (frame.verb) {
     case PushFrame::Verb::Message:
-      deliveries_ +=
-          host_.on_feed_message(frame.kind, frame.name, bytes.substr(0, frame.size_bytes));
+      deliveries_ += host_.on_feed_message(*this, frame, bytes.substr(0, frame.size_bytes));
       if (deliveries_ >= kDeliveriesPerTurn) {
         has_a_break_ = true;
         stream_->pause_reading();
@@ -319,9 +327,18 @@ bool SubscriberFeed::take(const PushFrame& frame, std::string_view bytes) {
       }
       return true;
     case PushFrame::Verb::Subscribed:
+      return take_answer(frame);
     case PushFrame::Verb::Unsubscribed:
+      if (frame.kind == call::ChannelKind::Shard && is_of_cluster()) {
+        host_.on_shard_channel_moved(*this, frame.name);
+        return true;
+      }
       return take_answer(frame);
     case PushFrame::Verb::Pong:
+      if (!sent_.empty() && sent_.front().is_fenced) {
+        end_fence();
+        return true;
+      }
       if (sent_.empty() || !sent_.front().taps.empty()) {
         return false;
       }
@@ -365,11 +382,28 @@ bool SubscriberFeed::take_answer(const PushFrame& frame) {
   return true;
 }
 
+void SubscriberFeed::end_fence() {
+  Tap& tap = *sent_.front().taps.front();
+  sent_.pop_front();
+  tap.phase = Phase::Absent;
+  if (tap.is_wanted) {
+    update(tap);
+  }
+  host_.on_tap_absent(tap);
+}
+
 /// The command that was sent first is refused as a whole. Among several channels there may be one
 /// that the user of the pool may not hear: they are asked for one by one.
 bool SubscriberFeed::take_refusal(std::string_view line) {
   if (sent_.empty()) {
     return false;
+  }
+  if (sent_.front().is_fenced) {
+    // An error about the slot answers SUNSUBSCRIBE, and any other one answers PING.
+    if (displacement_of(options(), line) == Displacement::None) {
+      end_fence();
+    }
+    return true;
   }
   const Command command = std::move(sent_.front());
   sent_.pop_front();

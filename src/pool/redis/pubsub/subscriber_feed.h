@@ -74,13 +74,16 @@ struct Tap : base::ListHook<TapTag>, base::ListHook<TapWorkTag> {
   bool is_awaited = true;    // SUBSCRIBE waits for it even if it is not required.
 };
 
-/// Whose feed it is. Within its functions it may destroy taps that are Absent, and call update();
-/// nothing else of the feed.
+/// Whose feed it is. Within its functions it may destroy taps that are Absent, and call update()
+/// and lose(); nothing else of the feed.
 class FeedHost {
  public:
   /// A message came; returns how many sessions have got it.
-  virtual std::size_t on_feed_message(call::ChannelKind kind, std::string_view name,
-                                      std::string_view frame) = 0;
+  virtual std::size_t on_feed_message(SubscriberFeed& feed, const PushFrame& frame,
+                                      std::string_view bytes) = 0;
+  /// A node of a cluster has ended the subscription to a shard channel, because its slot has moved.
+  /// The host passes the channel's tap, if there is one, to lose().
+  virtual void on_shard_channel_moved(SubscriberFeed& feed, std::string_view name) = 0;
   /// The server sends messages of `tap` from now on.
   virtual void on_tap_present(Tap& tap) = 0;
   /// It does not any more. A tap that is not wanted is destroyed now, and no other.
@@ -108,6 +111,10 @@ class SubscriberFeed final : public net::StreamHandler {
   /// `tap`, which is of this feed, is new, or Tap::is_wanted has changed. What is Absent and not
   /// wanted is not told but destroyed.
   void update(Tap& tap);
+  /// Makes `tap`, which is Present, Absent. The server no longer has it.
+  static void lose(Tap& tap) { tap.phase = Tap::Phase::Absent; }
+  /// Whether the last connection, or attempt at one, has failed.
+  bool has_failed() const { return has_failed_; }
   /// Why a channel that is not Present could not be had now; none: it can be waited for.
   std::optional<backend::Failure> refusal() const;
   /// The server was there a moment ago: it may be restarting, and is waited for.
@@ -132,10 +139,14 @@ class SubscriberFeed final : public net::StreamHandler {
   struct Command {
     std::vector<Tap*> taps;  // None: PING.
     std::size_t answered = 0;
+    /// This is SUNSUBSCRIBE in a cluster, followed by PING. Only the reply to PING ends it, because
+    /// its own reply looks like the node's report that the slot has moved.
+    bool is_fenced = false;
   };
   using Work = base::List<Tap, TapWorkTag>;
 
   const backend::PoolOptions& options() const { return *backend_.setup().options; }
+  bool is_of_cluster() const { return options().topology.kind == backend::TopologyKind::Cluster; }
   backend::Greeting greeting() const;
   bool wants_connection();
   void connect();
@@ -149,6 +160,7 @@ class SubscriberFeed final : public net::StreamHandler {
   std::size_t take_greeting_reply(std::string_view bytes);
   bool take(const PushFrame& frame, std::string_view bytes);
   bool take_answer(const PushFrame& frame);
+  void end_fence();
   bool take_refusal(std::string_view line);
   void go_on();
   void on_timer();
@@ -180,6 +192,7 @@ class SubscriberFeed final : public net::StreamHandler {
   bool is_heard_ = false;   // Something came since the last look.
   bool is_asked_ = false;   // PING was sent at the last look.
   bool is_proven_ = false;  // A tap was Present since it was connected.
+  bool has_failed_ = false;
   bool is_delivering_ = false;
   bool is_cut_ = false;       // The connection was closed while it was delivering.
   bool has_a_break_ = false;  // Others get their turn before the next message.

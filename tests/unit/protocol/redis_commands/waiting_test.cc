@@ -69,6 +69,15 @@ TEST(Waiting, IsReadWhereTheServerReadsIt) {
   }
 }
 
+TEST(Waiting, TheTimeCanBeReplaced) {
+  const std::vector<std::string_view> pop = {"BLMPOP", "5", "1", "key", "LEFT"};
+  const std::vector<std::string_view> read = {"XREAD", "BLOCK", "5", "STREAMS", "key", "$"};
+  EXPECT_EQ(waiting_of(*find_command("blmpop"), pop).time_index, 1U);
+  EXPECT_EQ(waiting_of(*find_command("xread"), read).time_index, 2U);
+  EXPECT_EQ(waiting_time_text(*find_command("blmpop"), base::Millis(2030)), "2.030");
+  EXPECT_EQ(waiting_time_text(*find_command("xread"), base::Millis(2030)), "2030");
+}
+
 TEST(Waiting, EveryCommandThatTheTableCallsBlockedCan) {
   int count = 0;
   for (const Command& command : all_commands()) {

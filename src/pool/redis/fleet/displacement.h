@@ -1,0 +1,42 @@
+// Displacement: what an error reply shows about the place of a request's keys.
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "backend/options.h"
+#include "placement/server_options.h"
+#include "pool/kept_backends.h"
+#include "pool/pool_context.h"
+#include "pool/redis/redis_backend.h"
+#include "protocol/resp/reply_writer.h"
+
+namespace kvferry::pool {
+
+/// With any value but None, the server has not run the request.
+enum class Displacement : std::uint8_t {
+  None,
+  Redirected,  // A node of a cluster has replied with MOVED, ASK or TRYAGAIN.
+  Demoted,     // The server has become a replica, and the topology source will name its successor.
+  Unready,     // The server cannot serve now, as with LOADING, MASTERDOWN and CLUSTERDOWN.
+};
+
+/// Classifies `error`, which begins with '-', for a pool with `options`.
+Displacement displacement_of(const backend::PoolOptions& options, std::string_view error);
+
+/// Asks the control thread to refresh the layout, if `error` from `server` is a reason to.
+void report_displacement(const PoolContext& context, const backend::PoolOptions& options,
+                         const placement::ServerOptions& server, std::string_view error);
+
+/// Returns the backend that `error` from `sender` names, or null if it names no known one.
+RedisBackend* redirect_target(const KeptBackends<RedisBackend>& kept,
+                              const placement::ServerOptions& sender, std::string_view error);
+
+/// Returns the reply to a blocking command that has timed out, and to an aborted transaction.
+constexpr std::string_view null_array(resp::Version version) {
+  return version == resp::Version::Two ? "*-1\r\n" : "_\r\n";
+}
+
+}  // namespace kvferry::pool

@@ -1,0 +1,335 @@
+#include "pool/redis/fleet/following_wait.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "backend/failure_text.h"
+#include "pool/redis/fleet/displacement.h"
+#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/effect.h"
+#include "protocol/resp/request_writer.h"
+
+namespace kvferry::pool {
+
+using call::Call;
+using call::FailureKind;
+using call::Flow;
+using call::ReplyPart;
+using memcache::ReplyCode;
+
+namespace {
+
+/// The pause between two attempts grows by the first of these, up to the second.
+constexpr base::Millis kWaitPauseStep{10};
+constexpr base::Millis kWaitPauseMax{200};
+/// An attempt that a server has kept blocked for this long has ended the outage before it.
+constexpr base::Millis kWaitSettledMin{1000};
+constexpr base::Millis kRoleWaitMax{1000};
+/// A server may round a shorter time down to 0, which means for ever.
+constexpr base::Millis kRemainingTimeMin{10};
+
+constexpr std::string_view kUnblockedByCommand =
+    "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
+constexpr std::string_view kReplicaRole = "*5\r\n$5\r\nslave\r\n";
+
+ReplyPart whole_reply(std::string_view bytes, ReplyCode code, call::Failure failure = {}) {
+  return {.bytes = bytes, .code = code, .is_first = true, .is_last = true, .failure = failure};
+}
+
+/// Whether a failover or a restart may end failures of this kind.
+bool is_outage(FailureKind kind) {
+  return kind != FailureKind::Overload && kind != FailureKind::BadReply &&
+         kind != FailureKind::Handshake && kind != FailureKind::Rejected;
+}
+
+}  // namespace
+
+FollowingWait::FollowingWait(FleetPins& home, std::vector<std::string> keys)
+    : home_(home),
+      keys_(std::move(keys)),
+      timer_(net::Timer::Callback::to<&FollowingWait::on_timer>(this)) {}
+
+void FollowingWait::send(Call& call, const redis::Request& request) {
+  parent_ = &call;
+  call.source = this;
+  words_.assign(request.args.begin(), request.args.end());
+  command_ = &request.command;
+  version_ = request.version;
+  database_ = request.database;
+  waiting_ = redis::waiting_of(request.command, request.args);
+  // The clock cannot hold every time that a server accepts.
+  if (waiting_.time_max && *waiting_.time_max < std::chrono::years(1)) {
+    deadline_ = loop().now() + *waiting_.time_max;
+  }
+  attempt();
+}
+
+void FollowingWait::on_timer() {
+  drop_pin();
+  state_ = State::Pausing;
+  const bool has_timed_out = deadline_ && loop().now() >= *deadline_;
+  if (has_timed_out || home_.is_retired_ || loop().now() - trouble_since_ >= kOutageWaitMax) {
+    give_up(has_timed_out);
+  } else {
+    attempt();
+  }
+}
+
+void FollowingWait::attempt() {
+  const std::uint32_t shard = home_.shard_of(keys_);
+  if (shard == FleetPins::kApart) {
+    give_up(false);
+    return;
+  }
+  const std::string redirect = std::exchange(redirect_, {});
+  if (RedisBackend* const named = redirect_target(home_.kept_, server_, redirect)) {
+    block_on(*named, redirect.starts_with("-ASK "));
+    return;
+  }
+  RedisBackend* const primary =
+      shard == placement::kNoServer ? nullptr : home_.kept_.list()[shard].get();
+  if (primary == nullptr || !primary->address().is_set()) {
+    if (error_.empty()) {
+      failure_ = call::not_sent(FailureKind::Down);
+      error_ = backend::failure_line(home_.kept_.options(), {}, {.kind = FailureKind::Down});
+    }
+    pause();
+  } else if (doubted_ == primary->address()) {
+    probe(*primary);
+  } else {
+    doubted_.reset();
+    block_on(*primary, false);
+  }
+}
+
+bool FollowingWait::connect(RedisBackend& backend) {
+  server_ = backend.server();
+  address_ = backend.address();
+  asked_at_ = loop().now();
+  child_ = &home_.context_.calls.acquire_child(*parent_, *this);
+  pool::RedisPin* const pin = home_.acquire(
+      backend, *child_,
+      {.command = *command_, .args = {}, .bytes = {}, .version = version_, .database = database_},
+      call::PinUse::Waiting);
+  if (pin != nullptr) {
+    pin_ = pin;
+  }
+  return pin != nullptr;
+}
+
+void FollowingWait::write(Call& call, const redis::Command& command,
+                          std::span<const std::string_view> words) {
+  std::string bytes;
+  resp::append_request(words, bytes);
+  call.redis_command = command.id;
+  pin_->send(call, {.command = command,
+                    .args = words,
+                    .arg_count = static_cast<std::uint32_t>(words.size()),
+                    .bytes = bytes,
+                    .version = version_,
+                    .database = database_});
+}
+
+void FollowingWait::block_on(RedisBackend& backend, bool is_asking) {
+  static const redis::Command* const kAsking = redis::find_command("asking");
+  constexpr std::array<std::string_view, 1> kAskingWords = {"ASKING"};
+  state_ = State::Blocked;
+  if (!connect(backend)) {
+    return;
+  }
+  if (is_asking) {
+    write(home_.make_unheeded_call(), *kAsking, kAskingWords);
+  }
+  std::vector<std::string_view> words(words_.begin(), words_.end());
+  std::string time;
+  if (setbacks_ != 0 && deadline_ && waiting_.time_index != 0) {
+    const auto left = std::chrono::ceil<base::Millis>(*deadline_ - loop().now());
+    time = redis::waiting_time_text(*command_, std::max(left, kRemainingTimeMin));
+    words[waiting_.time_index] = time;
+  }
+  write(*child_, *command_, words);
+}
+
+void FollowingWait::probe(RedisBackend& backend) {
+  static const redis::Command* const kRole = redis::find_command("role");
+  constexpr std::array<std::string_view, 1> kRoleWords = {"ROLE"};
+  state_ = State::Probing;
+  loop().timers().arm(timer_, loop().now() + kRoleWaitMax);
+  if (connect(backend)) {
+    write(*child_, *kRole, kRoleWords);
+  }
+}
+
+void FollowingWait::on_probed(const ReplyPart& part) {
+  const bool is_primary = !part.failure && !part.bytes.starts_with(kReplicaRole);
+  drop_pin();
+  if (is_primary) {
+    give_up(false);
+  } else {
+    pause();
+  }
+}
+
+/// The connection answers a child that is still outstanding, and on_reply() drops that answer.
+void FollowingWait::drop_pin() {
+  child_ = nullptr;
+  if (pin_ != nullptr) {
+    std::exchange(pin_, nullptr)->release();
+  }
+}
+
+bool FollowingWait::can_recover(const ReplyPart& error) {
+  const backend::PoolOptions& options = home_.kept_.options();
+  const Displacement why = displacement_of(options, error.bytes);
+  const bool has_left = state_ == State::Leaving && error.bytes == kUnblockedByCommand;
+  const bool is_lost = is_outage(error.failure.kind) ||
+                       (error.failure.kind == FailureKind::Handshake && setbacks_ != 0);
+  if (error.failure ? !is_lost : why == Displacement::None && !has_left) {
+    return false;
+  }
+  const bool was_received = !error.failure || error.failure.may_have_run;
+  if (was_received && loop().now() - asked_at_ >= kWaitSettledMin) {
+    setbacks_ = 0;
+  }
+  if (error.failure.may_have_run && !redis::is_always_read(*command_)) {
+    doubted_ = address_;
+  }
+  if (why != Displacement::None) {
+    report_displacement(home_.context_, options, server_, error.bytes);
+  }
+  redirect_ = why == Displacement::Redirected ? error.bytes : std::string_view();
+  const bool is_for_client = error.failure || why == Displacement::Unready;
+  error_ = is_for_client ? error.bytes : std::string_view();
+  failure_ = error.failure;
+  return true;
+}
+
+void FollowingWait::pause() {
+  const base::SteadyTime now = loop().now();
+  if (setbacks_ == 0) {
+    trouble_since_ = now;
+  }
+  state_ = State::Pausing;
+  const base::SteadyTime next = now + std::min(kWaitPauseStep * setbacks_++, kWaitPauseMax);
+  loop().timers().arm(timer_, deadline_ ? std::min(next, *deadline_) : next);
+}
+
+void FollowingWait::give_up(bool has_timed_out) {
+  if (error_.empty() && has_timed_out) {
+    finish(whole_reply(null_array(version_), ReplyCode::NotFound));
+    return;
+  }
+  const backend::Failure moved{.kind = FailureKind::Draining,
+                               .detail = "no backend has all keys of the blocking command"};
+  const call::Failure failure = error_.empty() ? moved.summary() : failure_;
+  const std::string line =
+      error_.empty() ? backend::failure_line(home_.kept_.options(), {}, moved) : error_;
+  finish(whole_reply(line, ReplyCode::ServerError, failure));
+}
+
+Flow FollowingWait::finish(const ReplyPart& part) {
+  Call& parent = *std::exchange(parent_, nullptr);
+  timer_.cancel();
+  state_ = State::Replying;
+  RecentWrites& writes = home_.reads_.writes();
+  if (writes.is_on() && !redis::is_always_read(*command_)) {
+    // The client has sent nothing while it was blocked, so only the end of the write matters.
+    const std::uint32_t shard = home_.shard_of(keys_);
+    writes.end(writes.begin(parent.origin.lane, shard), loop().now());
+  }
+  return parent.sink->on_reply(parent, part);
+}
+
+Flow FollowingWait::on_reply(Call& call, const ReplyPart& part) {
+  const bool is_wanted = &call == child_;
+  if (part.is_last) {
+    home_.context_.calls.release(call);
+    child_ = is_wanted ? nullptr : child_;
+  }
+  if (!is_wanted) {
+    return Flow::Continue;
+  }
+  if (state_ == State::Probing) {
+    on_probed(part);
+    return Flow::Continue;
+  }
+  const bool is_error = part.is_first && part.is_last && memcache::is_error(part.code);
+  if (is_error && !is_released_ && can_recover(part)) {
+    drop_pin();
+    pause();
+    return Flow::Continue;
+  }
+  may_be_unblocked_ = may_be_unblocked_ || state_ == State::Leaving;
+  if (part.is_last) {
+    return finish(part);
+  }
+  timer_.cancel();
+  state_ = State::Replying;
+  return parent_->sink->on_reply(*parent_, part);
+}
+
+void FollowingWait::on_blocked(Call& /*call*/) {
+  parent_->sink->on_blocked(*parent_);
+}
+
+void FollowingWait::follow() {
+  if (state_ == State::Pausing || state_ == State::Probing) {
+    loop().timers().arm(timer_, loop().now());
+  } else if (state_ == State::Blocked && !home_.is_retired_ && !home_.is_home(keys_, address_)) {
+    // Closing the connection at once could lose an element that the server has just popped.
+    state_ = State::Leaving;
+    error_.clear();
+    setbacks_ = 1;
+    trouble_since_ = loop().now();
+    loop().timers().arm(timer_, loop().now() + kLeaveWaitMax);
+    pin_->unblock(home_.make_unheeded_call(), call::Unblocking::Error);
+  }
+}
+
+void FollowingWait::unblock(Call& asker, call::Unblocking how) {
+  if (state_ == State::Blocked) {
+    pin_->unblock(asker, how);
+    return;
+  }
+  // A command that is leaving its server may still return an element.
+  const bool is_between = state_ == State::Pausing || state_ == State::Probing;
+  call::answer(asker, is_between ? ":1\r\n" : ":0\r\n", ReplyCode::Number);
+  if (!is_between) {
+    return;
+  }
+  drop_pin();
+  if (doubted_) {
+    give_up(false);
+  } else if (how == call::Unblocking::Timeout) {
+    finish(whole_reply(null_array(version_), ReplyCode::NotFound));
+  } else {
+    finish(whole_reply(kUnblockedByCommand, ReplyCode::ServerError));
+  }
+}
+
+void FollowingWait::execute(Call& call, const redis::Block& /*block*/) {
+  call::fail(call, "-ERR kvferry: no transaction runs here\r\n",
+             call::not_sent(FailureKind::Rejected));
+}
+
+void FollowingWait::release() {
+  is_released_ = true;
+  if (state_ == State::Probing) {
+    child_ = nullptr;
+  }
+  if (pool::RedisPin* const pin = std::exchange(pin_, nullptr); pin != nullptr) {
+    if (may_be_unblocked_) {
+      pin->shut();  // A late CLIENT UNBLOCK must not reach the connection's next client.
+    }
+    pin->release();  // It answers an outstanding child, and with that the client's call.
+  }
+  if (parent_ != nullptr) {
+    give_up(false);
+  }
+  unlink();
+  delete this;  // NOLINT(cppcoreguidelines-owning-memory): RedisPinPtr has owned it
+}
+
+}  // namespace kvferry::pool
