@@ -1,4 +1,4 @@
-"""Client libraries and tools for Redis with their default options, on the embedded store and through a pool of two servers."""
+"""Client libraries and tools for Redis with their default options, on the embedded store and through pools of each kind."""
 
 import asyncio
 import contextlib
@@ -10,6 +10,7 @@ import redis
 import redis.asyncio
 
 from support.clients import FOLDER, program_of
+from support.fleet_proxy import running_fleet
 from support.kvferry import Kvferry, pool, store
 from support.redis import RedisServer
 
@@ -39,6 +40,12 @@ def target(request, io, tmp_path_factory):
     """The kind of what is served, and its port."""
     with running(tmp_path_factory.mktemp("redis-%s-%s" % (request.param, io)), io, request.param) as port:
         yield request.param, port
+
+
+@pytest.fixture(scope="module", params=["cluster", "sentinel"])
+def fleet(request, io, tmp_path_factory):
+    with running_fleet(tmp_path_factory.mktemp("redis-%s-%s" % (request.param, io)), io, request.param) as port:
+        yield "pool", port
 
 
 @pytest.fixture(scope="module")
@@ -181,12 +188,20 @@ def test_clients_in_other_languages(target, programs, script):
     use_script(program_of(FOLDER / script, programs), target[1], target[0])
 
 
+def use_all_clients(kind, port, programs):
+    use_redis_py(kind, port)
+    asyncio.run(use_redis_py_asyncio(port))
+    use_redis_cli(port)
+    use_redis_cli(port, "-3")
+    for script in SCRIPTS:
+        use_script(program_of(FOLDER / script, programs), port, kind)
+
+
+def test_all_clients_on_a_fleet(fleet, programs):
+    use_all_clients(*fleet, programs)
+
+
 # The same against a redis-server: what fails here is a mistake of the test.
 
 def test_these_tests_pass_on_a_server(plain, programs):
-    use_redis_py(*plain)
-    asyncio.run(use_redis_py_asyncio(plain[1]))
-    use_redis_cli(plain[1])
-    use_redis_cli(plain[1], "-3")
-    for script in SCRIPTS:
-        use_script(program_of(FOLDER / script, programs), plain[1], plain[0])
+    use_all_clients(*plain, programs)

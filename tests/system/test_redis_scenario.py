@@ -11,6 +11,7 @@ import time
 import pytest
 
 from support.clients import FOLDER, program_of
+from support.fleet_proxy import running_fleet
 from support.kvferry import Kvferry, pool, store
 from support.redis import RedisServer
 
@@ -29,12 +30,13 @@ STEPS = {
     "outage": ["stop", "outage: errors say why", "start", "return: 60 keys"],
 }
 STORE_STEPS = ("single", "pipeline", "scan")
+FLEET_STEPS = [step for step in STEPS if step != "outage"]
 RETURN_OF_CHANNELS = "return: 12 channels"
 
 
 def lines_of(steps):
     lines = [line for step in steps for line in STEPS[step]]
-    return lines + ([RETURN_OF_CHANNELS] if "subscription" in steps else [])
+    return lines + ([RETURN_OF_CHANNELS] if "subscription" in steps and "outage" in steps else [])
 
 
 def bring_back(server):
@@ -111,6 +113,21 @@ def test_on_a_pool_of_two(pool_of_two, programs, script):
     finally:
         if not server.process.is_alive():
             bring_back(server)  # The program has failed in between.
+
+
+@pytest.fixture(name="fleet", scope="module", params=["cluster", "sentinel"])
+def fixture_fleet(request, io, tmp_path_factory):
+    with running_fleet(tmp_path_factory.mktemp("%s-%s" % (request.param, io)), io, request.param) as port:
+        yield port
+
+
+@pytest.mark.parametrize("script", SCRIPTS, ids=lambda path: path.stem)
+def test_on_a_fleet(fleet, programs, script):
+    assert play(program_of(script, programs), fleet, FLEET_STEPS) == lines_of(FLEET_STEPS)
+
+
+def test_bullmq_on_a_fleet(fleet, programs):
+    assert play(program_of(FOLDER / "bullmq.js", programs), fleet, []) == []
 
 
 @pytest.fixture(name="embedded", scope="module")
