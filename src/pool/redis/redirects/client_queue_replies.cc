@@ -128,7 +128,10 @@ void ClientQueue::on_failed(TrackedCall& tracked, const ReplyPart& part) {
     if (has_had_effect(tracked, part)) {
       note_run(tracked);
     }
-    fail(tracked, "the primary was replaced", part.failure.may_have_run);
+    fail(tracked,
+         part.failure.may_have_run ? "the primary was replaced"
+                                   : "the primary was replaced; the command did not run",
+         part.failure.may_have_run);
   } else {
     pass_on(tracked, part, true);
   }
