@@ -4,6 +4,7 @@ import pytest
 
 from support.fleet_proxy import (block, cluster_config, connect, expect_each_once, receive, scan_from, wait_blocked,
                                  wait_subscribed)
+from support.kvferry import one_worker
 from support.process import wait_for
 from support.redis import ReplyError, request
 from support.redis_cluster import RedisCluster, slot_of
@@ -52,7 +53,7 @@ def test_a_message_arrives_once_from_any_node(kvferry, cluster, command, name):
 
 
 def test_a_migration_keeps_a_subscription_and_its_counts(kvferry, cluster):
-    proxy = kvferry(cluster_config(cluster))
+    proxy = kvferry(cluster_config(cluster, refresh_interval="100ms"))
     subscriber, client = subscribe(proxy, "SUBSCRIBE", "counted"), connect(proxy)
     assert client.value("PUBLISH", "counted", "first") == 1 and receive(subscriber)[-1] == b"first"
     owner = move(cluster, "counted")
@@ -114,6 +115,22 @@ def test_a_blocked_client_follows_its_slot(kvferry, cluster, keys):
     owner.run("RPUSH", "queue", "a", "b")
     assert receive(client) == [b"queue", b"a"]
     assert owner.run("LRANGE", "queue", 0, -1) == [b"b"]
+
+
+def test_migrations_lose_and_repeat_no_element_of_a_queue(kvferry, cluster):
+    proxy = kvferry(cluster_config(cluster, refresh_interval="20ms", tryagain_timeout="30s"))
+    producer, consumers = connect(proxy), [connect(proxy, version=version) for version in (2, 3, 2, 3)]
+    for _ in range(15):
+        for consumer in consumers:
+            consumer.send(request("BLPOP", "jobs", 0))
+        migration = cluster.begin_migration(slot_of("jobs"), other_than(cluster, cluster.owner_of("jobs")))
+        replies = [producer.value("RPUSH", "jobs", 0, 1)]
+        migration.finish()
+        replies += [producer.value("RPUSH", "jobs", number) for number in (2, 3)]
+        assert all(isinstance(reply, int) for reply in replies), replies
+        assert sorted(receive(consumer) for consumer in consumers) == [[b"jobs", b"%d" % number] for number in range(4)]
+        assert producer.value("EXISTS", "jobs") == 0
+        cluster.wait_settled()
 
 
 def test_a_blocking_command_follows_ask_with_its_remaining_time(kvferry, cluster):
@@ -205,7 +222,7 @@ def test_wait_counts_the_replicas_that_have_the_write(kvferry, cluster):
 
 @pytest.mark.parametrize("kills", [False, True], ids=["manual", "killed"])
 def test_everything_carries_on_after_a_failover(kvferry, cluster, kills):
-    proxy = kvferry(cluster_config(cluster, refresh_interval="200ms"))
+    proxy = kvferry(one_worker(cluster_config(cluster, refresh_interval="200ms")))
     old = cluster.primaries[0]
     new, = cluster.replicas_of(old)
     name = cluster.key_on(old, "name")
@@ -220,8 +237,8 @@ def test_everything_carries_on_after_a_failover(kvferry, cluster, kills):
     try:
         if kills:
             old.kill()
-            survivor = cluster.primaries[1]
-            wait_subscribed(survivor, name)
+            survivor = wait_for(lambda: [node for node in cluster.running() if node.run("PUBSUB", "NUMSUB", name)[1]],
+                                SETTLE_SECONDS, "the channel has moved")[0]
             expect_each_once(ordinary, lambda text: survivor.run("PUBLISH", name, text))
         cluster.promote(new)
         wait_blocked(new)

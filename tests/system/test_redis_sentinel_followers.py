@@ -4,6 +4,7 @@ import pytest
 
 from support.fleet_proxy import (block, connect, expect_each_once, receive, scan_from, sentinel_config, wait_blocked,
                                  wait_subscribed)
+from support.kvferry import one_worker, store
 from support.process import wait_for
 from support.redis import request
 from support.redis_node import SETTLE_SECONDS
@@ -18,7 +19,7 @@ def fixture_fleet(tmp_path):
 
 @pytest.mark.parametrize("kills", [False, True], ids=["manual", "killed"])
 def test_everything_carries_on_after_a_failover(fleet, kvferry, kills):
-    proxy = kvferry(sentinel_config(fleet))
+    proxy = kvferry(one_worker(sentinel_config(fleet)))  # All clients then see the failover at the same moment.
     old = fleet.primary()
     client, blocked, watcher, subscriber = (connect(proxy) for _ in range(4))
     keys = {b"key%d" % number for number in range(500)}
@@ -74,6 +75,16 @@ def test_a_blocked_client_can_time_out_be_unblocked_and_leave_during_an_outage(f
     client.send(request("BLPOP", "queue", 0))
     wait_for(lambda: operator.value("CLIENT", "UNBLOCK", number) == 1, SETTLE_SECONDS, "the client is unblocked")
     assert receive(client) is None
+
+
+def test_a_reload_that_removes_the_pool_answers_its_blocked_clients(fleet, kvferry):
+    proxy = kvferry(sentinel_config(fleet))
+    client, watcher = connect(proxy), connect(proxy)
+    assert watcher.value("WATCH", "key") == b"OK"
+    block(client, fleet.primary(), "BLPOP", "queue", 0)
+    proxy.reload(store())
+    wait_blocked(fleet.primary(), 0)
+    assert str(receive(client)).startswith("UNAVAIL kvferry: backend was removed")
 
 
 def test_a_passthrough_login_follows_a_failover(fleet, kvferry):
