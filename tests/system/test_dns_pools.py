@@ -5,6 +5,7 @@ import os
 import signal
 import socket
 import threading
+from pathlib import Path
 
 import pytest
 
@@ -88,6 +89,10 @@ class Site:
     def config(self, *servers) -> str:
         return pool("main", servers, 7777, protocol=self.protocol, timeout="30s", connect_timeout="30s") + (
             "kvferry:\n  workers: 2\n" + self.admin.settings)
+
+    def start_example(self, name: str):
+        text = (Path(__file__).resolve().parents[2] / "examples" / name).read_text().replace("timeout: 1s", "timeout: 30s")
+        self.proxy = self._kvferry(text + "kvferry:\n" + self.admin.settings, prefix=self._files.prefix)
 
     def start_proxy(self, *servers):
         self.proxy = self._kvferry(self.config(*servers), prefix=self._files.prefix)
@@ -226,4 +231,16 @@ def test_a_reload_from_a_fixed_list_to_a_name_fails_no_request_and_moves_no_key(
     with site.load():
         site.proxy.reload(site.config("dns+cache.test:%d" % PORT))
         site.proxy.wait_log("topology found", WAIT_SECONDS)
+    assert client.count_hits(KEYS) == len(KEYS)
+
+
+def test_the_example_of_the_guide(site, cleanup):
+    site.protocol = "redis"
+    site.start_servers(HOSTS[:2])
+    site.publish(HOSTS[:2])
+    site.start_example("redis_dns.yml")
+    site.wait_servers(addresses_of(HOSTS[:2]))
+    client = RedisClient(22121, seconds=WAIT_SECONDS)
+    cleanup.add(client.close)
+    client.put(KEYS)
     assert client.count_hits(KEYS) == len(KEYS)

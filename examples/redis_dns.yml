@@ -1,0 +1,6 @@
+# One server for each address of a name, such as a headless Kubernetes service.
+cache:
+  protocol: redis
+  listen: 127.0.0.1:22121
+  timeout: 1s
+  servers: ["dns+cache.test:7000"]
