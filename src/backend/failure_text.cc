@@ -92,7 +92,7 @@ std::string reason(const PoolOptions& options, const Failure& failure) {
       return failure.detail.empty() ? "backend queue is full" : std::string(failure.detail);
     case FailureKind::Down:
       return options.servers.empty() && options.topology.kind != TopologyKind::Fixed
-                 ? "the pool's topology is not known yet"
+                 ? "the pool has not found its servers yet"
                  : "no usable backend";
     case FailureKind::Draining:
       return failure.detail.empty() ? "backend was removed" : std::string(failure.detail);

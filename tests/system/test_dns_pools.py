@@ -219,7 +219,7 @@ def test_a_pool_starts_without_an_answer_and_says_why_requests_fail(site):
     site.start_proxy("dns+cache.test:%d" % PORT)
     site.proxy.wait_log("cannot find the topology", WAIT_SECONDS)
     reply = site.client().ask_line(b"get k\r\n")
-    assert reply.startswith(b"SERVER_ERROR") and b"topology is not known" in reply
+    assert reply.startswith(b"SERVER_ERROR") and b"has not found its servers" in reply
 
 
 def test_a_reload_from_a_fixed_list_to_a_name_fails_no_request_and_moves_no_key(site):

@@ -132,7 +132,7 @@ def test_an_unreachable_cluster_starts_and_reports_the_failure(kvferry, redis_wi
     for command in (("GET", "k"), ("MGET", "a", "b"), ("DBSIZE",), ("SCAN", 0), ("RANDOMKEY",), ("BLPOP", "k", 1),
                     ("PUBLISH", "c", "m"), ("EVAL", "return 1", 0), ("FLUSHALL",), ("KEYS", "*")):
         assert isinstance(client.value(*command), ReplyError), command
-    assert "topology is not known" in str(client.value("GET", "k"))
+    assert "has not found its servers" in str(client.value("GET", "k"))
     assert metric(admin, 'kvferry_topology_last_refresh_failed{pool="main"}') == 1
     assert admin.json("explain?key=k")["paths"][0]["reason"] == "the topology is not known yet"
 
