@@ -356,6 +356,18 @@ void write_redis_pools(MetricsWriter& out, const std::vector<RedisPoolMetrics>& 
   for (const RedisPoolMetrics& pool : pools) {
     out.sample({{"pool", pool.pool}}, pool.script_bytes);
   }
+  out.family("kvferry_redis_tracked_keys", "Keys watched for tracking clients and near caches.",
+             Gauge);
+  for (const RedisPoolMetrics& pool : pools) {
+    out.sample({{"pool", pool.pool}}, pool.tracked_keys);
+  }
+  out.family("kvferry_redis_invalidations_total",
+             "Invalidations reported to tracking clients and near caches.", Counter);
+  for (const RedisPoolMetrics& pool : pools) {
+    for (const NamedCount& cause : pool.invalidations) {
+      out.sample({{"pool", pool.pool}, {"cause", cause.name}}, cause.value);
+    }
+  }
 }
 
 void write_pubsubs(MetricsWriter& out, const std::vector<PubsubMetrics>& pubsubs) {

@@ -156,6 +156,8 @@ struct RedisPoolMetrics {
   std::string pool = {};
   std::vector<NamedCount> events = {};
   std::uint64_t script_bytes = 0;  // Of scripts that are kept.
+  std::uint64_t tracked_keys = 0;
+  std::vector<NamedCount> invalidations = {};  // By cause.
 };
 
 /// The writes that one node of a ring has missed.

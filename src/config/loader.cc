@@ -262,6 +262,21 @@ class Loading {
     }
   }
 
+  bool is_below_tracked_cache(std::string_view pool) const {
+    bool is_below = false;
+    const auto find_pool = [&](const route::RouteSpec& spec) {
+      is_below = is_below || (spec.kind == route::RouteKind::Pool && spec.text == pool);
+    };
+    for (const RouteConfig& entry : model_.process.routes) {
+      route::for_each_route(entry.spec, [&](const route::RouteSpec& spec) {
+        if (spec.is_near_tracked) {
+          route::for_each_route(spec, find_pool);
+        }
+      });
+    }
+    return is_below;
+  }
+
   /// Whether `pool` can serve those who name it.
   void check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
     Problem& problem = reference.problem;
@@ -292,6 +307,13 @@ class Loading {
           "pool '{}' cannot be the store of a ring node, because its servers can change",
           pool.name);
       problem.hint = "name a pool with a fixed list of 'servers'";
+    } else if (!is_gutter && !is_store &&
+               (pool.protocol == PoolProtocol::Store || pool.is_ring()) &&
+               is_below_tracked_cache(pool.name)) {
+      problem.message = fmt::format(
+          "'{}' does not report changed keys, which a near cache with 'mode: tracked' needs",
+          pool.name);
+      problem.hint = "name a pool of Redis servers, or write mode: ttl";
     } else if (is_store && is_foreign) {
       problem.message =
           fmt::format("pool '{}' speaks {}, and this ring {}", pool.name, spoken, wanted);

@@ -171,6 +171,21 @@ void settle_rename(RouteDraft& draft, const Node& node, Reader& reader) {
   draft.spec.prefixes = {std::string(draft.prefix)};
 }
 
+void check_near_mode(const RouteDraft& draft, const Node& node, Reader& reader) {
+  if (!draft.spec.is_near_tracked) {
+    return;
+  }
+  bool is_all_redis = draft.is_redis;
+  route::for_each_route(draft.spec, [&is_all_redis](const RouteSpec& below) {
+    is_all_redis = is_all_redis && below.kind != RouteKind::Bridge;
+  });
+  if (!is_all_redis) {
+    reader.fail(node, "E-range", "mode",
+                "'mode: tracked' needs Redis clients and Redis servers, without a bridge below it",
+                "only Redis servers report changed keys; use mode: ttl");
+  }
+}
+
 std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& outer,
                                    Reader& reader) {
   const RouteKindInfo* kind = find_kind(*entry.key, reader);
@@ -206,6 +221,7 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
   }
   settle(draft, reader);
   settle_rename(draft, *entry.key, reader);
+  check_near_mode(draft, *entry.key, reader);
   if (reader.error_count() != errors_before) {
     return std::nullopt;
   }

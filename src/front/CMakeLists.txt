@@ -48,6 +48,11 @@ kvferry_library(front
     redis/shown_request.cc
     redis/slow_log.cc
     redis/unblocking.cc
+    redis/tracking/invalidation_queue.cc
+    redis/tracking/key_use.cc
+    redis/tracking/resp_tracking.cc
+    redis/tracking/tracking_mode.cc
+    redis/tracking/resp_tracking_commands.cc
   HEADERS
     admin_commands.h
     binary_refusal.h
@@ -101,6 +106,10 @@ kvferry_library(front
     redis/slow_lane.h
     redis/slow_log.h
     redis/unblocking.h
+    redis/tracking/invalidation_queue.h
+    redis/tracking/key_use.h
+    redis/tracking/resp_tracking.h
+    redis/tracking/tracking_mode.h
   DEPS base net takeover memcache memcache_binary resp redis_commands acl call watch observe
   LIBS OpenSSL::Crypto
   TESTS
@@ -132,4 +141,6 @@ kvferry_library(front
     redis/server_login_test.cc
     redis/shown_request_test.cc
     redis/slow_lane_test.cc
-    redis/slow_log_test.cc)
+    redis/slow_log_test.cc
+    redis/tracking/invalidation_queue_test.cc
+    redis/tracking/tracking_mode_test.cc)

@@ -49,6 +49,7 @@ class RespStats {
   }
 
   ErrorCounts errors;  // Of all error replies.
+  base::Counter tracking_clients;
 
  private:
   std::atomic<RespCommandStats*> rows_{nullptr};

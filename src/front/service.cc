@@ -100,8 +100,8 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
   const auto value = [](const std::shared_ptr<const CommandLimits>& limits) {
     return limits == nullptr ? CommandLimits() : *limits;
   };
-  if (options.resp.limits != options_.resp.limits &&
-      value(options.resp.limits) != value(options_.resp.limits)) {
+  if (&target != target_ || (options.resp.limits != options_.resp.limits &&
+                             value(options.resp.limits) != value(options_.resp.limits))) {
     for (Session* session = sessions_.front(); session != nullptr;
          session = sessions_.next(*session)) {
       session->check_again();

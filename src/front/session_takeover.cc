@@ -24,7 +24,7 @@ bool Session::is_answered() const {
 /// Returns true if the connection can move once it has come to rest.
 bool Session::is_movable() const {
   return phase_ == Phase::Open && !is_draining_ && !stream_->is_tls() && !is_listening() &&
-         !is_waiting() && (holds_ & kHub) == 0;
+         !is_waiting() && (holds_ & kHub) == 0 && (resp_ == nullptr || !resp_->is_tracking());
 }
 
 bool Session::pause_for_takeover() {

@@ -66,6 +66,10 @@ kvferry_library(pool
     redis/fleet/replica_reads.cc
     redis/fleet/scan_order.cc
     redis/pubsub/redis_hub_cluster.cc
+    redis/tracking/invalidation_feed.cc
+    redis/tracking/invalidation_reader.cc
+    redis/tracking/redis_tracking.cc
+    redis/tracking/watched_keys.cc
   HEADERS
     kept_backends.h
     pool_context.h
@@ -137,6 +141,10 @@ kvferry_library(pool
     redis/scan_cursor.h
     redis/scan_positions.h
     redis/script_cache.h
+    redis/tracking/invalidation_feed.h
+    redis/tracking/invalidation_reader.h
+    redis/tracking/redis_tracking.h
+    redis/tracking/watched_keys.h
   DEPS base net memcache resp redis_commands call placement backend fanout
   LIBS OpenSSL::Crypto
   TESTS
@@ -173,4 +181,6 @@ kvferry_library(pool
     redis/redis_wait_test.cc
     redis/scan_positions_test.cc
     redis/script_cache_test.cc
-    redis/redirects/redirector_test.cc)
+    redis/redirects/redirector_test.cc
+    redis/tracking/invalidation_reader_test.cc
+    redis/tracking/watched_keys_test.cc)

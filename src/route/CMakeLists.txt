@@ -22,6 +22,9 @@ kvferry_library(route
     bridge/cache_on_redis.cc
     bridge/cache_wish.cc
     bridge/redis_on_cache.cc
+    tracking/cached_replies.cc
+    tracking/redis_near_route.cc
+    tracking/route_sources.cc
   HEADERS
     coalesce_route.h
     command_choice.h
@@ -49,6 +52,9 @@ kvferry_library(route
     bridge/cache_on_redis.h
     bridge/cache_wish.h
     bridge/redis_on_cache.h
+    tracking/cached_replies.h
+    tracking/redis_near_route.h
+    tracking/route_sources.h
   DEPS base net memcache resp redis_commands call store request fanout pool local
   TESTS
     coalesce_route_test.cc
@@ -63,4 +69,5 @@ kvferry_library(route
     selecting_routes_test.cc
     token_bucket_test.cc
     waiting_routes_test.cc
-    bridge/bridge_route_test.cc)
+    bridge/bridge_route_test.cc
+    tracking/cached_replies_test.cc)

@@ -73,6 +73,8 @@ class NearCopies {
   void give_up(std::string_view key, Token token);
   /// The item changes: there is no copy now, and none comes of what was read before.
   void forget(std::string_view key);
+  /// The same for all keys.
+  void forget_all() { store_->flush(store::kNever, clock_.now()); }
 
  private:
   struct Visit;

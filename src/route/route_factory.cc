@@ -1,6 +1,7 @@
 #include "route/route_factory.h"
 
 #include <chrono>
+#include <utility>
 
 #include "route/bridge/bridge_route.h"
 #include "route/coalesce_route.h"
@@ -10,6 +11,7 @@
 #include "route/rename_route.h"
 #include "route/replicating_routes.h"
 #include "route/selecting_routes.h"
+#include "route/tracking/redis_near_route.h"
 
 namespace kvferry::route {
 
@@ -39,10 +41,13 @@ std::unique_ptr<NativeRoute> make_near_cache(const RouteSpec& spec, const RouteS
   if (resources.near_stores == nullptr || resources.clock == nullptr) {
     return nullptr;
   }
-  return std::make_unique<NearRoute>(
-      setup, resources.near_stores->of(resources.near_space, spec.near_memory_bytes),
-      *resources.clock,
-      NearOptions{.ttl = spec.near_ttl, .value_bytes_max = spec.near_value_bytes_max});
+  local::NearStore store = resources.near_stores->of(resources.near_space, spec.near_memory_bytes);
+  const NearOptions options{.ttl = spec.near_ttl, .value_bytes_max = spec.near_value_bytes_max};
+  if (resources.is_redis) {
+    return std::make_unique<RedisNearRoute>(setup, std::move(store), *resources.clock, options,
+                                            resources.sources);
+  }
+  return std::make_unique<NearRoute>(setup, std::move(store), *resources.clock, options);
 }
 
 }  // namespace

@@ -19,6 +19,7 @@ class StoreTarget;
 
 namespace kvferry::route {
 
+class RouteSources;
 class WriteGenerations;
 
 using SharedBucket = std::shared_ptr<SharedTokenBucket>;
@@ -27,11 +28,12 @@ using SharedBucket = std::shared_ptr<SharedTokenBucket>;
 /// points to must outlive the route.
 struct RouteResources {
   std::uint64_t seed = 1;  // Seeds the random choices of Random and Failover.
-  bool is_redis = false;   // Commands selects by Redis commands, not by those of memcached.
+  bool is_redis = false;   // Commands and NearCache serve Redis commands, not those of memcached.
   SharedBucket bucket{};   // The bucket that all workers share. Null gives RateLimit its own.
   local::NearSpace near_space{};              // Near caches with equal spaces share their copies.
   local::NearStores* near_stores = nullptr;   // NearCache requires this.
   const local::StoreTarget* clock = nullptr;  // NearCache requires this.
+  std::shared_ptr<RouteSources> sources{};    // A tracked NearCache requires those of its child.
   WriteGenerations* writes = nullptr;         // Coalesce requires this.
   FinalErrors final_errors = FinalErrors::Ignore;  // For Failover, ZoneFailover and AllFastest.
 };

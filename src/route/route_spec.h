@@ -75,8 +75,9 @@ struct RouteSpec {
   base::Millis near_ttl{0};          // NearCache: how old what it serves may be.
   std::size_t near_value_bytes_max = kNearValueBytesDefault;  // NearCache.
   std::uint64_t near_memory_bytes = kNearMemoryBytesDefault;  // NearCache: of all its copies.
-  bool keeps_flags = false;                                   // Bridge.
-  std::string counter;  // What it counts is found under this name; empty: nowhere.
+  bool is_near_tracked = false;  // NearCache: the servers report changed keys.
+  bool keeps_flags = false;      // Bridge.
+  std::string counter;           // What it counts is found under this name; empty: nowhere.
 
   friend bool operator==(const RouteSpec&, const RouteSpec&) = default;
 };

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "fanout/split_get.h"
 #include "protocol/memcache/token_walker.h"
+#include "route/tracking/route_sources.h"
 
 namespace kvferry::route {
 
@@ -115,6 +116,9 @@ class RouteTree::Builder {
                               : local::NearSpace{},
             .near_stores = setup_.near_stores,
             .clock = setup_.clock,
+            .sources = spec.is_near_tracked
+                           ? std::make_shared<RouteSources>(spec.children.front(), setup_.pool)
+                           : nullptr,
             .writes = setup_.writes,
             .final_errors = FinalErrors::Return};
   }
@@ -146,6 +150,9 @@ RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
   }
   prefixes_.emplace_back();
   root_ = Builder(setup, *this).build(spec, setup.is_redis);
+  if (setup.is_redis) {
+    sources_ = std::make_unique<RouteSources>(spec, setup.pool);
+  }
   if (!root_.is_route) {
     // A pool alone takes no requests whose answer is not wanted; a route makes them plain.
     Host& host = hosts_.emplace_back(*this, Host::Counters{});
@@ -158,6 +165,10 @@ RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
 RouteTree::~RouteTree() {
   KVF_CHECK(is_idle());
   budget_.release(charged_bytes_);
+}
+
+std::string_view RouteTree::list_sources(std::vector<call::ReachedSource>& sources) {
+  return sources_ == nullptr ? call::kNotTrackableError : sources_->list_sources(sources);
 }
 
 void RouteTree::set_kept(std::size_t bytes) {

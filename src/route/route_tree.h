@@ -22,6 +22,7 @@
 #include "base/counter.h"
 #include "base/memory_budget.h"
 #include "call/call.h"
+#include "call/key_changes.h"
 #include "call/target.h"
 #include "fanout/redis_divider.h"
 #include "net/loop.h"
@@ -42,7 +43,10 @@ inline constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
 /// for_each_route() comes to them.
 std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::SteadyTime now);
 
-class RouteTree final : public RoutingTarget, private call::ReplySink, private fanout::RedisWays {
+class RouteTree final : public RoutingTarget,
+                        public call::Trackable,
+                        private call::ReplySink,
+                        private fanout::RedisWays {
  public:
   using RoutingTarget::send;
   /// Used while the tree is made only.
@@ -74,6 +78,7 @@ class RouteTree final : public RoutingTarget, private call::ReplySink, private f
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
     return divider_.join(request, place);
   }
+  std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
   /// No request is under way in it, and no sub-request of an answered one.
   bool is_idle() const { return held_ == 0; }
 
@@ -105,7 +110,8 @@ class RouteTree final : public RoutingTarget, private call::ReplySink, private f
   std::deque<Host> hosts_;
   std::vector<std::unique_ptr<NativeRoute>> routes_;
   RouteChild root_;
-  std::vector<std::string> prefixes_;  // Of the root, and "" for all other keys.
+  std::unique_ptr<RouteSources> sources_;  // Null unless the clients speak Redis.
+  std::vector<std::string> prefixes_;      // Of the root, and "" for all other keys.
   fanout::RedisDivider divider_;
   std::size_t held_ = 0;
   base::MemoryBudget& budget_;

@@ -62,12 +62,20 @@ std::uint64_t count_waiting(StatsRegistry& registry) {
   return count;
 }
 
+std::uint64_t count_tracking(StatsRegistry& registry) {
+  std::uint64_t count = 0;
+  for (const auto& entry : registry.services()) {
+    count += entry.stats->resp.tracking_clients.get();
+  }
+  return count;
+}
+
 void clients(const Sources& sources, std::string& out) {
   figure_line(out, "connected_clients", sum_fronts(sources.registry).connections);
   figure_line(out, "cluster_connections", 0);
   figure_line(out, "maxclients", sources.clients.max());
   figure_line(out, "blocked_clients", count_waiting(sources.registry));
-  figure_line(out, "tracking_clients", 0);
+  figure_line(out, "tracking_clients", count_tracking(sources.registry));
 }
 
 void memory(const Sources& sources, std::string& out) {

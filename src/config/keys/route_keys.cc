@@ -338,6 +338,7 @@ constexpr Key<Draft> kRateLimitKeys[] = {
     kStats,
     kStatsName,
 };
+constexpr std::array<std::string_view, 2> kNearModeWords = {"ttl", "tracked"};
 constexpr Key<Draft> kNearKeys[] = {
     kChild,
     {{.name = "ttl",
@@ -361,6 +362,13 @@ constexpr Key<Draft> kNearKeys[] = {
       .default_text = "64mb",
       .doc = "Memory for copies, beside that of the embedded store. When it is full, old ones go."},
      kField<Draft, &RouteSpec::near_memory_bytes>},
+    {{.name = "mode",
+      .type = ValueType::Enum,
+      .default_text = "ttl",
+      .doc = "ttl: a write that bypasses the route is seen after `ttl`. tracked: the Redis servers "
+             "report it at once; this needs Redis clients and Redis 6 or later.",
+      .choices = kNearModeWords},
+     kField<Draft, &RouteSpec::is_near_tracked>},
     kStats,
     kStatsName,
 };
@@ -436,8 +444,7 @@ constexpr RouteKindInfo kKinds[] = {
      "with an error."},
     {"nearcache", RouteKind::NearCache, kNearKeys, kNeedsTtl,
      "Keeps what its child has answered to reads for a short time, and answers the next reads "
-     "itself. What is written through it is dropped.",
-     RouteClients::Memcached},
+     "itself. What is written through it is dropped."},
     {"coalesce", RouteKind::Coalesce, kCoalesceKeys, kNeedsChild,
      "Forwards one of several identical reads that are under way at once; its answer is that of "
      "all.",

@@ -39,10 +39,11 @@ std::string_view last_command_name(const ClientCard& card) {
   return id < redis::command_count() ? redis::command(id).name : std::string_view("NULL");
 }
 
-std::string client_flags(const ClientCard& card) {
+std::string client_flags(const ClientCard& card, const ClientCard::Texts& texts) {
   std::string flags;
   flags.append(card.is_monitor() ? "O" : "").append(has_subscriptions(card) ? "P" : "");
   flags.append(card.queued() >= 0 ? "x" : "").append(card.is_waiting() ? "b" : "");
+  flags.append(texts.tracking_flags);
   return flags.empty() ? "N" : flags;
 }
 
@@ -157,14 +158,14 @@ std::string client_line(const ClientCard& card, std::int64_t now_ms) {
   return fmt::format(
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
       "multi={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl={} oll=0 omem={} "
-      "tot-mem={} events={} cmd={} user={} redir=-1 resp={} lib-name={} lib-ver={}",
+      "tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={}",
       card.id(), texts.address, texts.local_address, texts.descriptor, texts.name,
-      (now_ms - card.born_ms()) / 1000, (now_ms - card.active_ms()) / 1000, client_flags(card),
-      card.database(), subscriptions[0], subscriptions[1], subscriptions[2], card.queued(),
-      card.input_bytes(), card.output_bytes(), card.output_bytes(),
+      (now_ms - card.born_ms()) / 1000, (now_ms - card.active_ms()) / 1000,
+      client_flags(card, texts), card.database(), subscriptions[0], subscriptions[1],
+      subscriptions[2], card.queued(), card.input_bytes(), card.output_bytes(), card.output_bytes(),
       session_bytes() + card.input_bytes() + card.output_bytes(),
-      card.output_bytes() == 0 ? "r" : "rw", last_command_name(card), texts.user, card.version(),
-      texts.lib_name, texts.lib_version);
+      card.output_bytes() == 0 ? "r" : "rw", last_command_name(card), texts.user, texts.redirect,
+      card.version(), texts.lib_name, texts.lib_version);
 }
 
 }  // namespace kvferry::front

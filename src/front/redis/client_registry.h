@@ -42,6 +42,8 @@ class ClientCard {
     std::string lib_version;
     std::string user = "default";
     int descriptor = -1;
+    std::string tracking_flags;  // As CLIENT LIST shows them.
+    std::int64_t redirect = -1;  // As CLIENT GETREDIR returns it.
   };
 
   ClientCard(std::uint64_t id, std::shared_ptr<net::Mailbox> owner, std::int64_t born_ms) noexcept
@@ -77,6 +79,9 @@ class ClientCard {
   void note_monitor(bool is_monitor) noexcept {
     is_monitor_.store(is_monitor, std::memory_order_relaxed);
   }
+  /// Another client has named it in CLIENT TRACKING ... REDIRECT. Any worker may call this.
+  void note_redirect_target() noexcept { is_redirect_target_.store(true); }
+  bool is_redirect_target() const noexcept { return is_redirect_target_.load(); }
   /// How many channels, patterns and shard channels it hears.
   void note_subscriptions(const std::array<std::uint32_t, 3>& counts) noexcept {
     for (std::size_t i = 0; i < counts.size(); ++i) {
@@ -139,6 +144,7 @@ class ClientCard {
   std::atomic<std::uint8_t> version_{2};
   std::atomic<bool> is_waiting_{false};
   std::atomic<bool> is_monitor_{false};
+  std::atomic<bool> is_redirect_target_{false};
   std::atomic<std::size_t> input_bytes_{0};
   std::atomic<std::size_t> output_bytes_{0};
   mutable std::mutex mutex_;

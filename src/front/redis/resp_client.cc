@@ -14,6 +14,7 @@
 #include "front/redis/resp_subscriber.h"
 #include "front/redis/server_login.h"
 #include "front/redis/slow_lane.h"
+#include "front/redis/tracking/resp_tracking.h"
 #include "front/session.h"
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
@@ -233,6 +234,10 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
   if (observe::Sampler* const sampler = session_.service_.sampler_.get()) {
     sampler->observe(call, request, run.streamed_bytes);
   }
+  if (tracking_ != nullptr) [[unlikely]] {
+    tracking_->on_request(call, request);
+    tracking_->on_dispatched(command);
+  }
   target().send(call, request);
   session_.on_body_begun();
   return size_bytes;
@@ -329,6 +334,9 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   if (part.is_last) {
     if (pins_ != nullptr) [[unlikely]] {
       take_pinned_reply(call, part);
+    }
+    if (tracking_ != nullptr) [[unlikely]] {
+      tracking_->on_reply(call, memcache::is_error(part.code));
     }
     RespCommandStats& stats = session_.service_.stats_->resp.of(call.redis_command);
     const base::Nanos taken = session_.service_.context_.loop.now() - call.origin.started;

@@ -54,6 +54,7 @@ struct HelloRest;
 class Session;
 class UnblockAnswer;
 struct RespPins;
+struct TrackingMode;
 
 class RespClient final : public call::ReplySink {
  public:
@@ -82,7 +83,7 @@ class RespClient final : public call::ReplySink {
   /// CLIENT UNBLOCK of this client; who asks learns of the outcome by `answer`.
   void unblock(call::Unblocking how, const std::shared_ptr<UnblockAnswer>& answer);
   /// What the listener offers has changed: the next request is looked at closely.
-  void check_again() { access_.set_free(false); }
+  void check_again();
   /// Rules of users have changed: it is closed when its user is gone, or may not hear what the
   /// client hears.
   void follow_rules();
@@ -96,7 +97,10 @@ class RespClient final : public call::ReplySink {
   bool is_subscribed() const;
   /// It hears nothing any more, without being told.
   void leave_hub();
-  bool may_get_more(std::size_t unread_bytes);
+  /// `is_pushed` applies the limits of subscribers to a client that receives invalidations.
+  bool may_get_more(std::size_t unread_bytes, bool is_pushed = false);
+  /// Returns true if the client has tracking on, or receives the invalidations of another.
+  bool is_tracking() const;
   const PipelineWindow& window() const { return window_; }
 
   // An upgrade in place: resp_takeover.cc.
@@ -125,6 +129,7 @@ class RespClient final : public call::ReplySink {
   friend class ServerLogin;     // The same, for those whose servers judge who they are.
   class Control;
   class HookedAnswer;
+  class Tracking;
 
   /// Of a client that has left much unread.
   struct OutputWatch {
@@ -269,6 +274,15 @@ class RespClient final : public call::ReplySink {
   void note_subscriptions();
   void on_output_timer();
 
+  // CLIENT TRACKING: tracking/resp_tracking_commands.cc.
+  void client_tracking(Args args, resp::ReplyWriter& reply);
+  void client_caching(Args args, resp::ReplyWriter& reply);
+  void client_get_redirect(Args args, resp::ReplyWriter& reply);
+  void client_tracking_info(Args args, resp::ReplyWriter& reply);
+  const TrackingMode& tracking_mode() const;
+  void stop_tracking();
+  void push_tracking_message(std::string_view message);
+
   const RespOptions& options() const;
   /// "host:port" of our end of the connection; empty when that cannot be told.
   std::string local_address() const;
@@ -300,6 +314,7 @@ class RespClient final : public call::ReplySink {
   std::uint64_t rules_at_multi_ = 0;              // access_.changes() at that time.
   std::unique_ptr<net::Timer> pause_timer_;       // Once it had to wait for the end of a pause.
   std::unique_ptr<RespSubscriber> subscriber_;    // Since SUBSCRIBE.
+  std::unique_ptr<Tracking> tracking_;            // Since CLIENT TRACKING ON.
   std::unique_ptr<OutputWatch> output_watch_;
   std::uint64_t streamed_left_ =
       0;                 // Bytes of the streamed argument, and its line end, that have not come.

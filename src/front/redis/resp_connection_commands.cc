@@ -88,6 +88,7 @@ void RespClient::reset(Args /*args*/, ReplyWriter& reply) {
   forget_transaction();
   end_monitor();
   leave_hub();
+  stop_tracking();
   set_version(Version::Two);
   mute_ = Mute::Off;
   is_silent_ = false;

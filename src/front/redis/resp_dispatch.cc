@@ -13,6 +13,7 @@
 #include "front/redis/resp_client.h"
 #include "front/redis/resp_lookup.h"
 #include "front/redis/server_login.h"
+#include "front/redis/tracking/resp_tracking.h"
 #include "front/session.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
@@ -92,6 +93,9 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
   }
   if (mute_ == Mute::This && !is_put_off_) [[unlikely]] {
     mute_ = Mute::Off;
+  }
+  if (tracking_ != nullptr) [[unlikely]] {
+    tracking_->on_dispatched(command);
   }
 }
 
@@ -318,6 +322,9 @@ void RespClient::send(const redis::Request& request) {
 Call& RespClient::make_call(const redis::Request& request) {
   Call& call = make_call(request.command);
   keep_brief(call, request.bytes);
+  if (tracking_ != nullptr) [[unlikely]] {
+    tracking_->on_request(call, request);
+  }
   if (observe::Sampler* const sampler = session_.service_.sampler_.get()) [[unlikely]] {
     sampler->observe(call, request);
   }
@@ -361,6 +368,10 @@ RespClient::StateCommand RespClient::find_state_command(const Command& command) 
   using C = RespClient;
   static constexpr Row kRows[] = {
       {"auth", &C::authenticate},
+      {"client|caching", &C::client_caching},
+      {"client|getredir", &C::client_get_redirect},
+      {"client|tracking", &C::client_tracking},
+      {"client|trackinginfo", &C::client_tracking_info},
       {"discard", &C::discard},
       {"exec", &C::exec},
       {"hello", &C::hello},

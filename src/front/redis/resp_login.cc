@@ -147,6 +147,8 @@ void RespClient::send_late_reply() {
 void RespClient::follow_rules() {
   if (!may_stay()) {
     kill();
+  } else if (is_tracking()) {
+    check_again();  // The user may have another pool now.
   }
 }
 

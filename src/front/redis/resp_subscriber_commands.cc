@@ -116,8 +116,8 @@ void RespClient::note_subscriptions() {
 }
 
 /// Whether the client, which has not read `unread_bytes`, may go on; else it is closed soon.
-bool RespClient::may_get_more(std::size_t unread_bytes) {
-  const bool listens = is_subscribed();
+bool RespClient::may_get_more(std::size_t unread_bytes, bool is_pushed) {
+  const bool listens = is_pushed || is_subscribed();
   const OutputLimits& limits = options().output_limits;
   const OutputLimit& limit = listens ? limits.pubsub : limits.normal;
   // Nothing slows those down who publish: what is not read takes memory from everybody.

@@ -10,6 +10,7 @@
 #include "front/redis/resp_client.h"
 #include "front/redis/resp_pins.h"
 #include "front/redis/resp_words.h"
+#include "front/redis/tracking/resp_tracking.h"
 #include "front/session.h"
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_table.h"
@@ -58,6 +59,9 @@ void RespClient::multi(Args /*args*/, ReplyWriter& reply) {
     transaction_->place() = has_lost_pin() ? call::BlockPlace{} : pins_->place;
     pins_->idle_timer.cancel();  // The transaction has one of its own.
   }
+  if (tracking_ != nullptr) {
+    tracking_->on_multi();
+  }
   rules_at_multi_ = access_.changes();
   note_queued();
   reply.simple("OK");
@@ -99,6 +103,9 @@ void RespClient::queue(const Request& request) {
   }
   if (is_select) {
     transaction_->select(database);
+  }
+  if (tracking_ != nullptr) {
+    tracking_->on_queued(request);
   }
   note_queued();
   if (is_for_server) {
@@ -207,6 +214,9 @@ void RespClient::exec(Args /*args*/, ReplyWriter& reply) {
 
 void RespClient::execute(const RespTransaction& transaction) {
   Call& call = make_call(exec_command());
+  if (tracking_ != nullptr) {
+    tracking_->on_exec(call);
+  }
   if (transaction.selected()) {
     // Which database what follows is for is not known before it is answered.
     selected_ = transaction.selected();

@@ -30,6 +30,7 @@ class RedisLogins;
 
 class RedisLogin final : public call::RedisLogin,
                          public call::Target,
+                         public call::Trackable,
                          public call::ReplySource,
                          private backend::PoolEvents {
  public:
@@ -72,6 +73,11 @@ class RedisLogin final : public call::RedisLogin,
   }
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
   call::SubscriptionHub* hub(std::string_view channel) override;
+
+  // call::Trackable
+  std::string_view list_sources(std::vector<call::ReachedSource>& sources) override {
+    return pool_->list_sources(sources);
+  }
 
   // call::ReplySource, of those who are told that they are not logged in.
   void resume(call::Call& call) override;

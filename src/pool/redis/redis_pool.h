@@ -35,6 +35,7 @@
 #include <vector>
 
 #include "call/call.h"
+#include "call/key_changes.h"
 #include "call/target.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
@@ -58,8 +59,9 @@ class RedisLogins;
 namespace kvferry::pool {
 
 class RedisLogins;
+class RedisTracking;
 
-class RedisPool final : public call::Target, private Dispatcher {
+class RedisPool final : public call::Target, public call::Trackable, private Dispatcher {
  public:
   using call::Target::send;
   using Backends = KeptBackends<RedisBackend>::List;
@@ -78,6 +80,7 @@ class RedisPool final : public call::Target, private Dispatcher {
   RedisHubs* hub() { return &hub_; }
 
   // redis_pool_life.cc
+  std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
   /// As those of Pool.
   void apply(std::shared_ptr<const PoolSnapshot> snapshot);
   void retire();
@@ -151,6 +154,7 @@ class RedisPool final : public call::Target, private Dispatcher {
   KeptBackends<RedisBackend> kept_;
   KeyPlacer placer_;
   RedisHubs hub_;
+  std::unique_ptr<RedisTracking> tracking_;
   RedisGutter gutter_;
   RedisSplits splits_;
   RedisScripts scripts_;

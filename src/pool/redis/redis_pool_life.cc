@@ -6,6 +6,7 @@
 #include "pool/redis/redis_keyspace.h"
 #include "pool/redis/redis_logins.h"
 #include "pool/redis/redis_pool.h"
+#include "pool/redis/tracking/redis_tracking.h"
 
 namespace kvferry::pool {
 
@@ -18,6 +19,8 @@ RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnaps
       kept_(context, std::move(snapshot), &redirector_),
       placer_(kept_),
       hub_(context, kept_),
+      tracking_(
+          std::make_unique<RedisTracking>(context, kept_.shared_snapshot(), shared_->tracking)),
       gutter_(context_),
       splits_(context_, kept_, shared_->counts, gutter_, reads_),
       scripts_(context_, *shared_),
@@ -37,6 +40,7 @@ void RedisPool::apply(std::shared_ptr<const PoolSnapshot> snapshot) {
   redirector_.after_snapshot();
   hub_.follow();
   fleet_pins_.follow();
+  tracking_->follow(kept_.shared_snapshot());
   follow_slow_lane();
   follow_auth_mode();
   if (fleet_pins_.is_on() || has_one_shard() || !kept_.snapshot().placement->is_stable()) {
@@ -99,6 +103,10 @@ call::RedisLogins* RedisPool::logins() const {
   return options().redis.auth_mode == backend::AuthMode::Proxy ? nullptr : logins_.get();
 }
 
+std::string_view RedisPool::list_sources(std::vector<call::ReachedSource>& sources) {
+  return tracking_->list_sources(sources);
+}
+
 void RedisPool::count_keys(std::function<void(std::string_view lines)> done) {
   RedisKeyspace::start(context_, kept_, std::move(done));
 }
@@ -106,6 +114,7 @@ void RedisPool::count_keys(std::function<void(std::string_view lines)> done) {
 void RedisPool::retire() {
   hub_.retire();
   fleet_pins_.retire();
+  tracking_->retire();
   kept_.retire();
   if (slow_lane_ != nullptr) {
     slow_lane_->retire();
@@ -119,6 +128,7 @@ void RedisPool::shut() {
   hub_.retire();
   fleet_pins_.retire();
   redirector_.shut();
+  tracking_->retire();
   kept_.shut();
   if (slow_lane_ != nullptr) {
     slow_lane_->shut();
@@ -135,7 +145,7 @@ bool RedisPool::is_drained() const {
 }
 
 bool RedisPool::is_idle() const {
-  return is_drained() && hub_.is_idle();
+  return is_drained() && hub_.is_idle() && tracking_->is_idle();
 }
 
 // NOLINTNEXTLINE(readability-make-member-function-const): it changes the pool's backends

@@ -98,6 +98,10 @@ void MetricsCollector::add_pools(admin::MetricsModel& model) const {
       pool.events.push_back({std::string(pool::kRedisEventNames.at(i)),
                              redis->counts.get(static_cast<pool::RedisEvent>(i))});
     }
+    pool.tracked_keys = redis->tracking.keys;
+    pool.invalidations = {{"changed", redis->tracking.changed},
+                          {"evicted", redis->tracking.evicted},
+                          {"reset", redis->tracking.reset}};
     model.redis_pools.push_back(std::move(pool));
   }
 }

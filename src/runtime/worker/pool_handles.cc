@@ -1,7 +1,9 @@
 #include "runtime/worker/pool_handles.h"
 
 #include <string_view>
+#include <vector>
 
+#include "call/key_changes.h"
 #include "request/redis_answers.h"
 #include "route/routing_target.h"
 
@@ -14,7 +16,7 @@ constexpr std::string_view kGoneError = "UNAVAIL kvferry: this pool is not there
 
 }  // namespace
 
-class PoolHandles::Handle final : public route::RoutingTarget {
+class PoolHandles::Handle final : public route::RoutingTarget, public call::Trackable {
  public:
   void bind(const PoolHandles& owner, const std::string& name) {
     memcache_pool_ = owner.memcache_pools_.find(name);
@@ -38,6 +40,9 @@ class PoolHandles::Handle final : public route::RoutingTarget {
   }
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
     return redis_pool_ == nullptr ? kGoneError : redis_pool_->join(request, place);
+  }
+  std::string_view list_sources(std::vector<call::ReachedSource>& sources) override {
+    return redis_pool_ == nullptr ? kGoneError : redis_pool_->list_sources(sources);
   }
 
  private:

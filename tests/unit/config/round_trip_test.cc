@@ -242,7 +242,14 @@ TEST(RoundTrip, ArgumentsOfEachKindOfRoute) {
     const std::string head =
         fmt::format("kvferry: {{routes: [{{listen: h:1, protocol: {}, map: {{k: {{{}: ",
                     kind.clients == RouteClients::Redis ? "redis" : "memcache", kind.word);
-    check_table(kind.keys, {{head, arguments, "}}}]}"}});
+    std::vector<Site> sites = {{head, arguments, "}}}]}"}};
+    if (kind.kind == route::RouteKind::NearCache) {
+      // Only Redis servers allow `mode: tracked`.
+      sites.push_back({"kvferry: {routes: [{listen: h:1, protocol: redis, default: {nearcache: ",
+                       {{"child", "r"}, {"ttl", "5s"}},
+                       "}}]}\nr: {protocol: redis, servers: [h:2]}"});
+    }
+    check_table(kind.keys, sites);
   }
 }
 

@@ -205,90 +205,6 @@ void client_capabilities(const CommandContext& /*context*/, CommandArgs /*args*/
   reply.simple("OK");
 }
 
-/// The options of CLIENT TRACKING.
-struct TrackingOptions {
-  bool is_on = false;
-  bool is_broadcast = false;
-  bool has_prefix = false;
-  bool is_opt_in = false;
-  bool is_opt_out = false;
-};
-
-/// Writes the error and returns false if the options are invalid.
-bool parse_tracking(CommandArgs words, ReplyWriter& reply, TrackingOptions& tracking) {
-  tracking.is_on = is_word(words[0], "on");
-  bool is_good = tracking.is_on || is_word(words[0], "off");
-  for (std::size_t i = 1; i < words.size() && is_good; ++i) {
-    const bool has_value = i + 1 < words.size();
-    std::int64_t id = 0;
-    if (is_word(words[i], "redirect") && has_value) {
-      if (!resp::read_integer(words[++i], id)) {
-        reply.error("ERR value is not an integer or out of range");
-        return false;
-      }
-    } else if (is_word(words[i], "prefix") && has_value) {
-      tracking.has_prefix = true;
-      ++i;
-    } else if (is_word(words[i], "bcast")) {
-      tracking.is_broadcast = true;
-    } else if (is_word(words[i], "optin")) {
-      tracking.is_opt_in = true;
-    } else if (is_word(words[i], "optout")) {
-      tracking.is_opt_out = true;
-    } else {
-      is_good = is_word(words[i], "noloop");
-    }
-  }
-  if (!is_good) {
-    reply.error(kSyntaxError);
-  } else if (tracking.is_on && tracking.has_prefix && !tracking.is_broadcast) {
-    reply.error("ERR PREFIX option requires BCAST mode to be enabled");
-    is_good = false;
-  } else if (tracking.is_on && tracking.is_opt_in && tracking.is_opt_out) {
-    reply.error("ERR You can't specify both OPTIN mode and OPTOUT mode");
-    is_good = false;
-  }
-  return is_good;
-}
-
-/// Tracking can only be switched off. Invalid options get the errors that Redis gives.
-void client_tracking(const CommandContext& /*context*/, CommandArgs args, ReplyWriter& reply) {
-  TrackingOptions tracking;
-  if (!parse_tracking(args.subspan(2), reply, tracking)) {
-    return;
-  }
-  if (tracking.is_on) {
-    reply.error(
-        "ERR kvferry: CLIENT TRACKING is not available: nobody here is told of keys that change, "
-        "so nothing may be cached on its word");
-  } else {
-    reply.simple("OK");
-  }
-}
-
-void client_caching(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
-  reply.error(
-      "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
-      "OPTOUT mode enabled");
-}
-
-void client_tracking_info(const CommandContext& /*context*/, CommandArgs /*args*/,
-                          ReplyWriter& reply) {
-  reply.map(3);
-  reply.bulk("flags");
-  reply.set(1);
-  reply.bulk("off");
-  reply.bulk("redirect");
-  reply.integer(-1);
-  reply.bulk("prefixes");
-  reply.array(0);
-}
-
-void client_get_redirection(const CommandContext& /*context*/, CommandArgs /*args*/,
-                            ReplyWriter& reply) {
-  reply.integer(-1);  // Tracking is off.
-}
-
 void client_unblock(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   std::int64_t id = 0;
   if (!resp::read_integer(args[2], id)) {
@@ -343,10 +259,8 @@ void client_unpause(const CommandContext& context, CommandArgs /*args*/, ReplyWr
 }
 
 constexpr CommandHandler kClientHandlers[] = {
-    {"client|caching", client_caching},
     {"client|capa", client_capabilities},
     {"client|getname", client_get_name, HookAccess::Allowed},
-    {"client|getredir", client_get_redirection},
     {"client|id", client_id, HookAccess::Allowed},
     {"client|info", client_info},
     {"client|kill", client_kill},
@@ -357,8 +271,6 @@ constexpr CommandHandler kClientHandlers[] = {
     {"client|reply", client_reply},
     {"client|setinfo", client_set_info},
     {"client|setname", client_set_name},
-    {"client|tracking", client_tracking},
-    {"client|trackinginfo", client_tracking_info},
     {"client|unblock", client_unblock},
     {"client|unpause", client_unpause, HookAccess::Allowed},
 };

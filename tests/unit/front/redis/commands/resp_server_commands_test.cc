@@ -140,9 +140,8 @@ TEST_P(RespServerCommandsTest, FindsTheKeysOfASlotByScanning) {
   EXPECT_EQ(ask({"CLUSTER", "GETKEYSINSLOT", "1", "0"}), "*0\r\n");
 }
 
-TEST_P(RespServerCommandsTest, TrackingIsRefusedAndToldToBeOff) {
-  EXPECT_TRUE(
-      ask({"CLIENT", "TRACKING", "ON"}).starts_with("-ERR kvferry: CLIENT TRACKING is not"));
+TEST_P(RespServerCommandsTest, TrackingIsRefusedByATargetThatReportsNoChanges) {
+  EXPECT_TRUE(ask({"CLIENT", "TRACKING", "ON"}).starts_with("-ERR kvferry: CLIENT TRACKING needs"));
   EXPECT_EQ(ask({"CLIENT", "TRACKING", "OFF"}), "+OK\r\n");
   EXPECT_EQ(ask({"CLIENT", "TRACKING", "x"}), "-ERR syntax error\r\n");
   EXPECT_EQ(ask({"CLIENT", "TRACKING", "ON", "PREFIX", "a"}),

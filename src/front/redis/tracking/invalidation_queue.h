@@ -1,0 +1,58 @@
+// InvalidationQueue: the invalidations of one client that wait for earlier replies.
+//
+// Threads: one worker. An Invalidation is a value that may be sent to another one.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/clock.h"
+#include "protocol/resp/reply_writer.h"
+
+namespace kvferry::front {
+
+/// When more than this waits, the queue replaces it with the invalidation of everything.
+inline constexpr std::size_t kInvalidationQueueBytesMax = std::size_t{1} << 20;
+
+/// The content of one message.
+class Invalidation {
+ public:
+  void add_key(std::string_view key);
+  void add_everything();
+  bool is_empty() const { return key_count_ == 0 && !is_everything_; }
+  std::size_t bytes() const { return keys_.size(); }
+  /// Returns a push in RESP3, and a message of the channel __redis__:invalidate in RESP2.
+  std::string encode(resp::Version version) const;
+
+ private:
+  std::string keys_;  // As bulk strings.
+  std::size_t key_count_ = 0;
+  bool is_everything_ = false;
+};
+
+class InvalidationQueue {
+ public:
+  /// The invalidation will follow the replies to all requests that began at `now` or before.
+  void add_key(std::string_view key, base::SteadyTime now);
+  void add_everything(base::SteadyTime now);
+  /// Removes and returns the invalidations that may be sent. `oldest_request` is when the oldest
+  /// unanswered request began, if there is one.
+  std::vector<Invalidation> take_due(std::optional<base::SteadyTime> oldest_request);
+  bool is_empty() const { return waiting_.empty(); }
+
+ private:
+  struct Waiting {
+    base::SteadyTime since;
+    Invalidation invalidation{};
+  };
+
+  Invalidation& invalidation_at(base::SteadyTime now);
+
+  std::vector<Waiting> waiting_;  // The oldest is first.
+  std::size_t bytes_ = 0;         // Of all entries but the last.
+};
+
+}  // namespace kvferry::front

@@ -1,0 +1,52 @@
+#include "front/redis/tracking/key_use.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <span>
+#include <string_view>
+
+#include "protocol/redis_commands/waiting.h"
+#include "protocol/resp/words.h"
+
+namespace kvferry::front {
+
+namespace {
+
+constexpr std::string_view kCertainWrites[] = {
+    "append", "decr",   "decrby",      "getset", "hincrby", "hincrbyfloat", "hmset", "hset",
+    "incr",   "incrby", "incrbyfloat", "lpush",  "mset",    "psetex",       "rpush", "setex"};
+
+bool is_unconditional_set(const redis::Request& request) {
+  constexpr std::size_t kFirstOption = 3;
+  if (request.command.name != "set" || request.arg_count < kFirstOption) {
+    return false;
+  }
+  if (!request.is_complete()) {
+    return request.arg_count == kFirstOption;
+  }
+  const std::span<const std::string_view> options = request.args.subspan(kFirstOption);
+  return options.empty() || (options.size() == 2 &&
+                             (resp::is_word(options[0], "ex") || resp::is_word(options[0], "px")));
+}
+
+}  // namespace
+
+KeyUse key_use_of(const redis::Request& request) {
+  const redis::Command& command = request.command;
+  if (command.routing == redis::Routing::Session || (command.flags & redis::kPubSub) != 0) {
+    return KeyUse::None;
+  }
+  if (!command.is_write()) {
+    return request.is_complete() && redis::waiting_of(command, request.args).is_possible
+               ? KeyUse::BlockingRead
+               : KeyUse::Read;
+  }
+  if (command.name == "flushall" || command.name == "flushdb") {
+    return KeyUse::Flush;
+  }
+  const bool is_certain =
+      std::ranges::find(kCertainWrites, command.name) != std::end(kCertainWrites);
+  return is_certain || is_unconditional_set(request) ? KeyUse::CertainWrite : KeyUse::Write;
+}
+
+}  // namespace kvferry::front

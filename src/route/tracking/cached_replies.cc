@@ -1,0 +1,67 @@
+#include "route/tracking/cached_replies.h"
+
+#include <array>
+#include <cstring>
+
+#include "base/check.h"
+
+namespace kvferry::route {
+
+namespace {
+
+struct CachedReplyHead {
+  base::SteadyTime::rep fresh_until;
+  std::size_t question_bytes;
+  std::size_t reply_bytes;
+};
+
+/// Removes the first reply from `entry`, which is not empty.
+CachedReply take_cached_reply(std::string_view& entry) {
+  CachedReplyHead head{};
+  KVF_CHECK(entry.size() >= sizeof(head));
+  std::memcpy(&head, entry.data(), sizeof(head));
+  const std::string_view body = entry.substr(sizeof(head));
+  KVF_CHECK(body.size() >= head.question_bytes + head.reply_bytes);
+  entry = body.substr(head.question_bytes + head.reply_bytes);
+  return {.question = body.substr(0, head.question_bytes),
+          .reply = body.substr(head.question_bytes, head.reply_bytes),
+          .fresh_until = base::SteadyTime(base::SteadyTime::duration(head.fresh_until))};
+}
+
+void append_cached_reply(const CachedReply& cached, std::string& out) {
+  const CachedReplyHead head{.fresh_until = cached.fresh_until.time_since_epoch().count(),
+                             .question_bytes = cached.question.size(),
+                             .reply_bytes = cached.reply.size()};
+  std::array<char, sizeof(head)> bytes{};
+  std::memcpy(bytes.data(), &head, sizeof(head));
+  out.append(bytes.data(), bytes.size()).append(cached.question).append(cached.reply);
+}
+
+}  // namespace
+
+std::optional<std::string_view> find_cached_reply(std::string_view entry, std::string_view question,
+                                                  base::SteadyTime now) {
+  while (!entry.empty()) {
+    const CachedReply cached = take_cached_reply(entry);
+    if (cached.question == question && now < cached.fresh_until) {
+      return cached.reply;
+    }
+  }
+  return std::nullopt;
+}
+
+void add_cached_reply(std::string_view entry, const CachedReply& added, base::SteadyTime now,
+                      std::size_t bytes_max, std::string& out) {
+  out.clear();
+  append_cached_reply(added, out);
+  for (std::size_t count = 1; count < kCachedRepliesMax && !entry.empty();) {
+    const CachedReply cached = take_cached_reply(entry);
+    if (cached.question != added.question && now < cached.fresh_until &&
+        out.size() + cached.question.size() + cached.reply.size() <= bytes_max) {
+      append_cached_reply(cached, out);
+      ++count;
+    }
+  }
+}
+
+}  // namespace kvferry::route

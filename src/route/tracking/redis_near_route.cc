@@ -1,0 +1,191 @@
+#include "route/tracking/redis_near_route.h"
+
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_table.h"
+#include "route/tracking/cached_replies.h"
+
+namespace kvferry::route {
+
+namespace {
+
+/// Returns whether the reply to `command` depends only on the value of its first argument.
+bool is_pure_read(const redis::Command& command) {
+  static const std::vector<bool> kById = [] {
+    std::vector<bool> by_id(redis::command_count(), false);
+    for (const std::string_view name :
+         {"bitcount",   "get",           "getbit", "getrange",  "hexists",   "hget",
+          "hgetall",    "hkeys",         "hlen",   "hmget",     "hstrlen",   "hvals",
+          "lindex",     "llen",          "lrange", "scard",     "sismember", "smembers",
+          "smismember", "strlen",        "type",   "zcard",     "zcount",    "zmscore",
+          "zrange",     "zrangebyscore", "zrank",  "zrevrange", "zrevrank",  "zscore"}) {
+      by_id[redis::find_command(name)->id] = true;
+    }
+    return by_id;
+  }();
+  return command.id < kById.size() && kById[command.id];
+}
+
+request::RedisAsk ask_of(RouteRun& run) {
+  const request::RouteCommand* const command = run.request().redis();
+  KVF_CHECK(command != nullptr);
+  return command->ask();
+}
+
+}  // namespace
+
+RedisNearRoute::RedisNearRoute(const RouteSetup& setup, local::NearStore store,
+                               const local::StoreTarget& clock, const NearOptions& options,
+                               std::shared_ptr<RouteSources> sources)
+    : WaitingRoute(setup),
+      copies_(std::move(store), clock, options),
+      ttl_(options.ttl),
+      sources_(std::move(sources)),
+      watch_(*this) {}
+
+RedisNearRoute::~RedisNearRoute() {
+  if (watch_.is_bound()) {
+    copies_.forget_all();  // The store may outlive the route, but nothing would watch its keys.
+  }
+}
+
+void RedisNearRoute::serve(call::Call& call, const request::RedisAsk& ask) {
+  if (request::may_write(ask.command())) {
+    WaitingRoute::serve(call, ask);
+  } else if (call.origin.is_tracked || !is_cacheable(ask)) {
+    pass(call, ask, children().front());
+  } else {
+    // A replica could return a value whose change has already been reported.
+    call.origin.needs_primary = call.origin.needs_primary || sources_ != nullptr;
+    WaitingRoute::serve(call, ask);
+  }
+}
+
+bool RedisNearRoute::is_cacheable(const request::RedisAsk& ask) {
+  if (ask.is_block() || !is_pure_read(ask.command()) || ask.request->args.size() < 2 ||
+      ask.bytes().size() > kNearRequestBytesMax) {
+    return false;
+  }
+  const std::string_view key = ask.request->args[1];
+  return flushes_ == 0 && writes_of(key) == 0 && NearCopies::can_keep(entry_name(key));
+}
+
+void RedisNearRoute::start(RouteRun& run) {
+  const request::RedisAsk ask = ask_of(run);
+  run.mark = NearCopies::kNoToken;
+  if (request::may_write(ask.command())) {
+    note_write(ask, WriteStep::Sent);
+  } else if (answer_or_reserve(run, *ask.request)) {
+    return;
+  }
+  run.enqueue(0);
+  if (run.context().wait_for(0, std::nullopt)) {
+    on_wait_over(run);
+  }
+}
+
+/// Returns true if it has answered the read.
+bool RedisNearRoute::answer_or_reserve(RouteRun& run, const redis::Request& request) {
+  const std::string_view key = request.args[1];
+  const NearCopies::Found found = copies_.look_up(entry_name(key), loop().now());
+  if (found.item) {
+    if (const auto reply =
+            find_cached_reply(found.item->value, question_of(request), loop().now())) {
+      host().count(RouteEvent::Hit);
+      run.answer_text(*reply, call::redis_reply_code((*reply)[0], (*reply)[1]));
+      return true;
+    }
+  }
+  host().count(RouteEvent::Miss);
+  run.mark = sources_ == nullptr || watch(key) ? found.token : NearCopies::kNoToken;
+  run.begun = loop().now();
+  return false;
+}
+
+bool RedisNearRoute::watch(std::string_view key) {
+  if (!watch_.is_bound()) {
+    watch_.bind(sources_.get(), call::WatchScope::WatchedKeys);
+  }
+  return watch_.watch(key);
+}
+
+void RedisNearRoute::on_wait_over(RouteRun& run) {
+  const request::RedisAsk ask = ask_of(run);
+  if (request::may_write(ask.command())) {
+    note_write(ask, WriteStep::Answered);
+  } else if (run.mark != NearCopies::kNoToken) {
+    fill(run, *ask.request);
+  }
+  run.answer_with(0);
+}
+
+void RedisNearRoute::fill(RouteRun& run, const redis::Request& request) {
+  const request::RouteReply& reply = run.context().reply(0);
+  if (!reply.is_complete() || reply.origin() != call::ReplyOrigin::Answerer || !run.is_ok(0) ||
+      reply.bytes().size() > copies_.value_bytes_max()) {
+    return;
+  }
+  // If the entry is no longer the reserved one, its token differs and nothing is stored.
+  const std::string_view name = entry_name(request.args[1]);
+  const NearCopies::Found found = copies_.look_up(name, loop().now());
+  const CachedReply added{
+      .question = question_of(request), .reply = reply.bytes(), .fresh_until = run.begun + ttl_};
+  add_cached_reply(found.item ? found.item->value : std::string_view(), added, loop().now(),
+                   copies_.value_bytes_max(), entry_);
+  copies_.fill(name, run.mark, NearItem{.value = entry_}, run.begun);
+  if (entry_.capacity() > kNearBufferBytesKept) {
+    std::string().swap(entry_);
+  }
+}
+
+void RedisNearRoute::note_write(const request::RedisAsk& ask, WriteStep step) {
+  if (!ask.is_block()) {
+    note_write(*ask.request, step);
+    return;
+  }
+  redis::for_each_request(*ask.block, [this, step](const redis::Request& request) {
+    if (request::may_write(request.command)) {
+      note_write(request, step);
+    }
+    return true;
+  });
+}
+
+void RedisNearRoute::note_write(const redis::Request& request, WriteStep step) {
+  const auto count = [step](std::uint32_t& unanswered) {
+    unanswered = step == WriteStep::Sent ? unanswered + 1 : unanswered - 1;
+  };
+  const std::string_view name = request.command.name;
+  if (name == "flushall" || name == "flushdb" || name == "swapdb") {
+    count(flushes_);
+    copies_.forget_all();
+    return;
+  }
+  redis::find_keys(request.command, request.args, request.arg_count, places_);
+  for (const redis::KeyPlace& place : places_.all()) {
+    count(writes_of(request.args[place.index]));
+    copies_.forget(entry_name(request.args[place.index]));
+  }
+}
+
+std::uint32_t& RedisNearRoute::writes_of(std::string_view key) {
+  return writes_[std::hash<std::string_view>()(key) % kWriteBuckets];
+}
+
+/// Near caches of both modes can share a store, so the name of an entry begins with its mode. The
+/// name of a key that is too long to be kept is cut to a length that is too long as well.
+std::string_view RedisNearRoute::entry_name(std::string_view key) {
+  return name_.assign(sources_ == nullptr ? " " : "\t").append(key.substr(0, store::kKeyBytesMax));
+}
+
+std::string_view RedisNearRoute::question_of(const redis::Request& request) {
+  return question_.assign(request.version == resp::Version::Two ? "2" : "3")
+      .append(std::to_string(request.database))
+      .append(request.bytes);
+}
+
+}  // namespace kvferry::route
