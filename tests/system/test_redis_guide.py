@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from support.ports import free_port
 from support.process import wait_for
 from support.redis_cluster import RedisCluster
 from support.redis_node import SETTLE_SECONDS, RedisNode
@@ -12,6 +13,7 @@ from support.redis_sentinel import SentinelSetup
 from support.ring import engine_in_turn
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+LISTEN_PORT = 22121
 KEYS = ["%d:user" % number for number in range(200)]
 
 
@@ -22,12 +24,12 @@ def io():
 
 @pytest.fixture
 def start(kvferry, redis_wire):
-    """Starts an example with real servers in the place of its ports, and returns a client of its first pool."""
+    """Starts an example with real servers in the place of its ports, and returns a client."""
     def start(name: str, servers: dict):
         text = re.sub(r"timeout: \w+", "timeout: 30000", (EXAMPLES / name).read_text())
-        text = re.sub(r"127\.0\.0\.1:(\d+)",
-                      lambda found: "127.0.0.1:%d" % (servers[int(found[1])].port if int(found[1]) in servers else 0), text)
-        return redis_wire(kvferry(text).port(re.search(r"^(\w+):", text, re.MULTILINE)[1]))
+        ports = {LISTEN_PORT: free_port(), **{port: server.port for port, server in servers.items()}}
+        kvferry(re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda found: str(ports[int(found[0])]), text), ports=[ports[LISTEN_PORT]])
+        return redis_wire(ports[LISTEN_PORT])
     return start
 
 
