@@ -202,9 +202,6 @@ void write_backends(MetricsWriter& out, const std::vector<BackendMetrics>& backe
   write("kvferry_backend_watch_lost_total",
         "Transactions that could not run since the connection that watched their keys was lost.",
         Counter, &BackendMetrics::watch_lost);
-  write("kvferry_backend_cross_zone_reads_total",
-        "Reads that the read policy sent to a server in another zone.", Counter,
-        &BackendMetrics::cross_zone_reads);
   out.family("kvferry_backend_errors_total", "Failed requests by kind.", Counter);
   for (const BackendMetrics& backend : backends) {
     for (const NamedCount& error : backend.errors) {

@@ -89,7 +89,6 @@ struct BackendMetrics {
   std::uint64_t pins = 0;          // Connections that belong to one client of Redis each.
   std::uint64_t waiting = 0;       // Clients that wait there for something to come.
   std::uint64_t watch_lost = 0;
-  std::uint64_t cross_zone_reads = 0;
   std::vector<NamedCount> errors = {};  // Failed calls by kind.
   base::HistogramSum latency{};         // Queued to answered.
 
