@@ -68,7 +68,8 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
 
 void Link::stop_sending() {
   is_retired_ = true;
-  const std::uint64_t sent_to = written_ - queued_bytes();
+  // Bytes that io_uring or TLS has taken from the output cannot be recalled, so they count as sent.
+  const std::uint64_t sent_to = written_ - output_->size();
   bool is_between_requests = sent_to == answered_to_;
   for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
     is_between_requests = is_between_requests || call->written_to == sent_to;
@@ -85,6 +86,9 @@ void Link::stop_sending() {
     const bool is_sent = call->written_to <= sent_to;
     (is_sent ? calls_ : unsent).push_back(*call);
     inflight_ -= is_sent ? 0 : 1;
+    if (is_sent) {
+      call->repeats = kNeverAgain;  // ask_elsewhere() would send it to this server again.
+    }
   }
   retire();
   answer_lost(unsent, Failure{.kind = FailureKind::Draining}, sent_to, false);

@@ -372,6 +372,22 @@ TEST_P(LinkLossTest, EachReadGetsItsOwnAnswerHoweverConnectionsEnd) {
   }
 }
 
+TEST_P(LinkLossTest, StopSendingCountsASendInFlightAsSent) {
+  prove();
+  Outcome& flushed = set("a");
+  rig_.run_turns(1);  // With io_uring, the send completes in the next turn.
+  Outcome& queued = set("b");
+  link_->stop_sending();
+  ASSERT_TRUE(queued.is_done);
+  EXPECT_FALSE(queued.failure.may_have_run);
+  ASSERT_FALSE(flushed.is_done) << flushed.bytes;
+  expect_received("set a 0 0 1\r\nx\r\n");
+  peer().send("STORED\r\n");
+  ASSERT_TRUE(run_until([&] { return peer().is_gone(); }));
+  EXPECT_EQ(flushed.bytes, "STORED\r\n");
+  EXPECT_EQ(peer().data, "");
+}
+
 INSTANTIATE_TEST_SUITE_P(Engines, LinkLossTest, testing::ValuesIn(test::kEngines), test::name_of);
 
 }  // namespace
