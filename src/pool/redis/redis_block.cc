@@ -122,8 +122,8 @@ Flow RedisBlock::on_reply(Call& call, const ReplyPart& part) {
     return flow;
   }
   const bool is_misplaced = left == 1 && exec_left_ == 2 && memcache::is_error(part.code);
-  // The call may have moved to another link.
-  auto* const link = is_misplaced ? static_cast<backend::Link*>(call.source) : nullptr;
+  // The call may have moved to another link. It is on none if the pool has failed it.
+  auto* const link = is_misplaced ? dynamic_cast<backend::Link*>(call.source) : nullptr;
   context_.calls.release(call);
   leave();
   if (link != nullptr && link->phase() == backend::Link::Phase::Up) {
