@@ -80,12 +80,14 @@ def test_split_commands(kvferry, cluster, connect, version):
     others = ["other%d" % number for number in range(30)]
 
     def check(a, b):
-        keys = [a, *others, b]
-        assert client.value("MSET", *itertools.chain(*zip(keys, keys))) == b"OK"
-        assert client.value("MGET", *keys, a + "missing") == [key.encode() for key in keys] + [None]
-        assert pipeline(client, [("MSET", a, 1, b, 2), ("INCR", b), ("MGET", a, b)] * 5) == [b"OK", 3, [b"1", b"3"]] * 5
-        assert client.value("EXISTS", *keys, a) == len(keys) + 1
-        assert client.value("DEL", a, *others, a + "missing") == len(others) + 1
+        for key in (a, b):
+            keys = [key, *others]
+            assert client.value("MSET", *itertools.chain(*zip(keys, keys))) == b"OK"
+            assert client.value("MGET", *keys, "missing") == [each.encode() for each in keys] + [None]
+            commands = [("MSET", key, 1, others[0], 2), ("INCR", key), ("MGET", key, others[0])]
+            assert pipeline(client, commands * 5) == [b"OK", 2, [b"2", b"2"]] * 5
+            assert client.value("EXISTS", *keys) == len(keys)
+        assert client.value("DEL", a, *others, "missing") == len(others) + 1
     through_migration(cluster, client, check)
 
 
@@ -131,6 +133,20 @@ def test_a_command_on_half_migrated_keys_waits(kvferry, cluster, connect):
     migration.finish()
     assert value_of(client.receive_reply()) == 2
     cluster.wait_settled()
+
+
+def test_a_command_on_half_migrated_keys_is_not_split(kvferry, cluster, connect):
+    client = connect(kvferry(cluster_pool(cluster, tryagain_timeout="50ms")).port())
+    tag = next(TAGS)
+    a, b = tag + "a", tag + "b"
+    assert client.value("MSET", a, 1, b, 1) == b"OK"
+    migration = cluster.begin_migration(slot_of(tag), other_primary(cluster, tag))
+    migration.move(a)
+    replies = [client.command(*words) for words in (("MSET", a, 2, b, 2), ("DEL", a, b), ("MGET", a, b))]
+    migration.finish()
+    cluster.wait_settled()
+    assert all(reply.startswith(b"-TRYAGAIN") for reply in replies), replies
+    assert client.value("MGET", a, b) == [b"1", b"1"]
 
 
 def test_a_redirect_that_a_script_makes_up_is_not_followed(kvferry, cluster, connect):

@@ -53,10 +53,8 @@ TrackedCall& ClientQueue::track(Call& call, backend::UnansweredRequests& request
     if (calls_.size() == 1) {
       resume_link(calls_.begin()->second);  // Only a lone call may pause its link.
     }
-    ++last_number_;
-    const Number number(parent_number_ == 0 ? last_number_ : parent_number_, last_number_);
-    entry = &calls_[number];
-    entry->number = number;
+    entry = &calls_[++last_number_];
+    entry->number = last_number_;
     entry->call = &call;
     entry->sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
     entry->is_script = redis::command(call.redis_command).key_rule == redis::KeyRule::Script;
@@ -75,6 +73,7 @@ TrackedCall& ClientQueue::track(Call& call, backend::UnansweredRequests& request
     entry->request = KeptRequest::parse(requests.copy(), home_.keys_);
     entry->is_replica_read = entry->request.is_read && home_.routes_.is_replica(place.node);
   }
+  note_repeats(*entry);  // The link of a replaced primary overwrites the count.
   return *entry;
 }
 
@@ -119,8 +118,7 @@ void ClientQueue::check(TrackedCall& tracked) {
     }
   } else if (tracked.cut_at && now >= *tracked.cut_at) {
     call::ReplySource* const source = tracked.call->source;
-    auto& link = static_cast<backend::Link&>(source == this ? *tracked.spool.link : *source);
-    link.retire();
+    auto& link = dynamic_cast<backend::Link&>(source == this ? *tracked.spool.link : *source);
     link.shut(call::FailureKind::Draining);
   }
 }
@@ -150,9 +148,7 @@ void ClientQueue::send_round() {
 void ClientQueue::take_turn(TrackedCall& tracked, Turn& turn) {
   RedisBackend* const node = turn.is_closed ? nullptr : next_node(tracked);
   const bool is_asking = follows_ask(tracked);
-  const bool is_split = tracked.way == TrackedCall::Way::KeyByKey;
-  const bool fits =
-      turn.node == nullptr || (turn.node == node && turn.is_asking == is_asking && !is_split);
+  const bool fits = turn.node == nullptr || (turn.node == node && turn.is_asking == is_asking);
   if (node == nullptr || !fits) {
     turn.is_closed = true;
     return;
@@ -160,11 +156,7 @@ void ClientQueue::take_turn(TrackedCall& tracked, Turn& turn) {
   turn = {.node = node,
           .is_asking = is_asking,
           .is_closed = home_.routes_.is_cluster() && tracked.request.key_hashes.size() > 1};
-  if (is_split) {
-    send_key_by_key(tracked);
-  } else {
-    resend(tracked, *node, is_asking);
-  }
+  resend(tracked, *node, is_asking);
 }
 
 RedisBackend* ClientQueue::owner_of(const TrackedCall& tracked) const {
@@ -249,21 +241,6 @@ void ClientQueue::write(TrackedCall& tracked, std::string_view request, std::uin
   } else {
     lane.forward(call, request);
   }
-}
-
-void ClientQueue::send_key_by_key(TrackedCall& tracked) {
-  const std::string bytes = std::move(tracked.request.bytes);
-  const resp::Version version = tracked.version;
-  parent_number_ = tracked.number.first;
-  needs_scan_ = true;  // New requests are held while nothing is tracked.
-  Call& call = untrack(tracked);
-  parse_requests(bytes, version, 0, [&](const redis::Request& request) {
-    home_.splits_.start_key_by_key(call, request);
-  });
-  home_.scan_for(*this);
-  parent_number_ = 0;
-  needs_scan_ = false;
-  wake();
 }
 
 void ClientQueue::release_held() {

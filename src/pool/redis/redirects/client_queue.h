@@ -91,7 +91,6 @@ class ClientQueue final : private call::ReplySink, private call::ReplySource {
   void note_run(const TrackedCall& tracked);
   void resend(TrackedCall& tracked, RedisBackend& node, bool is_asking);
   void write(TrackedCall& tracked, std::string_view request, std::uint32_t reply_count);
-  void send_key_by_key(TrackedCall& tracked);
   std::string spelled_script(const TrackedCall& tracked) const;
   void release_held();
   std::unique_ptr<HeldRequest> pop_held();
@@ -104,6 +103,7 @@ class ClientQueue final : private call::ReplySink, private call::ReplySource {
   void discard(call::Call& call) override;
   static void resume_link(TrackedCall& tracked);
   void note_error(TrackedCall& tracked, std::uint32_t replies_left, const call::ReplyPart& part);
+  static void note_repeats(TrackedCall& tracked);
   void on_declined(TrackedCall& tracked);
   void on_probed(TrackedCall& tracked, const call::ReplyPart& part);
   void on_failed(TrackedCall& tracked, const call::ReplyPart& part);
@@ -126,10 +126,10 @@ class ClientQueue final : private call::ReplySink, private call::ReplySource {
   std::unordered_map<const call::Call*, TrackedCall*> by_call_;
   std::deque<std::unique_ptr<HeldRequest>> held_;
   std::unordered_map<std::size_t, Runs> runs_;  // By the hash of a key, or of a flushed node.
-  std::uint64_t last_number_ = 0;
-  std::uint64_t parent_number_ = 0;  // Set while the parts of one command become tracked.
+  Number last_number_ = 0;
   std::size_t in_flight_ = 0;
   std::size_t spooled_bytes_ = 0;
+  std::size_t unread_bytes_ = 0;  // Spooled bytes that paused sinks have taken since any resumed.
   bool needs_scan_ = false;
   bool has_news_ = false;
 };

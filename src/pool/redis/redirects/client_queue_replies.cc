@@ -84,13 +84,17 @@ void ClientQueue::note_error(TrackedCall& tracked, std::uint32_t replies_left,
   }
 }
 
-void ClientQueue::on_declined(TrackedCall& tracked) {
-  const bool needs_proof = tracked.is_script && !tracked.is_replica_read &&
-                           backend::parse_redirect(tracked.error).kind != Redirect::Kind::None;
+void ClientQueue::note_repeats(TrackedCall& tracked) {
   const std::uint8_t repeats = tracked.call->repeats;
   if (repeats != 0 && repeats != backend::Link::kNeverAgain && !tracked.request.is_read) {
     tracked.may_have_run = true;
   }
+}
+
+void ClientQueue::on_declined(TrackedCall& tracked) {
+  const bool needs_proof = tracked.is_script && !tracked.is_replica_read &&
+                           backend::parse_redirect(tracked.error).kind != Redirect::Kind::None;
+  note_repeats(tracked);
   if (tracked.request.is_block() && !tracked.is_aborted) {
     note_run(tracked);
     fail(tracked, "the node declined a command outside the transaction", true);
@@ -193,6 +197,7 @@ Flow ClientQueue::pass_on(TrackedCall& tracked, const ReplyPart& part, bool is_e
   ReplyPart passed = part;
   std::string bytes = std::exchange(kept.bytes, {});
   spooled_bytes_ -= bytes.size();
+  unread_bytes_ += kept.is_sink_paused ? bytes.size() : 0;
   if (kept.is_cut && !part.is_broken) {
     passed = {.bytes = {},
               .code = memcache::ReplyCode::ServerError,
@@ -231,7 +236,7 @@ Flow ClientQueue::spool(TrackedCall& tracked, std::string_view bytes) {
     kept.is_link_paused = true;
     return Flow::Pause;
   }
-  if (spooled_bytes_ > home_.options().redis.max_merge_bytes) {
+  if (spooled_bytes_ + unread_bytes_ > home_.options().redis.max_merge_bytes) {
     spooled_bytes_ -= std::exchange(kept.bytes, {}).size();
     kept.is_cut = true;
   }
@@ -246,6 +251,7 @@ void ClientQueue::on_blocked(Call& call) {
 /// The buffered bytes go to the sink with the next part, which always comes.
 void ClientQueue::resume(Call& call) {
   TrackedCall& tracked = *by_call_.at(&call);
+  unread_bytes_ = 0;  // A session resumes a reply only when it has room.
   tracked.spool.is_sink_paused = false;
   resume_link(tracked);
 }
@@ -257,8 +263,10 @@ void ClientQueue::resume_link(TrackedCall& tracked) {
 }
 
 void ClientQueue::discard(Call& call) {
-  by_call_.at(&call)->spool.is_discarding = true;
-  resume(call);
+  TrackedCall& tracked = *by_call_.at(&call);
+  tracked.spool.is_discarding = true;
+  tracked.spool.is_sink_paused = false;
+  resume_link(tracked);
 }
 
 void ClientQueue::give_up(TrackedCall& tracked, std::string_view reason) {
@@ -310,6 +318,7 @@ Call& ClientQueue::untrack(TrackedCall& tracked) {
   calls_.erase(number);
   if (calls_.empty()) {
     runs_.clear();
+    unread_bytes_ = 0;
   }
   return call;
 }

@@ -29,9 +29,6 @@ KeptRequest KeptRequest::parse(std::string bytes, redis::KeyPlaces& scratch) {
         kept.exec_left += kept.is_block() || command.name == "exec" ? 1 : 0;
         kept.last_begin = static_cast<std::size_t>(request.bytes.data() - bytes.data());
         kept.is_read = !kept.is_block() && redis::effect_of(request) == base::Effect::Read;
-        kept.is_splittable =
-            command.routing == redis::Routing::SplitKeys && keys > 1 &&
-            request.args.size() == 1 + keys * static_cast<std::size_t>(command.key_step);
         kept.writes_all_keys = kept.writes_all_keys || (command.is_write() && keys == 0);
       });
   if (!is_complete) {

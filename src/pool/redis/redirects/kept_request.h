@@ -81,7 +81,6 @@ struct KeptRequest {
   std::optional<std::string> first_key;
   std::vector<std::size_t> key_hashes;
   bool is_read = false;
-  bool is_splittable = false;    // It is one command that can be sent key by key.
   bool writes_all_keys = false;  // It has a command such as FLUSHALL.
 };
 

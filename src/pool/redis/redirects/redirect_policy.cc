@@ -100,10 +100,7 @@ RetryVerdict plan_retry(const PoolOptions& options, TrackedCall& tracked, base::
     case Redirect::Kind::Ask:
       return plan_redirect(tracked, kind, now);
     case Redirect::Kind::TryAgain:
-      if (tracked.request.is_splittable) {
-        tracked.way = TrackedCall::Way::KeyByKey;
-        return RetryVerdict::Resend;
-      }
+      // The command stays whole, because clients rely on its atomicity within a slot.
       return plan_backoff(tracked, options.topology.tryagain_timeout, now);
     case Redirect::Kind::ClusterDown:
       return plan_backoff(tracked, options.topology.clusterdown_wait, now);

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "base/clock.h"
 #include "call/call.h"
@@ -32,18 +31,17 @@ struct ReplySpool {
 };
 
 struct TrackedCall {
-  /// The position in the client's order. The parts of a command that is sent key by key share the
-  /// first half with that command.
-  using Number = std::pair<std::uint64_t, std::uint64_t>;
+  /// The position in the client's order.
+  using Number = std::uint64_t;
   enum class State : std::uint8_t { Sent, Unverified, Probing, Waiting };
-  /// Where a waiting call goes: to its key's primary, to the node that `error` names, or in parts.
-  enum class Way : std::uint8_t { Owner, Named, KeyByKey };
+  /// Where a waiting call goes: to its key's primary, or to the node that `error` names.
+  enum class Way : std::uint8_t { Owner, Named };
 
   bool is_in_flight() const { return state != State::Waiting; }
 
   call::Call* call = nullptr;
   call::ReplySink* sink = nullptr;  // The call's own sink.
-  Number number{};
+  Number number = 0;
   KeptRequest request;
   ReplySpool spool;
   State state = State::Sent;

@@ -16,6 +16,7 @@ const std::string kAsking = "*1\r\n$6\r\nASKING\r\n";
 const std::string kMulti = "*1\r\n$5\r\nMULTI\r\n";
 const std::string kExec = "*1\r\n$4\r\nEXEC\r\n";
 const std::string kTryAgain = "-TRYAGAIN Multiple keys request during rehashing of slot\r\n";
+const std::string kClusterDown = "-CLUSTERDOWN The cluster is down\r\n";
 const std::string kAborted = "-EXECABORT Transaction discarded because of previous errors.\r\n";
 const std::string kReadOnly = "-READONLY You can't write against a read only replica.\r\n";
 
@@ -61,12 +62,17 @@ class RedirectorTest : public RedisPoolRig {
       }
     }
     made->shards.resize(primaries.size(), {.name = "main", .replicas = {}});
+    for (std::size_t i = 0; has_replicas_ && i < others.size(); ++i) {
+      made->shards.front().replicas.push_back(static_cast<std::uint32_t>(primaries.size() + i));
+    }
     const auto slot = static_cast<std::uint16_t>(placement::cluster_slot("a"));
     std::vector<std::vector<placement::SlotRange>> slots(primaries.size());
     if (!primaries.empty()) {
       slots.front() = {{0, static_cast<std::uint16_t>(slot - 1)},
                        {static_cast<std::uint16_t>(slot + 1), 16383}};
-      slots.back().push_back({slot, slot});
+      if (!has_gap_) {
+        slots.back().push_back({slot, slot});
+      }
     }
     made->placement = placement::Placement::make_cluster(slots);
     return made;
@@ -138,7 +144,17 @@ class RedirectorTest : public RedisPoolRig {
     EXPECT_EQ(outcome.failure.may_have_run, may_have_run);
   }
 
+  /// Node 0 is the primary, and node 1 is its replica, which serves reads.
+  void publish_replica() {
+    options_.topology.kind = TopologyKind::Sentinel;
+    options_.reads.policy = backend::ReadPolicy::PreferReplica;
+    has_replicas_ = true;
+    publish({0}, {1});
+  }
+
   LayoutEvents layouts_;
+  bool has_replicas_ = false;  // The nodes without slots replicate the first shard.
+  bool has_gap_ = false;       // The slot of "a" has no owner.
 };
 
 TEST_P(RedirectorTest, NewRequestsWaitForRedirectedOnesButOtherClientsDoNot) {
@@ -261,16 +277,105 @@ TEST_P(RedirectorTest, TryAgainIsPassedOnAfterItsTimeout) {
   expect_reply(run({"RENAME", "a", "{a}2"}), kTryAgain);
 }
 
-TEST_P(RedirectorTest, SplitsBySlotAndAfterTryAgainByKey) {
+TEST_P(RedirectorTest, KeysOfOneSlotStayInOneCommandAfterTryAgain) {
+  publish({0});
+  for (const Words& words : {Words{"MSET", "a", "1", "{a}2", "2"}, Words{"DEL", "a", "{a}2"},
+                             Words{"MGET", "a", "{a}2"}}) {
+    Outcome& outcome = run(words);
+    expect_received(0, resp(words));
+    answer(0, kTryAgain);
+    expect_received(0, resp(words));
+    answer(0, ":2\r\n");
+    expect_reply(outcome, ":2\r\n");
+  }
+}
+
+TEST_P(RedirectorTest, SplitsBySlotAndRepeatsOnlyTheDeclinedPart) {
   publish({0}, {1});
   Outcome& mget = run({"MGET", "a", "b", "{a}2"});
   expect_received(0, resp({"MGET", "a", "{a}2"}) + resp({"MGET", "b"}));
   answer(0, kTryAgain + "*1\r\n:2\r\n");
-  expect_received(0, resp({"MGET", "a"}) + resp({"MGET", "{a}2"}));
-  answer(0, "*1\r\n:1\r\n" + redirect("MOVED", 1));
-  expect_received(1, resp({"MGET", "{a}2"}));
-  answer(1, "*1\r\n:3\r\n");
+  expect_received(0, resp({"MGET", "a", "{a}2"}));
+  answer(0, redirect("MOVED", 1));
+  expect_received(1, resp({"MGET", "a", "{a}2"}));
+  answer(1, "*2\r\n:1\r\n:3\r\n");
   expect_reply(mget, "*3\r\n:1\r\n:2\r\n:3\r\n");
+}
+
+TEST_P(RedirectorTest, ClusterDownIsRetriedForClusterdownWait) {
+  int attempts = 0;
+  int refusals = 2;
+  fakes_[0]->on_input = [&](test::Peer& peer) {
+    peer.take();
+    peer.send(++attempts <= refusals ? kClusterDown : ":1\r\n");
+  };
+  options_.topology.clusterdown_wait = base::Millis(0);
+  publish({0});
+  expect_reply(run({"INCR", "a"}), kClusterDown);
+  EXPECT_EQ(attempts, 1);
+
+  options_.topology.clusterdown_wait = base::Millis(60'000);
+  publish({0});
+  expect_reply(run({"INCR", "a"}), ":1\r\n");
+  EXPECT_EQ(attempts, 3);
+
+  refusals = 1000;
+  options_.topology.clusterdown_wait = base::Millis(30);
+  publish({0});
+  expect_reply(run({"INCR", "a"}), kClusterDown);
+  EXPECT_GT(attempts, 4);
+}
+
+TEST_P(RedirectorTest, ASlotWithoutAnOwnerIsAwaitedForRestartWait) {
+  has_gap_ = true;
+  publish({0});
+  Outcome& early = run({"INCR", "a"});
+  lane_ = 2;
+  Outcome& other = run({"GET", "b"});
+  expect_received(0, resp({"GET", "b"}));
+  answer(0, ":7\r\n");
+  expect_reply(other, ":7\r\n");
+  has_gap_ = false;
+  publish({0, 1});
+  expect_received(1, resp({"INCR", "a"}));
+  answer(1, ":1\r\n");
+  expect_reply(early, ":1\r\n");
+
+  has_gap_ = true;
+  options_.restart_wait = base::Millis(20);
+  publish({0});
+  expect_failure(run({"INCR", "a"}), "no known node serves hash slot 15495", false);
+}
+
+TEST_P(RedirectorTest, AReadThatAReplicaCannotServeGoesToThePrimary) {
+  publish_replica();
+  for (const char* const error : {"-LOADING Redis is loading the dataset in memory\r\n",
+                                  "-MASTERDOWN Link with MASTER is down\r\n"}) {
+    Outcome& read = run({"GET", "a"});
+    expect_received(1, resp({"GET", "a"}));
+    answer(1, error);
+    expect_received(0, resp({"GET", "a"}));
+    answer(0, ":1\r\n");
+    expect_reply(read, ":1\r\n");
+  }
+}
+
+TEST_P(RedirectorTest, AReadOfALostReplicaDoesNotHangBehindAPausedLaterReply) {
+  options_.retry_reads = false;
+  publish_replica();
+  const std::string value = bulk(test::pattern(300'000));
+  Outcome& read = run({"GET", "a"});
+  Outcome& later = run({"GETDEL", "b"});
+  later.pauses_left = 1;
+  expect_received(1, resp({"GET", "a"}));
+  expect_received(0, resp({"GETDEL", "b"}));
+  reply(0, value);
+  ASSERT_TRUE(run_until([&] { return later.is_paused; }));
+  fakes_[1]->stop();
+  expect_received(0, resp({"GET", "a"}));
+  reply(0, ":1\r\n");
+  expect_reply(read, ":1\r\n");
+  expect_reply(later, value);
 }
 
 TEST_P(RedirectorTest, OneShardStillRefusesKeysOfTwoSlots) {
@@ -405,6 +510,26 @@ TEST_P(RedirectorTest, APausedLaterReplyDoesNotBlockARedirectedCall) {
   expect_reply(second, value);
 }
 
+TEST_P(RedirectorTest, FinishedRepliesThatWereNotReadCountTowardsTheBufferLimit) {
+  options_.redis.max_merge_bytes = 1'500'000;
+  publish({0, 1});
+  const std::string value = bulk(test::pattern(1'000'000));
+  Outcome& first = run({"GET", "a"});
+  Outcome& fits = run({"GET", "b"});
+  Outcome& exceeds = run({"GET", "b"});
+  fits.pauses_left = exceeds.pauses_left = 1;
+  expect_received(1, resp({"GET", "a"}));
+  expect_received(0, resp({"GET", "b"}) + resp({"GET", "b"}));
+  answer(1, redirect("MOVED", 0));
+  reply(0, value + value);
+  expect_reply(fits, value);
+  ASSERT_TRUE(wait_for(exceeds));
+  EXPECT_TRUE(exceeds.is_broken);
+  expect_received(0, resp({"GET", "a"}));
+  answer(0, ":1\r\n");
+  expect_reply(first, ":1\r\n");
+}
+
 TEST_P(RedirectorTest, ALoneReplyKeepsItsBackPressure) {
   publish({0}, {1});
   const std::string value = bulk(test::pattern(3'000'000));
@@ -437,6 +562,37 @@ TEST_P(RedirectorTest, AReplacedPrimaryGetsNoFurtherByte) {
   expect_reply(read, ":0\r\n");
   expect_reply(unsent, ":1\r\n");
   EXPECT_EQ(fakes_[0]->received(), "");
+}
+
+TEST_P(RedirectorTest, AStalledLinkOfAReplacedPrimaryDoesNotSpoilItsNewLink) {
+  publish({0}, {1});
+  Outcome& unread = run({"GET", "a"});
+  unread.pauses_left = 1;
+  lane_ = 2;
+  Outcome& behind = run({"GET", "b"});
+  expect_received(0, resp({"GET", "a"}) + resp({"GET", "b"}));
+  reply(0, bulk(test::pattern(3'000'000)));
+  ASSERT_TRUE(run_until([&] { return unread.is_paused; }));
+  publish({1}, {0});
+  expect_received(1, resp({"GET", "b"}));
+  reply(1, ":1\r\n");
+  expect_reply(behind, ":1\r\n");
+  EXPECT_EQ(fakes_[0]->peers.size(), 1U);
+  publish({0}, {1});
+  run({"GET", "b"});
+  expect_received(0, resp({"GET", "b"}));
+}
+
+TEST_P(RedirectorTest, ATransactionIsCutWhileItRestoresItsDatabase) {
+  options_.topology.kind = TopologyKind::Sentinel;
+  publish({0}, {1});
+  Outcome& block = execute({{"SELECT", "3"}});
+  expect_received(0, kMulti + resp({"SELECT", "3"}) + kExec + resp({"SELECT", "0"}));
+  answer(0, "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+  expect_reply(block, "*1\r\n+OK\r\n");
+  publish({1}, {0});
+  EXPECT_TRUE(run_until([&] { return pool_->is_drained() && fakes_[0]->peers[0]->is_gone(); }));
+  EXPECT_TRUE(fakes_[1]->peers.empty());
 }
 
 TEST_P(RedirectorTest, CallsThatWaitForADeadPrimaryMoveToItsSuccessor) {
