@@ -6,6 +6,7 @@
 
 #include "config/suggest.h"
 #include "route/command_choice.h"
+#include "route/tracking/varying_routes.h"
 
 namespace kvferry::config {
 namespace {
@@ -183,6 +184,11 @@ void check_near_mode(const RouteDraft& draft, const Node& node, Reader& reader) 
     reader.fail(node, "E-range", "mode",
                 "'mode: tracked' needs Redis clients and Redis servers, without a bridge below it",
                 "only Redis servers report changed keys; use mode: ttl");
+  } else if (route::has_varying_route(draft.spec)) {
+    reader.fail(node, "E-range", "mode",
+                "'mode: tracked' does not work above failover, zfailover, allfastest or random, "
+                "because no server reports that another child answers",
+                "put a near cache around each child of that route, or use mode: ttl");
   }
 }
 

@@ -25,6 +25,7 @@ kvferry_library(route
     tracking/cached_replies.cc
     tracking/redis_near_route.cc
     tracking/route_sources.cc
+    tracking/redis_near_pin.cc
   HEADERS
     coalesce_route.h
     command_choice.h
@@ -53,8 +54,11 @@ kvferry_library(route
     bridge/cache_wish.h
     bridge/redis_on_cache.h
     tracking/cached_replies.h
+    tracking/redis_near_entries.h
+    tracking/redis_near_pin.h
     tracking/redis_near_route.h
     tracking/route_sources.h
+    tracking/varying_routes.h
   DEPS base net memcache resp redis_commands call store request fanout pool local
   TESTS
     coalesce_route_test.cc

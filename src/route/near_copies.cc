@@ -9,7 +9,8 @@ namespace {
 
 /// What stands before the value of a copy.
 struct CopyHead {
-  std::int64_t fresh_until_us;  // Of the steady clock.
+  /// Of the steady clock. Near caches can share a store, so each reader applies its own `ttl`.
+  std::int64_t read_at_us;
   std::uint64_t cas;
   std::uint32_t client_flags;
   std::uint32_t known;  // Bits of Known.
@@ -20,18 +21,19 @@ std::int64_t micros_of(base::SteadyTime time) {
   return std::chrono::duration_cast<base::Micros>(time.time_since_epoch()).count();
 }
 
-bool is_fresh(std::string_view bytes, base::SteadyTime now) {
+/// Returns whether `bytes` hold a value that was read after `cutoff`.
+bool is_fresh(std::string_view bytes, base::SteadyTime cutoff) {
   CopyHead head{};
   if (bytes.size() < sizeof(head)) {
     return false;  // A reservation.
   }
   std::memcpy(&head, bytes.data(), sizeof(head));
-  return micros_of(now) < head.fresh_until_us;
+  return head.read_at_us > micros_of(cutoff);
 }
 
 /// False: it is not fresh.
-bool parse(std::string_view bytes, base::SteadyTime now, NearItem& item) {
-  if (!is_fresh(bytes, now)) {
+bool parse(std::string_view bytes, base::SteadyTime cutoff, NearItem& item) {
+  if (!is_fresh(bytes, cutoff)) {
     return false;
   }
   CopyHead head{};
@@ -58,7 +60,7 @@ void trim(std::string& buffer) {
 struct NearCopies::Visit {
   std::string& bytes;
   std::string& rest;  // What lies behind the pieces.
-  base::SteadyTime now;
+  base::SteadyTime cutoff;
   Token token = kNoToken;
   store::ItemRef pieces{};
 
@@ -67,7 +69,7 @@ struct NearCopies::Visit {
     if (item.is_large) {
       pieces = item.pin();
       rest.assign(item.value);
-    } else if (is_fresh(item.value, now)) {
+    } else if (is_fresh(item.value, cutoff)) {
       bytes.assign(item.value);
     }
   }
@@ -76,7 +78,8 @@ struct NearCopies::Visit {
 NearCopies::Found NearCopies::look_up(std::string_view key, base::SteadyTime now) {
   trim(found_);
   found_.clear();
-  Visit visit{.bytes = found_, .rest = rest_, .now = now};
+  const base::SteadyTime cutoff = now - options_.ttl;
+  Visit visit{.bytes = found_, .rest = rest_, .cutoff = cutoff};
   const store::Instant store_now = clock_.now();
   const store::ReadOptions options{.vivify = store::Instant{store_now.get() + kReservationSeconds}};
   store_->read(store::Key(key), options, store_now,
@@ -84,7 +87,7 @@ NearCopies::Found NearCopies::look_up(std::string_view key, base::SteadyTime now
   if (visit.pieces) {
     while (visit.pieces.has_more()) {
       found_.append(visit.pieces.take());
-      if (!is_fresh(found_, now)) {
+      if (!is_fresh(found_, cutoff)) {
         break;
       }
     }
@@ -92,7 +95,7 @@ NearCopies::Found NearCopies::look_up(std::string_view key, base::SteadyTime now
   }
   Found found{.token = visit.token};
   NearItem item;
-  if (parse(found_, now, item)) {
+  if (parse(found_, cutoff, item)) {
     found.item = item;
   }
   return found;
@@ -101,7 +104,7 @@ NearCopies::Found NearCopies::look_up(std::string_view key, base::SteadyTime now
 void NearCopies::fill(std::string_view key, Token token, const NearItem& item,
                       base::SteadyTime read_at) {
   const CopyHead head{
-      .fresh_until_us = micros_of(read_at + options_.ttl),
+      .read_at_us = micros_of(read_at),
       .cas = item.cas.value_or(0),
       .client_flags = item.client_flags.value_or(0),
       .known = (item.client_flags ? kKnowsFlags : 0U) | (item.cas ? kKnowsCas : 0U),

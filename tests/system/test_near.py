@@ -316,6 +316,23 @@ def test_copies_are_found_again_after_a_reload_and_not_by_others(kvferry, memcac
     client.ask(b"get m:1\r\n", value_reply("m:1", b"b") + b"END\r\n")
 
 
+def test_a_shorter_ttl_applies_to_what_was_cached_before_a_reload(kvferry, memcached, wire):
+    server, port = memcached(), free_port()
+    proxy = kvferry(config(NEAR % "1h", port=port, a=[server.port]), ports=[port])
+    client, direct = wire(port), wire(server.port)
+    direct.ask(storage("set", "k", b"old"), b"STORED\r\n")
+    client.ask(b"mg k s v\r\n", b"VA 3 s3\r\nold\r\n")
+    direct.ask(storage("set", "k", b"newer"), b"STORED\r\n")
+    client.ask(b"mg k s\r\n", b"HD s3\r\n")
+    reload_and_wait(proxy, config(NEAR % "50ms", port=port, a=[server.port]))
+
+    def is_new():
+        client.send(b"mg k s\r\n")
+        return client.receive_line() == b"HD s5\r\n"
+
+    wait_for(is_new, 30, "the old value has expired")
+
+
 def test_clients_of_the_store_cannot_name_copies(kvferry, memcached, wire):
     server = memcached()
     text = config(NEAR % "1h", a=[server.port]) + "cache: {protocol: store, listen: 127.0.0.1:0}\n"

@@ -62,15 +62,47 @@ def test_ttl_bounds_the_age_of_a_reply(kvferry, server, direct, redis_wire):
     wait_for(lambda: client.value("GET", "k") == b"new", SECONDS, "the old reply has expired")
 
 
+@pytest.mark.parametrize("how", ["another route", "reload"])
+def test_a_reply_is_judged_by_the_ttl_of_the_cache_that_serves_it(kvferry, server, direct, redis_wire, how):
+    port, short_port = free_port(), free_port()
+    short = "    - {name: b, listen: 127.0.0.1:%d, protocol: redis, default: {nearcache: {child: a, ttl: 50ms}}}\n" % short_port
+    proxy = kvferry(config(server, "ttl", port).replace("routes:\n", "routes:\n" + short * (how != "reload")))
+    client = redis_wire(port, seconds=SECONDS)
+    wait_cached(client, direct, None, "GET", "k")
+    direct.value("SET", "k", "new")
+    if how == "reload":
+        proxy.reload(config(server, "ttl", port, ttl="50ms"))
+    else:
+        client = redis_wire(short_port, seconds=SECONDS)
+    wait_for(lambda: client.value("GET", "k") == b"new", SECONDS, "the old reply has expired")
+
+
+@pytest.mark.parametrize("transactions", ["buffered", "session"])
 @pytest.mark.parametrize("mode", ["ttl", "tracked"])
-def test_a_client_reads_its_own_writes(kvferry, server, direct, redis_wire, mode):
-    client, value = redis_wire(kvferry(config(server, mode)).port(), seconds=SECONDS), None
+def test_a_client_reads_its_own_writes(kvferry, server, direct, redis_wire, mode, transactions):
+    client, value = redis_wire(kvferry(config(server, mode, transactions=transactions)).port(), seconds=SECONDS), None
     for writes, after in [(["SET k a"], b"a"), (["MSET j x k b"], b"b"), (["MULTI", "SET k c", "EXEC"], b"c"),
-                          (["FLUSHALL"], None)]:
+                          (["WATCH k", "MULTI", "SET k d", "EXEC"], b"d"),
+                          (["WATCH j", "MULTI", "SET j y", "SET k e", "EXEC"], b"e"), (["FLUSHALL"], None)]:
         wait_cached(client, direct, value, "GET", "k")
         client.send(b"".join(request(*line.split()) for line in [*writes, "GET k"]))
         value = [value_of(client.receive_reply()) for _ in range(len(writes) + 1)][-1]
         assert value == after
+    client.value("RPUSH", "q", "a", "b")
+    wait_cached(client, direct, [b"a", b"b"], "LRANGE", "q", 0, -1)
+    client.send(request("BLPOP", "q", 0) + request("LRANGE", "q", 0, -1))
+    assert [value_of(client.receive_reply()) for _ in range(2)] == [[b"q", b"a"], [b"b"]]
+
+
+def test_a_blocked_write_removes_what_was_cached_while_it_waited(kvferry, server, direct, redis_wire):
+    port = kvferry(config(server, "ttl")).port()
+    mover, reader = redis_wire(port, seconds=SECONDS), redis_wire(port, seconds=SECONDS)
+    mover.send(request("BRPOPLPUSH", "jobs", "taken", 0))
+    wait_for(lambda: b"blocked_clients:1" in direct.value("INFO", "clients"), SECONDS, "BRPOPLPUSH blocks")
+    wait_cached(reader, direct, 0, "LLEN", "taken")
+    direct.value("RPUSH", "jobs", "job")
+    assert value_of(mover.receive_reply()) == b"job"
+    assert reader.value("LLEN", "taken") == 1
 
 
 def test_no_stale_reply_survives_writes_past_the_proxy(kvferry, server, direct, redis_wire):
@@ -120,6 +152,7 @@ def test_tracking_clients_bypass_the_near_cache(kvferry, server, direct, redis_w
 @pytest.mark.parametrize("protocol, child, pool, error", [
     ("memcache", "a", "{servers: [127.0.0.1:1:1]}", "needs Redis clients"),
     ("redis", "{bridge: {child: a}}", "{servers: [127.0.0.1:1:1]}", "without a bridge"),
+    ("redis", "{failover: {children: [a, a]}}", "{protocol: redis, servers: [127.0.0.1:1:1]}", "another child answers"),
     ("redis", "a", "{protocol: store}", "does not report changed keys")])
 def test_tracked_mode_needs_redis_servers(tmp_path, protocol, child, pool, error):
     file = tmp_path / "kvferry.yml"

@@ -20,16 +20,16 @@ inline constexpr std::size_t kCachedRepliesMax = 16;
 struct CachedReply {
   std::string_view question;  // It identifies the read: its bytes, protocol version and database.
   std::string_view reply;
-  base::SteadyTime fresh_until;
+  base::SteadyTime read_at;  // Near caches that share an entry each apply their own `ttl`.
 };
 
-/// Returns the reply to `question` if `entry` has one that is fresh at `now`.
+/// Returns the reply to `question` if `entry` has one that was read after `cutoff`.
 std::optional<std::string_view> find_cached_reply(std::string_view entry, std::string_view question,
-                                                  base::SteadyTime now);
+                                                  base::SteadyTime cutoff);
 
-/// Sets `out` to an entry with `added`, and with those fresh replies of `entry` that fit in
-/// `bytes_max`.
-void add_cached_reply(std::string_view entry, const CachedReply& added, base::SteadyTime now,
+/// Sets `out` to an entry with `added`, and with those replies of `entry` that were read after
+/// `cutoff` and fit in `bytes_max`.
+void add_cached_reply(std::string_view entry, const CachedReply& added, base::SteadyTime cutoff,
                       std::size_t bytes_max, std::string& out);
 
 }  // namespace kvferry::route

@@ -8,6 +8,7 @@
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_table.h"
 #include "route/tracking/cached_replies.h"
+#include "route/tracking/redis_near_pin.h"
 
 namespace kvferry::route {
 
@@ -42,15 +43,22 @@ RedisNearRoute::RedisNearRoute(const RouteSetup& setup, local::NearStore store,
                                const local::StoreTarget& clock, const NearOptions& options,
                                std::shared_ptr<RouteSources> sources)
     : WaitingRoute(setup),
-      copies_(std::move(store), clock, options),
+      entries_(std::make_shared<RedisNearEntries>(NearCopies(std::move(store), clock, options),
+                                                  sources != nullptr)),
       ttl_(options.ttl),
       sources_(std::move(sources)),
       watch_(*this) {}
 
 RedisNearRoute::~RedisNearRoute() {
   if (watch_.is_bound()) {
-    copies_.forget_all();  // The store may outlive the route, but nothing would watch its keys.
+    entries_->forget_all();  // The store may outlive the route, but nothing would watch its keys.
   }
+}
+
+call::RedisPinPtr RedisNearRoute::pin(call::Call& call, const redis::Request& request,
+                                      call::PinUse use) {
+  call::RedisPinPtr pin = WaitingRoute::pin(call, request, use);
+  return pin == nullptr ? nullptr : make_near_pin(entries_, std::move(pin));
 }
 
 void RedisNearRoute::serve(call::Call& call, const request::RedisAsk& ask) {
@@ -71,7 +79,7 @@ bool RedisNearRoute::is_cacheable(const request::RedisAsk& ask) {
     return false;
   }
   const std::string_view key = ask.request->args[1];
-  return flushes_ == 0 && writes_of(key) == 0 && NearCopies::can_keep(entry_name(key));
+  return flushes_ == 0 && writes_of(key) == 0 && NearCopies::can_keep(entries_->name_of(key));
 }
 
 void RedisNearRoute::start(RouteRun& run) {
@@ -91,10 +99,10 @@ void RedisNearRoute::start(RouteRun& run) {
 /// Returns true if it has answered the read.
 bool RedisNearRoute::answer_or_reserve(RouteRun& run, const redis::Request& request) {
   const std::string_view key = request.args[1];
-  const NearCopies::Found found = copies_.look_up(entry_name(key), loop().now());
+  const NearCopies::Found found = entries_->copies().look_up(entries_->name_of(key), loop().now());
   if (found.item) {
     if (const auto reply =
-            find_cached_reply(found.item->value, question_of(request), loop().now())) {
+            find_cached_reply(found.item->value, question_of(request), loop().now() - ttl_)) {
       host().count(RouteEvent::Hit);
       run.answer_text(*reply, call::redis_reply_code((*reply)[0], (*reply)[1]));
       return true;
@@ -124,19 +132,20 @@ void RedisNearRoute::on_wait_over(RouteRun& run) {
 }
 
 void RedisNearRoute::fill(RouteRun& run, const redis::Request& request) {
+  NearCopies& copies = entries_->copies();
   const request::RouteReply& reply = run.context().reply(0);
   if (!reply.is_complete() || reply.origin() != call::ReplyOrigin::Answerer || !run.is_ok(0) ||
-      reply.bytes().size() > copies_.value_bytes_max()) {
+      reply.bytes().size() > copies.value_bytes_max()) {
     return;
   }
   // If the entry is no longer the reserved one, its token differs and nothing is stored.
-  const std::string_view name = entry_name(request.args[1]);
-  const NearCopies::Found found = copies_.look_up(name, loop().now());
+  const std::string_view name = entries_->name_of(request.args[1]);
+  const NearCopies::Found found = copies.look_up(name, loop().now());
   const CachedReply added{
-      .question = question_of(request), .reply = reply.bytes(), .fresh_until = run.begun + ttl_};
-  add_cached_reply(found.item ? found.item->value : std::string_view(), added, loop().now(),
-                   copies_.value_bytes_max(), entry_);
-  copies_.fill(name, run.mark, NearItem{.value = entry_}, run.begun);
+      .question = question_of(request), .reply = reply.bytes(), .read_at = run.begun};
+  add_cached_reply(found.item ? found.item->value : std::string_view(), added, loop().now() - ttl_,
+                   copies.value_bytes_max(), entry_);
+  copies.fill(name, run.mark, NearItem{.value = entry_}, run.begun);
   if (entry_.capacity() > kNearBufferBytesKept) {
     std::string().swap(entry_);
   }
@@ -159,27 +168,20 @@ void RedisNearRoute::note_write(const redis::Request& request, WriteStep step) {
   const auto count = [step](std::uint32_t& unanswered) {
     unanswered = step == WriteStep::Sent ? unanswered + 1 : unanswered - 1;
   };
-  const std::string_view name = request.command.name;
-  if (name == "flushall" || name == "flushdb" || name == "swapdb") {
+  if (changes_all_keys(request.command)) {
     count(flushes_);
-    copies_.forget_all();
+    entries_->forget_all();
     return;
   }
   redis::find_keys(request.command, request.args, request.arg_count, places_);
   for (const redis::KeyPlace& place : places_.all()) {
     count(writes_of(request.args[place.index]));
-    copies_.forget(entry_name(request.args[place.index]));
+    entries_->forget(request.args[place.index]);
   }
 }
 
 std::uint32_t& RedisNearRoute::writes_of(std::string_view key) {
   return writes_[std::hash<std::string_view>()(key) % kWriteBuckets];
-}
-
-/// Near caches of both modes can share a store, so the name of an entry begins with its mode. The
-/// name of a key that is too long to be kept is cut to a length that is too long as well.
-std::string_view RedisNearRoute::entry_name(std::string_view key) {
-  return name_.assign(sources_ == nullptr ? " " : "\t").append(key.substr(0, store::kKeyBytesMax));
 }
 
 std::string_view RedisNearRoute::question_of(const redis::Request& request) {

@@ -19,6 +19,7 @@
 #include "call/key_watch.h"
 #include "protocol/redis_commands/key_places.h"
 #include "route/near_copies.h"
+#include "route/tracking/redis_near_entries.h"
 #include "route/tracking/route_sources.h"
 #include "route/waiting_route.h"
 
@@ -35,6 +36,8 @@ class RedisNearRoute final : public WaitingRoute, private call::ChangeListener {
                  const NearOptions& options, std::shared_ptr<RouteSources> sources);
   ~RedisNearRoute() override;
 
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
+
  private:
   static constexpr std::size_t kWriteBuckets = 1024;
   enum class WriteStep : std::uint8_t { Sent, Answered };
@@ -45,10 +48,10 @@ class RedisNearRoute final : public WaitingRoute, private call::ChangeListener {
   void on_wait_over(RouteRun& run) override;
 
   // call::ChangeListener
-  void on_key_changed(std::string_view key) override { copies_.forget(entry_name(key)); }
-  void on_all_changed() override { copies_.forget_all(); }
+  void on_key_changed(std::string_view key) override { entries_->forget(key); }
+  void on_all_changed() override { entries_->forget_all(); }
   void on_source_started() override {}
-  void on_source_gone() override { copies_.forget_all(); }
+  void on_source_gone() override { entries_->forget_all(); }
 
   bool is_cacheable(const request::RedisAsk& ask);
   bool answer_or_reserve(RouteRun& run, const redis::Request& request);
@@ -57,10 +60,9 @@ class RedisNearRoute final : public WaitingRoute, private call::ChangeListener {
   void note_write(const request::RedisAsk& ask, WriteStep step);
   void note_write(const redis::Request& request, WriteStep step);
   std::uint32_t& writes_of(std::string_view key);
-  std::string_view entry_name(std::string_view key);
   std::string_view question_of(const redis::Request& request);
 
-  NearCopies copies_;
+  std::shared_ptr<RedisNearEntries> entries_;
   base::Millis ttl_;
   std::shared_ptr<RouteSources> sources_;
   call::KeyWatch watch_;
@@ -70,7 +72,6 @@ class RedisNearRoute final : public WaitingRoute, private call::ChangeListener {
   std::uint32_t flushes_ = 0;
   // Scratch buffers.
   redis::KeyPlaces places_;
-  std::string name_;
   std::string question_;
   std::string entry_;
 };

@@ -5,9 +5,15 @@
 #include <string>
 #include <utility>
 
+#include "route/tracking/varying_routes.h"
+
 namespace kvferry::route {
 
 namespace {
+
+constexpr std::string_view kVaryingRouteError =
+    "ERR kvferry: CLIENT TRACKING does not work through failover, zfailover, allfastest and random "
+    "routes, because no server reports that another child answers; use a listener without them";
 
 /// Adds the step by which a route of kind Prefixes, where the longest prefix wins, selects `child`.
 void add_prefix_step(const RouteSpec& spec, std::size_t child, call::KeyPath& path) {
@@ -23,7 +29,8 @@ void add_prefix_step(const RouteSpec& spec, std::size_t child, call::KeyPath& pa
 
 }  // namespace
 
-RouteSources::RouteSources(const RouteSpec& spec, const FindPool& find_pool) {
+RouteSources::RouteSources(const RouteSpec& spec, const FindPool& find_pool)
+    : has_varying_route_(has_varying_route(spec)) {
   add(spec, call::KeyPath(), find_pool);
 }
 
@@ -56,6 +63,9 @@ void RouteSources::add_leaf(call::Trackable* pool, const call::KeyPath& path) {
 }
 
 std::string_view RouteSources::list_sources(std::vector<call::ReachedSource>& sources) {
+  if (has_varying_route_) {
+    return kVaryingRouteError;
+  }
   for (const Leaf& leaf : leaves_) {
     const std::size_t first = sources.size();
     const std::string_view error =

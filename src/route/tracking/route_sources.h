@@ -35,6 +35,7 @@ class RouteSources final : public call::Trackable {
   void add_leaf(call::Trackable* pool, const call::KeyPath& path);
 
   std::vector<Leaf> leaves_;
+  bool has_varying_route_;
 };
 
 }  // namespace kvferry::route

@@ -18,7 +18,7 @@ std::string with(const std::string& entry, const CachedReply& added, std::size_t
   return out;
 }
 
-TEST(CachedReplies, EachReplyKeepsItsOwnDeadline) {
+TEST(CachedReplies, EachReplyKeepsItsOwnAge) {
   const std::string entry = with(with("", {"a", "one", at(10)}), {"b", "two", at(20)});
   EXPECT_EQ(find_cached_reply(entry, "a", at(9)), "one");
   EXPECT_EQ(find_cached_reply(entry, "a", at(10)), std::nullopt);
