@@ -199,6 +199,13 @@ def test_clients_of_both_protocols(run, wire):
     assert keys_on(started.servers[6311]) == {b"h", b"n"}
 
 
+def test_client_tracking_is_refused(run):
+    client = run(POOLS + FORWARD + """
+        function mcp_config_routes(pools) mcp.attach(mcp.RESP_ANY, forward(pools.a, "redis")) end""").client(version=3)
+    assert b"Lua routes do not report changed keys" in client.command("CLIENT", "TRACKING", "ON")
+    assert client.value("CLIENT", "GETREDIR") == -1
+
+
 def test_without_an_attachment_there_is_no_redis(run, wire):
     started = run(POOLS + "function mcp_config_routes() mcp.attach(mcp.CMD_MG, function() return 'EN\\r\\n' end) end")
     client = wire(started.server.port())

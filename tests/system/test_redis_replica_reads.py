@@ -67,6 +67,15 @@ def test_a_policy_selects_its_servers(kvferry, group, policy, names):
     wait_readers(connect(kvferry(config(group, read=policy))), *names)
 
 
+def test_a_tracking_client_reads_from_the_primary(kvferry, group):
+    client = connect(kvferry(config(group, read="prefer_replica")))
+    wait_readers(client, b"near", b"far")
+    assert client.value("CLIENT", "TRACKING", "ON") == b"OK"
+    assert readers(client) == {b"primary"}
+    assert client.value("CLIENT", "TRACKING", "OFF") == b"OK"
+    wait_readers(client, b"near", b"far")
+
+
 def test_reads_from_another_zone_are_counted(kvferry, group):
     admin = AdminPort()
     wait_readers(connect(kvferry("kvferry:\n" + admin.settings + config(group, read="any"))), *NAMES)

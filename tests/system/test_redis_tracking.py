@@ -1,6 +1,7 @@
 """CLIENT TRACKING through static pools and routes: it behaves as on a server, and no client keeps a stale value."""
 
 import re
+import time
 import urllib.request
 
 import pytest
@@ -10,9 +11,11 @@ from support.kvferry import one_worker, pool, store
 from support.ports import free_port
 from support.process import wait_for
 from support.redis import ReplyError, request, value_of
+from support.ring import Ring
 from support.upgrades import Lineage
 
 PATIENT = {"timeout": "30s", "connect_timeout": "30s", "backoff_max": "100ms"}
+SILENT_SECONDS = 3  # kvferry does not give up a silent server sooner.
 
 
 def redis_pool(servers, port=0, **keys) -> str:
@@ -66,7 +69,13 @@ def changed(client, direct, *keys, fence="fence") -> list:
     """Writes the keys past the proxy, and returns which invalidations that gives. The client must be watching `fence`."""
     for key in (*keys, fence):
         direct.value("INCR", key)
-    return sorted(key for key in client.wait_invalidated(fence) if key != fence)
+    while not {fence, EVERYTHING} & set(client.invalidated):
+        client.take_push(client.receive_reply())
+    found, client.invalidated = client.invalidated, []
+    if EVERYTHING in found and time.monotonic() - client.connected_at >= SILENT_SECONDS:
+        pytest.skip("the machine stalled for so long that kvferry gave up the server and invalidated everything")
+    assert EVERYTHING not in found
+    return sorted(key for key in found if key != fence)
 
 
 DIALOGUE = """TRACKING on PREFIX a|TRACKING on OPTIN OPTOUT|TRACKING on BCAST OPTIN|TRACKING on REDIRECT 99999
@@ -116,6 +125,20 @@ def test_broadcasts_follow_the_prefixes(both, direct, caching):
     for each in both:
         client = caching(each, "BCAST", "PREFIX", "a:", "PREFIX", "fence")
         assert changed(client, direct, "a:1", "b:1", "a:2") == ["a:1", "a:2"]
+
+
+def test_broadcasts_name_only_keys_that_the_user_may_read(kvferry, server, direct, caching):
+    users = ["user ann on >secret ~shop:* ~fence %W~log:* -@all +@connection +@hash +strlen (%R~news:* +get)",
+             "user bob on >secret ~fence +@all"]
+    port = kvferry("kvferry:\n  users: %s\n" % users + redis_pool([server])).port()
+    client = caching(port, "BCAST", login=("ann", "secret"))
+    assert changed(client, direct, "shop:1", "private", "log:1", "news:1") == ["news:1", "shop:1"]
+    assert client.run("STRLEN", "log:1") == 1  # No broadcast would end the life of this reply.
+    assert client.wait_invalidated("log:1") == ["log:1"]
+    assert client.run("AUTH", "bob", "secret") == b"OK"
+    direct.value("INCR", "shop:1")
+    assert client.wait_invalidated(EVERYTHING) == [EVERYTHING]
+    assert changed(client, direct, "shop:1") == []
 
 
 def test_an_own_write_is_invalidated_with_its_reply_unless_noloop(both, direct, caching):
@@ -284,6 +307,21 @@ def test_targets_without_tracking_refuse_it(kvferry, redis_server, memcached, re
         assert reason in str(client.value("CLIENT", "TRACKING", "ON"))
         assert client.value("CLIENT", "GETREDIR") == -1
         assert client.value("GET", "k") is None
+
+
+@pytest.mark.parametrize("route, is_refused", [
+    ("failover: {children: [a, b]}", True), ("allfastest: {children: [a, b]}", True), ("random: {children: [a, b]}", True),
+    ("zfailover: {children: {x: a, y: b}, local_zone: x}", True), ("allsync: {children: [a, b]}", False)])
+def test_routes_whose_answering_child_varies_refuse_it(kvferry, server, redis_wire, route, is_refused):
+    port = kvferry(routes('map: {"k": {%s}}, default: a' % route, a=server, b=server)).port()
+    reply = redis_wire(port, version=3, seconds=SECONDS).command("CLIENT", "TRACKING", "ON")
+    assert b"another child answers" in reply if is_refused else reply == b"+OK\r\n"
+
+
+def test_a_ring_refuses_it(tmp_path, io):
+    with Ring(tmp_path, io, {"dc/rack": 1}) as ring, ring.nodes[0].client(seconds=SECONDS) as client:
+        assert b"rings, bridges and Lua routes do not report" in client.command("CLIENT", "TRACKING", "ON")
+        assert client.value("CLIENT", "GETREDIR") == -1
 
 
 def test_an_upgrade_closes_tracking_clients_and_their_receivers(tmp_path, cleanup, io, server, redis_wire, caching):

@@ -1,18 +1,25 @@
 #include "front/redis/tracking/resp_tracking.h"
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <utility>
 
+#include "acl/user.h"
 #include "front/redis/client_registry.h"
 #include "front/redis/server_login.h"
 #include "front/session.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/key_spec.h"
 
 namespace kvferry::front {
 
 RespClient::Tracking::Tracking(RespClient& client)
-    : client_(client), watch_(*this), task_(net::Task::Callback::to<&Tracking::run_task>(this)) {
+    : client_(client),
+      watch_(*this),
+      task_(net::Task::Callback::to<&Tracking::run_task>(this)),
+      rules_seen_(client.access_.changes()) {
   client_.session_.service_.stats_->resp.tracking_clients.add(1);
 }
 
@@ -148,8 +155,9 @@ void RespClient::Tracking::use_key(KeyUse use, std::string_view key) {
     after_blocking_.add_key(key);
   } else if (use != KeyUse::Read) {
     on_own_write(use, key);
-  } else if (!watch_.watch(key)) {
-    on_key_changed(key);
+  } else if ((mode_.is_broadcast && !may_read(key)) || !watch_.watch(key)) {
+    // STRLEN and its like need only the right to write, but such a key is not broadcast.
+    invalidate(key);
   }
 }
 
@@ -159,11 +167,11 @@ void RespClient::Tracking::use_key(KeyUse use, std::string_view key) {
 void RespClient::Tracking::on_own_write(KeyUse use, std::string_view key) {
   if (mode_.is_broadcast) {
     if (!mode_.is_no_loop) {
-      on_key_changed(key);
+      invalidate(key);
     }
   } else if (!mode_.is_no_loop) {
     if (watch_.unwatch(key)) {
-      on_key_changed(key);
+      invalidate(key);
     }
   } else if (use == KeyUse::CertainWrite && watch_.unwatch(key)) {
     suppressed_at_ = loop().now();
@@ -186,10 +194,33 @@ void RespClient::Tracking::on_reply(const call::Call& call, bool is_error) {
   }
 }
 
+/// Returns whether the key patterns of the client's user allow it to read `key`.
+bool RespClient::Tracking::may_read(std::string_view key) {
+  // No rule can deny RESET, so only the key decides the result.
+  static const redis::Command& reset = *redis::find_command("reset");
+  const std::array<std::string_view, 2> args = {reset.name, key};
+  checked_key_.clear();
+  checked_key_.add(1, redis::kAccessAccess);
+  const acl::Ask ask{.command = reset, .args = args, .keys = checked_key_};
+  return std::ranges::any_of(
+      client_.access_.user().selectors(),
+      [&ask](const acl::Selector& selector) { return !selector.check(ask); });
+}
+
+void RespClient::Tracking::invalidate(std::string_view key) {
+  queue_.add_key(key, loop().now());
+  loop().defer(task_);
+}
+
 void RespClient::Tracking::on_key_changed(std::string_view key) {
-  if (mode_.is_on && (!mode_.is_broadcast || mode_.has_prefix_of(key))) {
-    queue_.add_key(key, loop().now());
-    loop().defer(task_);
+  if (!mode_.is_on || (mode_.is_broadcast && !mode_.has_prefix_of(key))) {
+    return;
+  }
+  const std::uint64_t rules = client_.access_.changes();
+  if (!mode_.is_broadcast || may_read(key)) {
+    invalidate(key);
+  } else if (std::exchange(rules_seen_, rules) != rules) {
+    on_all_changed();  // The client may have cached the key under its earlier rights.
   }
 }
 

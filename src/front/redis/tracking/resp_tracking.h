@@ -8,6 +8,7 @@
 // Threads:   one worker.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -77,6 +78,8 @@ class RespClient::Tracking final : private call::ChangeListener {
   void begin_call(call::Call& call);
   template <typename Visit>
   void for_each_key(const redis::Request& request, Visit visit);
+  bool may_read(std::string_view key);
+  void invalidate(std::string_view key);
   void use_key(KeyUse use, std::string_view key);
   void on_own_write(KeyUse use, std::string_view key);
   void run_task();
@@ -92,9 +95,12 @@ class RespClient::Tracking final : private call::ChangeListener {
   Invalidation after_blocking_;    // It follows the reply to a blocking read.
   std::vector<QueuedKey> queued_;  // The keys of the open transaction.
   redis::KeyPlaces places_;
+  redis::KeyPlaces checked_key_;  // may_read() needs its own, as it runs within for_each_key().
   /// When the last write began whose invalidation NOLOOP has suppressed.
   std::optional<base::SteadyTime> suppressed_at_;
   net::Task task_;
+  /// RespAccess::changes() at a time since which the client has cached only keys that it may read.
+  std::uint64_t rules_seen_;
   call::WatchScope scope_ = call::WatchScope::WatchedKeys;
   bool is_holding_ = false;
   bool is_default_reversed_ = false;
