@@ -90,17 +90,6 @@ void RedisSplits::number_parts(std::uint32_t batch) {
 
 RedisSplits::Load RedisSplits::start(Call& parent, const Request& request, redis::Merge merge) {
   number_parts(options().redis.split_batch);
-  return send_parts(parent, request, merge);
-}
-
-void RedisSplits::start_key_by_key(Call& parent, const Request& request) {
-  place_slots(request);
-  number_parts(1);
-  send_parts(parent, request, request.command.merge);
-}
-
-RedisSplits::Load RedisSplits::send_parts(Call& parent, const Request& request,
-                                          redis::Merge merge) {
   inflight_max_ = 0;
   RedisSplit& split = make(parent, request, merge);
   const std::uint32_t count = split.part_count_;

@@ -53,8 +53,6 @@ class RedisSplits {
   /// Sends the parts of `request`, whose keys were just placed: kSeveral. Their replies are merged
   /// by KeyedArray, Sum, Minimum or AllOk.
   Load start(call::Call& parent, const redis::Request& request, redis::Merge merge);
-  /// Sends one part for each key of `request`, whose slot is migrating in a cluster.
-  void start_key_by_key(call::Call& parent, const redis::Request& request);
 
  private:
   friend class RedisSplit;
@@ -64,7 +62,6 @@ class RedisSplits {
   bool is_cluster() const { return options().topology.kind == backend::TopologyKind::Cluster; }
   std::uint32_t place_slots(const redis::Request& request);
   void number_parts(std::uint32_t batch);
-  Load send_parts(call::Call& parent, const redis::Request& request, redis::Merge merge);
   RedisSplit& make(call::Call& parent, const redis::Request& request, redis::Merge merge);
   void send_part(RedisSplit& split, std::uint32_t index, const redis::Request& request);
   /// Passes the request of a part to `write(std::string_view)`.

@@ -34,7 +34,6 @@ Redirector::Redirector(const PoolContext& context, const Parts& parts, RedisCoun
     : context_(context),
       kept_(parts.kept),
       scripts_(parts.scripts),
-      splits_(parts.splits),
       dispatcher_(parts.dispatcher),
       counts_(counts),
       routes_(parts.kept),
@@ -153,16 +152,6 @@ void Redirector::scan(RedisBackend& node, Use use) {
       UnansweredRequests requests(link);
       while (Call* const call = requests.next()) {
         use(*call, requests, place);
-      }
-    });
-  });
-}
-
-void Redirector::scan_for(ClientQueue& queue) {
-  kept_.for_each([&](RedisBackend& node) {
-    scan(node, [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
-      if (busy_queue(call.origin.lane) == &queue) {
-        queue.track(call, requests, place);
       }
     });
   });

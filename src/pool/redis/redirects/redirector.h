@@ -23,7 +23,6 @@
 #include "pool/redis/redirects/routes.h"
 #include "pool/redis/redis_scripts.h"
 #include "pool/redis/redis_shared.h"
-#include "pool/redis/redis_splits.h"
 #include "protocol/redis_commands/key_places.h"
 
 namespace kvferry::pool {
@@ -37,7 +36,6 @@ class Redirector final : public backend::RedirectHandler {
   struct Parts {
     KeptBackends<RedisBackend>& kept;
     RedisScripts& scripts;
-    RedisSplits& splits;
     Dispatcher& dispatcher;
   };
   Redirector(const PoolContext& context, const Parts& parts, RedisCounts& counts);
@@ -94,8 +92,6 @@ class Redirector final : public backend::RedirectHandler {
   /// its LanePlace.
   template <typename Use>
   void scan(RedisBackend& node, Use use);
-  /// Makes `queue` track all calls of its client.
-  void scan_for(ClientQueue& queue);
 
   void wake();
   void on_wake() { advance(false); }
@@ -110,7 +106,6 @@ class Redirector final : public backend::RedirectHandler {
   PoolContext context_;
   KeptBackends<RedisBackend>& kept_;
   RedisScripts& scripts_;
-  RedisSplits& splits_;
   Dispatcher& dispatcher_;
   RedisCounts& counts_;
   Routes routes_;
