@@ -188,6 +188,8 @@ void RedisPin::unblock(Call& asker, call::Unblocking how) {
         "CLIENT", "UNBLOCK", id, how == call::Unblocking::Timeout ? "TIMEOUT" : "ERROR"};
     std::string bytes;
     resp::append_request(words, bytes);
+    // The request may end by itself first, and the command must not reach the next client's.
+    debt_ = Debt::Close;
     lane_.forward(asker, bytes);
   } else {
     call::answer(asker, ":0\r\n", ReplyCode::Number);
