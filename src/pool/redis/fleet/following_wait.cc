@@ -10,6 +10,7 @@
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/effect.h"
 #include "protocol/resp/request_writer.h"
+#include "topology/layout.h"
 
 namespace kvferry::pool {
 
@@ -44,6 +45,40 @@ bool is_outage(FailureKind kind) {
          kind != FailureKind::Handshake && kind != FailureKind::Rejected;
 }
 
+/// Whether `request`, which has `key_count` keys, reads a stream from its present end.
+bool has_relative_id(const redis::Request& request, std::size_t key_count) {
+  return request.command.name == "xread" &&
+         std::ranges::any_of(request.args.last(key_count),
+                             [](std::string_view id) { return id == "$" || id == "+"; });
+}
+
+/// Returns the primary of a shard if it has `address`, and otherwise null.
+RedisBackend* shard_primary_at(const FleetPins::Kept& kept, const net::Address& address) {
+  const auto primaries = kept.primaries();
+  const auto found = std::ranges::find_if(
+      primaries, [&](const auto& backend) { return backend->address() == address; });
+  return found == primaries.end() ? nullptr : found->get();
+}
+
+/// Returns a cluster's primary without slots if it has `address`, and otherwise null.
+RedisBackend* spare_at(const FleetPins::Kept& kept, const net::Address& address) {
+  const auto& layout = kept.snapshot().layout;
+  for (const auto& backend : kept.list()) {
+    const auto is_it = [&](const placement::ServerOptions& spare) {
+      return spare.host == backend->server().host && spare.port == backend->server().port;
+    };
+    if (backend->address() == address && layout != nullptr &&
+        std::ranges::any_of(layout->spares, is_it)) {
+      return backend.get();
+    }
+  }
+  return nullptr;
+}
+
+bool is_of_cluster(const FleetPins::Kept& kept) {
+  return kept.options().topology.kind == backend::TopologyKind::Cluster;
+}
+
 }  // namespace
 
 FollowingWait::FollowingWait(FleetPins& home, std::vector<std::string> keys)
@@ -59,6 +94,7 @@ void FollowingWait::send(Call& call, const redis::Request& request) {
   version_ = request.version;
   database_ = request.database;
   waiting_ = redis::waiting_of(request.command, request.args);
+  has_relative_id_ = has_relative_id(request, keys_.size());
   // The clock cannot hold every time that a server accepts.
   if (waiting_.time_max && *waiting_.time_max < std::chrono::years(1)) {
     deadline_ = loop().now() + *waiting_.time_max;
@@ -67,10 +103,17 @@ void FollowingWait::send(Call& call, const redis::Request& request) {
 }
 
 void FollowingWait::on_timer() {
+  if (state_ == State::Leaving) {
+    set_error({.kind = FailureKind::Draining,
+               .may_have_run = true,
+               .detail = "the keys have moved, and their server has not confirmed CLIENT UNBLOCK"});
+    note_abandoned();
+  }
   drop_pin();
   state_ = State::Pausing;
   const bool has_timed_out = deadline_ && loop().now() >= *deadline_;
-  if (has_timed_out || home_.is_retired_ || loop().now() - trouble_since_ >= kOutageWaitMax) {
+  if (has_timed_out || has_lost_position_ || home_.is_retired_ ||
+      loop().now() - trouble_since_ >= kOutageWaitMax) {
     give_up(has_timed_out);
   } else {
     attempt();
@@ -90,23 +133,29 @@ void FollowingWait::attempt() {
   }
   RedisBackend* const primary =
       shard == placement::kNoServer ? nullptr : home_.kept_.list()[shard].get();
-  if (primary == nullptr || !primary->address().is_set()) {
+  if (RedisBackend* const doubted = is_doubted_ ? last_primary() : nullptr) {
+    probe(*doubted);
+  } else if (primary == nullptr || !primary->address().is_set()) {
     if (error_.empty()) {
-      failure_ = call::not_sent(FailureKind::Down);
-      error_ = backend::failure_line(home_.kept_.options(), {}, {.kind = FailureKind::Down});
+      set_error({.kind = FailureKind::Down});
     }
     pause();
-  } else if (doubted_ == primary->address()) {
-    probe(*primary);
   } else {
-    doubted_.reset();
+    is_doubted_ = false;
     block_on(*primary, false);
   }
+}
+
+/// A cluster lists a dead primary that has been replaced as a primary without slots. Such a node
+/// therefore counts only if it has had none all along, as the target of a first migration.
+RedisBackend* FollowingWait::last_primary() const {
+  return had_shard_ ? shard_primary_at(home_.kept_, address_) : spare_at(home_.kept_, address_);
 }
 
 bool FollowingWait::connect(RedisBackend& backend) {
   server_ = backend.server();
   address_ = backend.address();
+  had_shard_ = shard_primary_at(home_.kept_, address_) != nullptr;
   asked_at_ = loop().now();
   child_ = &home_.context_.calls.acquire_child(*parent_, *this);
   pool::RedisPin* const pin = home_.acquire(
@@ -132,15 +181,34 @@ void FollowingWait::write(Call& call, const redis::Command& command,
                     .database = database_});
 }
 
-void FollowingWait::block_on(RedisBackend& backend, bool is_asking) {
+void FollowingWait::write_asking() {
   static const redis::Command* const kAsking = redis::find_command("asking");
   constexpr std::array<std::string_view, 1> kAskingWords = {"ASKING"};
+  write(home_.make_unheeded_call(), *kAsking, kAskingWords);
+}
+
+/// A node sends the same MOVED or CLUSTERDOWN whether it declines a command or ends its wait. A
+/// read that does not block, sent just before the command, shows which of the two has happened.
+void FollowingWait::check_acceptance(bool is_asking) {
+  if (is_asking) {
+    write_asking();
+  }
+  const std::array<std::string_view, 4> words = {"XREAD", "STREAMS", keys_.front(), "$"};
+  check_ = &home_.context_.calls.acquire_child(*parent_, *this);
+  write(*check_, *command_, words);
+}
+
+void FollowingWait::block_on(RedisBackend& backend, bool is_asking) {
   state_ = State::Blocked;
+  has_passed_check_ = false;
   if (!connect(backend)) {
     return;
   }
+  if (has_relative_id_ && is_of_cluster(home_.kept_)) {
+    check_acceptance(is_asking);
+  }
   if (is_asking) {
-    write(home_.make_unheeded_call(), *kAsking, kAskingWords);
+    write_asking();
   }
   std::vector<std::string_view> words(words_.begin(), words_.end());
   std::string time;
@@ -193,9 +261,6 @@ bool FollowingWait::can_recover(const ReplyPart& error) {
   if (was_received && loop().now() - asked_at_ >= kWaitSettledMin) {
     setbacks_ = 0;
   }
-  if (error.failure.may_have_run && !redis::is_always_read(*command_)) {
-    doubted_ = address_;
-  }
   if (why != Displacement::None) {
     report_displacement(home_.context_, options, server_, error.bytes);
   }
@@ -203,7 +268,28 @@ bool FollowingWait::can_recover(const ReplyPart& error) {
   const bool is_for_client = error.failure || why == Displacement::Unready;
   error_ = is_for_client ? error.bytes : std::string_view();
   failure_ = error.failure;
+  const bool has_waited = error.bytes.starts_with("-UNBLOCKED ") ||
+                          (has_passed_check_ && !error.bytes.starts_with("-TRYAGAIN "));
+  if (error.failure ? error.failure.may_have_run : has_relative_id_ && has_waited) {
+    note_abandoned();
+  }
   return true;
+}
+
+void FollowingWait::note_abandoned() {
+  if (has_relative_id_) {
+    has_lost_position_ = true;
+    set_error({.kind = FailureKind::Draining,
+               .detail = "XREAD with the ID $ or + was interrupted, and would miss entries if it "
+                         "were repeated; pass the ID of the last entry"});
+  } else if (!redis::is_always_read(*command_)) {
+    is_doubted_ = true;
+  }
+}
+
+void FollowingWait::set_error(const backend::Failure& failure) {
+  failure_ = failure.summary();
+  error_ = backend::failure_line(home_.kept_.options(), {}, failure);
 }
 
 void FollowingWait::pause() {
@@ -221,12 +307,12 @@ void FollowingWait::give_up(bool has_timed_out) {
     finish(whole_reply(null_array(version_), ReplyCode::NotFound));
     return;
   }
-  const backend::Failure moved{.kind = FailureKind::Draining,
-                               .detail = "no backend has all keys of the blocking command"};
-  const call::Failure failure = error_.empty() ? moved.summary() : failure_;
-  const std::string line =
-      error_.empty() ? backend::failure_line(home_.kept_.options(), {}, moved) : error_;
-  finish(whole_reply(line, ReplyCode::ServerError, failure));
+  if (error_.empty()) {
+    set_error({.kind = FailureKind::Draining,
+               .detail = "no backend has all keys of the blocking command"});
+  }
+  const std::string line = std::move(error_);  // The reply may end this object.
+  finish(whole_reply(line, ReplyCode::ServerError, failure_));
 }
 
 Flow FollowingWait::finish(const ReplyPart& part) {
@@ -244,6 +330,10 @@ Flow FollowingWait::finish(const ReplyPart& part) {
 
 Flow FollowingWait::on_reply(Call& call, const ReplyPart& part) {
   const bool is_wanted = &call == child_;
+  if (&call == check_ && part.is_last) {
+    check_ = nullptr;
+    has_passed_check_ = !memcache::is_error(part.code);
+  }
   if (part.is_last) {
     home_.context_.calls.release(call);
     child_ = is_wanted ? nullptr : child_;
@@ -261,7 +351,6 @@ Flow FollowingWait::on_reply(Call& call, const ReplyPart& part) {
     pause();
     return Flow::Continue;
   }
-  may_be_unblocked_ = may_be_unblocked_ || state_ == State::Leaving;
   if (part.is_last) {
     return finish(part);
   }
@@ -274,10 +363,17 @@ void FollowingWait::on_blocked(Call& /*call*/) {
   parent_->sink->on_blocked(*parent_);
 }
 
+/// A primary of a cluster redirects its blocked clients by itself when it loses their slot. The
+/// snapshot may lag behind it, and never names the target of an ASK.
+bool FollowingWait::must_leave() {
+  return is_of_cluster(home_.kept_) ? last_primary() == nullptr : !home_.is_home(keys_, address_);
+}
+
 void FollowingWait::follow() {
+  had_shard_ = had_shard_ || shard_primary_at(home_.kept_, address_) != nullptr;
   if (state_ == State::Pausing || state_ == State::Probing) {
     loop().timers().arm(timer_, loop().now());
-  } else if (state_ == State::Blocked && !home_.is_retired_ && !home_.is_home(keys_, address_)) {
+  } else if (state_ == State::Blocked && !home_.is_retired_ && must_leave()) {
     // Closing the connection at once could lose an element that the server has just popped.
     state_ = State::Leaving;
     error_.clear();
@@ -300,7 +396,7 @@ void FollowingWait::unblock(Call& asker, call::Unblocking how) {
     return;
   }
   drop_pin();
-  if (doubted_) {
+  if (is_doubted_ || has_lost_position_) {
     give_up(false);
   } else if (how == call::Unblocking::Timeout) {
     finish(whole_reply(null_array(version_), ReplyCode::NotFound));
@@ -320,9 +416,6 @@ void FollowingWait::release() {
     child_ = nullptr;
   }
   if (pool::RedisPin* const pin = std::exchange(pin_, nullptr); pin != nullptr) {
-    if (may_be_unblocked_) {
-      pin->shut();  // A late CLIENT UNBLOCK must not reach the connection's next client.
-    }
     pin->release();  // It answers an outstanding child, and with that the client's call.
   }
   if (parent_ != nullptr) {

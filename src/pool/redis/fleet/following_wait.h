@@ -3,12 +3,15 @@
 //   Blocked --redirected, or the server cannot serve--> Pausing --> Blocked, for the remaining time
 //      \--a snapshot names another primary--> Leaving --unblocked, or kLeaveWaitMax--> Pausing
 //
-// A pop whose connection is lost may have run. It is sent again once another server has become the
-// primary, because a failover leaves the last writes undecided in any case. If ROLE shows that the
-// old server is still the primary, the pop may have lasted, and the client receives the error.
+// A pop whose connection is lost or closed may have run. It is sent again once that server is no
+// longer a primary, because a failover leaves the last writes undecided in any case. If ROLE shows
+// that the server is still a primary, the pop may have lasted, and the client receives the error.
 //
-//   Pausing --the primary is the same--> Probing --it is a primary--> the error
-//                                           \--no reply, or it is a replica--> Pausing
+//   Pausing --the snapshot has it as a primary--> Probing --it is a primary--> the error
+//                                                    \--no reply, or it is a replica--> Pausing
+//
+// XREAD with the ID $ or + is not sent again once a server may have accepted it, because it would
+// skip the entries that were added in between.
 //
 // Lifetime:  the client's, as that of every RedisPin.
 // Threads:   one worker.
@@ -22,6 +25,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backend/failure_text.h"
 #include "base/clock.h"
 #include "call/call.h"
 #include "call/relay.h"
@@ -74,9 +78,17 @@ class FollowingWait final : public FleetPin, public call::Relay {
   bool connect(RedisBackend& backend);
   void write(call::Call& call, const redis::Command& command,
              std::span<const std::string_view> words);
+  void check_acceptance(bool is_asking);
+  void write_asking();
   void drop_pin();
   /// Whether the command is to be sent again after `error`. Records what the next attempt needs.
   bool can_recover(const call::ReplyPart& error);
+  /// Records that the last server may have accepted the command, and will not answer it.
+  void note_abandoned();
+  void set_error(const backend::Failure& failure);
+  /// Returns the last server that was asked, or null if it is no longer a primary.
+  RedisBackend* last_primary() const;
+  bool must_leave();
   void pause();
   net::Loop& loop() const { return home_.context_.loop; }
 
@@ -88,20 +100,24 @@ class FollowingWait final : public FleetPin, public call::Relay {
   resp::Version version_ = resp::Version::Two;
   std::uint32_t database_ = 0;
   call::Call* parent_ = nullptr;  // Null once it has its reply.
+  call::Call* check_ = nullptr;   // See check_acceptance().
   pool::RedisPin* pin_ = nullptr;
   placement::ServerOptions server_;  // These two describe the last server that was asked.
   net::Address address_;
-  std::optional<net::Address> doubted_;  // The server on which the command may have run.
-  std::string redirect_;                 // The last reply, if it names another node.
-  std::string error_;                    // What the client receives if no attempt succeeds.
-  call::Failure failure_;                // Of error_.
+  std::string redirect_;   // The last reply, if it names another node.
+  std::string error_;      // What the client receives if no attempt succeeds.
+  call::Failure failure_;  // Of error_.
   net::Timer timer_;
   std::optional<base::SteadyTime> deadline_;
   base::SteadyTime asked_at_{};
   base::SteadyTime trouble_since_{};
   std::uint32_t setbacks_ = 0;  // Attempts that have failed in a row.
   State state_ = State::Pausing;
-  bool may_be_unblocked_ = false;  // The reply has overtaken our own CLIENT UNBLOCK.
+  bool had_shard_ = false;         // The last server has been a shard's primary since it was asked.
+  bool is_doubted_ = false;        // The command may have run on it.
+  bool has_relative_id_ = false;   // The command is XREAD with the ID $ or +.
+  bool has_passed_check_ = false;  // The last server has answered check_ without an error.
+  bool has_lost_position_ = false;  // A server may have resolved the relative ID.
   bool is_released_ = false;
 };
 
