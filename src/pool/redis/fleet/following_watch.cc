@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "backend/failure_text.h"
+#include "backend/redirect.h"
 #include "call/relay.h"
 #include "pool/redis/fleet/displacement.h"
 #include "protocol/redis_commands/block_requests.h"
@@ -41,6 +43,8 @@ class FollowingWatch::Sent final : public call::Relay {
                         .arg_count = request->arg_count,
                         .size_bytes = request->bytes.size()};
       sent->database_ = request->database;
+      sent->is_writing_script_ = request->command.key_rule == redis::KeyRule::Script &&
+                                 redis::may_change_data(request->command);
     }
     return *sent->child_;
   }
@@ -72,6 +76,10 @@ class FollowingWatch::Sent final : public call::Relay {
   ~Sent() = default;
 
   bool has_moved(std::string_view error) {
+    if (is_writing_script_) {
+      // A script can return any error after it has written. Only MOVED and ASK must be hidden.
+      return backend::parse_redirect(error).names_node() && watch_.notice(error);
+    }
     if (role_ != Role::Exec || !error.starts_with(kAbortWord)) {
       return watch_.notice(error);
     }
@@ -87,12 +95,19 @@ class FollowingWatch::Sent final : public call::Relay {
     call::Target& pool = watch_.home_.pool_;
     const Role role = role_;
     const bool was_watching = watch_.is_watching_;
+    const bool may_have_run = is_writing_script_;
+    const backend::PoolOptions& options = watch_.home_.kept_.options();
     const std::string bytes = std::move(bytes_);
     const redis::QueuedCommand command = command_;
     const redis::Block block{
         .commands = {&command, 1}, .bytes = bytes, .version = version_, .database = database_};
     leave(call);
-    if (role == Role::Other) {
+    if (may_have_run) {
+      const backend::Failure failure{.kind = call::FailureKind::Draining,
+                                     .may_have_run = true,
+                                     .detail = "a script after WATCH ended with a redirect"};
+      call::fail(parent, backend::failure_line(options, {}, failure), failure.summary());
+    } else if (role == Role::Other) {
       parent.origin.needs_primary = true;
       redis::for_each_request(block, [&](const Request& request) {
         pool.send(parent, request);
@@ -120,6 +135,7 @@ class FollowingWatch::Sent final : public call::Relay {
   std::uint32_t database_ = 0;
   resp::Version version_;
   Role role_;
+  bool is_writing_script_ = false;
 };
 
 FollowingWatch::FollowingWatch(FleetPins& home, pool::RedisPin& pin, const RedisBackend& backend,

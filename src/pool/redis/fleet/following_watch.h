@@ -3,7 +3,7 @@
 // WATCH cannot move, because the new server does not know what happened before. The pin is
 // therefore lost when a snapshot or the server itself shows that the keys are elsewhere, and EXEC
 // returns null as if a watched key had changed. Other commands that the server has redirected go
-// through the pool, in their order.
+// through the pool, in their order. A script that may write is never sent again.
 //
 // Lifetime:  until it is released and all its requests are answered.
 // Threads:   one worker.
