@@ -1,5 +1,6 @@
 #include "pool/redis/redis_scan.h"
 
+#include <algorithm>
 #include <bit>
 #include <vector>
 
@@ -89,6 +90,7 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
     const std::uint32_t next = scan->is_last_shard_ ? shard : order.shards[position->shard + 1];
     scan->tags_ = {.own = server_tag(kept.snapshot(), shard),
                    .next = server_tag(kept.snapshot(), next)};
+    scan->server_label_ = kept.primaries()[shard]->server().label;
   }
   scan->send(shard, request);
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its call holds it
@@ -107,16 +109,28 @@ void RedisScan::send(std::uint32_t backend, const Request& request) {
   kept_.primaries()[backend]->lane(request.version, request.database).forward(call, bytes);
 }
 
+bool RedisScan::is_server_replaced() const {
+  return std::ranges::none_of(kept_.primaries(), [this](const auto& primary) {
+    return primary->server().label == server_label_;
+  });
+}
+
 std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
   ScanPosition next = position_;
-  next.backend_cursor = backend_cursor;
-  next.shard += backend_cursor == 0 ? 1 : 0;  // That shard is done.
-  if (tags_ ? backend_cursor == 0 && is_last_shard_ : next.shard >= kept_.primaries().size()) {
-    return 0;
-  }
-  if (tags_) {
-    next.backend_cursor =
-        (backend_cursor << kServerTagBits) | (backend_cursor == 0 ? tags_->next : tags_->own);
+  if (tags_ && is_server_replaced()) {
+    // The successor may have answered, for a cursor that is not its own, so the shard begins again.
+    // Any tag fits a beginning, but 0 could make the whole cursor 0.
+    next.backend_cursor = std::max(tags_->own, 1U);
+  } else {
+    next.backend_cursor = backend_cursor;
+    next.shard += backend_cursor == 0 ? 1 : 0;  // That shard is done.
+    if (tags_ ? backend_cursor == 0 && is_last_shard_ : next.shard >= kept_.primaries().size()) {
+      return 0;
+    }
+    if (tags_) {
+      next.backend_cursor =
+          (backend_cursor << kServerTagBits) | (backend_cursor == 0 ? tags_->next : tags_->own);
+    }
   }
   if (!ScanCursor::fits(next.backend_cursor, next.shard)) {
     return ScanCursor::of_kept(shared_.positions.keep(next, context_.loop.now()));

@@ -44,6 +44,7 @@ class RedisScan final : public call::Relay {
   void send(std::uint32_t backend, const redis::Request& request);
   /// The first part of a reply with our cursor in place of the backend's.
   std::string translate(std::string_view bytes) const;
+  bool is_server_replaced() const;
   /// The cursor for what follows.
   std::uint64_t next_cursor(std::uint64_t backend_cursor) const;
 
@@ -58,6 +59,7 @@ class RedisScan final : public call::Relay {
     std::uint32_t next = 0;
   };
   std::optional<Tags> tags_;
+  std::string server_label_;  // Of the primary that was asked, in a pool that has tags.
   bool is_last_shard_ = false;
   /// The reply is none of SCAN: its parts are dropped, an error takes its place.
   bool is_bad_ = false;
