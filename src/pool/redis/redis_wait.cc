@@ -2,16 +2,18 @@
 
 #include <algorithm>
 #include <array>
-#include <limits>
+#include <chrono>
 #include <span>
 #include <utility>
 
 #include "backend/failure_text.h"
+#include "backend/redirect.h"
 #include "call/target.h"
 #include "fanout/merge_failure.h"
 #include "fanout/merge_text.h"
 #include "fanout/redis_merge.h"
 #include "placement/key_hash.h"
+#include "pool/redis/fleet/displacement.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/request_writer.h"
@@ -26,22 +28,30 @@ using redis::Request;
 
 namespace {
 
-constexpr std::uint32_t kPingTag = std::numeric_limits<std::uint32_t>::max();
-constexpr std::uint32_t kMarkerTag = kPingTag - 1;
+/// The low bits of a call's `owner_index` hold its question, and the others its server.
+constexpr unsigned kWaitQuestionBits = 2;
+/// The number of slots of a node in which the marker is tried.
+constexpr std::uint32_t kMarkerAttemptsMax = 4;
 constexpr std::string_view kMarkerName = "__kvferry__:wait";
 /// So many numbers in a hash tag reach every slot of a cluster.
 constexpr std::uint32_t kMarkerNumbersMax = 110'000;
 
-/// Returns a key in one of the slots of `shard`.
-std::string marker_key(const placement::Placement& placement, std::uint32_t shard) {
+/// Returns a key in one of the slots of `shard`. The search begins at `next_number`, and moves it.
+std::string marker_key(const placement::Placement& placement, std::size_t shard,
+                       std::uint32_t& next_number) {
   std::string number;
   for (std::uint32_t i = 0; i < kMarkerNumbersMax; ++i) {
-    number = std::to_string(i);
+    number = std::to_string(next_number++);
     if (placement.shard_of_slot(placement::cluster_slot(number)) == shard) {
       break;
     }
   }
   return std::string(kMarkerName) + ":{" + number + "}";
+}
+
+/// Whether `reply` to WAIT or WAITAOF counts nothing, and therefore cannot be too high.
+bool is_zero_count(std::string_view reply) {
+  return reply == ":0\r\n" || reply == "*2\r\n:0\r\n:0\r\n";
 }
 
 /// The time that a server may take, as text: what the client has said, but no more than `limit`.
@@ -52,18 +62,6 @@ std::string bounded_time(std::string_view word, base::Millis limit) {
     return std::string(word);
   }
   return std::to_string(time == 0 ? limit.count() : std::min(time, limit.count()));
-}
-
-/// A request of `words`, whose bytes go to `bytes`.
-Request request_of(const redis::Command& command, std::span<const std::string_view> words,
-                   const Request& like, std::string& bytes) {
-  resp::append_request(words, bytes);
-  return {.command = command,
-          .args = words,
-          .arg_count = static_cast<std::uint32_t>(words.size()),
-          .bytes = bytes,
-          .version = like.version,
-          .database = like.database};
 }
 
 }  // namespace
@@ -87,67 +85,155 @@ call::RedisPinPtr RedisWait::make(const PoolContext& context, const Kept& kept, 
 }
 
 void RedisWait::send(Call& call, const Request& request) {
-  static const redis::Command& ping = *redis::find_command("ping");
-  constexpr std::array<std::string_view, 1> kPingWords = {"PING"};
   parent_ = &call;
-  std::vector<std::string_view> words(request.args.begin(), request.args.end());
-  const std::string time = bounded_time(words.back(), kept_.options().redis.wait_max);
-  words.back() = time;
-  std::string ping_bytes;
-  std::string wait_bytes;
-  const Request first = request_of(ping, kPingWords, request, ping_bytes);
-  const Request second = request_of(request.command, words, request, wait_bytes);
+  words_.assign(request.args.begin(), request.args.end());
+  words_.back() = bounded_time(request.args.back(), snapshot_->options.redis.wait_max);
+  sent_at_ = context_.loop.now();
+  version_ = request.version;
+  database_ = request.database;
   replies_.resize(pins_.size());
   failures_.resize(pins_.size());
-  left_ = 3 * pins_.size() + 1;
+  markers_.resize(pins_.size());
+  left_ = 1;
   for (std::size_t i = 0; i < pins_.size(); ++i) {
-    ask(i, first, kPingTag);
-    send_marker(i, request);
-    ask(i, second, static_cast<std::uint32_t>(i));
+    ask_count(i);
   }
   end_one();
 }
 
-/// A cluster does not replicate messages, so there the marker is a key that expires at once.
-void RedisWait::send_marker(std::size_t index, const Request& like) {
-  const bool is_cluster = kept_.options().topology.kind == backend::TopologyKind::Cluster;
-  const std::string name =
-      is_cluster ? marker_key(*kept_.snapshot().placement, static_cast<std::uint32_t>(index))
-                 : std::string(kMarkerName);
-  std::vector<std::string_view> words = {is_cluster ? "SET" : "SPUBLISH", name, ""};
-  if (is_cluster) {
-    words.insert(words.end(), {"PX", "1"});
-  }
-  std::string bytes;
-  // Servers before Redis 7 lack SPUBLISH, and need no marker.
-  ask(index, request_of(*redis::find_command(words.front()), words, like, bytes),
-      is_cluster ? kMarkerTag : kPingTag);
+bool RedisWait::is_cluster() const {
+  return snapshot_->options.topology.kind == backend::TopologyKind::Cluster;
 }
 
-void RedisWait::ask(std::size_t index, const Request& request, std::uint32_t tag) {
+void RedisWait::ask_count(std::size_t index) {
+  constexpr std::array<std::string_view, 1> kPingWords = {"PING"};
+  std::vector<std::string_view> words(words_.begin(), words_.end());
+  std::string time_left;
+  if (std::int64_t time = 0;
+      markers_[index].attempts != 0 && resp::read_integer(words.back(), time)) {
+    const auto used = std::chrono::floor<base::Millis>(context_.loop.now() - sent_at_);
+    time_left = std::to_string(std::max<std::int64_t>(time - used.count(), 1));
+    words.back() = time_left;
+  }
+  replies_[index].clear();
+  ask(index, Question::Ping, kPingWords);
+  send_marker(index);
+  ask(index, Question::Count, words);
+}
+
+/// A cluster does not replicate messages, so there the marker is a key that expires at once.
+void RedisWait::send_marker(std::size_t index) {
+  Marker& marker = markers_[index];
+  marker.refusal.clear();
+  ++marker.attempts;
+  if (is_cluster()) {
+    const std::string key = marker_key(*snapshot_->placement, index, marker.next_number);
+    ask(index, Question::Marker, std::array<std::string_view, 5>{"SET", key, "", "PX", "1"});
+  } else {
+    ask(index, Question::Marker, std::array<std::string_view, 3>{"SPUBLISH", kMarkerName, ""});
+  }
+}
+
+void RedisWait::ask(std::size_t index, Question question, std::span<const std::string_view> words) {
+  std::string bytes;
+  resp::append_request(words, bytes);
   Call& call = context_.calls.acquire_child(*parent_, *this);
   call.redis_command = parent_->redis_command;
-  call.owner_index = tag;
-  pins_[index]->send(call, request);
+  call.owner_index =
+      static_cast<std::uint32_t>(index << kWaitQuestionBits) | static_cast<std::uint32_t>(question);
+  ++left_;
+  pins_[index]->send(call, {.command = *redis::find_command(words.front()),
+                            .args = words,
+                            .arg_count = static_cast<std::uint32_t>(words.size()),
+                            .bytes = bytes,
+                            .version = version_,
+                            .database = database_});
 }
 
 Flow RedisWait::on_reply(Call& call, const ReplyPart& part) {
-  if (call.owner_index == kMarkerTag) {
-    lacks_marker_ = lacks_marker_ || memcache::is_error(part.code);
-  } else if (call.owner_index != kPingTag) {
-    std::string& reply = replies_[call.owner_index];
-    failures_[call.owner_index] = part.is_broken ? fanout::kLostPart : part.failure;
-    if (part.is_broken) {
-      reply = fanout::lost_part_line(kept_.options());
-    } else {
-      reply += part.bytes;
-    }
+  const std::size_t index = call.owner_index >> kWaitQuestionBits;
+  switch (static_cast<Question>(call.owner_index % (1U << kWaitQuestionBits))) {
+    case Question::Ping:
+      break;
+    case Question::Marker:
+      on_marker(index, part);
+      break;
+    case Question::Count:
+      on_count(index, part);
+      break;
+    case Question::Version:
+      on_version(index, part);
+      break;
   }
   if (part.is_last) {
     context_.calls.release(call);
     end_one();
   }
   return Flow::Continue;
+}
+
+void RedisWait::on_marker(std::size_t index, const ReplyPart& part) {
+  if (!part.is_first || !memcache::is_error(part.code)) {
+    return;
+  }
+  markers_[index].refusal = part.bytes;
+  if (is_cluster() && backend::parse_redirect(part.bytes).kind == backend::Redirect::Kind::Moved) {
+    report_displacement(context_, snapshot_->options, snapshot_->options.servers[index],
+                        part.bytes);
+  }
+}
+
+void RedisWait::on_count(std::size_t index, const ReplyPart& part) {
+  std::string& reply = replies_[index];
+  failures_[index] = part.is_broken ? fanout::kLostPart : part.failure;
+  if (part.is_broken) {
+    reply = fanout::lost_part_line(snapshot_->options);
+  } else {
+    reply += part.bytes;
+  }
+  if (part.is_last && !markers_[index].refusal.empty() && !fanout::is_error_reply(reply) &&
+      !is_zero_count(reply)) {
+    // The release that needs the marker also added WAITAOF. A server checks a command's name and
+    // number of arguments before the user's permissions, so every user can ask this.
+    ask(index, Question::Version, std::array<std::string_view, 1>{"WAITAOF"});
+  }
+}
+
+void RedisWait::on_version(std::size_t index, const ReplyPart& part) {
+  const Marker& marker = markers_[index];
+  if (part.failure) {
+    replies_[index] = part.is_broken ? fanout::lost_part_line(snapshot_->options) : part.bytes;
+    failures_[index] = part.failure;
+  } else if (!part.is_first || part.bytes.starts_with("-ERR unknown command")) {
+    return;
+  } else if (is_cluster() && backend::parse_redirect(marker.refusal).names_node() &&
+             marker.attempts < kMarkerAttemptsMax) {
+    ask_count(index);
+  } else {
+    fail_for_marker(index);
+  }
+}
+
+void RedisWait::fail_for_marker(std::size_t index) {
+  const backend::PoolOptions& options = snapshot_->options;
+  const std::string& label = options.servers[index].label;
+  const std::string& refusal = markers_[index].refusal;
+  if (refusal.starts_with("-NOPERM ")) {
+    replies_[index] =
+        "-NOPERM kvferry: to count replicas, the server's user needs the permissions ";
+    replies_[index] +=
+        is_cluster() ? "+set and ~__kvferry__:wait:*" : "+spublish and &__kvferry__:wait";
+    replies_[index] += backend::redis_place(options, label) + "\r\n";
+    failures_[index] = call::not_sent(call::FailureKind::Rejected);
+    return;
+  }
+  const std::string detail =
+      std::string("cannot count replicas, because the server has answered ") +
+      (is_cluster() ? "SET" : "SPUBLISH") + " of the marker with " +
+      refusal.substr(1, refusal.find_first_of(" \r") - 1);
+  const backend::Failure failure{.kind = call::FailureKind::Draining, .detail = detail};
+  replies_[index] = backend::failure_line(options, label, failure);
+  failures_[index] = failure.summary();
 }
 
 /// Answers after the last one; this object may be gone then.
@@ -164,14 +250,8 @@ void RedisWait::end_one() {
     reply = *failed;
     const auto index = static_cast<std::size_t>(failed - replies_.begin());
     failure = fanout::merged_failure(failures_[index].kind, failures_);
-  } else if (lacks_marker_) {
-    const backend::Failure refused{
-        .kind = call::FailureKind::Draining,
-        .detail = "WAIT cannot count, because a node has refused SET of a key __kvferry__:wait:*"};
-    reply = backend::failure_line(kept_.options(), {}, refused);
-    failure = refused.summary();
   } else if (!fanout::merge_replies(redis::Merge::Minimum, replies_, reply)) {
-    reply = fanout::bad_part_line(kept_.options());
+    reply = fanout::bad_part_line(snapshot_->options);
     failure = fanout::kBadPart;
   }
   if (failure) {
