@@ -53,7 +53,8 @@ def test_a_message_arrives_once_from_any_node(kvferry, cluster, command, name):
 
 
 def test_a_migration_keeps_a_subscription_and_its_counts(kvferry, cluster):
-    proxy = kvferry(cluster_config(cluster, refresh_interval="100ms"))
+    # With one worker, the subscription on the new owner shows that PUBLISH goes there too.
+    proxy = kvferry(one_worker(cluster_config(cluster, refresh_interval="100ms")))
     subscriber, client = subscribe(proxy, "SUBSCRIBE", "counted"), connect(proxy)
     assert client.value("PUBLISH", "counted", "first") == 1 and receive(subscriber)[-1] == b"first"
     owner = move(cluster, "counted")
