@@ -56,6 +56,19 @@ void count_lookups(redis::CommandId command, const RespChunk& chunk,
   }
 }
 
+/// Whether `refusal`, in the reply to `call`, concerns the connection and not only that call.
+bool refuses_connection(GreetingRefusal refusal, const call::Call& call,
+                        const RedisOptions& options, bool has_worked) {
+  const bool is_clients_login = options.is_of_client || options.auth_mode != AuthMode::Proxy;
+  if (refusal == GreetingRefusal::None ||
+      (refusal == GreetingRefusal::Credentials && is_clients_login)) {
+    return false;
+  }
+  // Once the connection has worked, the error may be one that a script has made up.
+  return !has_worked || (refusal == GreetingRefusal::Credentials &&
+                         redis::command(call.redis_command).key_rule != redis::KeyRule::Script);
+}
+
 }  // namespace
 
 using call::Call;
@@ -101,11 +114,9 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       continue;
     }
     KVF_CHECK(call != nullptr);  // Without one only pushes begin.
-    if (starts_error(chunk)) [[unlikely]] {
-      if (fail_if_refused(*call, rest.substr(0, chunk.size_bytes))) {
-        return bytes.size();
-      }
-      host_.on_error_reply(*call, rest.substr(0, chunk.size_bytes));
+    if (starts_error(chunk) && fail_if_refused(*call, rest.substr(0, chunk.size_bytes)))
+        [[unlikely]] {
+      return bytes.size();
     }
     if (chunk.is_first) {
       is_in_reply_ = true;
@@ -128,21 +139,15 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
   return (obstacles_ & kCut) != 0 ? bytes.size() : taken;
 }
 
+/// Any other error is reported to the host, which may follow a redirect.
 bool Link::fail_if_refused(const Call& call, std::string_view error) {
   const GreetingRefusal refusal = connection_refusal(error);
-  const RedisOptions& options = host_.options().redis;
-  const bool is_clients_login = options.is_of_client || options.auth_mode != AuthMode::Proxy;
-  if (refusal == GreetingRefusal::None ||
-      (refusal == GreetingRefusal::Credentials && is_clients_login)) {
-    return false;
+  if (refuses_connection(refusal, call, host_.options().redis, is_proven_)) {
+    fail(handshake_failure(refusal, error));
+    return true;
   }
-  // Once the connection has worked, the error may be one that a script has made up.
-  if (is_proven_ && (refusal != GreetingRefusal::Credentials ||
-                     redis::command(call.redis_command).key_rule == redis::KeyRule::Script)) {
-    return false;
-  }
-  fail(handshake_failure(refusal, error));
-  return true;
+  host_.on_error_reply(call, error);
+  return false;
 }
 
 }  // namespace kvferry::backend

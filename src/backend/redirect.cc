@@ -20,9 +20,8 @@ constexpr std::array<std::pair<std::string_view, Redirect::Kind>, 7> kRedirectWo
 }};
 
 bool read_redirect_number(std::string_view text, std::uint16_t& number) {
-  const char* const end = text.data() + text.size();
-  const auto result = std::from_chars(text.data(), end, number);
-  return result.ec == std::errc() && result.ptr == end;
+  const auto result = std::from_chars(text.data(), text.data() + text.size(), number);
+  return result.ec == std::errc() && result.ptr == text.data() + text.size();
 }
 
 /// Reads "SLOT HOST:PORT". An IPv6 address may come with or without brackets.
