@@ -14,9 +14,8 @@ namespace {
 constexpr Key<LuaDraft> kLuaKeys[] = {
     {{.name = "file",
       .type = ValueType::Text,
-      .doc = "The script, from the directory that kvferry was started in; several with colons "
-             "between them. `routelib` in place of a file is the built-in "
-             "[route library](routelib.md). Required."},
+      .doc = "Scripts, separated by colons and relative to the working directory; `routelib` names "
+             "the [route library](routelib.md). Required."},
      {[](LuaDraft& lua, const Value& value, Reader& reader) {
         lua.config.files = split_script_files(value.text);
         if (lua.config.files.empty()) {
@@ -26,15 +25,14 @@ constexpr Key<LuaDraft> kLuaKeys[] = {
       [](const LuaOptions& lua, const Writer&) {
         return yaml_scalar(fmt::format("{}", fmt::join(lua.files, ":")));
       }}},
-    {{.name = "arg", .type = ValueType::Text, .doc = "What scripts find in `mcp.start_arg`."},
+    {{.name = "arg", .type = ValueType::Text, .doc = "Value of `mcp.start_arg`."},
      {[](LuaDraft& lua, const Value& value, Reader&) { lua.config.argument = value.text; },
       [](const LuaOptions& lua, const Writer&) {
         return lua.argument ? yaml_scalar(*lua.argument) : YamlValue();
       }}},
     {{.name = "listen",
       .type = ValueType::Listen,
-      .doc = "Where clients connect, as in a pool. The first byte of each tells whether it speaks "
-             "memcached's protocol or Redis's. Required."},
+      .doc = "As in a pool; each client's protocol is detected. Required."},
      {[](LuaDraft& lua, const Value& value, Reader& reader) {
         read_listen(value, reader, lua.listeners);
       },

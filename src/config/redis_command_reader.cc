@@ -48,8 +48,7 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .type = ValueType::Int,
       .most = kPlaceMax,
       .default_text = "1, or 0 where the class has no keys",
-      .doc = "The argument that is the first key; the name of the command has number 0. 0: there "
-             "are no keys."},
+      .doc = "Position of the first key, counted from 1 after the name; 0 means no keys."},
      {[](CommandDraft& command, const Value& value, Reader&) { command.first = place(value); },
       [](const CommandDefinition& command, const Writer& writer) {
         if (command.keys.empty()) {
@@ -63,7 +62,7 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .least = -kPlaceMax,
       .most = kPlaceMax,
       .default_text = "`first`",
-      .doc = "The last key. Negative numbers count from the end: -1 is the last argument."},
+      .doc = "Position of the last key; -1 is the last argument."},
      {[](CommandDraft& command, const Value& value, Reader&) { command.last = place(value); },
       [](const CommandDefinition& command, const Writer& writer) {
         const redis::KeySpec* const range = key_range(command);
@@ -77,7 +76,7 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .least = 1,
       .most = kPlaceMax,
       .default_text = "1",
-      .doc = "How far it is from one key to the next."},
+      .doc = "Distance between keys."},
      {[](CommandDraft& command, const Value& value, Reader&) { command.step = place(value); },
       [](const CommandDefinition& command, const Writer& writer) {
         const redis::KeySpec* const range = key_range(command);
@@ -87,7 +86,8 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .type = ValueType::Int,
       .least = 1,
       .most = kPlaceMax,
-      .doc = "In place of the three: the argument that tells how many keys follow it."},
+      .doc = "Position of an argument that counts the keys after it. It replaces `first`, `last` "
+             "and `step`."},
      {[](CommandDraft& command, const Value& value, Reader&) { command.count_at = place(value); },
       [](const CommandDefinition& command, const Writer& writer) {
         const bool is_counted = !command.keys.empty() && key_range(command) == nullptr;
@@ -98,12 +98,13 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .least = -kPlaceMax,
       .most = kPlaceMax,
       .default_text = "0",
-      .doc = "Arguments with the name of the command; negative: at least so many. 0: any number."},
+      .doc =
+          "Argument count, including the name. A negative value is a minimum, and 0 allows any."},
      kField<CommandDraft, &CommandDefinition::arity>},
     {{.name = "readonly",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "It changes nothing."},
+      .doc = "Whether the command only reads."},
      {[](CommandDraft& command, const Value& value, Reader&) {
         command.definition.flags = value.flag ? redis::kReadonly : redis::kWrite;
       },
@@ -113,11 +114,9 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
     {{.name = "class",
       .type = ValueType::Enum,
       .default_text = "by its keys",
-      .doc =
-          "Where it goes. single-key, multi-key-same-slot: to the server of its keys. "
-          "multi-key-split: in parts to the servers of its keys, which are all arguments. "
-          "keyless-any: to one server after the other. broadcast: to all. blocked: to the server "
-          "of its keys, where it may wait for something. refused: nowhere.",
+      .doc = "How the command is routed. `multi-key-split` needs every argument to be a key, "
+             "`keyless-any` rotates over the servers, `broadcast` goes to all, and `blocked` marks "
+             "a blocking command.",
       .choices = kCommandClassWords},
      {[](CommandDraft& command, const Value& value, Reader&) {
         command.definition.routing = kClasses[value.choice];
@@ -128,11 +127,9 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       }}},
     {{.name = "merge",
       .type = ValueType::Enum,
-      .doc =
-          "How the replies of several servers become one: numbers are added, or the smallest "
-          "counts; all have to say OK; the first one counts when none has failed, or as soon as "
-          "one has not; elements return to the places of their keys; arrays are joined. Required "
-          "for multi-key-split and broadcast.",
+      .doc = "How replies are combined; required for `multi-key-split` and `broadcast`. "
+             "`first-of-all` returns the first reply if all succeed, `first-success` needs one "
+             "success, and `keyed-array` restores key order.",
       .choices = kCommandMergeWords},
      {[](CommandDraft& command, const Value& value, Reader&) {
         command.definition.merge = kMerges[value.choice];
@@ -147,7 +144,7 @@ constexpr Key<RedisClientOptions> kEmulationKeys[] = {
     {{.name = "server",
       .type = ValueType::Text,
       .default_text = "redis",
-      .doc = "The name in the answer to `HELLO`."},
+      .doc = "Server name in `HELLO`."},
      {[](RedisClientOptions& clients, const Value& value, Reader&) {
         clients.server_name = value.text;
       },
@@ -157,9 +154,7 @@ constexpr Key<RedisClientOptions> kEmulationKeys[] = {
     {{.name = "version",
       .type = ValueType::Text,
       .default_text = "the lowest of the servers'",
-      .doc =
-          "The version in the answers to `HELLO` and `INFO`; some libraries choose their commands "
-          "by it."},
+      .doc = "Version in `HELLO` and `INFO`, by which some libraries choose commands."},
      {[](RedisClientOptions& clients, const Value& value, Reader& reader) {
         const bool is_version =
             !value.text.empty() && value.text.find_first_not_of("0123456789.") == std::string::npos;

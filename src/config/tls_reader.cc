@@ -33,7 +33,7 @@ constexpr Key<TlsOptions> kMinVersion = {
     {.name = "min_version",
      .type = ValueType::Enum,
      .default_text = "1.2",
-     .doc = "Oldest version of TLS that is spoken.",
+     .doc = "Minimum TLS version.",
      .choices = kTlsVersionWords},
     {[](TlsOptions& tls, const Value& value, Reader&) {
        tls.min_version = kVersions[value.choice];
@@ -44,31 +44,24 @@ constexpr Key<TlsOptions> kMinVersion = {
 constexpr Key<TlsOptions> kCiphers = {
     {.name = "ciphers",
      .type = ValueType::Text,
-     .doc = "OpenSSL's list of ciphers for TLS 1.2, such as `ECDHE+AESGCM`. Without it OpenSSL and "
-            "the system decide. TLS 1.3 has no ciphers to choose from."},
+     .doc = "OpenSSL cipher list for TLS 1.2 only, such as `ECDHE+AESGCM`."},
     kField<TlsOptions, &TlsOptions::ciphers>};
 
 constexpr Key<TlsOptions> kListenerTlsKeys[] = {
-    {{.name = "cert",
-      .type = ValueType::Text,
-      .doc = "PEM file with the certificate, and behind it those that lead to its authority. "
-             "Required."},
+    {{.name = "cert", .type = ValueType::Text, .doc = "PEM certificate chain. Required."},
      kField<TlsOptions, &TlsOptions::cert>},
     {{.name = "key",
       .type = ValueType::Text,
-      .doc = "PEM file with its private key, without a password; may be the same file. Required."},
+      .doc = "Unencrypted PEM private key; may be the same file. Required."},
      kField<TlsOptions, &TlsOptions::key>},
     {{.name = "ca",
       .type = ValueType::Text,
-      .doc = "PEM file with the authorities of clients' certificates. Required unless `verify` is "
-             "none."},
+      .doc = "PEM file of client CAs. Required unless `verify` is `none`."},
      kField<TlsOptions, &TlsOptions::ca>},
     {{.name = "verify",
       .type = ValueType::Enum,
       .default_text = "none",
-      .doc =
-          "none: clients are not asked for a certificate. optional: one that a client sends must "
-          "be good. required: clients need one.",
+      .doc = "Client certificate policy; `optional` verifies one if it is sent.",
       .choices = kListenerVerifyWords},
      {[](TlsOptions& tls, const Value& value, Reader&) {
         tls.verify = kListenerVerify[value.choice];
@@ -86,13 +79,13 @@ constexpr Key<TlsOptions> kServerKeys[] = {
     {{.name = "ca",
       .type = ValueType::Text,
       .default_text = "those of the system",
-      .doc = "PEM file with the authorities that servers' certificates must come from."},
+      .doc = "PEM file of server CAs."},
      kField<TlsOptions, &TlsOptions::ca>},
     {{.name = "verify",
       .type = ValueType::Enum,
       .default_text = "full",
-      .doc = "full: the certificate must come from an authority and be for the server's name or "
-             "address. ca: the name does not matter. none: anybody may pose as the server.",
+      .doc = "`full` checks the chain and the name, `ca` only the chain, and `none` trusts any "
+             "server.",
       .choices = kServerVerifyWords},
      {[](TlsOptions& tls, const Value& value, Reader&) {
         tls.verify = kServerVerify[value.choice];
@@ -103,16 +96,13 @@ constexpr Key<TlsOptions> kServerKeys[] = {
     {{.name = "sni",
       .type = ValueType::Text,
       .default_text = "the host of the server",
-      .doc = "Name that is asked for and, with `verify: full`, must be in the certificate. Needed "
-             "for servers on Unix sockets."},
+      .doc = "Server name to request and verify; needed for Unix sockets."},
      kField<TlsOptions, &TlsOptions::sni>},
-    {{.name = "cert",
-      .type = ValueType::Text,
-      .doc = "PEM file with a certificate of our own, for servers that ask for one."},
+    {{.name = "cert", .type = ValueType::Text, .doc = "PEM client certificate."},
      kField<TlsOptions, &TlsOptions::cert>},
     {{.name = "key",
       .type = ValueType::Text,
-      .doc = "PEM file with its private key, without a password. `cert` and `key` come together."},
+      .doc = "Unencrypted PEM private key, required with `cert`."},
      kField<TlsOptions, &TlsOptions::key>},
     kMinVersion,
     kCiphers,

@@ -23,16 +23,14 @@ void set_tag(ListenerDraft& listener, const Value& value, Reader& reader) {
 }
 
 constexpr Key<ListenerDraft> kListenerKeys[] = {
-    {{.name = "address",
-      .type = ValueType::Endpoint,
-      .doc = "As the short form of `listen`. Required."},
+    {{.name = "address", .type = ValueType::Endpoint, .doc = "The address to listen on. Required."},
      kField<ListenerDraft, &ListenerOptions::endpoint>},
     {{.name = "backlog",
       .type = ValueType::Int,
       .least = 1,
       .most = 65535,
       .default_text = "that of the pool",
-      .doc = "As the pool's key, for this listener."},
+      .doc = "Length of this listener's accept queue."},
      {[](ListenerDraft& listener, const Value& value, Reader&) {
         listener.backlog = static_cast<std::uint32_t>(value.number);
       },
@@ -41,7 +39,7 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
       .type = ValueType::Int,
       .most = 1000000,
       .default_text = "client_connections of the pool",
-      .doc = "Most clients of this listener; 0: no limit."},
+      .doc = "Maximum clients; 0 is unlimited."},
      {[](ListenerDraft& listener, const Value& value, Reader&) {
         listener.max_clients = static_cast<std::uint32_t>(value.number);
       },
@@ -49,33 +47,26 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
     {{.name = "admin",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Allows commands that administer servers, such as flush_all."},
+      .doc = "Whether clients may run administrative commands such as `flush_all`."},
      kField<ListenerDraft, &ListenerOptions::is_admin>},
     {{.name = "protocol",
       .type = ValueType::Enum,
       .default_text = "that of the pool; auto for protocol: store",
-      .doc =
-          "What clients speak: memcache, redis, or auto, where the first byte of each client tells "
-          "(a '*' begins a client of Redis). Only the embedded store serves both.",
+      .doc = "Client protocol. `auto`, for the embedded store only, takes a first byte of `*` for "
+             "Redis.",
       .choices = kListenerProtocolWords},
      kField<ListenerDraft, &ListenerOptions::protocol>},
-    {{.name = "allow",
-      .type = ValueType::List,
-      .doc = "As the pool's key, for this listener; both lists hold."},
+    {{.name = "allow", .type = ValueType::List, .doc = "Additions to the pool's list."},
      {[](ListenerDraft& listener, const Value& value, Reader& reader) {
         read_open_commands(value, reader, listener.config.allow);
       },
       write_field<ListenerDraft, &ListenerOptions::allow>}},
-    {{.name = "deny",
-      .type = ValueType::List,
-      .doc = "As the pool's key, for this listener; both lists hold."},
+    {{.name = "deny", .type = ValueType::List, .doc = "Additions to the pool's list."},
      {[](ListenerDraft& listener, const Value& value, Reader& reader) {
         read_denied_commands(value, reader, listener.config.deny);
       },
       write_field<ListenerDraft, &ListenerOptions::deny>}},
-    {{.name = "tls",
-      .type = ValueType::Mapping,
-      .doc = "Clients of this listener speak TLS; see the table \"TLS of a listener\"."},
+    {{.name = "tls", .type = ValueType::Mapping, .doc = "[TLS for clients](#tls-of-a-listener)."},
      {[](ListenerDraft& listener, const Value& value, Reader& reader) {
         read_tls(value, net::TlsRole::Server, reader, listener.config.tls);
       },
@@ -84,8 +75,7 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
       }}},
     {{.name = "tag",
       .type = ValueType::Text,
-      .doc = "What scripts call a listener of `lua`, which may have routes of its own: 1 to 8 "
-             "bytes."},
+      .doc = "Name, of 1 to 8 bytes, by which a Lua script routes this listener."},
      {set_tag, write_field<ListenerDraft, &ListenerOptions::tag>}},
 };
 

@@ -80,14 +80,13 @@ constexpr Key<HotKeyOptions> kHotKeyKeys[] = {
       .type = ValueType::Text,
       .default_text = "0",
       .hint = "0.01 samples one request in a hundred",
-      .doc = "The fraction of client requests, from 0 to 1, whose keys are counted and measured. "
-             "0 switches tracking off; 0.01 suits a busy server."},
+      .doc = "Fraction of requests sampled, from 0 (off) to 1; 0.01 suits a busy server."},
      {read_sampling<HotKeyOptions>, write_sampling<HotKeyOptions>}},
     {{.name = "hot_threshold",
       .type = ValueType::Int,
       .most = 1000 * kMillion,
       .default_text = "0",
-      .doc = "A key that reaches this many requests per second is logged. 0: none is."},
+      .doc = "Requests per second at which a key is logged; 0 disables it."},
      kField<HotKeyOptions, &HotKeyOptions::hot_threshold>},
 };
 
@@ -95,9 +94,8 @@ constexpr Key<TracingOptions> kTracingKeys[] = {
     {{.name = "otlp_traces_endpoint",
       .type = ValueType::Text,
       .hint = "write the collector's OTLP/HTTP address, such as http://127.0.0.1:4318",
-      .doc = "The URL of a collector that accepts OTLP over HTTP, such as "
-             "`http://127.0.0.1:4318`. The path is `/v1/traces` unless the URL has one. Tracing "
-             "is off without this key."},
+      .doc = "URL of an OTLP/HTTP collector, which enables tracing. The path defaults to "
+             "`/v1/traces`."},
      {read_collector, write_collector}},
     {{.name = "service_name",
       .type = ValueType::Text,
@@ -108,8 +106,8 @@ constexpr Key<TracingOptions> kTracingKeys[] = {
       .type = ValueType::Text,
       .default_text = "0.01",
       .hint = "0.01 traces one request in a hundred",
-      .doc = "The fraction of client requests, from 0 to 1, that start a trace. A ring node "
-             "continues the traces of its peers whatever this value is."},
+      .doc = "Fraction of requests, from 0 to 1, that start a trace. Ring nodes always continue "
+             "their peers' traces."},
      {read_sampling<TracingOptions>, write_sampling<TracingOptions>}},
     {{.name = "otlp_logs_endpoint", .type = ValueType::Text, .doc = "No effect."},
      {[](TracingOptions&, const Value& value, Reader& reader) {

@@ -14,27 +14,21 @@ constexpr Key<Pool> kGuardKeys[] = {
     {{.name = "gutter",
       .type = ValueType::Text,
       .most = 256,
-      .doc =
-          "With `on_down: pool`, the pool that serves the keys of a server for as long as that is "
-          "down: another one with the same protocol, or one with `protocol: store`."},
+      .doc = "Fallback pool for `on_down: pool`, with the same protocol or `protocol: store`."},
      kOptionField<&backend::PoolOptions::gutter, &backend::GutterOptions::pool>},
     {{.name = "gutter_ttl",
       .type = ValueType::Duration,
       .least = 1,
       .most = 86400000,
       .default_text = "10s",
-      .doc =
-          "What is written to the pool that `gutter` names lives no longer than this, so that it "
-          "is gone before the server fails again."},
+      .doc = "Maximum lifetime of items written to the gutter."},
      kOptionField<&backend::PoolOptions::gutter, &backend::GutterOptions::ttl>},
     {{.name = "auth_mode",
       .type = ValueType::Enum,
       .default_text = "proxy",
-      .doc =
-          "Who judges the passwords of Redis clients. proxy: kvferry, by `users` and "
-          "`redis_auth`, and it logs in at the servers as itself. passthrough: the servers. Each "
-          "user has connections of its own to them, and they say what it may do; `redis_auth` "
-          "and `redis_user` are for kvferry's own questions then.",
+      .doc = "`proxy` checks Redis logins against `users` and `redis_auth`. `passthrough` gives "
+             "each user its own connections and lets the servers check, using `redis_auth` only "
+             "for kvferry's own requests.",
       .choices = kAuthModeWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::auth_mode>},
@@ -43,28 +37,22 @@ constexpr Key<Pool> kGuardKeys[] = {
       .least = 1,
       .most = 100000,
       .default_text = "64",
-      .doc =
-          "With `auth_mode: passthrough`, how many users may have connections at a time, for each "
-          "worker. A further one takes the place of the one that was not used for the longest, "
-          "and is refused while all are busy.",
+      .doc = "Maximum `passthrough` users with connections, per worker. A new user evicts the "
+             "least recently used, or is refused if all are busy.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::max_user_lanes>},
     {{.name = "info_keyspace",
       .type = ValueType::Enum,
       .default_text = "none",
-      .doc = "What `INFO` tells Redis clients of the keys of a pool. none: nothing. "
-             "sum: what all servers have together, which they are asked for each "
-             "time.",
+      .doc = "`sum` makes `INFO` query all servers and add up their keyspaces.",
       .choices = kInfoKeyspaceWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::sums_keyspace>},
     {{.name = "slow_lane",
       .type = ValueType::List,
       .hint = "write a list such as [eval, fcall, sort]",
-      .doc =
-          "Commands of Redis that take long: a list as that of `deny`. They go to the servers over "
-          "connections of their own, so that other clients need not wait behind them. What a "
-          "client sends behind one waits for its answer.",
+      .doc = "Slow Redis commands, written as in `allow`, that use separate connections to avoid "
+             "head-of-line blocking. The client's later requests wait.",
       .scope = Scope::RedisServers},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_denied_commands(value, reader, options(pool).redis.slow_commands);
@@ -75,28 +63,22 @@ constexpr Key<Pool> kGuardKeys[] = {
     {{.name = "breaker",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc =
-          "true: a server that answers less than half of its requests in time gets half of them, "
-          "then a quarter, down to one a second for each worker, and more again as it answers. "
-          "The others are refused at once."},
+      .doc = "Circuit breaker. While a server answers under half of its requests in time, its "
+             "share keeps halving, down to one per second and worker; the rest are refused."},
      kOptionField<&backend::PoolOptions::has_breaker>},
     {{.name = "connect_rate",
       .type = ValueType::Int,
       .most = 1000000,
       .default_text = "0",
-      .doc =
-          "Most new connections to the servers of the pool in a second, over all workers, so that "
-          "a server which comes back is not met by all at once. Requests wait meanwhile, within "
-          "their timeouts. 0: any number."},
+      .doc = "Maximum new server connections per second, over all workers; 0 is unlimited. "
+             "Requests wait meanwhile, within their timeouts."},
      kOptionField<&backend::PoolOptions::connect_rate>},
     {{.name = "flush_delay_us",
       .type = ValueType::Int,
       .most = 1000,
       .default_text = "0",
-      .doc =
-          "While requests are under way a worker waits for so many microseconds between two looks "
-          "at its connections, so that more requests leave together: less work for the servers, "
-          "and so much more time for each request. The largest of all pools holds for all."},
+      .doc = "Microseconds that a busy worker waits between event-loop iterations to batch "
+             "requests. The largest value of all pools applies."},
      kOptionField<&backend::PoolOptions::flush_delay>},
 };
 

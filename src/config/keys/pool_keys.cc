@@ -34,12 +34,8 @@ YamlValue write_command_list(const std::vector<std::string>& names, const Writer
 constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "listen",
       .type = ValueType::Listen,
-      .doc =
-          "Where clients connect: `host:port`, `[v6]:port`, or the path of a Unix socket with an "
-          "optional octal mode (`/run/a.sock 0660`). A list of addresses, or of mappings with the "
-          "keys of the table \"Listeners\", opens several. `:::port` stands for `[::]:port` and "
-          "`0.0.0.0:port`, as in twemproxy. Required, "
-          "unless `routes` name the pool.",
+      .doc = "Client address, or a list of addresses and [listeners](#listeners); `:::port` binds "
+             "IPv4 and IPv6. Required unless a route names the pool.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_listen(value, reader, pool.listeners);
@@ -49,13 +45,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       }}},
     {{.name = "servers",
       .type = ValueType::Servers,
-      .doc =
-          "List of `host:port:weight [name]` or `/path:weight [name]`, 1 to 4096 entries. In our "
-          "own dialect the weight may be left out. Names place keys, so each is used once; "
-          "without a name the address counts, without its port when that is 11211. `dns+NAME:PORT` "
-          "stands for every address of a name, and `dnssrv+NAME` for every target of its SRV "
-          "records. In a Redis Cluster these are the seeds. Required, except with `protocol: "
-          "store`, `masters` or `groups`.",
+      .doc = "1 to 4096 servers or cluster seeds, or [DNS entries](redis.md#dns): `dns+NAME:PORT` "
+             "and `dnssrv+NAME`. Required except with `protocol: store`, `masters` or `groups`.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) { read_servers(value, reader, pool); },
       write_servers}},
@@ -63,8 +54,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .type = ValueType::Int,
       .most = kMillion,
       .default_text = "0",
-      .doc = "Most clients of a listener of this pool; 0: no limit. twemproxy reads this key and "
-             "ignores it.",
+      .doc = "Maximum clients per listener; 0 is unlimited. twemproxy ignores this key.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) {
         pool.max_clients = to_u32(value);
@@ -74,22 +64,21 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "hash",
       .type = ValueType::Enum,
       .default_text = "fnv1a_64",
-      .doc = "Function that turns a key into a number. The first twelve are twemproxy's.",
+      .doc = "Key hash function. The first twelve are twemproxy's.",
       .origin = Origin::Twemproxy,
       .choices = kHashWords},
      kPlacementField<&placement::PlacementOptions::hash>},
     {{.name = "hash_tag",
       .type = ValueType::TwoBytes,
       .hint = "write the opening and the closing byte in quotes, such as \"{}\"",
-      .doc = "Two bytes, such as `\"{}\"`. Only what stands between the first of each in a key is "
-             "hashed, if it is not empty.",
+      .doc = "Delimiters, such as `\"{}\"`. Only the text between their first occurrences is "
+             "hashed, unless it is empty.",
       .origin = Origin::Twemproxy},
      kPlacementField<&placement::PlacementOptions::hash_tag>},
     {{.name = "distribution",
       .type = ValueType::Enum,
       .default_text = "ketama",
-      .doc = "How a hash selects a server. ketama, modula and random are twemproxy's; "
-             "ring_memcached is the ring of memcached's own proxy.",
+      .doc = "Mapping from hashes to servers. `ring_memcached` matches memcached's proxy.",
       .origin = Origin::Twemproxy,
       .choices = kDistributionWords},
      kPlacementField<&placement::PlacementOptions::distribution>},
@@ -99,8 +88,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .default_text = "1s",
       .nutcracker_default_text = "0",
       .hint = "leave the key out, or write 0, to wait for ever",
-      .doc = "Time from queueing a request to its reply, connecting included; each part of a long "
-             "reply gets it anew. 0: wait for ever, as in twemproxy.",
+      .doc = "Time from queueing a request to its reply, renewed for each part of a long reply; 0 "
+             "waits forever.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader&) {
         options(pool).timeout.reset();
@@ -117,21 +106,21 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .least = 1,
       .most = 65535,
       .default_text = "512",
-      .doc = "Connections that the kernel keeps until they are accepted.",
+      .doc = "Length of the accept queue.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader&) { pool.backlog = to_u32(value); }, kNotWritten}},
     {{.name = "tcpkeepalive",
       .type = ValueType::Bool,
       .default_text = "true",
       .nutcracker_default_text = "false",
-      .doc = "TCP keepalive on the connections of clients and on those to servers.",
+      .doc = "TCP keepalive on client and server connections.",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::tcpkeepalive>},
     {{.name = "reuseport",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Workers always share a port this way. false adds a check at start that no other "
-             "process listens there.",
+      .doc = "With `false`, kvferry checks at start that no other process listens on the port. Its "
+             "own workers always share it.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader&) { pool.reuse_port = value.flag; },
       [](const PoolConfig& pool, const Writer& writer) {
@@ -140,21 +129,20 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "preconnect",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Connect to all servers at start. A server that does not answer does not stop the "
-             "start.",
+      .doc = "kvferry connects to all servers at start, and starts even if one fails.",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::preconnect>},
     {{.name = "redis",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "true: the servers, and the clients, speak the Redis protocol; false: memcached's.",
+      .doc = "Whether clients and servers use the Redis protocol instead of memcached's.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader&) { pool.redis = value.flag; }, kNotWritten}},
     {{.name = "redis_auth",
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Password towards servers and from clients. Only with `redis: true`.",
+      .doc = "Password for both servers and clients, in Redis pools only.",
       .origin = Origin::Twemproxy,
       .scope = Scope::RedisServers},
      kPoolField<&PoolConfig::redis_auth>},
@@ -162,7 +150,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .type = ValueType::Int,
       .most = kInt32Max,
       .default_text = "0",
-      .doc = "Database on the servers of a Redis pool.",
+      .doc = "Database on the Redis servers.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader&) { options(pool).redis.db_base = to_u32(value); },
       kNotWritten}},
@@ -178,7 +166,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "auto_eject_hosts",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "true is `on_down: rehash`. `on_down` wins when both are given.",
+      .doc = "`true` means `on_down: rehash`, unless `on_down` is set.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader&) { pool.auto_eject_hosts = value.flag; },
       kNotWritten}},
@@ -187,7 +175,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .least = 1,
       .most = kDayMillis,
       .default_text = "30s",
-      .doc = "How long a server that is down gets no requests.",
+      .doc = "Time that a failed server receives no requests.",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::retry_timeout>},
     {{.name = "server_failure_limit",
@@ -196,7 +184,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .most = kMillion,
       .default_text = "3",
       .nutcracker_default_text = "2",
-      .doc = "Failures in a row after which a server is down.",
+      .doc = "Consecutive failures that mark a server down.",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::failure_limit>},
 };
@@ -204,17 +192,14 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
 constexpr Key<Pool> kOurKeys[] = {
     {{.name = "dialect",
       .type = ValueType::Enum,
-      .doc = "Whose defaults the pool has. Without this key: kvferry for a pool with `protocol`, "
-             "dynomite for one with a key that only Dynomite has, else nutcracker.",
+      .doc = "The pool's [dialect](#dialects), which sets its defaults.",
       .choices = kDialectWords},
      {[](Pool&, const Value&, Reader&) {},
       [](const PoolConfig&, const Writer& writer) { return writer.value(Dialect::Kvferry); }}},
     {{.name = "protocol",
       .type = ValueType::Enum,
       .default_text = "memcache",
-      .doc = "memcache: a pool of memcached servers. redis: one of Redis or Valkey servers. store: "
-             "the embedded store answers, and there are no servers. redis_cluster: a Redis "
-             "Cluster. redis_sentinel: Redis servers that Sentinels monitor.",
+      .doc = "Kind of servers. `redis` includes Valkey, and `store` is the embedded store.",
       .choices = kProtocolWords,
       .later_choices = kLaterProtocolWords},
      {read_protocol,
@@ -222,8 +207,8 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "ketama_naming",
       .type = ValueType::Enum,
       .default_text = "twemproxy",
-      .doc = "Which texts make the points of the ketama ring: those of twemproxy, or those of "
-             "libmemcached, for rings shared with its clients.",
+      .doc =
+          "Implementation whose ketama points kvferry reproduces, so that both can share servers.",
       .choices = kNamingWords},
      kPlacementField<&placement::PlacementOptions::naming>},
     {{.name = "connect_timeout",
@@ -231,29 +216,26 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = 1,
       .most = kHourMillis,
       .default_text = "1s",
-      .doc = "Time for one attempt to connect to a server."},
+      .doc = "Time limit of one connection attempt."},
      kOptionField<&backend::PoolOptions::connect_timeout>},
     {{.name = "body_timeout",
       .type = ValueType::Duration,
       .least = 1,
       .most = kHourMillis,
       .default_text = "30s",
-      .doc =
-          "A value above 64 KiB travels on a connection of its own while it comes. A client that "
-          "sends less than 16 KiB more of it in so long is closed; so is the connection to a "
-          "server without `timeout` that stops taking it, and a client that falls silent in "
-          "another request of that size, or in any during a drain."},
+      .doc = "kvferry closes a client that takes this long to send 16 KiB of a value above 64 KiB, "
+             "or stalls in another request of that size or during a drain. Without `timeout`, it "
+             "also disconnects a server that stops accepting such a value."},
      kOptionField<&backend::PoolOptions::body_timeout>},
     {{.name = "client_idle_timeout",
       .type = ValueType::Duration,
       .most = kDayMillis,
       .default_text = "0s",
-      .doc = "Closes a client that sends nothing for so long; 0s: never."},
+      .doc = "Idle time after which a client is closed; 0s disables it."},
      kPoolField<&PoolConfig::client_idle_timeout>},
     {{.name = "tls",
       .type = ValueType::Mapping,
-      .doc = "The servers of this pool speak TLS; see the table \"TLS to servers\". Clients do so "
-             "where an entry of `listen` has `tls`."},
+      .doc = "[TLS to servers](#tls-to-servers). Listeners have their own `tls`."},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_tls(value, net::TlsRole::Client, reader, options(pool).tls);
       },
@@ -264,10 +246,8 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Enum,
       .default_text = "keep",
       .hint = "for another pool write on_down: pool, and its name behind gutter:",
-      .doc =
-          "What happens to the keys of a server that is down. keep: their requests fail. rehash: "
-          "the servers that are left share all keys anew. next: each goes to the next server, and "
-          "other keys stay where they are. pool: the pool that `gutter` names serves them.",
+      .doc = "Policy for a failed server's keys: `keep` fails them, `rehash` redistributes all "
+             "keys, `next` moves only these to the next server, and `pool` uses `gutter`.",
       .choices = kOnDownWords},
      {[](Pool& pool, const Value& value, Reader&) {
         pool.on_down = static_cast<backend::OnDown>(value.choice);
@@ -280,61 +260,55 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = 1,
       .most = kHourMillis,
       .default_text = "50ms",
-      .doc = "First pause before connecting again. It doubles with each failure, with jitter."},
+      .doc = "First reconnection delay, which doubles with jitter after each failure."},
      kOptionField<&backend::PoolOptions::backoff_min>},
     {{.name = "backoff_max",
       .type = ValueType::Duration,
       .least = 1,
       .most = kHourMillis,
       .default_text = "5s",
-      .doc = "Longest pause before connecting again."},
+      .doc = "Longest reconnection delay."},
      kOptionField<&backend::PoolOptions::backoff_max>},
     {{.name = "max_inflight",
       .type = ValueType::Int,
       .least = 1,
       .most = kMillion,
       .default_text = "16384",
-      .doc = "Requests that wait on one connection to a server. Further ones are refused at once."},
+      .doc = "Maximum outstanding requests per server connection; more are refused."},
      kOptionField<&backend::PoolOptions::max_inflight>},
     {{.name = "bulk_lanes",
       .type = ValueType::Int,
       .least = 1,
       .most = 1024,
       .default_text = "8",
-      .doc = "Most connections to one server, for each worker, that carry one large request each; "
-             "more such requests wait for their turn."},
+      .doc = "Maximum connections for large requests, per server and worker; more requests wait."},
      kOptionField<&backend::PoolOptions::bulk_lanes>},
     {{.name = "reply_buffer",
       .type = ValueType::Bytes,
       .least = 64 << 10,
       .most = 1 << 30,
       .default_text = "1mb",
-      .doc = "What is kept of a reply that came before its turn; then the server has to wait."},
+      .doc = "Bytes buffered of an out-of-order reply before back-pressure applies."},
      kOptionField<&backend::PoolOptions::reply_buffer>},
     {{.name = "max_queue_bytes",
       .type = ValueType::Bytes,
       .least = kMegabyte / 16,
       .most = 64 * kGigabyte,
       .default_text = "32mb",
-      .doc =
-          "Bytes that wait to be sent on one connection to a server. Further requests are refused "
-          "at once."},
+      .doc = "Maximum unsent bytes per server connection; more requests are refused."},
      kOptionField<&backend::PoolOptions::max_queue_bytes>},
     {{.name = "on_partial",
       .type = ValueType::Enum,
       .default_text = "error",
-      .doc = "The reply to a multi-key `get` or `MGET` when some of its servers fail. error: one "
-             "error for the whole request. element: an error in place of the failed keys. null: "
-             "the failed keys count as misses, unless the cause is a limit of kvferry, such as a "
-             "full queue; `DEL`, `EXISTS` and similar commands then count only the other keys.",
+      .doc = "Reply when part of a multi-key request fails: one `error`, or an error per "
+             "`element`. `null` treats the failed keys as missing, also in the counts of `DEL` and "
+             "`EXISTS`, unless a limit of kvferry refused them.",
       .choices = kOnPartialWords},
      kOptionField<&backend::PoolOptions::on_partial>},
     {{.name = "redis_user",
       .type = ValueType::Text,
       .most = 256,
-      .doc =
-          "Name that connections to Redis servers log in with, beside `redis_auth`; without it the "
-          "default user.",
+      .doc = "User name for `redis_auth` on the servers.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::user>},
     {{.name = "databases",
@@ -343,21 +317,21 @@ constexpr Key<Pool> kOurKeys[] = {
       .most = 1024,
       .default_text = "16",
       .nutcracker_default_text = "1",
-      .doc = "How many databases clients of a Redis pool may SELECT.",
+      .doc = "Number of databases that clients may `SELECT`.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::databases>},
     {{.name = "db_base",
       .type = ValueType::Int,
       .most = kInt32Max,
       .default_text = "0",
-      .doc = "Database of the servers that is database 0 of clients; further ones follow it.",
+      .doc = "Server database that clients see as database 0.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::db_base>},
     {{.name = "same_slot",
       .type = ValueType::Enum,
       .default_text = "backend",
-      .doc = "Which keys may stand in one command that is not split. backend: those of one server. "
-             "strict: those whose hashed parts are equal, so that a further server breaks nothing.",
+      .doc = "The keys of an unsplit command must share a server (`backend`) or their hashed part "
+             "(`strict`, which survives resharding).",
       .choices = kSameSlotWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::same_slot>},
@@ -366,7 +340,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = 1,
       .most = kHourMillis,
       .default_text = "5s",
-      .doc = "How long a command that all servers are asked for may take.",
+      .doc = "Time limit of a command sent to all servers.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::broadcast_timeout>},
     {{.name = "max_merge_bytes",
@@ -374,7 +348,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = kMegabyte / 16,
       .most = 64 * kGigabyte,
       .default_text = "64mb",
-      .doc = "Most bytes that are kept of a reply that several servers' replies are merged to.",
+      .doc = "Maximum size of a reply merged from several servers.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::max_merge_bytes>},
     {{.name = "max_pins",
@@ -382,25 +356,22 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = 1,
       .most = kMillion,
       .default_text = "4096",
-      .doc = "Maximum number of connections to a Redis server, per worker, that are reserved for "
-             "one client each. A client needs one for `WATCH` and for a blocking command such as "
-             "`BLPOP`. Beyond the limit, these commands return an error.",
+      .doc = "Maximum connections reserved for `WATCH` and blocking commands, per server and "
+             "worker; more such commands fail.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::max_pins>},
     {{.name = "max_blocked",
       .type = ValueType::Int,
       .most = kMillion,
       .default_text = "0",
-      .doc = "Clients that may wait at a Redis server, per worker; 0: as many as `max_pins`.",
+      .doc = "Maximum blocked clients per server and worker; 0 means `max_pins`.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::max_blocked>},
     {{.name = "transactions",
       .type = ValueType::Enum,
       .default_text = "buffered",
-      .doc =
-          "Who queues what stands between MULTI and EXEC. buffered: kvferry, and the server gets "
-          "it in one piece. session: the server, on a connection of the client's own, so that "
-          "its errors come at once. off: MULTI and WATCH are refused.",
+      .doc = "`buffered` sends a transaction at `EXEC`. `session` forwards each command on a "
+             "dedicated connection, so errors arrive at once; `off` refuses `MULTI` and `WATCH`.",
       .choices = kTransactionWords,
       .scope = Scope::RedisClients},
      kTransactionField<&TransactionConfig::mode>},
@@ -409,7 +380,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = 1,
       .most = 100 * kMillion,
       .default_text = "10000",
-      .doc = "Most commands of one transaction.",
+      .doc = "Maximum commands per transaction.",
       .scope = Scope::RedisClients},
      kTransactionField<&TransactionConfig::commands_max>},
     {{.name = "txn_max_bytes",
@@ -417,23 +388,21 @@ constexpr Key<Pool> kOurKeys[] = {
       .least = 1,
       .most = 64 * kGigabyte,
       .default_text = "64mb",
-      .doc = "Most bytes of one transaction, and of what one client watches.",
+      .doc = "Maximum size of a transaction, and of a client's watched keys.",
       .scope = Scope::RedisClients},
      kTransactionField<&TransactionConfig::bytes_max>},
     {{.name = "txn_timeout",
       .type = ValueType::Duration,
       .most = kDayMillis,
       .default_text = "1m",
-      .doc = "A client that says nothing for so long after WATCH or MULTI has its transaction "
-             "dropped; 0s: never.",
+      .doc = "Idle time after `WATCH` or `MULTI` that aborts the transaction; 0s disables it.",
       .scope = Scope::RedisClients},
      kTransactionField<&TransactionConfig::timeout>},
     {{.name = "allow",
       .type = ValueType::List,
       .hint = "write a list such as [keys, flushall]",
-      .doc = "Commands of Redis that all clients may run here, though they are for administrators: "
-             "a list of commands (`keys`), subcommands (`config|set`) and categories "
-             "(`\"@dangerous\"`).",
+      .doc = "Administrative Redis commands that all clients may run: names (`keys`), subcommands "
+             "(`config|set`) or categories (`\"@dangerous\"`).",
       .scope = Scope::RedisClients},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_open_commands(value, reader, pool.config.redis_clients.allow);
@@ -444,8 +413,7 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "deny",
       .type = ValueType::List,
       .hint = "write a list such as [eval, \"@blocking\"]",
-      .doc = "Commands of Redis that nobody may run here, whatever the rules of users say; a list "
-             "as that of `allow`.",
+      .doc = "Redis commands refused for all users, written as in `allow`.",
       .scope = Scope::RedisClients},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_denied_commands(value, reader, pool.config.redis_clients.deny);
@@ -457,30 +425,27 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Duration,
       .most = kHourMillis,
       .default_text = "10s",
-      .doc = "How long a Redis client may take to log in, where it has to; then it is closed. 0s: "
-             "as long as it likes.",
+      .doc = "Time that a Redis client has to log in; 0s is unlimited.",
       .scope = Scope::RedisClients},
      kClientField<&RedisClientOptions::handshake_timeout>},
     {{.name = "resp3",
       .type = ValueType::Bool,
       .default_text = "true",
-      .doc = "Whether Redis clients may speak version 3 of the protocol.",
+      .doc = "Whether clients may use RESP3.",
       .scope = Scope::RedisClients},
      kClientField<&RedisClientOptions::has_version_three>},
     {{.name = "hello_reject",
       .type = ValueType::Enum,
       .default_text = "noproto",
-      .doc = "What `HELLO 3` is answered with `resp3: false`. noproto: as by a server that knows "
-             "version 2 only. unknown: as by one that has no HELLO. Libraries differ in what makes "
-             "them go on in version 2.",
+      .doc = "Error for `HELLO 3` with `resp3: false`: `NOPROTO`, or unknown command. Libraries "
+             "differ in which makes them fall back.",
       .choices = kHelloRejectWords,
       .scope = Scope::RedisClients},
      kClientField<&RedisClientOptions::hello_reject>},
     {{.name = "present_as",
       .type = ValueType::Enum,
       .default_text = "standalone",
-      .doc = "What clients of Redis see: one server, or a cluster, so that those that know only "
-             "clusters can use a Redis pool or the embedded store.",
+      .doc = "`cluster` presents a Redis pool or the store as a Redis Cluster.",
       .choices = kPresentWords},
      {read_field<Pool, &PoolConfig::is_cluster>,
       [](const PoolConfig& pool, const Writer& writer) {
@@ -489,17 +454,16 @@ constexpr Key<Pool> kOurKeys[] = {
       }}},
     {{.name = "cluster_announce",
       .type = ValueType::Listen,
-      .doc = "With `present_as: cluster`, the addresses of the proxies that clients are told of, "
-             "`host:port` or a list. Without it each client sees the address that it has connected "
-             "to."},
+      .doc = "Proxy addresses that `present_as: cluster` announces; by default the one that the "
+             "client connected to."},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_announced(value, reader, pool.config.cluster_announce);
       },
       write_field<Pool, &PoolConfig::cluster_announce>}},
     {{.name = "latency_monitors",
       .type = ValueType::Mapping,
-      .doc = "What `INFO latency` shows beside all commands, by name: `{commands: [get, mget], "
-             "buckets_us: [100, 1000]}`. `all` stands for all commands, and a `-` takes one away.",
+      .doc = "Named histograms for `INFO latency`, each like `{commands: [get, mget], buckets_us: "
+             "[100, 1000]}`. `all` means every command, and a leading `-` excludes one.",
       .scope = Scope::RedisServers},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_latency_monitors(value, reader, options(pool).redis.latency_monitors);
@@ -508,28 +472,23 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "on_gap",
       .type = ValueType::Enum,
       .default_text = "resubscribe",
-      .doc = "What becomes of clients with subscriptions when their server was lost, so that they "
-             "may have missed messages. resubscribe: they stay subscribed. disconnect: they are "
-             "closed, so that they know.",
+      .doc = "Whether subscribers that may have missed messages stay subscribed or are closed.",
       .choices = kOnGapWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::on_gap>},
     {{.name = "subscribe_on",
       .type = ValueType::Enum,
       .default_text = "all",
-      .doc =
-          "Where a channel is subscribed. all: on every server, so that subscribers also receive "
-          "what scripts and direct clients publish. owner: only on the server that `PUBLISH` "
-          "sends it to, which costs less in a large pool.",
+      .doc = "`all` subscribes on every server. `owner` is cheaper, but misses messages that "
+             "scripts and direct clients publish elsewhere.",
       .choices = kSubscribeOnWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::subscribe_on>},
     {{.name = "subscriber_connections",
       .type = ValueType::Enum,
       .default_text = "shared",
-      .doc = "shared: the subscribers of a worker share one connection to each server. dedicated: "
-             "each subscriber has its own, so that `PUBLISH` and `PUBSUB NUMSUB` count the "
-             "subscribers of all proxies.",
+      .doc = "`dedicated` gives each subscriber its own server connections, so that `PUBLISH` and "
+             "`PUBSUB NUMSUB` count correctly.",
       .choices = kSubscriberConnectionsWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::subscriber_connections>},
@@ -538,10 +497,8 @@ constexpr Key<Pool> kOurKeys[] = {
       .most = 256,
       .default_text = "normal 0 0 0 pubsub 32mb 8mb 60",
       .hint = "write a class, normal or pubsub, two sizes and seconds, such as pubsub 32mb 8mb 60",
-      .doc = "How much a client of Redis may leave unread, as redis.conf says it: a class, a size "
-             "at which it is closed, and a smaller one at which it is when it stays above it for "
-             "so many seconds. pubsub: clients with subscriptions; normal: the others. 0: no "
-             "limit.",
+      .doc = "Limits on unread output, as in redis.conf: a class (`normal` or `pubsub`), a hard "
+             "limit, a soft limit and the seconds allowed above it. 0 is unlimited.",
       .scope = Scope::RedisClients},
      {[](Pool& pool, const Value& value, Reader& reader) {
         if (const auto wrong = read_output_limits(value.text, pool.config.client_output_limits)) {
@@ -556,7 +513,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Enum,
       .default_text = "kvferry",
       .nutcracker_default_text = "twemproxy",
-      .doc = "Wording of the errors that kvferry makes itself.",
+      .doc = "Wording of kvferry's own errors.",
       .choices = kErrorStyleWords},
      kOptionField<&backend::PoolOptions::error_style>},
 };

@@ -105,8 +105,8 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "workers",
       .type = ValueType::Text,
       .default_text = "auto",
-      .doc = "`auto` (one per CPU, within the cgroup's CPU quota) or 1 to 256 threads that serve "
-             "clients. Each needs 2mb of `memory_limit`."},
+      .doc = "Worker threads: 1 to 256, or `auto` for one per CPU within the cgroup quota. Each "
+             "needs 2mb of `memory_limit`."},
      {set_workers,
       [](const Process& process, const Writer& writer) {
         return process.workers == 0 ? yaml_plain("auto") : writer.value(process.workers);
@@ -114,33 +114,32 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "io",
       .type = ValueType::Enum,
       .default_text = "auto",
-      .doc = "How workers wait for the kernel; auto takes io_uring where it works, else epoll.",
+      .doc = "I/O engine; `auto` prefers io_uring.",
       .choices = kIoWords},
      kField<Process, &Process::io>},
     {{.name = "batching",
       .type = ValueType::Text,
       .default_text = "auto",
-      .doc = "Whether a worker waits between event-loop iterations to save CPU time. `auto` waits "
-             "only while requests queue at every backend in use, for 500us at most. `off` never "
-             "waits. A time from `1us` to `5ms` is used whenever waiting gathers several events, "
-             "even if it adds latency."},
+      .doc = "Wait between event-loop iterations, to save CPU time. `auto` waits up to 500us while "
+             "requests queue at every backend in use, `off` never, and a time (`1us` to `5ms`) "
+             "whenever waiting gathers several events, even if it adds latency."},
      {set_batching, write_batching}},
     {{.name = "memory_limit",
       .type = ValueType::Bytes,
       .least = 16 * kMegabyte,
       .most = 1024 * kGigabyte,
       .default_text = "1gb",
-      .doc = "Memory for requests and replies in flight. Near it, new requests are refused early. "
-             "The embedded store counts apart."},
+      .doc = "Memory for requests and replies in flight, excluding the store. Near it, new "
+             "requests are refused."},
      kField<Process, &Process::memory_limit_bytes>},
     {{.name = "item_size_max",
       .type = ValueType::Bytes,
       .least = kKilobyte,
       .most = kGigabyte,
       .default_text = "1gb",
-      .doc = "Largest value that passes through a pool. Servers have limits of their own."},
+      .doc = "Largest value that pools forward."},
      kField<Process, &Process::item_bytes_max>},
-    {{.name = "log", .type = ValueType::Mapping, .doc = "See the table \"Log\"."},
+    {{.name = "log", .type = ValueType::Mapping, .doc = "See [Log](#log)."},
      {[](Process& process, const Value& value, Reader& reader) {
         read_group(value, reader, log_keys(), {"'log'", "log."}, process.log);
       },
@@ -149,13 +148,9 @@ constexpr Key<Process> kProcessKeys[] = {
       }}},
     {{.name = "admin",
       .type = ValueType::Mapping,
-      .doc =
-          "The HTTP endpoint with metrics and reports; see the table \"Admin\". Off without this "
-          "key."},
+      .doc = "The [admin server](#admin), which is off without this key."},
      {set_admin, write_admin}},
-    {{.name = "store",
-      .type = ValueType::Mapping,
-      .doc = "The embedded store; see the table \"Store\"."},
+    {{.name = "store", .type = ValueType::Mapping, .doc = "See [Store](#store)."},
      {[](Process& process, const Value& value, Reader& reader) {
         read_group(value, reader, store_keys(), {"'store'", "store."}, process.store,
                    reserved_store_keys());
@@ -168,54 +163,47 @@ constexpr Key<Process> kProcessKeys[] = {
       .least = -1,
       .most = kHourMillis * 1000,
       .default_text = "10000",
-      .doc = "Requests that take this many microseconds enter the slow log, which `SLOWLOG GET`, "
-             "`stats slowlog` and `/slowlog` show. 0: all do. -1: none does."},
+      .doc = "Slow log threshold in microseconds; 0 logs all requests, and -1 none."},
      kField<Process, &Process::slowlog_us>},
     {{.name = "monitor_rate",
       .type = ValueType::Int,
       .least = 1,
       .most = 1000000,
       .default_text = "1",
-      .doc = "MONITOR of Redis clients shows one request in so many."},
+      .doc = "`MONITOR` shows one request in this many."},
      kField<Process, &Process::monitor_rate>},
     {{.name = "expose_keys",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Show key names in the reports of hot keys and big keys, in the log, in `/slowlog` "
-             "and in the slow log's memcached requests. Otherwise a key appears as its hash."},
+      .doc = "Whether key reports, the log, `/slowlog` and memcached's slow log show key names "
+             "instead of hashes."},
      kField<Process, &Process::exposes_keys>},
-    {{.name = "hot_keys",
-      .type = ValueType::Mapping,
-      .doc = "Finds hot keys and big keys; see the table \"Hot keys\"."},
+    {{.name = "hot_keys", .type = ValueType::Mapping, .doc = "See [Hot keys](#hot-keys)."},
      {read_hot_keys, write_hot_keys}},
-    {{.name = "observability",
-      .type = ValueType::Mapping,
-      .doc = "Exports OpenTelemetry traces; see the table \"Tracing\"."},
+    {{.name = "observability", .type = ValueType::Mapping, .doc = "See [Tracing](#tracing)."},
      {read_tracing, [](const Process& process,
                        const Writer& writer) { return write_tracing(process.tracing, writer); }}},
     {{.name = "drain_timeout",
       .type = ValueType::Duration,
       .most = kHourMillis,
       .default_text = "30s",
-      .doc = "How long requests in flight may take to end when the program stops or a pool goes."},
+      .doc = "Time that requests may take to finish at shutdown or a pool's removal."},
      kField<Process, &Process::drain_timeout>},
     {{.name = "shutdown_delay",
       .type = ValueType::Duration,
       .most = kHourMillis,
       .default_text = "0s",
-      .doc =
-          "How long kvferry keeps serving after SIGTERM, with `/readyz` at 503, before it closes "
-          "its listeners."},
+      .doc = "Time that kvferry keeps serving after SIGTERM, with `/readyz` at 503."},
      kField<Process, &Process::shutdown_delay>},
     {{.name = "run_as",
       .type = ValueType::Text,
-      .doc = "The user that kvferry becomes if it is started as root. It changes once it has read "
-             "the configuration, and before it opens any other file or port."},
+      .doc = "User that a root process becomes after reading the configuration, before opening "
+             "other files or ports."},
      kField<Process, &Process::run_as>},
     {{.name = kExpandEnvKey,
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Expand [environment variables](#environment-variables) in the values of this file."},
+      .doc = "Whether this file expands [environment variables](#environment-variables)."},
      {[](Process& process, const Value& value, Reader&) {
         process.has_expanded_files = process.has_expanded_files || value.flag;
       },
@@ -223,40 +211,37 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "watch",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Reload when a configuration file changes."},
+      .doc = "Whether a changed configuration file triggers a reload."},
      kField<Process, &Process::watch>},
     {{.name = "takeover_socket",
       .type = ValueType::Text,
-      .doc =
-          "Path of a Unix socket for upgrades in place. A process that starts with the same path "
-          "takes the listeners, the clients and the store over from the running one."},
+      .doc = "Unix socket for upgrades in place. A new process with the same path takes over the "
+             "listeners, clients and store."},
      kField<Process, &Process::takeover_socket>},
     {{.name = "takeover_timeout",
       .type = ValueType::Duration,
       .least = 10,
       .most = kHourMillis,
       .default_text = "2s",
-      .doc = "How long an upgrade in place keeps clients paused for a request or transaction that "
-             "has not finished, or for a new process that makes no progress."},
+      .doc = "Time that an upgrade pauses clients for an unfinished request or transaction, or a "
+             "stalled new process."},
      kField<Process, &Process::takeover_timeout>},
     {{.name = "reload_on_hup",
       .type = ValueType::Bool,
       .default_text = "true",
-      .doc = "SIGHUP opens the log file anew and reloads the configuration; with false it does the "
-             "former only, as twemproxy does."},
+      .doc = "SIGHUP reloads the configuration. With `false` it only reopens the log, as in "
+             "twemproxy."},
      kField<Process, &Process::reload_on_hup>},
     {{.name = "routes",
       .type = ValueType::List,
       .hint = "each entry begins with - and has the keys listen, map and default",
-      .doc = "Listeners whose requests native routes decide on; see the table \"Routes\"."},
+      .doc = "See [Routes](#routes)."},
      // The loader reads this key and `lua`, since it knows which addresses are taken.
      {[](Process&, const Value&, Reader&) {},
       [](const Process& process, const Writer& writer) {
         return write_routes(process.routes, writer);
       }}},
-    {{.name = "lua",
-      .type = ValueType::Mapping,
-      .doc = "Listeners whose requests Lua scripts decide on; see the table \"Lua\"."},
+    {{.name = "lua", .type = ValueType::Mapping, .doc = "See [Lua](#lua)."},
      {[](Process&, const Value&, Reader&) {},
       [](const Process& process, const Writer& writer) {
         return process.lua ? writer.block_mapping(lua_keys(), *process.lua) : YamlValue();
@@ -264,10 +249,8 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "users",
       .type = ValueType::List,
       .hint = "each entry is a text such as \"user app on >secret ~app:* +@all\"",
-      .doc = "Who Redis clients may be, and what they may do then: a list of texts with the rules "
-             "of `ACL SETUSER`, and kvferry's own (`role`, `pool`, `rps`, `max_clients`); see "
-             "[redis.md](redis.md#users). A password may stand elsewhere: `>file:/path`, "
-             "`>env:NAME`."},
+      .doc = "[Redis users](redis.md#users), as `ACL SETUSER` rules. A password may be "
+             "`>file:/path` or `>env:NAME`."},
      {[](Process& process, const Value& value, Reader& reader) {
         reader.remember_users(*value.key_node);
         read_users(value, reader, process.users);
@@ -275,8 +258,8 @@ constexpr Key<Process> kProcessKeys[] = {
       write_users}},
     {{.name = "acl_file",
       .type = ValueType::Text,
-      .doc = "A file of users in the place of `users`, as redis-server has them. `ACL LOAD` reads "
-             "it again, as each reload does, and `ACL SAVE` writes it."},
+      .doc = "Redis ACL file, instead of `users`. Reloads and `ACL LOAD` read it, and `ACL SAVE` "
+             "writes it."},
      {[](Process& process, const Value& value, Reader& reader) {
         reader.remember_users(*value.key_node);
         process.acl_file = value.text;
@@ -285,20 +268,18 @@ constexpr Key<Process> kProcessKeys[] = {
 };
 
 constexpr Key<base::LogOptions> kLogKeys[] = {
-    {{.name = "file",
-      .type = ValueType::Text,
-      .doc = "Path of the log file. Without it the log goes to standard error."},
+    {{.name = "file", .type = ValueType::Text, .doc = "Log file; standard error by default."},
      kField<base::LogOptions, &base::LogOptions::file>},
     {{.name = "level",
       .type = ValueType::Enum,
       .default_text = "info",
-      .doc = "The least important lines that are written.",
+      .doc = "Lowest severity that is logged.",
       .choices = kLogLevelWords},
      kField<base::LogOptions, &base::LogOptions::level>},
     {{.name = "format",
       .type = ValueType::Enum,
       .default_text = "default",
-      .doc = "default: text for people. json: one object a line.",
+      .doc = "Text, or one JSON object per line.",
       .choices = kLogFormatWords},
      kField<base::LogOptions, &base::LogOptions::format>},
 };
@@ -306,14 +287,13 @@ constexpr Key<base::LogOptions> kLogKeys[] = {
 constexpr Key<AdminOptions> kAdminKeys[] = {
     {{.name = "listen",
       .type = ValueType::Endpoint,
-      .doc = "Address of the endpoint, such as `127.0.0.1:9115`. Required inside `admin`."},
+      .doc = "Address of the HTTP server, such as `127.0.0.1:9115`. Required."},
      kField<AdminOptions, &AdminOptions::endpoint>},
     {{.name = "token",
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Bearer token that all paths require but `/healthz`, `/readyz` and the dashboard's "
-             "files."},
+      .doc = "Bearer token for all paths except `/healthz`, `/readyz` and the dashboard's files."},
      kField<AdminOptions, &AdminOptions::token>},
 };
 
@@ -323,26 +303,23 @@ constexpr Key<StoreOptions> kStoreKeys[] = {
       .least = kMegabyte,
       .most = 1024 * kGigabyte,
       .default_text = "64mb",
-      .doc = "Memory for items. When it is full, old ones go."},
+      .doc = "Memory for items, beyond which old ones are evicted."},
      kField<StoreOptions, &StoreOptions::memory_bytes>},
     {{.name = "item_size_max",
       .type = ValueType::Bytes,
       .least = kKilobyte,
       .most = kGigabyte,
       .default_text = "1mb",
-      .doc = "Largest value that the store takes."},
+      .doc = "Largest value that the store accepts."},
      kField<StoreOptions, &StoreOptions::item_bytes_max>},
     {{.name = "snapshot",
       .type = ValueType::Text,
-      .doc =
-          "A file that items are written to at a clean end, and read from at the next start; see "
-          "[operations](operations.md#warm-start)."},
+      .doc = "File for a [warm start](operations.md#warm-start), written at a clean shutdown."},
      kField<StoreOptions, &StoreOptions::snapshot>},
     {{.name = "on_bad_snapshot",
       .type = ValueType::Enum,
       .default_text = "refuse",
-      .doc =
-          "Whether kvferry starts without items when the snapshot cannot be read, or not at all.",
+      .doc = "Startup behaviour when the snapshot is unreadable.",
       .choices = kOnBadSnapshotWords},
      kField<StoreOptions, &StoreOptions::on_bad_snapshot>},
     {{.name = "snapshot_timeout",
@@ -350,9 +327,8 @@ constexpr Key<StoreOptions> kStoreKeys[] = {
       .least = 1,
       .most = 24 * kHourMillis,
       .default_text = "1m",
-      .doc =
-          "How long the start may wait for items, which are fewer then; and how long the end may, "
-          "which leaves no snapshot then."},
+      .doc = "Time limit for loading the snapshot, which then stays partial, and for writing it, "
+             "which then leaves none."},
      kField<StoreOptions, &StoreOptions::snapshot_timeout>},
 };
 

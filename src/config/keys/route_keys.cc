@@ -29,16 +29,14 @@ constexpr Key<Entry> kEntryKeys[] = {
     {{.name = "name",
       .type = ValueType::Text,
       .default_text = "routes",
-      .doc = "What messages and metrics call it."},
+      .doc = "Name in messages and metrics."},
      {[](Entry& entry, const Value& value, Reader&) { entry.config.name = value.text; },
       [](const RouteConfig& entry, const Writer&) {
         YamlValue name = yaml_scalar(entry.name);
         name.is_required = true;
         return name;
       }}},
-    {{.name = "listen",
-      .type = ValueType::Listen,
-      .doc = "Where clients connect, as in a pool. Required."},
+    {{.name = "listen", .type = ValueType::Listen, .doc = "As in a pool. Required."},
      {[](Entry& entry, const Value& value, Reader& reader) {
         read_listen(value, reader, entry.listeners);
       },
@@ -48,18 +46,17 @@ constexpr Key<Entry> kEntryKeys[] = {
     {{.name = "protocol",
       .type = ValueType::Enum,
       .default_text = "memcache",
-      .doc = "What clients speak, and the servers of the pools behind the routes.",
+      .doc = "Protocol of the clients and pools.",
       .choices = kRouteProtocolWords,
       .later_choices = kLaterRouteProtocolWords},
      kField<Entry, &RouteConfig::is_redis>},
     {{.name = "map",
       .type = ValueType::Mapping,
-      .doc = "How a key begins, and the route for such keys; of several that fit, the longest "
-             "decides."},
+      .doc = "Routes by key prefix; the longest match wins."},
      {[](Entry& entry, const Value& value, Reader&) { entry.map = value.node; }, write_map}},
     {{.name = "default",
       .type = ValueType::Route,
-      .doc = "The route for all other keys; without it they get an error."},
+      .doc = "Route for other keys, which otherwise get an error."},
      {[](Entry& entry, const Value& value, Reader&) { entry.fallback = value.node; },
       [](const RouteConfig& entry, const Writer& writer) {
         const RouteSpec& spec = entry.spec;
@@ -71,20 +68,20 @@ constexpr Key<Entry> kEntryKeys[] = {
       .least = 1,
       .most = 65535,
       .default_text = "512",
-      .doc = "As the key of a pool."},
+      .doc = "As in a pool."},
      {[](Entry& entry, const Value& value, Reader&) { entry.backlog = to_u32(value); },
       kNotWritten}},
     {{.name = "client_connections",
       .type = ValueType::Int,
       .most = 1000000,
       .default_text = "0",
-      .doc = "As the key of a pool."},
+      .doc = "As in a pool."},
      {[](Entry& entry, const Value& value, Reader&) { entry.max_clients = to_u32(value); },
       kNotWritten}},
     {{.name = "reuseport",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "As the key of a pool."},
+      .doc = "As in a pool."},
      {[](Entry& entry, const Value& value, Reader&) { entry.reuse_port = value.flag; },
       [](const RouteConfig& entry, const Writer& writer) {
         return write_reuseport(entry.listeners, writer);
@@ -93,14 +90,13 @@ constexpr Key<Entry> kEntryKeys[] = {
       .type = ValueType::Duration,
       .most = 24 * kHourMillis,
       .default_text = "0s",
-      .doc = "As the key of a pool."},
+      .doc = "As in a pool."},
      kField<Entry, &RouteConfig::client_idle_timeout>},
     {{.name = "redis_auth",
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Password that clients need, with `protocol: redis`. Those of the pools are for their "
-             "servers."},
+      .doc = "Password for Redis clients, independent of the pools' passwords."},
      kField<Entry, &RouteConfig::redis_auth>},
 };
 
@@ -153,60 +149,50 @@ void set_children(Draft& draft, const Value& value, Reader& reader) {
 }
 
 constexpr Key<Draft> kChild = {
-    {.name = "child", .type = ValueType::Route, .doc = "Where requests go. Required."},
+    {.name = "child", .type = ValueType::Route, .doc = "The destination. Required."},
     {set_child, write_child<0>}};
-constexpr Key<Draft> kChildren = {
-    {.name = "children",
-     .type = ValueType::Routes,
-     .doc = "Where requests go: a list, or a mapping of routes by zone. Required."},
-    {set_children, write_children}};
-constexpr Key<Draft> kMiss = {
-    {.name = "miss",
-     .type = ValueType::Bool,
-     .default_text = "false",
-     .doc = "With true a miss of a read is no reason to stop: other children are tried, or waited "
-            "for."},
-    kField<Draft, &RouteSpec::goes_on_after_miss>};
+constexpr Key<Draft> kChildren = {{.name = "children",
+                                   .type = ValueType::Routes,
+                                   .doc = "A list, or a mapping by zone. Required."},
+                                  {set_children, write_children}};
+constexpr Key<Draft> kMiss = {{.name = "miss",
+                               .type = ValueType::Bool,
+                               .default_text = "false",
+                               .doc = "Whether other children are consulted after a miss."},
+                              kField<Draft, &RouteSpec::goes_on_after_miss>};
 constexpr Key<Draft> kZoneMiss = {{.name = "miss",
                                    .type = ValueType::Bool,
                                    .default_text = "true",
-                                   .doc = "With false a miss in the local zone is the answer."},
+                                   .doc = "With `false`, a local miss is final."},
                                   kMiss.binding};
 constexpr Key<Draft> kWait = {
     {.name = "wait",
      .type = ValueType::Duration,
      .least = 1,
      .most = kHourMillis,
-     .doc = "How long a child is waited for (`failover`), or all of them (`allfastest`)."},
+     .doc = "Time limit per child (`failover`) or in total (`allfastest`)."},
     kField<Draft, &RouteSpec::wait>};
-constexpr Key<Draft> kZone = {{.name = "local_zone",
-                               .type = ValueType::Text,
-                               .doc = "The name of the child that comes first."},
-                              {[](Draft& draft, const Value& value, Reader&) {
-                                 draft.zone = value.text;
-                                 draft.zone_node = value.node;
-                               },
-                               [](const RouteSpec& spec, const Writer&) {
-                                 const bool has_zone = spec.kind == RouteKind::ZoneFailover ||
-                                                       spec.fixed_children != 0;
-                                 return has_zone ? yaml_scalar(spec.zones.front()) : YamlValue();
-                               }}};
+constexpr Key<Draft> kZone = {
+    {.name = "local_zone", .type = ValueType::Text, .doc = "Child that is tried first."},
+    {[](Draft& draft, const Value& value, Reader&) {
+       draft.zone = value.text;
+       draft.zone_node = value.node;
+     },
+     [](const RouteSpec& spec, const Writer&) {
+       const bool has_zone = spec.kind == RouteKind::ZoneFailover || spec.fixed_children != 0;
+       return has_zone ? yaml_scalar(spec.zones.front()) : YamlValue();
+     }}};
 constexpr Key<Draft> kStats = {
     {.name = "stats",
      .type = ValueType::Bool,
      .default_text = "true",
-     .doc =
-         "Counts further tries, refused requests, hits and misses, or joined reads, in the metric "
-         "`kvferry_route_events_total` and in `stats routes`."},
+     .doc = "Whether the route keeps counters."},
     {[](Draft& draft, const Value& value, Reader&) { draft.counts = value.flag; },
      [](const RouteSpec& spec, const Writer& writer) {
        return spec.counter.empty() ? writer.value(false) : YamlValue();
      }}};
 constexpr Key<Draft> kStatsName = {
-    {.name = "stats_name",
-     .type = ValueType::Text,
-     .doc = "The label of the metric; without it the name of the entry and the beginning of the "
-            "key."},
+    {.name = "stats_name", .type = ValueType::Text, .doc = "Counter name."},
     kField<Draft, &RouteSpec::counter>};
 
 constexpr Key<Draft> kDirectKeys[] = {kChild};
@@ -219,7 +205,7 @@ constexpr Key<Draft> kFailoverKeys[] = {
       .type = ValueType::Int,
       .least = 1,
       .most = static_cast<std::int64_t>(kRouteChildrenMax),
-      .doc = "Most children that one request is sent to; all of them unless given."},
+      .doc = "Maximum children tried; all by default."},
      {[](Draft& draft, const Value& value, Reader&) { draft.spec.tries_max = to_u32(value); },
       [](const RouteSpec& spec, const Writer& writer) {
         return spec.tries_max == 0 ? YamlValue() : writer.value(spec.tries_max);
@@ -227,8 +213,7 @@ constexpr Key<Draft> kFailoverKeys[] = {
     {{.name = "shuffle",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Each request tries the children in an order of its own, the local zone before the "
-             "others."},
+      .doc = "Each request tries the children in random order, the local zone first."},
      kField<Draft, &RouteSpec::shuffles>},
     kWait,
     kZone,
@@ -237,12 +222,12 @@ constexpr Key<Draft> kFailoverKeys[] = {
 };
 constexpr Key<Draft> kZoneFailoverKeys[] = {kChildren, kZoneMiss, kZone, kStats, kStatsName};
 constexpr Key<Draft> kSplitKeys[] = {
-    {{.name = "child_a", .type = ValueType::Route, .doc = "Its answer counts. Required."},
+    {{.name = "child_a", .type = ValueType::Route, .doc = "Child that replies. Required."},
      {[](Draft& draft, const Value& value, Reader& reader) {
         draft.child_a = read_route(*value.node, draft, reader);
       },
       write_child<0>}},
-    {{.name = "child_b", .type = ValueType::Route, .doc = "Its answer does not. Required."},
+    {{.name = "child_b", .type = ValueType::Route, .doc = "Mirror. Required."},
      {[](Draft& draft, const Value& value, Reader& reader) {
         draft.child_b = read_route(*value.node, draft, reader);
       },
@@ -252,23 +237,23 @@ constexpr Key<Draft> kSplitKeys[] = {
       .least = 1,
       .most = 100,
       .default_text = "100",
-      .doc = "Of so many keys in a hundred child_b gets the requests; always of the same ones."},
+      .doc = "Percentage of keys mirrored, always the same ones."},
      kField<Draft, &RouteSpec::percent>},
     {{.name = "writes_only",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "child_b gets no reads."},
+      .doc = "Whether only writes are mirrored."},
      kField<Draft, &RouteSpec::writes_only>},
 };
 constexpr Key<Draft> kReadWriteKeys[] = {
-    {{.name = "read", .type = ValueType::Route, .doc = "Gets what only reads. Required."},
+    {{.name = "read", .type = ValueType::Route, .doc = "Route for reads. Required."},
      {[](Draft& draft, const Value& value, Reader& reader) {
         draft.child_a = read_route(*value.node, draft, reader);
       },
       write_child<0>}},
     {{.name = "write",
       .type = ValueType::Route,
-      .doc = "Gets everything else, and transactions. Required."},
+      .doc = "Route for other commands and transactions. Required."},
      {[](Draft& draft, const Value& value, Reader& reader) {
         draft.child_b = read_route(*value.node, draft, reader);
       },
@@ -279,12 +264,12 @@ constexpr Key<Draft> kRenameKeys[] = {
     {{.name = "to",
       .type = ValueType::Text,
       .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
-      .doc = "How the keys begin for the child; `\"\"` takes the beginning away. Required."},
+      .doc = "New prefix, which may be `\"\"`. Required."},
      {read_field<Draft, &RouteSpec::text>, write_spec_text}},
     {{.name = "from",
       .type = ValueType::Text,
       .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
-      .doc = "How they begin before; without it as the entry of `map` says in which this stands."},
+      .doc = "Old prefix; by default that of the `map` entry."},
      {[](Draft& draft, const Value& value, Reader&) { draft.spec.prefixes = {value.text}; },
       [](const RouteSpec& spec, const Writer&) { return yaml_scalar(spec.prefixes.front()); }}},
 };
@@ -294,7 +279,7 @@ constexpr Key<Draft> kTtlKeys[] = {
       .type = ValueType::Int,
       .least = -1,
       .most = kIntMax,
-      .doc = "Seconds, or a Unix time, as memcached takes them. Required."},
+      .doc = "Seconds or a Unix time, as in memcached. Required."},
      {[](Draft& draft, const Value& value, Reader&) { draft.spec.text = value.text; },
       [](const RouteSpec& spec, const Writer&) { return yaml_plain(spec.text); }}},
 };
@@ -304,14 +289,14 @@ constexpr Key<Draft> kRateLimitKeys[] = {
       .type = ValueType::Int,
       .least = 1,
       .most = kIntMax,
-      .doc = "Tokens in a full bucket; a request takes one, and the last one stays. Required."},
+      .doc = "Bucket size; the last token is never spent. Required."},
      kField<Draft, &RouteSpec::bucket, &route::TokenBucketOptions::limit>},
     {{.name = "fillrate",
       .type = ValueType::Int,
       .least = 1,
       .most = kIntMax,
       .default_text = "1",
-      .doc = "Tokens that come in each tick."},
+      .doc = "Tokens added per tick."},
      kField<Draft, &RouteSpec::bucket, &route::TokenBucketOptions::fill_rate>},
     {{.name = "tickrate",
       .type = ValueType::Millis,
@@ -328,12 +313,12 @@ constexpr Key<Draft> kRateLimitKeys[] = {
     {{.name = "global",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "One bucket for all workers; else each has one of this size."},
+      .doc = "Whether all workers share one bucket, instead of one each."},
      kField<Draft, &RouteSpec::is_bucket_shared>},
     {{.name = "fail_until_limit",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Turns it round: only what is above the limit is forwarded."},
+      .doc = "Whether only requests above the limit are forwarded."},
      kField<Draft, &RouteSpec::fails_until_limit>},
     kStats,
     kStatsName,
@@ -345,28 +330,27 @@ constexpr Key<Draft> kNearKeys[] = {
       .type = ValueType::Duration,
       .least = 1,
       .most = kHourMillis,
-      .doc = "How old what is served may be, counted from when it was asked for. Required."},
+      .doc = "Maximum age of a reply, counted from its request. Required."},
      kField<Draft, &RouteSpec::near_ttl>},
     {{.name = "max_value",
       .type = ValueType::Bytes,
       .least = 1,
       .most = kGigabyte,
       .default_text = "64kb",
-      .doc =
-          "Larger values are passed on and not kept; nor are those that the store does not take."},
+      .doc = "Largest cached value, within the store's own limit."},
      kField<Draft, &RouteSpec::near_value_bytes_max>},
     {{.name = "memory",
       .type = ValueType::Bytes,
       .least = kMegabyte,
       .most = 1024 * kGigabyte,
       .default_text = "64mb",
-      .doc = "Memory for copies, beside that of the embedded store. When it is full, old ones go."},
+      .doc = "Cache size, separate from the embedded store."},
      kField<Draft, &RouteSpec::near_memory_bytes>},
     {{.name = "mode",
       .type = ValueType::Enum,
       .default_text = "ttl",
-      .doc = "ttl: a write that bypasses the route is seen after `ttl`. tracked: the Redis servers "
-             "report it at once; this needs Redis clients and Redis 6 or later.",
+      .doc = "`ttl` sees other writers after `ttl`, and `tracked` at once. `tracked` needs Redis "
+             "clients and Redis 6 or later.",
       .choices = kNearModeWords},
      kField<Draft, &RouteSpec::is_near_tracked>},
     kStats,
@@ -374,9 +358,7 @@ constexpr Key<Draft> kNearKeys[] = {
 };
 constexpr std::array<std::string_view, 2> kFlagPolicyWords = {"drop", "prefix"};
 constexpr Key<Draft> kBridgeKeys[] = {
-    {{.name = "child",
-      .type = ValueType::Route,
-      .doc = "Where requests go in the other protocol. Required."},
+    {{.name = "child", .type = ValueType::Route, .doc = "Route in the other protocol. Required."},
      {[](Draft& draft, const Value& value, Reader& reader) {
         RouteDraft beyond = draft;
         beyond.is_redis = !draft.is_redis;
@@ -388,9 +370,8 @@ constexpr Key<Draft> kBridgeKeys[] = {
     {{.name = "flags",
       .type = ValueType::Enum,
       .default_text = "drop",
-      .doc =
-          "What becomes of the flags of memcached's items. drop: those that are not 0 are refused. "
-          "prefix: they are kept before the value, which other clients of Redis see.",
+      .doc = "`drop` refuses nonzero memcached flags. `prefix` stores them before the value, where "
+             "other Redis clients see them.",
       .choices = kFlagPolicyWords},
      kField<Draft, &RouteSpec::keeps_flags>},
 };
@@ -398,7 +379,7 @@ constexpr Key<Draft> kCoalesceKeys[] = {kChild, kStats, kStatsName};
 constexpr Key<Draft> kErrorKeys[] = {
     {{.name = "text",
       .type = ValueType::Text,
-      .doc = "What stands behind `SERVER_ERROR `, or `-ERR ` for clients of Redis. Required."},
+      .doc = "Message after `SERVER_ERROR` or `-ERR`. Required."},
      {read_field<Draft, &RouteSpec::text>, write_spec_text}},
 };
 
@@ -413,55 +394,46 @@ constexpr std::string_view kNeedsReadWrite[] = {"read", "write"};
 constexpr std::string_view kNeedsTo[] = {"child", "to"};
 
 constexpr RouteKindInfo kKinds[] = {
-    {"direct", RouteKind::Direct, kDirectKeys, kNeedsChild, "Forwards to its child."},
+    {"direct", RouteKind::Direct, kDirectKeys, kNeedsChild, "The route forwards to its child."},
     {"failover", RouteKind::Failover, kFailoverKeys, kNeedsChildren,
-     "Tries its children in order, or the child of `local_zone` first, until one succeeds. An "
-     "error that the request itself or a limit of kvferry causes is returned without trying "
-     "another child."},
+     "The route tries its children in order until one succeeds. Errors caused by the request or by "
+     "a limit of kvferry are final."},
     {"zfailover", RouteKind::ZoneFailover, kZoneFailoverKeys, kNeedsZone,
-     "Asks the child of the local zone; when that gives no good answer, all others at once."},
+     "The route tries the local zone, and then all other children concurrently."},
     {"allfastest", RouteKind::AllFastest, kFastestKeys, kNeedsChildren,
-     "Asks all; the first good answer is the answer."},
+     "The route sends to all children and returns the first good reply."},
     {"allsync", RouteKind::AllSync, kChildrenKeys, kNeedsChildren,
-     "Asks all and waits for all; the first error in order answers, else the last child."},
+     "The route waits for all children, and returns the first error in their order, or else the "
+     "last child's reply."},
     {"allasync", RouteKind::AllAsync, kChildrenKeys, kNeedsChildren,
-     "Asks all and waits for none; answers as `null` does."},
+     "The route sends to all children and replies at once, as `null` does."},
     {"split", RouteKind::Split, kSplitKeys, kNeedsBoth,
-     "Asks both; the first one answers. So the second one is a mirror, of all or of some "
-     "requests."},
+     "The route returns the first child's reply and mirrors requests to the second."},
     {"readwrite", RouteKind::ReadWrite, kReadWriteKeys, kNeedsReadWrite,
-     "Picks by whether the command may change something."},
+     "The route separates reads from writes."},
     {"rename", RouteKind::Rename, kRenameKeys, kNeedsTo,
-     "Gives keys another beginning. Names of keys in replies are those of the server.",
+     "The route replaces the key prefix. Key names in replies stay the server's.",
      RouteClients::Redis},
-    {"random", RouteKind::Random, kChildrenKeys, kNeedsChildren,
-     "Forwards to one of its children, by lot."},
+    {"random", RouteKind::Random, kChildrenKeys, kNeedsChildren, "The route picks a random child."},
     {"ttl", RouteKind::Ttl, kTtlKeys, kNeedsTtl,
-     "Forwards `ms`, `set`, `add` and `cas` with another time to live; refuses other commands.",
+     "The route overrides the TTL of `ms`, `set`, `add` and `cas`, and refuses other commands.",
      RouteClients::Memcached},
     {"ratelim", RouteKind::RateLimit, kRateLimitKeys, kNeedsLimit,
-     "Forwards as long as there are tokens; answers the rest as `null` does, and clients of Redis "
-     "with an error."},
+     "A token bucket limits the rate. Excess requests get the reply of `null`, or a Redis error."},
     {"nearcache", RouteKind::NearCache, kNearKeys, kNeedsTtl,
-     "Keeps what its child has answered to reads for a short time, and answers the next reads "
-     "itself. What is written through it is dropped."},
+     "The route caches its child's replies to reads. Writes through it invalidate them."},
     {"coalesce", RouteKind::Coalesce, kCoalesceKeys, kNeedsChild,
-     "Forwards one of several identical reads that are under way at once; its answer is that of "
-     "all.",
-     RouteClients::Memcached},
+     "The route merges identical concurrent reads into one.", RouteClients::Memcached},
     {"bridge", RouteKind::Bridge, kBridgeKeys, kNeedsChild,
-     "Forwards in the other protocol: clients of memcached to pools of Redis, and the reverse. "
-     "[lua.md](lua.md#bridges) says what becomes of each command."},
-    {"null", RouteKind::Null, {}, {}, "Answers as a server without items does, and asks nobody."},
-    {"error", RouteKind::Error, kErrorKeys, kNeedsText, "Answers with an error."},
+     "The route [translates](lua.md#bridges) between the memcached and Redis protocols."},
+    {"null", RouteKind::Null, {}, {}, "The route replies as an empty server would."},
+    {"error", RouteKind::Error, kErrorKeys, kNeedsText, "The route returns an error."},
     {"commands",
      RouteKind::Commands,
      {},
      {},
-     "Picks by the command: a mapping from commands (`get`, `set`, `mg`, ...) to routes, and "
-     "`all` for the others. With `protocol: redis` also from categories (`\"@hash\"`): a name "
-     "counts "
-     "more, and of several categories the last one."},
+     "A mapping from commands, or `all` for the rest, to routes. Redis categories (`\"@hash\"`) "
+     "work too: a name beats a category, and the last category wins."},
 };
 
 }  // namespace

@@ -26,46 +26,41 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
     {{.name = "convergence",
       .type = ValueType::Enum,
       .default_text = "off",
-      .doc = "`on` gives every key a version and repairs replicas that differ. It must be equal on "
-             "all nodes.",
+      .doc = "`on` versions every key and repairs replicas that differ. All nodes must agree.",
       .choices = kConvergenceWords},
      kConvergenceField<&ConvergenceOptions::is_on>},
     {{.name = "ordering_datacenter",
       .type = ValueType::Text,
-      .doc = "The datacenter that orders updates such as `INCR`, or `local` to let each datacenter "
-             "order its own. A ring of several datacenters requires it, and it must be equal on "
-             "all nodes. An entry of `bucket_types` may override it."},
+      .doc = "Datacenter that orders updates such as `INCR`, or `local` for each its own; a bucket "
+             "type may override it. Required with several datacenters, and equal on all nodes."},
      kConvergenceField<&ConvergenceOptions::ordering_datacenter>},
     {{.name = "version_db",
       .type = ValueType::Int,
       .most = kInt32Max,
       .default_text = "15",
-      .doc = "The database in which Redis servers keep the versions. It must differ from the "
-             "database that holds the data."},
+      .doc = "Redis database for versions, which must differ from that of the data."},
      kConvergenceField<&ConvergenceOptions::version_db>},
     {{.name = "version_memory_limit",
       .type = ValueType::Bytes,
       .most = kConvergenceBytesMax,
       .default_text = "0",
-      .doc = "The memory that the node may use for the versions of memcached or the embedded "
-             "store. At the limit, new keys get an out-of-memory error. 0 means the store's own "
-             "memory limit."},
+      .doc = "Memory for the versions of memcached or the embedded store, beyond which new keys "
+             "are refused. 0 means the store's own limit."},
      kConvergenceField<&ConvergenceOptions::version_memory_limit_bytes>},
     {{.name = "read_repairs_enabled",
       .type = ValueType::Bool,
       .default_text = "true",
-      .doc = "A quorum read that finds an outdated replica starts its repair."},
+      .doc = "Quorum reads repair outdated replicas."},
      kConvergenceField<&ConvergenceOptions::repairs_reads>},
     {{.name = "enable_hinted_handoff",
       .type = ValueType::Bool,
       .default_text = "true",
-      .doc = "The node keeps a hint for each write that a peer has missed, and delivers it when "
-             "the peer returns."},
+      .doc = "The node keeps hints of a peer's missed writes, and delivers them when it returns."},
      kConvergenceField<&ConvergenceOptions::has_hints>},
     {{.name = "hint_dir",
       .type = ValueType::Text,
-      .doc = "A directory in which hints survive a restart. Each node needs its own. Without it, "
-             "hints stay in memory."},
+      .doc = "Directory, one per node, in which hints survive a restart. Without it, they stay in "
+             "memory."},
      kConvergenceField<&ConvergenceOptions::hint_dir>},
     {{.name = "hint_sync_interval",
       .type = ValueType::Duration,
@@ -73,7 +68,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kHourMillis,
       .default_text = "1s",
       .hint = "hints are written in the background, so a client never waits for this interval",
-      .doc = "How often new hints are written to `hint_dir` and synced."},
+      .doc = "Interval between syncs of `hint_dir`."},
      kConvergenceField<&ConvergenceOptions::hint_sync_interval>},
     {{.name = "hint_store_max_bytes",
       .type = ValueType::Bytes,
@@ -81,8 +76,8 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kConvergenceBytesMax,
       .default_text = "64mb",
       .hint = "to keep no hints, write enable_hinted_handoff: false",
-      .doc = "The size of the hints for all peers together, in memory and again in `hint_dir`. "
-             "Anti-entropy repairs the writes whose hints do not fit."},
+      .doc = "Total size of hints, in memory and again on disk. Anti-entropy repairs what does not "
+             "fit."},
      kConvergenceField<&ConvergenceOptions::hint_bytes_max>},
     {{.name = "hint_ttl_seconds",
       .type = ValueType::Int,
@@ -90,7 +85,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kInt32Max,
       .default_text = "86400",
       .hint = "to keep no hints, write enable_hinted_handoff: false",
-      .doc = "The age at which an undelivered hint is dropped."},
+      .doc = "Age at which undelivered hints expire."},
      {[](NodeDraft& draft, const Value& value, Reader&) {
         draft.file.node.convergence.hint_ttl = base::Seconds(value.number);
       },
@@ -103,7 +98,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kRepairIntervalMillisMax,
       .default_text = "10s",
       .hint = kRepairIntervalHint,
-      .doc = "The interval between anti-entropy rounds, which compare versions with each peer."},
+      .doc = "Interval between anti-entropy rounds."},
      kConvergenceField<&ConvergenceOptions::repair_interval>},
     {{.name = "sweep_interval",
       .type = ValueType::Duration,
@@ -111,7 +106,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kRepairIntervalMillisMax,
       .default_text = "5m",
       .hint = kRepairIntervalHint,
-      .doc = "The interval between sweeps, which remove the tombstones that all replicas have."},
+      .doc = "Interval between purges of tombstones that all replicas have."},
      kConvergenceField<&ConvergenceOptions::sweep_interval>},
     {{.name = "scrub_interval",
       .type = ValueType::Duration,
@@ -119,7 +114,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kRepairIntervalMillisMax,
       .default_text = "24h",
       .hint = kRepairIntervalHint,
-      .doc = "The interval between scrubs, which compare the content of all replicas."},
+      .doc = "Interval between comparisons of the replicas' content."},
      kConvergenceField<&ConvergenceOptions::scrub_interval>},
     {{.name = "repair_rate",
       .type = ValueType::Bytes,
@@ -127,7 +122,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .most = kConvergenceBytesMax,
       .default_text = "32mb",
       .hint = "write the bytes per second without '/s', such as 32mb",
-      .doc = "The bytes per second that the node may copy in the background."},
+      .doc = "Bytes per second for background repair."},
      kConvergenceField<&ConvergenceOptions::repair_bytes_per_second>},
     {{.name = "repair_value_max",
       .type = ValueType::Bytes,
@@ -136,8 +131,8 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .default_text = "64mb",
       .hint = "a value must fit into one message between nodes; split larger values over several "
               "keys",
-      .doc = "The largest value that repair copies. Larger ones are reported and stay different. "
-             "Copying a large collection blocks its Redis server meanwhile."},
+      .doc = "Largest value that is repaired; larger ones are only reported. Copying a large "
+             "collection blocks its Redis server."},
      kConvergenceField<&ConvergenceOptions::repair_value_bytes_max>},
 };
 
