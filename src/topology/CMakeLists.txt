@@ -1,5 +1,6 @@
 kvferry_library(topology
   SOURCES
+    carry_over.cc
     cluster_inquiry.cc
     cluster_replies.cc
     cluster_source.cc
@@ -20,6 +21,7 @@ kvferry_library(topology
     sentinel_source.cc
     sources.cc
   HEADERS
+    carry_over.h
     cluster_inquiry.h
     cluster_replies.h
     cluster_source.h

@@ -16,6 +16,9 @@
 namespace kvferry::topology {
 namespace {
 
+constexpr std::string_view kAddressesPrefix = "dns+";
+constexpr std::string_view kServicesPrefix = "dnssrv+";
+
 placement::ServerOptions discovered_server(const placement::ServerOptions& entry, std::string host,
                                            std::uint16_t port) {
   placement::ServerOptions server;
@@ -47,6 +50,20 @@ DnsServers sorted_servers(const placement::ServerOptions& entry,
 }
 
 }  // namespace
+
+std::string origin_of(const placement::ServerOptions& entry) {
+  const bool is_service = entry.discovery == placement::Discovery::Services;
+  return std::string(is_service ? kServicesPrefix : kAddressesPrefix) +
+         address_label(entry.host, entry.port);
+}
+
+std::string address_name_of(std::string_view origin) {
+  if (!origin.starts_with(kAddressesPrefix)) {
+    return {};
+  }
+  const auto parsed = placement::parse_host_and_port(origin.substr(kAddressesPrefix.size()));
+  return parsed ? parsed->host : std::string();
+}
 
 DnsServers servers_of_addresses(const placement::ServerOptions& entry,
                                 const net::Resolution& answer) {

@@ -9,6 +9,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -22,6 +24,11 @@ inline constexpr std::size_t kDnsServersMax = 1024;  // Of one name.
 inline constexpr std::uint32_t kSrvWeightMax = 100;
 
 using DnsServers = base::Result<std::vector<placement::ServerOptions>>;
+
+/// Returns the Shard::origin of the servers of a `dns+` or `dnssrv+` entry.
+std::string origin_of(const placement::ServerOptions& entry);
+/// Returns the host name in the origin of a `dns+` entry, and an empty text for any other origin.
+std::string address_name_of(std::string_view origin);
 
 /// Returns one server for each address, with the weight and the zone of `entry`.
 DnsServers servers_of_addresses(const placement::ServerOptions& entry,

@@ -21,8 +21,7 @@ DnsSource::Entry::Entry(DnsSource& owner, const placement::ServerOptions& config
     servers = {options};
     return;
   }
-  origin = (options.discovery == placement::Discovery::Services ? "dnssrv+" : "dns+") +
-           address_label(options.host, options.port);
+  origin = origin_of(options);
   is_awaited = true;
   if (source.context_.before == nullptr) {
     return;

@@ -35,8 +35,11 @@ GroupSource::GroupSource(SourceContext context)
   for (const backend::ServerGroup& configured : options.groups) {
     Group& group = groups_.emplace_back();
     for (const placement::ServerOptions& server : configured.servers) {
-      group.members.emplace_back().connection =
+      Member& member = group.members.emplace_back();
+      member.connection =
           std::make_unique<NodeConnection>(context_, rules.with_zone(server), NodeKind::Server);
+      member.is_stale =
+          context_.memory.stale_members.contains(address_label(server.host, server.port));
     }
     if (options.role_source == backend::RoleSource::Config) {
       group.primary = 0;
@@ -44,6 +47,19 @@ GroupSource::GroupSource(SourceContext context)
       group.primary = earlier_primary(*context_.before, configured);
     }
   }
+}
+
+SourceMemory GroupSource::memory() const {
+  SourceMemory memory;
+  for (const Group& group : groups_) {
+    for (const Member& member : group.members) {
+      if (member.is_stale) {
+        const placement::ServerOptions& server = member.connection->server();
+        memory.stale_members.insert(address_label(server.host, server.port));
+      }
+    }
+  }
+  return memory;
 }
 
 void GroupSource::begin_round() {
@@ -58,16 +74,22 @@ void GroupSource::begin_round() {
       if (!member.connection->is_busy()) {
         member.connection->ask(
             role_commands(),
-            [this, &member](const NodeConnection::Answer& answer) { on_role(member, answer); });
+            [this, &member, is_open = member.connection->is_open()](
+                const NodeConnection::Answer& answer) { on_role(member, is_open, answer); });
       }
     }
   }
 }
 
-void GroupSource::on_role(Member& member, const NodeConnection::Answer& answer) {
+void GroupSource::on_role(Member& member, bool is_same_connection,
+                          const NodeConnection::Answer& answer) {
   const base::Result<Role> role = answer ? parse_role((*answer)[0], (*answer)[1]) : answer.error();
   member.was_asked = true;
+  member.address = member.connection->address();
+  member.was_promoted = role && *role == Role::Primary && is_same_connection &&
+                        (member.was_promoted || member.role == Role::Replica);
   member.role = role ? std::optional(*role) : std::nullopt;
+  member.is_stale = member.is_stale && member.role != Role::Replica;
   member.problem = role ? "" : role.error().text();
   const auto is_asking = [](const Group& group) {
     return std::ranges::any_of(group.members,
@@ -78,33 +100,66 @@ void GroupSource::on_role(Member& member, const NodeConnection::Answer& answer) 
   }
 }
 
-std::string GroupSource::elect(Group& group) {
-  std::vector<std::size_t> primaries;
-  std::vector<std::string> labels;
-  std::vector<std::string> problems;
+void GroupSource::elect(Group& group) {
+  std::vector<std::size_t> claimants;
   for (std::size_t index = 0; index < group.members.size(); ++index) {
-    const Member& member = group.members[index];
+    if (Member& member = group.members[index]; member.role == Role::Primary) {
+      claimants.push_back(index);
+      // Its name may have been repointed to the server in use.
+      member.is_stale = member.is_stale && member.address != group.primary_address;
+    }
+  }
+  const auto candidate = std::ranges::find_if(
+      claimants, [&](std::size_t index) { return !group.members[index].is_stale; });
+  if (group.primary) {
+    Member& current = group.members[*group.primary];
+    current.is_stale = current.was_asked && !current.role && candidate != claimants.end();
+    if (current.role == Role::Replica || current.is_stale) {
+      group.primary.reset();
+    }
+  }
+  if (!group.primary && candidate != claimants.end()) {
+    group.primary = *candidate;
+  } else if (!group.primary && claimants.size() == 1) {
+    group.primary = claimants.front();
+  }
+  if (!group.primary) {
+    return;
+  }
+  Member& primary = group.members[*group.primary];
+  if (primary.role == Role::Primary) {
+    group.primary_address = primary.address;
+  }
+  const bool is_healthy = primary.role == Role::Primary && !primary.connection->is_busy();
+  for (const std::size_t index : claimants) {
+    Member& member = group.members[index];
+    member.is_stale = member.is_stale || (is_healthy && !member.was_promoted);
+  }
+  primary.is_stale = false;
+}
+
+std::string GroupSource::problem_of(const Group& group) {
+  std::vector<std::string> claimants;
+  std::vector<std::string> problems;
+  for (const Member& member : group.members) {
     const std::string& label = member.connection->server().label;
     if (member.role == Role::Primary) {
-      primaries.push_back(index);
-      labels.push_back(label);
+      claimants.push_back(label);
     } else if (member.was_asked) {
       problems.push_back(label + ": " + (member.role ? "it is a replica" : member.problem));
     }
   }
-  if (group.primary) {
-    // A former primary that restarts comes back empty and as a primary, so it must not win.
+  if (claimants.size() > 1) {
+    return "has more than one primary" + list_reasons(claimants);
+  }
+  if (group.primary && !claimants.empty()) {
     const Member& current = group.members[*group.primary];
-    const bool is_replaced = current.was_asked && !current.role && !primaries.empty();
-    if (current.role == Role::Replica || is_replaced) {
-      group.primary.reset();
+    if (current.was_asked && !current.role) {
+      return "does not fail over to " + claimants.front() +
+             ", which may lack data because it has not been a replica of the primary; to use it, "
+             "remove the primary from the group and reload" +
+             list_reasons({current.connection->server().label + ": " + current.problem});
     }
-  }
-  if (!group.primary && !primaries.empty()) {
-    group.primary = primaries.front();
-  }
-  if (primaries.size() > 1) {
-    return "has more than one primary" + list_reasons(labels);
   }
   const bool are_all_asked = problems.size() == group.members.size();
   return are_all_asked ? "has no primary" + list_reasons(problems) : "";
@@ -114,7 +169,8 @@ void GroupSource::end_round() {
   slow_timer_.cancel();
   std::string failure;
   for (std::size_t index = 0; index < groups_.size(); ++index) {
-    const std::string problem = elect(groups_[index]);
+    elect(groups_[index]);
+    const std::string problem = problem_of(groups_[index]);
     if (failure.empty() && !problem.empty()) {
       failure = "group " + excerpt(context_.options.topology.groups[index].name) + " " + problem;
     }

@@ -3,6 +3,12 @@
 // With `role_source: probe`, each refresh asks every server for its role. The primary in use stays
 // until it reports that it is a replica, or does not answer while another server is a primary.
 //
+// A server that restarts comes back as a primary, and may be empty. A member is therefore stale
+// once it has been replaced as the primary, or has claimed that role beside a healthy primary
+// without a visible promotion. It stays so until it is seen as a replica. A stale member never
+// replaces a silent primary. It is elected only as the sole claimant, after the primary in use has
+// become a replica or has left the configuration.
+//
 // Threads: control.
 #pragma once
 
@@ -12,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "net/address.h"
 #include "net/timer.h"
 #include "topology/layout.h"
 #include "topology/node_connection.h"
@@ -27,24 +34,30 @@ class GroupSource final : public Source {
 
   void start() override { schedule_.start(); }
   void refresh() override { schedule_.request(); }
+  SourceMemory memory() const override;
 
  private:
   struct Member {
     std::unique_ptr<NodeConnection> connection;
     bool was_asked = false;
-    std::optional<Role> role;  // From its last answer.
-    std::string problem;       // Why it has no role.
+    std::optional<Role> role;   // From its last answer.
+    std::string problem;        // Why it has no role.
+    net::Address address;       // Of its last answer.
+    bool was_promoted = false;  // It has turned from replica to primary on one connection.
+    bool is_stale = false;
   };
   struct Group {
     std::vector<Member> members;
     std::optional<std::size_t> primary;
+    net::Address primary_address;  // Where the primary has last confirmed its role.
   };
 
   void begin_round();
-  void on_role(Member& member, const NodeConnection::Answer& answer);
+  void on_role(Member& member, bool is_same_connection, const NodeConnection::Answer& answer);
   void end_round();
-  /// Chooses the primary. Returns what is wrong with the roles, or an empty text.
-  static std::string elect(Group& group);
+  static void elect(Group& group);
+  /// Returns what is wrong with the roles, or an empty text.
+  static std::string problem_of(const Group& group);
   Layout layout() const;
 
   SourceContext context_;

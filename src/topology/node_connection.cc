@@ -1,5 +1,6 @@
 #include "topology/node_connection.h"
 
+#include <algorithm>
 #include <cerrno>
 
 #include "base/check.h"
@@ -39,6 +40,9 @@ NodeConnection::NodeConnection(const SourceContext& context, placement::ServerOp
 
 void NodeConnection::ask(const std::vector<Command>& commands, Callback callback) {
   KVF_CHECK(!is_busy() && !commands.empty());
+  if (has_moved_) {
+    close();
+  }
   callback_ = std::move(callback);
   expected_count_ = commands.size();
   requests_ = is_connected_ ? "" : login_request(context_.options, kind_);
@@ -64,6 +68,7 @@ void NodeConnection::open() {
     }
     return;
   }
+  track_name();
   context_.resolver.resolve(
       server_.host, server_.port,
       [this, attempt = std::weak_ptr<bool>(attempt_)](const base::Result<net::Resolution>& found) {
@@ -78,8 +83,23 @@ void NodeConnection::open() {
       });
 }
 
+void NodeConnection::track_name() {
+  if (name_ != nullptr || net::Address::from_ip(server_.host, server_.port)) {
+    return;
+  }
+  name_ = std::make_unique<net::DnsTracker>(
+      context_.loop, context_.resolver, server_.host, server_.port,
+      [this](const base::Result<net::Resolution>& found) {
+        if (found) {
+          has_moved_ = std::ranges::find(found->addresses, address_) == found->addresses.end();
+        }
+      });
+  name_->start();
+}
+
 void NodeConnection::connect(const net::Address& address) {
   address_ = address;
+  has_moved_ = false;
   auto opened = context_.loop.connect(address, net::ConnectOptions{}, *this);
   if (!opened) {
     fail_soon(opened.error().text());
@@ -173,7 +193,7 @@ void NodeConnection::fail_soon(std::string reason) {
   context_.loop.timers().arm(timer_, context_.loop.now());
 }
 
-void NodeConnection::fail(std::string reason, base::ErrorCode code) {
+void NodeConnection::close() {
   timer_.cancel();
   stream_.reset();
   attempt_.reset();
@@ -182,6 +202,10 @@ void NodeConnection::fail(std::string reason, base::ErrorCode code) {
   partial_reply_ = {};
   answer_bytes_ = 0;
   replies_.clear();
+}
+
+void NodeConnection::fail(std::string reason, base::ErrorCode code) {
+  close();
   if (is_busy()) {
     ++failure_count_;
     std::exchange(callback_, nullptr)(base::Error(code, std::move(reason)));

@@ -1,7 +1,8 @@
 // NodeConnection: the control thread's connection to one Redis server or Sentinel.
 //
 // It connects when it is first asked, and stays open. Each new connection resolves the host again,
-// and tries the next of its addresses after a failure.
+// and tries the next of its addresses after a failure. Once the host's name no longer has the
+// address of the connection, the next question opens a new one, as the workers do.
 //
 // Lifetime: no callback runs within a call to the connection. A callback may destroy it.
 // Threads:  control.
@@ -18,6 +19,7 @@
 
 #include "base/result.h"
 #include "net/address.h"
+#include "net/dns_tracker.h"
 #include "net/stream.h"
 #include "net/timer.h"
 #include "placement/server_options.h"
@@ -53,13 +55,16 @@ class NodeConnection final : private net::StreamHandler {
   void on_message(MessageCallback callback) { on_message_ = std::move(callback); }
 
   bool is_busy() const { return callback_ != nullptr; }
-  bool is_open() const { return is_connected_; }
+  /// Returns true if the next question will use the connection of the last one.
+  bool is_open() const { return is_connected_ && !has_moved_; }
   const placement::ServerOptions& server() const { return server_; }
   /// The address of the last connection.
   const net::Address& address() const { return address_; }
 
  private:
   void open();
+  void track_name();
+  void close();
   void connect(const net::Address& address);
   void on_connected() override;
   void on_data(std::string_view bytes) override;
@@ -79,6 +84,8 @@ class NodeConnection final : private net::StreamHandler {
   net::Address address_;
   std::size_t failure_count_ = 0;  // Selects among the addresses of a name.
   bool is_connected_ = false;
+  std::unique_ptr<net::DnsTracker> name_;  // Null unless the host is a name.
+  bool has_moved_ = false;                 // The name has lost `address_`.
   bool awaits_login_ = false;
   std::string requests_;  // They wait for the connection.
   std::string failure_;   // Set by fail_soon().

@@ -66,13 +66,17 @@ base::Result<placement::ServerOptions> NodeRules::locate(std::string_view host,
   }
   server.label = address_label(server.host, server.port);
   server.point_label = placement::point_label_of(server);
-  const auto allows = [&](const placement::AddressPattern& pattern) {
-    return pattern.matches(server.host, server.port);
-  };
-  if (!allows_all_ && std::ranges::none_of(allowed_, allows)) {
+  if (!allows(server)) {
     return base::Error(base::ErrorCode::Refused, server.label + " is not in allow_nodes");
   }
   return with_zone(std::move(server));
+}
+
+bool NodeRules::allows(const placement::ServerOptions& server) const {
+  return allows_all_ ||
+         std::ranges::any_of(allowed_, [&](const placement::AddressPattern& pattern) {
+           return pattern.matches(server.host, server.port);
+         });
 }
 
 placement::ServerOptions NodeRules::with_zone(placement::ServerOptions server) const {

@@ -30,6 +30,8 @@ class NodeRules {
   /// Returns the server to connect to for a reported address. `allow_nodes` is checked after the
   /// rewrite, and `zones` may match either address.
   base::Result<placement::ServerOptions> locate(std::string_view host, std::uint16_t port) const;
+  /// Returns true if `allow_nodes` permits a connection to `server`.
+  bool allows(const placement::ServerOptions& server) const;
   /// Gives a configured server its zone, unless it has one.
   placement::ServerOptions with_zone(placement::ServerOptions server) const;
 

@@ -35,6 +35,7 @@ class ReplicaMonitor final : public Source {
 
   void start() override { inner_->start(); }
   void refresh() override { inner_->refresh(); }
+  SourceMemory memory() const override { return inner_->memory(); }
 
  private:
   struct Server {

@@ -31,6 +31,7 @@ class SentinelLink {
   /// Starts a query unless one is running, and checks or renews the subscription.
   void poll();
 
+  const placement::ServerOptions& server() const { return queries_.server(); }
   const std::string& label() const { return label_; }
   /// Empty until it has answered, and for Sentinels before Redis 6.2.
   const std::string& id() const { return id_; }

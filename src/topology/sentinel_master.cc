@@ -39,6 +39,7 @@ void SentinelMaster::switch_to(const ReportedAddress& primary) {
   connection_.reset();
   auto server = rules_.locate(primary.host, primary.port);
   problem_ = server ? "" : server.error().text();
+  silent_since_ = server ? std::nullopt : std::optional(context_.loop.now());
   // After a reload, the primary stays in use during its check.
   if (!server || server->label != shard_.primary.label) {
     shard_.primary = unknown_primary(shard_.name);
@@ -80,6 +81,7 @@ void SentinelMaster::on_role(const NodeConnection::Answer& answer) {
   const base::Result<Role> role = answer ? parse_role((*answer)[0], (*answer)[1]) : answer.error();
   const placement::ServerOptions& server = connection_->server();
   is_demoted_ = role && *role == Role::Replica;
+  silent_since_ = role ? std::nullopt : std::optional(silent_since_.value_or(context_.loop.now()));
   if (is_demoted_) {
     shard_.primary = unknown_primary(shard_.name);
     problem_ = server.label + " is a replica";

@@ -8,10 +8,12 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "backend/topology_options.h"
+#include "base/clock.h"
 #include "topology/layout.h"
 #include "topology/node_connection.h"
 #include "topology/node_rules.h"
@@ -40,6 +42,8 @@ class SentinelMaster {
   bool is_settled() const { return has_primary() && !is_failing_; }
   /// Whether the reported primary has last said that it is a replica.
   bool is_demoted() const { return is_demoted_; }
+  /// Since when no check has reached the reported primary. Empty if the last check has.
+  std::optional<base::SteadyTime> silent_since() const { return silent_since_; }
   /// Why the reported primary is not in use, or an empty text.
   const std::string& problem() const { return problem_; }
 
@@ -57,6 +61,7 @@ class SentinelMaster {
   ReportedAddress former_;                      // It is left out until it works as a replica.
   std::unique_ptr<NodeConnection> connection_;  // To the reported primary, if that is allowed.
   std::string problem_;
+  std::optional<base::SteadyTime> silent_since_;
   bool is_failing_ = false;
   bool is_demoted_ = false;
 };

@@ -18,11 +18,27 @@ SentinelSource::SentinelSource(SourceContext context)
   for (const placement::ServerOptions& server : context_.options.topology.sentinels) {
     add_link(server);
   }
+  for (const placement::ServerOptions& server : context_.memory.sentinels) {
+    if (links_.size() < kSentinelsMax && rules_.allows(server) &&
+        std::ranges::find(links_, server.label, &SentinelLink::label) == links_.end()) {
+      add_link(server);
+    }
+  }
   masters_.reserve(context_.options.topology.masters.size());
   for (const backend::ServerGroup& group : context_.options.topology.masters) {
     masters_.push_back(std::make_unique<SentinelMaster>(context_, rules_, warnings_, group,
                                                         [this] { on_change(); }));
   }
+}
+
+SourceMemory SentinelSource::memory() const {
+  SourceMemory memory;
+  memory.sentinels.reserve(links_.size());
+  for (std::size_t index = context_.options.topology.sentinels.size(); index < links_.size();
+       ++index) {
+    memory.sentinels.push_back(links_[index]->server());
+  }
+  return memory;
 }
 
 void SentinelSource::add_link(const placement::ServerOptions& server) {
@@ -90,14 +106,32 @@ const MasterReport* SentinelSource::best_report(std::size_t master) const {
   return best;
 }
 
+bool SentinelSource::is_disputed(std::size_t master) const {
+  bool has_other = false;
+  for (const auto& link : links_) {
+    const MasterReport* const report = link->report(master);
+    if (report != nullptr && link->problem(master).empty()) {
+      if (report->primary == masters_[master]->reported()) {
+        return false;
+      }
+      has_other = true;
+    }
+  }
+  return has_other;
+}
+
 void SentinelSource::follow_reports() {
   for (std::size_t index = 0; index < masters_.size(); ++index) {
     SentinelMaster& master = *masters_[index];
-    // The last report of an unreachable Sentinel counts until the primary itself contradicts it.
+    // The last report of an unreachable Sentinel counts until its primary contradicts it, or is
+    // gone while the other Sentinels name another.
+    const base::SteadyTime now = context_.loop.now();
+    const bool is_gone =
+        now - master.silent_since().value_or(now) >= kSilentPrimaryPeriod && is_disputed(index);
     for (const auto& link : links_) {
       const MasterReport* const report = link->report(index);
-      if (master.is_demoted() && report != nullptr && report->primary == master.reported() &&
-          !link->problem(index).empty()) {
+      if ((master.is_demoted() || is_gone) && report != nullptr &&
+          report->primary == master.reported() && !link->problem(index).empty()) {
         link->forget(index);
       }
     }
@@ -171,6 +205,10 @@ std::string SentinelSource::problem_of(std::size_t master) const {
     return "no Sentinel reports " + subject + list_reasons(reasons);
   }
   const std::string& problem = masters_[master]->problem();
+  if (problem.empty() && masters_[master]->silent_since() && is_disputed(master)) {
+    return "the primary of " + subject +
+           " does not answer, and the reachable Sentinels report another one with a lower epoch";
+  }
   return problem.empty() ? "" : "the reported primary of " + subject + " is not usable: " + problem;
 }
 

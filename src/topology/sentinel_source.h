@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "net/timer.h"
 #include "topology/layout.h"
 #include "topology/node_rules.h"
@@ -24,12 +25,17 @@
 
 namespace kvferry::topology {
 
+/// The last report of an unreachable Sentinel gives way to those of the others once its primary has
+/// not answered for this long.
+inline constexpr base::Seconds kSilentPrimaryPeriod{10};
+
 class SentinelSource final : public Source {
  public:
   explicit SentinelSource(SourceContext context);
 
   void start() override { schedule_.start(); }
   void refresh() override { schedule_.request(); }
+  SourceMemory memory() const override;
 
  private:
   void add_link(const placement::ServerOptions& server);
@@ -38,6 +44,8 @@ class SentinelSource final : public Source {
   void on_slow();
   /// Returns null if no Sentinel has reported that master.
   const MasterReport* best_report(std::size_t master) const;
+  /// Returns true if some Sentinels that answer report `master`, but none with the primary in use.
+  bool is_disputed(std::size_t master) const;
   void follow_reports();
   void track_sentinels();
   bool is_waiting() const;

@@ -8,16 +8,25 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "backend/options.h"
 #include "base/log.h"
 #include "net/loop.h"
 #include "net/resolver.h"
 #include "net/tls_context.h"
+#include "placement/server_options.h"
 #include "topology/layout.h"
 
 namespace kvferry::topology {
+
+/// What a source has learned besides the layout. A reload passes it on to the next source.
+struct SourceMemory {
+  std::vector<placement::ServerOptions> sentinels{};  // The discovered ones.
+  std::set<std::string> stale_members{};              // The addresses; see GroupSource.
+};
 
 /// The references outlive the source. No callback runs within a call to the source, and none
 /// destroys it.
@@ -33,6 +42,7 @@ struct SourceContext {
   std::function<void(Layout layout)> on_layout;
   /// Receives the reason for each failed refresh. The receiver logs and counts it.
   std::function<void(std::string reason)> on_failure;
+  SourceMemory memory{};  // From before a reload.
 };
 
 class Source {
@@ -44,6 +54,7 @@ class Source {
   /// Asks for an early refresh, because a request has found the layout outdated. The source runs
   /// one refresh at a time and limits their rate.
   virtual void refresh() = 0;
+  virtual SourceMemory memory() const { return {}; }
 };
 
 }  // namespace kvferry::topology
