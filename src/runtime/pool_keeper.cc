@@ -6,6 +6,7 @@
 
 #include "placement/placement.h"
 #include "runtime/pools/layout_text.h"
+#include "topology/dns_servers.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -19,7 +20,8 @@ placement::Placement::Absent absent_rule(backend::OnDown on_down) {
                                             : Absent::LeftOut;
 }
 
-std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout) {
+std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout,
+                                                 const backend::PoolOptions& options) {
   const std::vector<LayoutMember> members = members_of(layout);
   std::vector<placement::ServerOptions> servers;
   servers.reserve(members.size());
@@ -27,6 +29,14 @@ std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout)
     placement::ServerOptions& server = servers.emplace_back(*member.server);
     if (server.host.empty()) {
       server.name = member.shard;  // The name tells two unknown primaries apart.
+    }
+  }
+  // TLS asks for a server's host and verifies it, so a `dns+` server has its entry's name there.
+  for (std::size_t i = 0; options.tls && i < layout.shards.size(); ++i) {
+    if (std::string name = topology::address_name_of(layout.shards[i].origin); !name.empty()) {
+      servers[i].host = std::move(name);
+      servers[i].name = servers[i].label;
+      servers[i].discovery = placement::Discovery::Addresses;
     }
   }
   return servers;
@@ -56,9 +66,8 @@ PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vect
   std::vector<placement::ServerOptions> owners = options.servers;
   owners.resize(snapshot.shard_count());
   for (std::size_t i = 0; i < snapshot.shards.size(); ++i) {
-    if (const topology::Shard& shard = snapshot.layout->shards[i]; !shard.name.empty()) {
-      owners[i] = shard_owner(shard.name, shard.weight);
-    }
+    const topology::Shard& shard = snapshot.layout->shards[i];
+    owners[i] = shard.name.empty() ? shard.primary : shard_owner(shard.name, shard.weight);
     if (options.placement.distribution == placement::DistributionKind::Jump) {
       owners[i].weight = 1;  // SRV records may have weights.
     }
@@ -81,7 +90,8 @@ PoolKeeper::PoolKeeper(const Context& context, backend::PoolOptions options)
 
 base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& context,
                                                            const backend::PoolOptions& options,
-                                                           const PoolKeeper* before) {
+                                                           const PoolKeeper* before,
+                                                           const PoolKeeper* sibling) {
   std::unique_ptr<PoolKeeper> keeper(new PoolKeeper(context, options));
   if (options.protocol == backend::Protocol::Redis) {
     // Sessions go on listening over a reload.
@@ -98,17 +108,16 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
     return std::move(opened).error();
   }
   if (options.topology.kind != backend::TopologyKind::Fixed) {
-    const bool is_alike = before != nullptr && before->options_.protocol == options.protocol &&
-                          before->options_.topology.kind == options.topology.kind;
+    const PoolKeeper* const origin = before != nullptr ? before : sibling;
     keeper->layouts_ = std::make_unique<LayoutKeeper>(
         LayoutKeeper::Setup{
             .context = keeper->context_,
             .options = keeper->options_,
             .tls = keeper->tls_,
             .on_change = [pool = keeper.get()](bool is_urgent) { pool->follow_layout(is_urgent); }},
-        is_alike ? before->layouts_.get() : nullptr);
+        origin == nullptr ? nullptr : origin->layouts_.get());
   }
-  if (auto filled = keeper->fill_servers(before); !filled) {
+  if (auto filled = keeper->fill_servers(before, sibling); !filled) {
     return std::move(filled).error();
   }
   if (auto made = keeper->make_snapshot(); !made) {
@@ -130,12 +139,12 @@ base::Result<void> PoolKeeper::open_tls() {
   return {};
 }
 
-base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
+base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const PoolKeeper* sibling) {
   std::vector<placement::ServerOptions> wanted;
   if (layouts_ == nullptr) {
     wanted = options_.servers;
   } else if (layouts_->layout() != nullptr) {
-    wanted = servers_of(*layouts_->layout());
+    wanted = servers_of(*layouts_->layout(), options_);
   } else if (options_.topology.kind == backend::TopologyKind::Dns && before != nullptr &&
              before->options_.protocol == options_.protocol &&
              before->snapshot()->layout == nullptr) {
@@ -143,17 +152,16 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
     wanted = before->snapshot()->options.servers;
   }
   for (placement::ServerOptions& server : wanted) {
-    const ServerKeeper* old = nullptr;
-    if (before != nullptr) {
-      const auto found = std::ranges::find_if(
-          before->servers_, [&server](const auto& kept) { return kept->is_same(server); });
-      old = found == before->servers_.end() ? nullptr : found->get();
-    }
+    const ServerKeeper* const old = before == nullptr ? nullptr : before->find_same(server);
+    const ServerKeeper* const twin = sibling == nullptr ? nullptr : sibling->find_same(server);
     auto made = ServerKeeper::make({context_, options_, tls_}, std::move(server), old);
     if (!made) {
       return std::move(made).error();
     }
     servers_.push_back(std::move(made).value());
+    if (twin != nullptr) {
+      servers_.back()->take_address(*twin);
+    }
   }
   // A source reports these later, when a socket path that is too long could no longer be refused.
   std::vector<placement::ServerOptions> listed = options_.servers;
@@ -171,7 +179,7 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before) {
 void PoolKeeper::follow_layout(bool is_urgent) {
   Servers before = std::exchange(servers_, {});
   std::vector<ServerKeeper*> added;
-  for (placement::ServerOptions& server : servers_of(*layouts_->layout())) {
+  for (placement::ServerOptions& server : servers_of(*layouts_->layout(), options_)) {
     const auto found = std::ranges::find_if(
         before, [&server](const auto& kept) { return kept != nullptr && kept->is_same(server); });
     if (found != before.end()) {
@@ -231,6 +239,11 @@ base::Result<void> PoolKeeper::make_snapshot() const {
   auto snapshot = std::make_shared<pool::PoolSnapshot>();
   snapshot->options = options_;
   snapshot->options.servers.clear();
+  if (layouts_ != nullptr && layouts_->is_starting() &&
+      (!layouts_->has_refreshed() || is_resolving())) {
+    // Workers hold the requests that have no server for this long, so a reload fails none.
+    snapshot->options.restart_wait = std::max(options_.restart_wait, LayoutKeeper::kStartWait);
+  }
   snapshot->tls = tls_;
   snapshot->connect_rate = connect_rate_;
   snapshot->redis = redis_;
@@ -297,6 +310,12 @@ void PoolKeeper::start() {
 ServerKeeper* PoolKeeper::find(const std::string& label) const {
   const auto found = std::ranges::find_if(
       servers_, [&label](const auto& server) { return server->server().label == label; });
+  return found == servers_.end() ? nullptr : found->get();
+}
+
+const ServerKeeper* PoolKeeper::find_same(const placement::ServerOptions& server) const {
+  const auto found =
+      std::ranges::find_if(servers_, [&server](const auto& kept) { return kept->is_same(server); });
   return found == servers_.end() ? nullptr : found->get();
 }
 

@@ -28,10 +28,12 @@ class PoolKeeper {
   using Context = KeeperContext;
 
   /// `before` is the keeper of the same pool in the configuration so far, or null. The pool keeps
-  /// its last layout, and servers that stay keep address and health.
+  /// its last layout, and servers that stay keep address and health. Without `before`, the pool may
+  /// start from the layout and the addresses of `sibling`, a pool that goes on running.
   static base::Result<std::unique_ptr<PoolKeeper>> make(const Context& context,
                                                         const backend::PoolOptions& options,
-                                                        const PoolKeeper* before);
+                                                        const PoolKeeper* before,
+                                                        const PoolKeeper* sibling = nullptr);
   PoolKeeper(const PoolKeeper&) = delete;
   PoolKeeper& operator=(const PoolKeeper&) = delete;
 
@@ -43,6 +45,10 @@ class PoolKeeper {
   /// Returns true while a new pool with a topology source cannot serve yet, but for no longer than
   /// LayoutKeeper::kStartWait. The keeper publishes when that ends.
   bool awaits_first_layout() const;
+  /// Returns true if a pool with `options` could start from this pool's layout.
+  bool leads_to(const backend::PoolOptions& options) const {
+    return layouts_ != nullptr && layouts_->leads_to(options);
+  }
   /// Returns the current state of the pool. The first call after a change builds the snapshot, so
   /// any number of changes before that cost one placement.
   const std::shared_ptr<const pool::PoolSnapshot>& snapshot() const;
@@ -78,12 +84,13 @@ class PoolKeeper {
   PoolKeeper(const Context& context, backend::PoolOptions options);
 
   base::Result<void> open_tls();
-  base::Result<void> fill_servers(const PoolKeeper* before);
+  base::Result<void> fill_servers(const PoolKeeper* before, const PoolKeeper* sibling);
   void follow_layout(bool is_urgent);
   base::Result<void> make_snapshot() const;
   std::vector<pool::SnapshotShard> make_shards() const;
   std::vector<bool> find_live_shards(std::size_t shard_count) const;
   ServerKeeper* find(const std::string& label) const;
+  const ServerKeeper* find_same(const placement::ServerOptions& server) const;
 
   Context context_;  // Its publishing functions also mark the snapshot as stale.
   backend::PoolOptions options_;

@@ -29,6 +29,20 @@ std::string ScriptPools::make_name(const backend::PoolOptions& options) const {
   return unused;
 }
 
+const PoolKeeper* ScriptPools::find_sibling(const backend::PoolOptions& options) const {
+  const auto found = std::ranges::find_if(entries_, [&](const Entry& entry) {
+    // Pools over the same Sentinels or servers may have other shards, and so another placement.
+    const auto has_shards_of = [](const auto& left, const auto& right) {
+      return std::ranges::equal(left, right, {}, &backend::ServerGroup::name,
+                                &backend::ServerGroup::name);
+    };
+    return entry.keeper->snapshot()->layout != nullptr && entry.keeper->leads_to(options) &&
+           has_shards_of(entry.options.topology.masters, options.topology.masters) &&
+           has_shards_of(entry.options.topology.groups, options.topology.groups);
+  });
+  return found == entries_.end() ? nullptr : found->keeper.get();
+}
+
 base::Result<void> ScriptPools::open(const Wishes& wishes) {
   const std::size_t before = entries_.size();
   for (const lua::ConfigValue::RedisPool& wish : wishes) {
@@ -36,7 +50,7 @@ base::Result<void> ScriptPools::open(const Wishes& wishes) {
     if (entry == entries_.end()) {
       backend::PoolOptions options = wish->options;
       options.name = make_name(options);
-      auto keeper = PoolKeeper::make(context_, options, nullptr);
+      auto keeper = PoolKeeper::make(context_, options, nullptr, find_sibling(options));
       if (!keeper) {
         entries_.resize(before);
         return base::Error(keeper.error().code(),

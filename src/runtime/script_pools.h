@@ -42,6 +42,8 @@ class ScriptPools {
   };
 
   std::string make_name(const backend::PoolOptions& options) const;
+  /// Returns an open pool whose layout a new pool can start from, or null.
+  const PoolKeeper* find_sibling(const backend::PoolOptions& options) const;
 
   PoolKeeper::Context context_;
   std::vector<Entry> entries_;

@@ -1,36 +1,39 @@
 #include "runtime/pools/layout_keeper.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "runtime/pools/layout_text.h"
+#include "topology/carry_over.h"
 #include "topology/sources.h"
 
 namespace kvferry::runtime {
-namespace {
-
-bool have_common_seed(const backend::PoolOptions& left, const backend::PoolOptions& right) {
-  return std::ranges::any_of(left.servers, [&right](const placement::ServerOptions& seed) {
-    return std::ranges::any_of(right.servers, [&seed](const placement::ServerOptions& other) {
-      return seed.host == other.host && seed.port == other.port;
-    });
-  });
-}
-
-}  // namespace
 
 LayoutKeeper::LayoutKeeper(Setup setup, const LayoutKeeper* before)
     : setup_(std::move(setup)),
       start_timer_(net::Timer::Callback::to<&LayoutKeeper::end_start_wait>(this)) {
   status_.fresh_at = setup_.context.loop.now();
-  if (before != nullptr) {
-    layout_ = before->layout_;
-    status_ = before->status_;
-    is_layout_foreign_ = before->is_layout_foreign_ ||
-                         (setup_.options.topology.kind == backend::TopologyKind::Cluster &&
-                          !have_common_seed(setup_.options, before->setup_.options));
+  if (before == nullptr) {
+    return;
   }
-  is_starting_ = layout_ == nullptr;
+  status_ = before->status_;
+  if (!before->leads_to(setup_.options)) {
+    return;
+  }
+  inherited_ = before->memory();
+  if (before->layout_ != nullptr) {
+    topology::Layout kept = topology::without_excluded(*before->layout_, setup_.options);
+    is_starting_ = kept != *before->layout_;
+    layout_ =
+        is_starting_ ? std::make_shared<const topology::Layout>(std::move(kept)) : before->layout_;
+  }
+}
+
+topology::SourceMemory LayoutKeeper::memory() const {
+  return source_ == nullptr ? inherited_ : source_->memory();
+}
+
+bool LayoutKeeper::leads_to(const backend::PoolOptions& options) const {
+  return topology::is_same_deployment(setup_.options, layout_.get(), memory(), options);
 }
 
 void LayoutKeeper::start() {
@@ -44,9 +47,10 @@ void LayoutKeeper::start() {
        .log = context.log,
        .options = setup_.options,
        .tls = setup_.tls,
-       .before = is_layout_foreign_ ? nullptr : layout_,
+       .before = layout_,
        .on_layout = [this](topology::Layout layout) { on_layout(std::move(layout)); },
-       .on_failure = [this](std::string reason) { on_failure(std::move(reason)); }});
+       .on_failure = [this](std::string reason) { on_failure(std::move(reason)); },
+       .memory = inherited_});
   source_->start();
 }
 
@@ -68,7 +72,7 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
   ++status_.refreshes_ok;
   status_.fresh_at = setup_.context.loop.now();
   status_.error.clear();
-  is_layout_foreign_ = false;
+  has_refreshed_ = true;
   if (std::exchange(logs_recovery_, false)) {
     log.write(base::LogLevel::Notice, "pool", "topology refresh works again", {{"pool", pool}});
   }

@@ -30,7 +30,8 @@ struct LayoutStatus {
 
 class LayoutKeeper {
  public:
-  /// How long the start of the process waits for a pool's first layout.
+  /// How long the start of the process, or a request after a reload, waits for a pool's first
+  /// layout.
   static constexpr base::Millis kStartWait{2000};
   static constexpr base::Millis kFailureLogInterval{10'000};
 
@@ -44,8 +45,8 @@ class LayoutKeeper {
     std::function<void(bool is_urgent)> on_change;
   };
 
-  /// `before` is the keeper of the same pool before a reload, or null. It must have the same kind
-  /// of topology.
+  /// `before` is the keeper of the same pool before a reload, or null. Its layout stays in use if
+  /// it belongs to the same deployment, except for the servers that the new options exclude.
   LayoutKeeper(Setup setup, const LayoutKeeper* before);
   LayoutKeeper(const LayoutKeeper&) = delete;
   LayoutKeeper& operator=(const LayoutKeeper&) = delete;
@@ -54,23 +55,29 @@ class LayoutKeeper {
   /// Asks the source for an early refresh.
   void refresh();
 
+  /// Returns true if a pool with `options` could start from this keeper's layout.
+  bool leads_to(const backend::PoolOptions& options) const;
+
   /// Returns null until the source has reported a layout.
   const std::shared_ptr<const topology::Layout>& layout() const { return layout_; }
   const LayoutStatus& status() const { return status_; }
-  /// Returns true until the first refresh has failed or kStartWait has passed, unless the layout
-  /// came from before a reload.
+  /// Returns true until the first refresh has failed or kStartWait has passed, unless a whole
+  /// layout came from before a reload.
   bool is_starting() const { return is_starting_; }
+  bool has_refreshed() const { return has_refreshed_; }
 
  private:
   void on_layout(topology::Layout layout);
   void on_failure(std::string reason);
   void end_start_wait();
+  topology::SourceMemory memory() const;
 
   Setup setup_;
   std::shared_ptr<const topology::Layout> layout_;
-  bool is_layout_foreign_ = false;  // A reload has replaced all seeds, so the source starts anew.
+  topology::SourceMemory inherited_;
   LayoutStatus status_;
-  bool is_starting_ = false;
+  bool is_starting_ = true;
+  bool has_refreshed_ = false;  // This keeper's own source has reported a layout.
   net::Timer start_timer_;
   base::SteadyTime next_failure_log_{};
   std::uint64_t unlogged_failures_ = 0;

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "placement/address_pattern.h"
+
 namespace kvferry::runtime {
 namespace {
 
@@ -21,6 +23,19 @@ std::string_view failed_check_reason(const backend::Probe* probe) {
     return probe->refusal();
   }
   return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
+}
+
+/// Fails for a host name that has to be resolved.
+base::Result<net::Address> fixed_address_of(const placement::ServerOptions& server) {
+  if (server.is_unix) {
+    return net::Address::from_path(server.host);
+  }
+  if (server.discovery == placement::Discovery::Addresses) {
+    if (const auto labelled = placement::parse_host_and_port(server.label)) {
+      return net::Address::from_ip(labelled->host, server.port);
+    }
+  }
+  return net::Address::from_ip(server.host, server.port);
 }
 
 }  // namespace
@@ -47,8 +62,7 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
     keeper->health_->set_down();
     return keeper;
   }
-  auto address = kept.is_unix ? net::Address::from_path(kept.host)
-                              : net::Address::from_ip(kept.host, kept.port);
+  auto address = fixed_address_of(kept);
   if (address) {
     keeper->address_ = *address;
   } else if (kept.is_unix) {
@@ -61,9 +75,13 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
   return keeper;
 }
 
+void ServerKeeper::take_address(const ServerKeeper& other) {
+  address_ = other.address_;
+  addresses_ = other.addresses_;
+}
+
 void ServerKeeper::take_over(const ServerKeeper& before) {
-  address_ = before.address_;
-  addresses_ = before.addresses_;
+  take_address(before);
   health_ = before.health_;
   watch_ = before.watch_;
   ejections_ = before.ejections_;

@@ -46,13 +46,16 @@ class ServerKeeper {
   };
 
   /// `before` is the keeper of the same server before a reload, or null. A server without a host
-  /// stands for an unknown primary, and is always down.
+  /// stands for an unknown primary, and is always down. A server with Discovery::Addresses is one
+  /// address of its host: the one in its label.
   static base::Result<std::unique_ptr<ServerKeeper>> make(const Pool& pool,
                                                           placement::ServerOptions server,
                                                           const ServerKeeper* before);
   ServerKeeper(const ServerKeeper&) = delete;
   ServerKeeper& operator=(const ServerKeeper&) = delete;
 
+  /// Uses the address of `other`, the same server in another pool, until its own lookup ends.
+  void take_address(const ServerKeeper& other);
   /// Starts the name lookup and the health checks.
   void start();
   /// Returns true if `other` has the same host, port and name.
