@@ -6,6 +6,7 @@ import pytest
 
 from support.certificates import Authority
 from support.ports import free_port
+from support.process import wait_for
 from support.redis import ReplyError
 from support.redis_cluster import RedisCluster
 from support.topology_mocks import WAIT_SECONDS, MockNode, Raw, changes, pool_text, shard, wait_reply, wait_state
@@ -154,6 +155,26 @@ def test_the_pool_follows_nodes_that_join_leave_and_fail(kvferry, redis_wire, tm
         wait_state(proxy, replica, "is the primary of 8192 slots")
         wait_reply(client, ("GET", LOW_KEY), b"kept")
         assert client.value("SET", HIGH_KEY, 1) == b"OK" and second.run("GET", HIGH_KEY) == b"1"
+
+
+def test_the_pool_follows_a_failover_that_the_nodes_start(kvferry, redis_wire, tmp_path):
+    with RedisCluster(tmp_path, primaries=3) as cluster:
+        primary = cluster.owner_of(LOW_KEY)
+        replica = cluster.add_node(replica_of=primary)
+        proxy = kvferry(cluster_pool([primary]))
+        client = redis_wire(proxy.port())
+        wait_state(proxy, replica, REPLICA)
+        wait_reply(client, ("SET", LOW_KEY, "kept"), b"OK")
+        replica.wait_synced(primary)
+        for node in cluster.nodes:
+            wait_for(lambda each=node: each.view()[replica.id][3] == primary.id, WAIT_SECONDS, "the voters know the replica")
+
+        primary.kill()
+        for node in cluster.running():
+            node.run("CONFIG", "SET", "cluster-node-timeout", 1000)  # Only now, so that a loaded machine causes no failover.
+        wait_state(proxy, replica, r"is the primary of \d+ slots")
+        wait_reply(client, ("GET", LOW_KEY), b"kept")
+        wait_reply(client, ("SET", LOW_KEY, "new"), b"OK")
 
 
 def test_tls_users_and_host_names(kvferry, redis_wire, tmp_path):

@@ -11,6 +11,7 @@ import pytest
 
 from support import namespaces
 from support.admin_port import AdminPort
+from support.certificates import Authority
 from support.kvferry import pool
 from support.name_server import ResolverFiles
 from support.process import Process, wait_for
@@ -72,27 +73,32 @@ class Site:
                               "--listen-address=" + DNS_HOST, "--local=/test/", "--local-ttl=1",
                               "--addn-hosts=%s" % self._records, *options], DNS_HOST, 53)
 
-    def publish(self, hosts):
-        """Makes `hosts` the addresses of cache.test."""
-        self._records.write_text("".join("%s cache.test\n" % host for host in hosts))
+    def publish(self, hosts, names=None):
+        """Makes `hosts` the addresses of cache.test, or of one of `names` each."""
+        self._records.write_text("".join("%s %s\n" % pair for pair in zip(hosts, names or ["cache.test"] * len(hosts))))
         if self.dns is None:
             self.start_dns()
         else:
             self.dns.child.send_signal(signal.SIGHUP)
 
-    def start_servers(self, hosts, port=PORT):
+    def start_servers(self, hosts, port=PORT, redis_options=()) -> list:
+        started = []
         for host in hosts:
             memcached = ["memcached", "-l", host, "-p", port, "-U", "0", "-t", "1", "-u", "root"]
-            redis = ["redis-server", "--bind", host, "--port", port, "--save", "", "--dir", self._folder]
-            self._run(memcached if self.protocol == "memcache" else redis, host, port)
+            redis = ["redis-server", "--bind", host, "--port", port, "--save", "", "--dir", self._folder, *redis_options]
+            started.append(self._run(memcached if self.protocol == "memcache" else redis, host, port))
+        return started
 
     def config(self, *servers) -> str:
         return pool("main", servers, 7777, protocol=self.protocol, timeout="30s", connect_timeout="30s") + (
             "kvferry:\n  workers: 2\n" + self.admin.settings)
 
     def start_example(self, name: str):
-        text = (Path(__file__).resolve().parents[2] / "examples" / name).read_text().replace("timeout: 1s", "timeout: 30s")
-        self.proxy = self._kvferry(text + "kvferry:\n" + self.admin.settings, prefix=self._files.prefix)
+        text = (Path(__file__).resolve().parents[2] / "examples" / name).read_text()
+        self.start_with(text.replace("timeout: 1s", "timeout: 30s\n  connect_timeout: 30s"))
+
+    def start_with(self, pools: str):
+        self.proxy = self._kvferry(pools + "kvferry:\n" + self.admin.settings, prefix=self._files.prefix)
 
     def start_proxy(self, *servers):
         self.proxy = self._kvferry(self.config(*servers), prefix=self._files.prefix)
@@ -232,6 +238,53 @@ def test_a_reload_from_a_fixed_list_to_a_name_fails_no_request_and_moves_no_key(
         site.proxy.reload(site.config("dns+cache.test:%d" % PORT))
         site.proxy.wait_log("topology found", WAIT_SECONDS)
     assert client.count_hits(KEYS) == len(KEYS)
+
+
+def test_tls_verifies_the_name_of_each_entry(site, tmp_path):
+    site.protocol, authority, names = "redis", Authority(tmp_path), ["cache.test", "cache.test", "other.test"]
+    for host, name in zip(HOSTS, names):
+        issued = authority.issue(host, name, "DNS:" + name)
+        site.start_servers([host], redis_options=["--port", 0, "--tls-port", PORT, "--tls-cert-file", issued.cert,
+                                                  "--tls-key-file", issued.key, "--tls-auth-clients", "no"])
+    site.publish(HOSTS[:3], names)
+    site.start_with(pool("main", ["dns+cache.test:%d" % PORT, "dns+other.test:%d" % PORT], 7777, protocol="redis",
+                         timeout="30s", connect_timeout="30s", tls="{ca: %s}" % authority.cert))
+    site.wait_servers(addresses_of(HOSTS[:3]))
+    client = site.client()
+    client.put(KEYS)
+    assert client.count_hits(KEYS) == len(KEYS)
+    assert all(backend["requests"] > 0 for backend in site.admin.json("stats.json")["backends"])
+
+
+@pytest.mark.parametrize("old_primary", ["demoted", "dead"])
+def test_role_probes_follow_names_that_are_swapped_after_a_failover(site, old_primary):
+    def wait_primary(name):
+        def is_primary():
+            return ["%s:%d" % (name, PORT)] == [each["label"] for each in site.topology()["servers"] if each["role"] == "primary"]
+        wait_for(is_primary, WAIT_SECONDS, "%s is the primary" % name)
+
+    def replicate(host, *source):
+        with socket.create_connection((host, PORT)) as direct:
+            direct.sendall(request("REPLICAOF", *source))
+            assert direct.recv(100).startswith(b"+OK")
+    site.protocol, names = "redis", ["writer.test", "reader.test"]
+    old, _ = site.start_servers(HOSTS[:2])
+    replicate(HOSTS[1], HOSTS[0], PORT)
+    site.publish(HOSTS[:2], names)
+    site.start_with("main: {protocol: redis, listen: '127.0.0.1:7777', timeout: 30s, role_source: probe, refresh_interval: 100ms,"
+                    " groups: [{name: g, servers: ['writer.test:%d', 'reader.test:%d']}]}\n" % (PORT, PORT))
+    wait_primary("writer.test")
+    if old_primary == "dead":
+        old.kill()
+    else:
+        replicate(HOSTS[0], HOSTS[1], PORT)
+    replicate(HOSTS[1], "NO", "ONE")
+    wait_primary("reader.test")
+
+    site.publish(HOSTS[:2], names[::-1])
+    wait_primary("writer.test")
+    client = site.client()
+    wait_for(lambda: client.value("SET", "k", "v") == b"OK", WAIT_SECONDS, "a write succeeds")
 
 
 def test_the_example_of_the_guide(site, cleanup):

@@ -3,6 +3,8 @@
 import pytest
 
 from support.ports import free_port
+from support.process import wait_for
+from support.redis import ReplyError
 from support.redis_node import RedisNode
 from support.topology_mocks import WAIT_SECONDS, MockServer, pool_text, wait_reply, wait_state
 
@@ -36,6 +38,7 @@ def test_a_probe_finds_the_primary_and_keeps_it_when_the_old_one_returns_empty(k
     wait_state(proxy, primary, PRIMARY)
     wait_reply(client, ("SET", "k", "kept"), b"OK")
     replica.wait_synced(primary)
+    wait_for(lambda: replica.calls("role") >= 2, WAIT_SECONDS, "kvferry has seen the replica's role")
 
     replica.run("REPLICAOF", "NO", "ONE")
     proxy.wait_log("group 'g' has more than one primary", WAIT_SECONDS)
@@ -47,6 +50,50 @@ def test_a_probe_finds_the_primary_and_keeps_it_when_the_old_one_returns_empty(k
     wait_reply(client, ("GET", "k"), b"kept")
     primary.follow(replica)
     wait_state(proxy, primary, REPLICA)
+
+
+@pytest.fixture(name="returned")
+def fixture_returned(kvferry, cleanup):
+    """A group that has failed over from `old` to `new`, after which `old` has come back as a primary."""
+    old, new = MockServer(cleanup), MockServer(cleanup)
+    old.replies["ROLE"], new.replies["ROLE"] = ["master"], ["slave"]
+    proxy = kvferry(group_pool([old, new], role_source="probe"))
+    wait_state(proxy, old, PRIMARY)
+    new.wait_asked("ROLE")
+    old.replies["ROLE"], new.replies["ROLE"] = ReplyError("ERR down"), ["master"]
+    wait_state(proxy, new, PRIMARY)
+    old.replies["ROLE"] = ["master"]
+    wait_state(proxy, old, unusable("it is not a replica"))
+    return proxy, old, new
+
+
+def test_a_former_primary_replaces_a_silent_one_only_after_it_has_been_a_replica(redis_wire, returned):
+    proxy, old, new = returned
+    client = redis_wire(proxy.port())
+    new.replies["ROLE"] = ReplyError("ERR down")
+    new.wait_asked("ROLE")
+    assert client.value("GET", "k") == new.address.encode()
+
+    proxy.reload(group_pool([old, new], role_source="probe", retries=2))
+    proxy.wait_log("group 'g' does not fail over to %s.*remove the primary from the group" % old.address, WAIT_SECONDS)
+    new.wait_asked("ROLE")
+    assert client.value("GET", "k") == new.address.encode()
+
+    old.replies["ROLE"] = ["slave"]
+    old.wait_asked("ROLE")
+    old.replies["ROLE"] = ["master"]
+    wait_reply(client, ("GET", "k"), old.address.encode())
+
+
+@pytest.mark.parametrize("step", ["demote", "remove"])
+def test_an_operator_can_return_to_a_former_primary(redis_wire, returned, step):
+    proxy, old, new = returned
+    if step == "demote":
+        new.replies["ROLE"] = ["slave"]
+    else:
+        new.stop()
+        proxy.reload(group_pool([old], role_source="probe"))
+    wait_reply(redis_wire(proxy.port()), ("GET", "k"), old.address.encode())
 
 
 def test_a_replica_serves_no_reads_while_it_is_cut_off_or_dead(kvferry, start_pair):

@@ -59,6 +59,8 @@ def test_the_old_primary_is_left_on_the_event_while_everything_else_hangs(kvferr
     proxy = kvferry(sentinel_pool(sentinels, check_timeout=NEVER))
     client = redis_wire(proxy.port())
     expect_primary(client, old)
+    for sentinel in sentinels:
+        sentinel.wait_asked("SENTINEL MYID")  # An event counts only from a Sentinel that has reported.
     old.replies["ROLE"] = Raw(b"")
     old.replies["HELLO"] = Raw(b"")
     for sentinel in sentinels:
@@ -116,6 +118,21 @@ def test_sentinels_that_were_set_up_anew_are_followed_despite_their_lower_epoch(
     expect_primary(client, old)
     for sentinel in sentinels:
         sentinel.report(new, 0)
+    expect_primary(client, new)
+
+
+def test_the_report_of_a_dead_sentinel_does_not_outlive_its_primary(kvferry, redis_wire, mocks):
+    old, new, (dead, recreated) = mocks
+    dead.report(old, 7)
+    recreated.report(new, 0)
+    proxy = kvferry(sentinel_pool([dead, recreated]))
+    dead.wait_asked("SENTINEL MYID")
+    client = redis_wire(proxy.port())
+    expect_primary(client, old)
+    dead.stop()
+    old.stop()
+    proxy.wait_log("keeping the last one.*the reachable Sentinels report another one with a lower epoch", WAIT_SECONDS)
+    wait_state(proxy, new, PRIMARY)
     expect_primary(client, new)
 
 

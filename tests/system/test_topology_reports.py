@@ -13,6 +13,7 @@ from support.redis_cluster import RedisCluster, slot_of
 from support.redis_node import SETTLE_SECONDS, RedisNode
 from support.redis_sentinel import SentinelSetup
 
+PATIENT = {"timeout": "30s", "connect_timeout": "30s", "check_timeout": "30s"}
 SCRIPT = """
 local function at(port, more)
     local fields = { label = "p" .. port, host = "127.0.0.1", port = port, protocol = "redis", readtimeout = 30 }
@@ -54,7 +55,8 @@ def fixture_group(tmp_path, cleanup):
 
 def pool_with(admin: AdminPort, keys: str) -> str:
     lines = "".join("  %s\n" % line for line in keys.split("; "))
-    return "main:\n  listen: 127.0.0.1:0\n  timeout: 30s\n" + lines + "kvferry:\n  workers: 2\n" + admin.settings
+    lines += "".join("  %s: %s\n" % pair for pair in PATIENT.items())
+    return "main:\n  listen: 127.0.0.1:0\n" + lines + "kvferry:\n  workers: 2\n" + admin.settings
 
 
 def sentinel_keys(setup) -> str:
@@ -74,8 +76,8 @@ def fields_of(reply: list) -> dict:
 
 
 def test_a_static_pool_names_the_protocol_that_its_server_needs_once(kvferry, redis_wire, cluster, sentinels):
-    proxy = kvferry(pool("nodes", cluster.seeds, protocol="redis", timeout="30s")
-                    + pool("watchers", sentinels.addresses, protocol="redis", redis_auth="watch"))
+    proxy = kvferry(pool("nodes", cluster.seeds, protocol="redis", **PATIENT)
+                    + pool("watchers", sentinels.addresses, protocol="redis", redis_auth="watch", **PATIENT))
     proxy.wait_log("set protocol: redis_cluster.*pool=nodes", SETTLE_SECONDS)
     proxy.wait_log("is a Sentinel; set protocol: redis_sentinel.*pool=watchers", SETTLE_SECONDS)
     client = redis_wire(proxy.port("nodes"))
@@ -85,7 +87,7 @@ def test_a_static_pool_names_the_protocol_that_its_server_needs_once(kvferry, re
 
 
 def test_a_static_pool_that_writes_to_a_replica_says_what_to_set(kvferry, redis_wire, group):
-    proxy = kvferry(pool("main", [group[1].port], protocol="redis", timeout="30s"))
+    proxy = kvferry(pool("main", [group[1].port], protocol="redis", **PATIENT))
     assert "READONLY" in str(redis_wire(proxy.port()).value("SET", "k", "v"))
     proxy.wait_log("is a read-only replica.*protocol: redis_sentinel", SETTLE_SECONDS)
 
@@ -126,7 +128,7 @@ def test_every_report_shows_the_nodes_of_a_cluster(kvferry, redis_wire, cluster)
 
 def test_an_unreachable_cluster_starts_and_reports_the_failure(kvferry, redis_wire):
     admin = AdminPort()
-    proxy = kvferry(pool_with(admin, "protocol: redis_cluster; servers: [127.0.0.1:%d]" % free_port()))
+    proxy = kvferry(pool_with(admin, "protocol: redis_cluster; restart_wait: 50ms; servers: [127.0.0.1:%d]" % free_port()))
     proxy.wait_log("cannot find the topology", SETTLE_SECONDS)
     client = redis_wire(proxy.port("main"))
     for command in (("GET", "k"), ("MGET", "a", "b"), ("DBSIZE",), ("SCAN", 0), ("RANDOMKEY",), ("BLPOP", "k", 1),
@@ -227,7 +229,8 @@ def test_scripts_define_cluster_sentinel_and_group_pools(scripted, redis_wire, c
 def test_a_script_uses_the_cluster_pool_of_the_file(kvferry, redis_wire, tmp_path, cluster):
     script = tmp_path / "named.lua"
     script.write_text(SCRIPT % 'mcp.named_pool("nodes")')
-    proxy = kvferry("nodes: {protocol: redis_cluster, timeout: 30s, servers: [%s]}\n" % cluster.seeds[0]
+    proxy = kvferry("nodes: {protocol: redis_cluster, timeout: 30s, connect_timeout: 30s, check_timeout: 30s, servers: [%s]}\n"
+                    % cluster.seeds[0]
                     + "kvferry:\n  workers: 1\n  lua: {file: '%s', listen: '127.0.0.1:0'}\n" % script)
     proxy.wait_log("topology found", SETTLE_SECONDS)
     client = redis_wire(proxy.port())
