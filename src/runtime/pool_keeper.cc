@@ -78,8 +78,8 @@ PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vect
 
 }  // namespace
 
-PoolKeeper::PoolKeeper(const Context& context, backend::PoolOptions options)
-    : context_(context), options_(std::move(options)) {
+PoolKeeper::PoolKeeper(Context context, backend::PoolOptions options)
+    : context_(std::move(context)), options_(std::move(options)) {
   for (std::function<void()>* const publish : {&context_.publish, &context_.publish_soon}) {
     *publish = [this, send = *publish] {
       is_snapshot_stale_ = true;

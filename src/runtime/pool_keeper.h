@@ -81,7 +81,7 @@ class PoolKeeper {
  private:
   using Servers = std::vector<std::unique_ptr<ServerKeeper>>;
 
-  PoolKeeper(const Context& context, backend::PoolOptions options);
+  PoolKeeper(Context context, backend::PoolOptions options);
 
   base::Result<void> open_tls();
   base::Result<void> fill_servers(const PoolKeeper* before, const PoolKeeper* sibling);

@@ -70,6 +70,16 @@ Result<void> check_cluster_nodes(const ClusterMap& map) {
   return {};
 }
 
+Result<void> claim_slots(const SlotRange& range, std::bitset<kClusterSlotCount>& owned) {
+  for (std::size_t slot = range.first; slot <= range.last; ++slot) {
+    if (owned[slot]) {
+      return bad_answer("slot " + std::to_string(slot) + " is assigned twice");
+    }
+    owned[slot] = true;
+  }
+  return {};
+}
+
 /// Establishes the invariants of ClusterMap.
 Result<ClusterMap> checked_map(ClusterMap map) {
   if (auto checked = check_cluster_nodes(map); !checked) {
@@ -79,11 +89,8 @@ Result<ClusterMap> checked_map(ClusterMap map) {
   for (ClusterShard& shard : map.shards) {
     shard.slots = joined_ranges(std::move(shard.slots));
     for (const SlotRange& range : shard.slots) {
-      for (std::size_t slot = range.first; slot <= range.last; ++slot) {
-        if (owned[slot]) {
-          return bad_answer("slot " + std::to_string(slot) + " is assigned twice");
-        }
-        owned[slot] = true;
+      if (auto claimed = claim_slots(range, owned); !claimed) {
+        return std::move(claimed).error();
       }
     }
   }

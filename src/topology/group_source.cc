@@ -69,15 +69,17 @@ void GroupSource::begin_round() {
     return;
   }
   context_.loop.timers().arm(slow_timer_, context_.loop.now() + kSlowServerWait);
-  for (Group& group : groups_) {
-    for (Member& member : group.members) {
-      if (!member.connection->is_busy()) {
-        member.connection->ask(
-            role_commands(),
-            [this, &member, is_open = member.connection->is_open()](
-                const NodeConnection::Answer& answer) { on_role(member, is_open, answer); });
-      }
+  const auto ask_role = [this](Member& member) {
+    if (member.connection->is_busy()) {
+      return;
     }
+    member.connection->ask(role_commands(), [this, &member, is_open = member.connection->is_open()](
+                                                const NodeConnection::Answer& answer) {
+      on_role(member, is_open, answer);
+    });
+  };
+  for (Group& group : groups_) {
+    std::ranges::for_each(group.members, ask_role);
   }
 }
 

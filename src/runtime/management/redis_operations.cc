@@ -133,8 +133,9 @@ void RedisOperations::pools(const Words& /*words*/, ReplyWriter& reply) const {
   reply.map(setup_.model.pools.size());
   for (const config::PoolConfig& pool : setup_.model.pools) {
     const auto keeper = setup_.keepers.find(pool.name);
-    const backend::PoolOptions& options =
-        keeper == setup_.keepers.end() ? pool.options : keeper->second->snapshot()->options;
+    const auto* const live =
+        keeper == setup_.keepers.end() ? nullptr : keeper->second->snapshot().get();
+    const backend::PoolOptions& options = live == nullptr ? pool.options : live->options;
     const bool is_cluster = options.topology.kind == backend::TopologyKind::Cluster;
     // Each worker has an entry for each of its backends; the state is that of all.
     const auto is_up = [&](const placement::ServerOptions& server) {
@@ -266,7 +267,7 @@ void RedisOperations::eject(const Words& words, ReplyWriter& reply) const {
 
 void RedisOperations::drain(const Words& words, ReplyWriter& reply) const {
   constexpr std::int64_t kSecondsDefault = 30;
-  constexpr std::int64_t kSecondsMax = 24 * 3600;
+  constexpr std::int64_t kSecondsMax = 86'400;
   std::int64_t seconds = kSecondsDefault;
   if (words.size() > 2 &&
       (!resp::read_integer(words[2], seconds) || seconds < 0 || seconds > kSecondsMax)) {
