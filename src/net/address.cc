@@ -67,12 +67,14 @@ base::Result<Address> Address::from_path(std::string_view path) {
                                               " bytes, \"" + std::string(path) + "\" has " +
                                               std::to_string(path.size()));
   }
-  if (path.find('\0') != std::string_view::npos) {
+  // A leading zero byte selects Linux's abstract namespace, whose names have no terminator.
+  const bool is_abstract = path.front() == '\0';
+  if (path.find('\0', 1) != std::string_view::npos) {
     return Error(ErrorCode::InvalidInput, "the path of a Unix socket holds a zero byte");
   }
   address.sun_family = AF_UNIX;
   path.copy(address.sun_path, path.size());
-  const std::size_t size = offsetof(sockaddr_un, sun_path) + path.size() + 1;
+  const std::size_t size = offsetof(sockaddr_un, sun_path) + path.size() + (is_abstract ? 0 : 1);
   return Address(reinterpret_cast<const sockaddr*>(&address), static_cast<socklen_t>(size));
 }
 
@@ -110,6 +112,9 @@ std::string Address::to_string() const {
         return "unix";  // The client end of a Unix connection has no name.
       }
       const std::size_t room = size_ - offsetof(sockaddr_un, sun_path);
+      if (path.sun_path[0] == '\0') {
+        return "@" + std::string(path.sun_path + 1, room - 1);
+      }
       return {path.sun_path, strnlen(path.sun_path, room)};
     }
     default:
