@@ -2,12 +2,20 @@
 
 #include <cerrno>
 #include <csignal>
+#include <pthread.h>
 #include <unistd.h>
 
 namespace kvferry::lua {
 namespace {
 
 constexpr int kSignal = SIGVTALRM;
+
+/// A thread that blocks the signal would never be interrupted. An embedded server blocks it, so
+/// that the handlers of its process stay as they are.
+bool receives_watchdog_signal() noexcept {
+  sigset_t blocked;
+  return pthread_sigmask(SIG_BLOCK, nullptr, &blocked) == 0 && sigismember(&blocked, kSignal) == 0;
+}
 
 }  // namespace
 
@@ -28,7 +36,7 @@ bool Watchdog::open() noexcept {
   event.sigev_value.sival_ptr = this;
   event._sigev_un._tid = gettid();
   // The handler is that of the process, and always the same one.
-  is_open_ = kCanWatch && sigaction(kSignal, &action, nullptr) == 0 &&
+  is_open_ = kCanWatch && receives_watchdog_signal() && sigaction(kSignal, &action, nullptr) == 0 &&
              timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer_) == 0;
   return is_open_;
 }
