@@ -51,6 +51,7 @@ kvferry_library(config
     access_reader.h
     address_text.h
     choices.h
+    dispatcher_name.h
     document.h
     field.h
     loader.h
@@ -87,6 +88,7 @@ kvferry_library(config
     ring/peer_reader.h
     ring/seed_reader.h
     ring/server_loader.h
+    ring/text_loader.h
     topology/topology_rules.h
     topology/topology_values.h
   DEPS base net redis_commands acl placement backend route ring_membership

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <fmt/format.h>
 
+#include "config/dispatcher_name.h"
 #include "config/scalar.h"
 
 namespace kvferry::config {
@@ -221,8 +222,10 @@ AddressError parse_server(std::string_view text, AddressRules rules, placement::
     }
     out.name = std::string(name);
   }
-  return address.starts_with('/') ? parse_unix_server(text, address, rules, out, has_weight)
-                                  : parse_tcp_server(text, address, rules, out, has_weight);
+  if (address.starts_with('/') || address.starts_with(kDispatcherPrefix)) {
+    return parse_unix_server(text, address, rules, out, has_weight);
+  }
+  return parse_tcp_server(text, address, rules, out, has_weight);
 }
 
 std::string server_text(const placement::ServerOptions& server, bool with_weight) {

@@ -14,6 +14,7 @@
 #include "config/keys/key_table.h"
 #include "config/lua_reader.h"
 #include "config/pool_reader.h"
+#include "config/ring/text_loader.h"
 #include "config/route_reader.h"
 #include "config/rules.h"
 #include "config/secret.h"
@@ -384,6 +385,13 @@ std::vector<std::string> expand(const std::string& path, Loading& loading) {
   return files;
 }
 
+/// Adds the checks that look at the files which the configuration names.
+Loaded finish_with_files(Loading& loading) {
+  loading.warn_of_secrets();
+  loading.check_tls();
+  return loading.finish(true);
+}
+
 Loaded load_files(const std::vector<std::string>& paths, Loading loading) {
   std::vector<std::string> files;
   for (const std::string& path : paths) {
@@ -401,9 +409,7 @@ Loaded load_files(const std::vector<std::string>& paths, Loading loading) {
       }
     }
   }
-  loading.warn_of_secrets();
-  loading.check_tls();
-  Loaded loaded = loading.finish(true);
+  Loaded loaded = finish_with_files(loading);
   loaded.files = std::move(files);
   return loaded;
 }
@@ -436,6 +442,12 @@ Loaded load_text(std::string name, std::string text) {
 
 Loaded load(const std::vector<std::string>& paths) {
   return load_files(paths, Loading());
+}
+
+Loaded load_as_file(const NamedText& text, std::optional<PoolConfig> ring) {
+  Loading loading = ring ? Loading(*std::move(ring)) : Loading();
+  loading.read(text);
+  return finish_with_files(loading);
 }
 
 Loaded load_beside_ring(const std::vector<std::string>& paths, PoolConfig ring) {

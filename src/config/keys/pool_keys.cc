@@ -46,7 +46,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "servers",
       .type = ValueType::Servers,
       .doc = "1 to 4096 servers or cluster seeds, or [DNS entries](redis.md#dns): `dns+NAME:PORT` "
-             "and `dnssrv+NAME`. Required except with `protocol: store`, `masters` or `groups`.",
+             "and `dnssrv+NAME`. An [embedding program](library.md) may add `dispatcher+NAME`. "
+             "Required except with `protocol: store`, `masters` or `groups`.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) { read_servers(value, reader, pool); },
       write_servers}},

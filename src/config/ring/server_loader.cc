@@ -1,6 +1,7 @@
 #include "config/ring/server_loader.h"
 
 #include <fmt/format.h>
+#include <functional>
 #include <limits>
 #include <string_view>
 #include <utility>
@@ -8,6 +9,7 @@
 #include "config/environment/variables.h"
 #include "config/ring/convergence_rules.h"
 #include "config/ring/dynomite_reader.h"
+#include "config/ring/text_loader.h"
 
 namespace kvferry::config {
 namespace {
@@ -118,20 +120,20 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
   }
 }
 
-}  // namespace
-
-LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
+/// Both functions read the same input. `read_pools` is given the pool of the node, if there is one.
+LoadedServerFiles read_server(const std::function<Loaded(std::optional<PoolConfig>)>& read_pools,
+                              const std::function<LoadedNodes()>& read_nodes) {
   LoadedServerFiles server;
-  server.loaded = load(paths);
+  server.loaded = read_pools(std::nullopt);
   if (server.loaded.model) {
     return server;
   }
-  LoadedNodes nodes = load_nodes(paths);
+  LoadedNodes nodes = read_nodes();
   if (!nodes.has_ring) {
     return server;
   }
   if (nodes.nodes.size() == 1) {
-    server.loaded = load_beside_ring(paths, ring_pool(nodes.nodes.front()));
+    server.loaded = read_pools(ring_pool(nodes.nodes.front()));
     // Both loaders have read the text.
     std::erase_if(nodes.problems, [](const Problem& problem) {
       return problem.code == kLookalikeCode || problem.code == kUnexpandedCode;
@@ -159,14 +161,33 @@ LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
   return server;
 }
 
-LoadedServer load_server(const std::vector<std::string>& paths) {
-  LoadedServerFiles files = load_server_files(paths);
+LoadedServer settle_server(LoadedServerFiles files) {
   LoadedServer server{.loaded = std::move(files.loaded)};
   if (files.node && server.loaded.model) {
     adjust_to_node(*files.node, *server.loaded.model);
     server.node = std::move(files.node->node);
   }
   return server;
+}
+
+}  // namespace
+
+LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
+  return read_server(
+      [&](std::optional<PoolConfig> ring) {
+        return ring ? load_beside_ring(paths, *std::move(ring)) : load(paths);
+      },
+      [&] { return load_nodes(paths); });
+}
+
+LoadedServer load_server(const std::vector<std::string>& paths) {
+  return settle_server(load_server_files(paths));
+}
+
+LoadedServer load_server_text(const NamedText& text) {
+  return settle_server(read_server(
+      [&](std::optional<PoolConfig> ring) { return load_as_file(text, std::move(ring)); },
+      [&] { return load_node_text(text.name, text.text); }));
 }
 
 }  // namespace kvferry::config

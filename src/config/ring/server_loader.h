@@ -31,5 +31,7 @@ LoadedServerFiles load_server_files(const std::vector<std::string>& paths);
 
 /// Returns the configuration that a server runs with.
 LoadedServer load_server(const std::vector<std::string>& paths);
+/// Does the same for a configuration that is in memory.
+LoadedServer load_server_text(const NamedText& text);
 
 }  // namespace kvferry::config
