@@ -18,8 +18,9 @@ void log_warnings(const std::vector<config::Problem>& warnings, base::Log& log) 
 
 base::Result<Configuration> ConfigSource::load() const {
   Configuration configuration{.model = model};
-  if (!paths.empty()) {
-    config::LoadedServer server = config::load_server(paths);
+  if (text || !paths.empty()) {
+    config::LoadedServer server =
+        text ? config::load_server_text({"configuration", *text}) : config::load_server(paths);
     if (!server.loaded.model) {
       return base::Error(base::ErrorCode::InvalidInput,
                          "the configuration cannot be used:\n" + server.loaded.text());
@@ -30,6 +31,9 @@ base::Result<Configuration> ConfigSource::load() const {
   }
   if (apply_overrides) {
     apply_overrides(configuration.model);
+  }
+  if (auto adapted = adapt ? adapt(configuration) : base::Result<void>(); !adapted) {
+    return std::move(adapted).error();
   }
   return configuration;
 }

@@ -35,6 +35,9 @@ struct ConfigSource {
   config::Model model{};             // The configuration to use if there are no paths.
   /// If set, this edits every loaded model. Command-line flags take precedence over files this way.
   std::function<void(config::Model&)> apply_overrides{};
+  std::optional<std::string> text{};  // If set, this YAML text takes the place of the files.
+  /// If set, this runs last. It may edit the configuration, or refuse it with an error.
+  std::function<base::Result<void>(Configuration&)> adapt{};
 };
 
 /// Returns a model with one pool, the embedded store, which is served on `listeners`.

@@ -41,8 +41,15 @@ void ControlInbox::on_ring_gossip(std::string payload) {
   to_.loop.post([this, payload = std::move(payload)] { to_.ring.on_gossip(payload); });
 }
 
+void ControlInbox::on_ring_peer_connected(const ring::PeerPlace& peer) {
+  to_.loop.post([this, address = peer.address.to_string()] { to_.on_peer_state(address, true); });
+}
+
 void ControlInbox::on_ring_peer_failed(const ring::PeerPlace& peer) {
-  to_.loop.post([this, peer] { to_.ring.on_peer_failed(peer); });
+  to_.loop.post([this, peer] {
+    to_.ring.on_peer_failed(peer);
+    to_.on_peer_state(peer.address.to_string(), false);
+  });
 }
 
 void ControlInbox::on_ring_peer_arrived() {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -32,6 +33,7 @@ class ControlInbox final : public WorkerHost {
     UserAccounts& users;
     const StatsCommand& stats;
     stats::Administration& administration;
+    const std::function<void(const std::string& address, bool is_up)>& on_peer_state;
   };
 
   explicit ControlInbox(const Handlers& handlers) : to_(handlers) {}
@@ -47,6 +49,7 @@ class ControlInbox final : public WorkerHost {
                           const std::shared_ptr<front::LaterReply>& reply) override;
   void on_ring_gossip(std::string payload) override;
   void on_ring_contacts(std::vector<std::string> hosts) override;
+  void on_ring_peer_connected(const ring::PeerPlace& peer) override;
   void on_ring_peer_failed(const ring::PeerPlace& peer) override;
   void on_ring_peer_arrived() override;
   void on_worker_ended(std::size_t index) override;

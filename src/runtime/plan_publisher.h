@@ -53,6 +53,7 @@ class PlanPublisher {
   void publish();
   /// Sends the first plan now if it is being held back.
   void release_first_plan();
+  bool has_sent_first_plan() const { return !may_hold_plan_; }
 
   /// Returns the number of configurations that were committed.
   std::uint64_t version() const { return version_; }

@@ -40,7 +40,8 @@ base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
                                       .publish = [this] { publish(); },
                                       .gossip = send_gossip,
                                       .tls_monitor = control_.tls.get(),
-                                      .convergence = *hub},
+                                      .convergence = *hub,
+                                      .open_provider = open_provider_},
                                      node, workers_.count());
   if (!made) {
     return base::Error(made.error().code(), "pool '" + node.name + "': " + made.error().text());

@@ -31,11 +31,13 @@ class RingService final : private ring::ConvergenceControl {
 
   /// The console reports the numbers that `collect_metrics` returns.
   RingService(const ControlContext& control, const WorkerSet& workers,
-              std::function<admin::MetricsModel()> collect_metrics, OpenHints open_hints)
+              std::function<admin::MetricsModel()> collect_metrics, OpenHints open_hints,
+              ring::OpenProvider open_provider)
       : control_(control),
         workers_(workers),
         collect_metrics_(std::move(collect_metrics)),
-        open_hints_(std::move(open_hints)) {}
+        open_hints_(std::move(open_hints)),
+        open_provider_(std::move(open_provider)) {}
 
   /// Fails with Unsupported if changing the running server to `node` needs a restart.
   base::Result<void> check_reloadable(const std::optional<ring::NodeConfig>& node) const;
@@ -82,6 +84,7 @@ class RingService final : private ring::ConvergenceControl {
   const WorkerSet& workers_;
   std::function<admin::MetricsModel()> collect_metrics_;
   OpenHints open_hints_;
+  ring::OpenProvider open_provider_;
   std::shared_ptr<convergence::Hub> convergence_;  // Null with `convergence: off`.
   std::unique_ptr<ring::NodeKeeper> node_;
   std::unique_ptr<admin::AdminServer> console_;

@@ -72,7 +72,8 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                  .step_down = [this] { step_down(); }}),
       ring_(
           control_, workers_, [this] { return metrics_.collect(); },
-          [this](const auto& hints) { return succession_.open_hints(hints); }),
+          [this](const auto& hints) { return succession_.open_hints(hints); },
+          options_.open_seed_provider),
       pools_(control_, [this] { plans_.publish(); }),
       plans_({.control = control_,
               .model = config(),
@@ -119,7 +120,8 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .ring = ring_,
               .users = users_,
               .stats = stats_,
-              .administration = operators_.memcache()}),
+              .administration = operators_.memcache(),
+              .on_peer_state = options_.on_peer_state}),
       admin_(control_, {.collect_metrics = [this] { return metrics_.collect(); },
                         .reload = [this] { return reload(); },
                         .why_unready =
@@ -384,23 +386,42 @@ std::string Server::reload() {
   if (status_.is_draining) {
     return status_.last_reload_error;
   }
+  const base::Result<void> applied = reload_configuration();
+  return applied ? std::string() : applied.error().text();
+}
+
+base::Result<void> Server::reload_now(const std::optional<std::string>& text) {
+  if (status_.is_draining) {
+    return {};
+  }
+  std::optional<std::string> before = options_.config.text;
+  if (text) {
+    options_.config.text = text;
+  }
+  base::Result<void> applied = reload_configuration();
+  if (!applied) {
+    options_.config.text = std::move(before);
+  }
+  return applied;
+}
+
+base::Result<void> Server::reload_configuration() {
   const bool is_memcached = config().process.memcached.has_value();
-  if (auto applied = is_memcached ? reload_secrets() : load_and_apply(); !applied) {
+  base::Result<void> applied = is_memcached ? reload_secrets() : load_and_apply();
+  if (!applied) {
     ++status_.reloads_failed;
     status_.last_reload_error = applied.error().text();
     log().write(base::LogLevel::Error, "app", "reload failed, the running configuration stays",
                 {{"error", status_.last_reload_error}});
-    if (!is_memcached) {
-      return status_.last_reload_error;
-    }
   } else {
     ++status_.reloads_ok;
     status_.last_reload_error.clear();
   }
-  if (scripts_ != nullptr) {
+  if (scripts_ != nullptr && (applied || is_memcached)) {
     scripts_->reload(workers_.all());  // This finishes later, and logs its own failure.
   }
-  return status_.last_reload_error;
+  options_.on_reloaded(status_.last_reload_error);
+  return applied;
 }
 
 /// memcached's command line cannot change, so only the files that it names are read again. They are
@@ -468,6 +489,7 @@ void Server::tick() {
   auto_reload_.sweep();
   log().flush();
   store_.maintain();
+  options_.on_tick();
   if (scripts_ != nullptr && !status_.is_draining) {
     scripts_->tick(workers_.all());
     pools_.sweep_script_pools();

@@ -69,6 +69,14 @@ struct ServerOptions {
   std::function<base::Result<void>(const config::Model&)> on_loaded{};
   /// Runs at the first request to stop, before `shutdown_delay`.
   std::function<void()> on_stopping = [] {};
+  /// Runs after every reload, with an error that is empty if it succeeded.
+  std::function<void(const std::string& error)> on_reloaded = [](const std::string&) {};
+  /// Runs when a connection to another ring node is made or fails. A state may be repeated.
+  std::function<void(const std::string& address, bool is_up)> on_peer_state = [](const std::string&,
+                                                                                 bool) {};
+  /// Runs about ten times a second during run().
+  std::function<void()> on_tick = [] {};
+  ring::OpenProvider open_seed_provider{};
   /// Certificates for the first configuration, read before the process gave up its privileges.
   std::vector<net::TlsContextPtr> preloaded_tls{};
   /// If set, nutcracker's statistics are served there.
@@ -108,10 +116,18 @@ class Server {
   /// Starts a successor, which takes over through `takeover_socket`. run() returns if it succeeds.
   void request_upgrade();
 
+  /// Reloads and returns the outcome. `text`, if set, replaces ConfigSource::text unless the reload
+  /// fails. A server that is draining does nothing.
+  base::Result<void> reload_now(const std::optional<std::string>& text);
+  admin::MetricsModel collect_metrics() { return metrics_.collect(); }
+
   /// Returns the running configuration.
   const config::Model& config() const { return running_.model; }
   /// Returns the listeners with the addresses to which they are bound.
   const std::vector<ListenerPlan>& listeners() const { return plans_.listeners(); }
+  /// Returns false while the workers have not been sent their first listeners.
+  bool has_published_listeners() const { return plans_.has_sent_first_plan(); }
+  const PoolSet& pools() const { return pools_; }
   const WorkerSet& workers() const { return workers_; }
   bool is_draining() const { return status_.is_draining; }
   base::Log& log() const { return *control_.log; }
@@ -131,6 +147,7 @@ class Server {
   base::Result<void> load_and_apply();
   base::Result<void> apply(Configuration next);
   std::string reload();
+  base::Result<void> reload_configuration();
   base::Result<void> reload_secrets();
   base::Result<void> renew_certificates();
   void reload_certificates();

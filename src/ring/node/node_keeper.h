@@ -35,6 +35,10 @@
 
 namespace kvferry::ring {
 
+/// Creates a seed provider that the configuration does not describe.
+using OpenProvider =
+    std::function<std::unique_ptr<Provider>(const ProviderContext&, const NodeConfig&)>;
+
 class NodeKeeper {
  public:
   /// What control lends it; all of it outlives the keeper.
@@ -47,6 +51,7 @@ class NodeKeeper {
     std::function<void(std::string host, std::string payload)> gossip;
     net::TlsMonitor* tls_monitor = nullptr;
     std::shared_ptr<convergence::Hub> convergence{};  // Null with `convergence: off`.
+    OpenProvider open_provider{};  // If set, it replaces the configured provider.
   };
 
   /// Reads keys and certificates, and opens the peer port for `workers`.

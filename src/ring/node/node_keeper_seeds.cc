@@ -7,15 +7,16 @@
 namespace kvferry::ring {
 
 base::Result<void> NodeKeeper::open_provider(NodePlan& plan) {
-  if (plan.config.seed_provider == SeedProvider::Simple) {
+  if (plan.config.seed_provider == SeedProvider::Simple && !context_.open_provider) {
     return {};
   }
-  auto opened =
-      Provider::open({.loop = context_.loop,
-                      .log = context_.log,
-                      .on_changed = [this](const Peers& peers) { follow_provider(peers); },
-                      .tls_monitor = context_.tls_monitor},
-                     plan.config);
+  const ProviderContext context{
+      .loop = context_.loop,
+      .log = context_.log,
+      .on_changed = [this](const Peers& peers) { follow_provider(peers); },
+      .tls_monitor = context_.tls_monitor};
+  auto opened = context_.open_provider ? context_.open_provider(context, plan.config)
+                                       : Provider::open(context, plan.config);
   if (!opened) {
     return std::move(opened).error();
   }

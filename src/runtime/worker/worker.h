@@ -74,6 +74,7 @@ class WorkerHost {
   virtual void on_ring_gossip(std::string payload) = 0;
   /// Connections to nodes at these hosts stand.
   virtual void on_ring_contacts(std::vector<std::string> hosts) = 0;
+  virtual void on_ring_peer_connected(const ring::PeerPlace& peer) = 0;
   /// A connection to `peer` has failed, or could not be made.
   virtual void on_ring_peer_failed(const ring::PeerPlace& peer) = 0;
   /// Another node has connected to this worker.

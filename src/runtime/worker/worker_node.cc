@@ -132,6 +132,7 @@ void WorkerNode::on_ring_link(const ring::PeerPlace& peer, std::string_view reas
   }
   if (reason.empty()) {
     log_.write(base::LogLevel::Notice, "ring", "connected to a node", {{"node", name}});
+    control_.on_ring_peer_connected(peer);
     return;
   }
   control_.on_ring_peer_failed(peer);
