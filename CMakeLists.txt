@@ -61,6 +61,7 @@ add_subdirectory(src/convergence/service)
 add_subdirectory(src/ring/node)
 add_subdirectory(src/stats)
 add_subdirectory(src/runtime)
+add_subdirectory(src/embed)
 add_subdirectory(src/cli)
 add_subdirectory(packaging)
 

@@ -10,6 +10,7 @@ Exit status 0 when there is none. Notes (long files) do not fail.
 
 import re
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 FILE_LINES_MAX = 1000
@@ -18,10 +19,14 @@ README_LINES_MAX = 40
 FOLDER_FILES_MAX = 60
 SOURCE_SUFFIXES = {".h", ".cc"}
 # Folders whose C++ files get the checks that do not depend on modules.
-CODE_FOLDERS = ["src", "tests", "fuzz", "bench"]
+CODE_FOLDERS = ["include", "src", "tests", "fuzz", "bench"]
 GROUPS = ["protocol", "ring", "convergence"]  # Folders of src/ that hold modules and are none themselves.
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
+PUBLIC_INCLUDE = re.compile(r"^\s*#\s*include\s+<kvferry/")
+# An installed header may include its siblings and the standard library, whose headers have no suffix.
+FOREIGN_INCLUDE = re.compile(r"^\s*#\s*include\s+(?!<kvferry/\w+\.h>|<\w+>)")
+PUBLIC_MODULES = {"embed", "cli"}  # These may include the installed headers.
 USING_NAMESPACE = re.compile(r"^\s*using\s+namespace\b")
 # An open end needs the number of an issue right behind it.
 OPEN_END = re.compile(r"\b(?:TODO|FIXME|XXX)\b(?!\(#\d+\))")
@@ -110,6 +115,8 @@ def check_includes(path, lines, table):
         yield 1, f"module {module} has no row in the table of docs/style.md"
         return
     for number, line in enumerate(lines, 1):
+        if PUBLIC_INCLUDE.match(line) and module not in PUBLIC_MODULES:
+            yield number, f"{module} lies below the public interface, and may not include it"
         match = INCLUDE.match(line)
         if not match:
             continue
@@ -119,6 +126,12 @@ def check_includes(path, lines, table):
         elif not is_allowed(module, match[1], table):
             allowed = " ".join(sorted(table[module])) or "nothing of ours"
             yield number, f'{module} may not include "{match[1]}"; it may include: {allowed}'
+
+
+def check_public_includes(lines: list[str]) -> Iterator[tuple[int, str]]:
+    for number, line in enumerate(lines, 1):
+        if FOREIGN_INCLUDE.match(line):
+            yield number, "a public header may include only <kvferry/...> and the standard library"
 
 
 def check_text(path, lines):
@@ -200,6 +213,8 @@ def check_tree(root):
             found = list(check_text(name, lines))
             if folder == "src":
                 found += check_includes(file.relative_to(root / "src").as_posix(), lines, table)
+            elif folder == "include":
+                found += check_public_includes(lines)
             problems += [f"{name}:{number}: {text}" for number, text in found]
             if FILE_LINES_GOOD < len(lines) <= FILE_LINES_MAX:
                 notes.append(f"{name}: {len(lines)} lines (good: at most {FILE_LINES_GOOD})")

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 list_files() {
   # third_party/ is not ours to format.
-  find src tests fuzz bench -name node_modules -prune -o -type f \( -name '*.h' -o -name '*.cc' \) -print | sort
+  find include src tests fuzz bench examples -name node_modules -prune -o -type f \( -name '*.h' -o -name '*.cc' \) -print | sort
 }
 case ${1-} in
   --check) list_files | xargs clang-format-19 --dry-run -Werror ;;

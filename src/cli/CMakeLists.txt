@@ -67,7 +67,7 @@ kvferry_library(cli
     explain/model_explainer.h
     upgrade/takeover_hooks.h
     upgrade/upgrade_command.h
-  DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime
+  DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime embed
   TESTS
     command_line_test.cc
     job_tracker_test.cc
@@ -82,5 +82,6 @@ kvferry_library(cli
 
 add_executable(kvferry main.cc)
 target_link_libraries(kvferry PRIVATE kvf_cli)
+add_dependencies(kvferry kvferry_archive)  # Building the program builds all that can be installed.
 kvferry_precompiled(kvferry kvf_common_headers)
 set_target_properties(kvferry PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")

@@ -1,6 +1,8 @@
 #include "cli/serve.h"
 
 #include <cstdio>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -14,28 +16,13 @@
 #include "cli/standard_error.h"
 #include "cli/upgrade/takeover_hooks.h"
 #include "cli/watchdog.h"
+#include "embed/program_hooks.h"
 
 namespace kvferry::cli {
 namespace {
 
 void log_failed_start(base::Log& log, const base::Error& error) {
   log.write(base::LogLevel::Error, "app", "cannot start", {{"error", error.text()}});
-}
-
-int report_failed_start(StandardError& errors, const base::Error& error) {
-  errors.write("kvferry: " + error.text() + "\n");
-  return 1;
-}
-
-/// A log that is text on standard error would only repeat the message.
-int report_failed_start(StandardError& errors, const runtime::Server& server,
-                        const base::Error& error) {
-  const base::LogOptions& log = server.config().process.log;
-  if (!log.file.empty() || log.format != base::LogFormat::Text) {
-    log_failed_start(server.log(), error);
-    server.log().flush();
-  }
-  return report_failed_start(errors, error);
 }
 
 base::Result<void> apply_run_as(const std::string& user, std::vector<std::string>& warnings) {
@@ -55,53 +42,88 @@ void report_ready(base::Log& log) {
   }
 }
 
-int run_server(ServeOptions options, Daemon& daemon) {
-  StandardError errors;
-  options.server.clients_max = descriptors_for_clients(raise_descriptor_limit());
-  options.server.diagnostics = [&errors](std::string_view text) { return errors.write(text); };
-  options.server.is_interrupted = Signals::is_termination_pending;
-  options.server.on_loaded = [&options](const config::Model& model) {
-    return apply_run_as(model.process.run_as, options.warnings);
-  };
-  // report_ready() has already logged a socket that does not work.
-  options.server.on_stopping = [] { static_cast<void>(notify_service_manager("STOPPING=1")); };
-  std::optional<PidFile> pid_file;
-  connect_takeover(options.server.takeover, pid_file);
-  const auto opened = runtime::Server::open(std::move(options.server));
-  if (!opened) {
-    if (const auto log = base::Log::open({.file = options.log_file})) {
-      log_failed_start(**log, opened.error());
+/// Holds what belongs to the process while a server runs in it.
+class ServerProcess {
+ public:
+  ServerProcess(ServeOptions options, Daemon& daemon)
+      : options_(std::move(options)), daemon_(daemon) {}
+
+  /// Returns the exit status.
+  int run() {
+    runtime::ServerOptions& server = options_.server;
+    server.clients_max = descriptors_for_clients(raise_descriptor_limit());
+    server.diagnostics = [this](std::string_view text) { return errors_.write(text); };
+    server.is_interrupted = Signals::is_termination_pending;
+    server.on_loaded = [this](const config::Model& model) {
+      return apply_run_as(model.process.run_as, options_.warnings);
+    };
+    // report_ready() has already logged a socket that does not work.
+    server.on_stopping = [] { static_cast<void>(notify_service_manager("STOPPING=1")); };
+    connect_takeover(server.takeover, pid_file_);
+    embed::ProgramHooks hooks{.on_opened = std::bind_front(&ServerProcess::on_opened, this),
+                              .on_started = std::bind_front(&ServerProcess::on_started, this),
+                              .on_failed = std::bind_front(&ServerProcess::on_failed, this),
+                              .on_closing = std::bind_front(&ServerProcess::on_closing, this)};
+    return embed::create_program_server(std::move(server), std::move(hooks))->run() ? 0 : 1;
+  }
+
+ private:
+  base::Result<void> on_opened(runtime::Server& server) {
+    auto signals = Signals::watch(server);
+    if (!signals) {
+      return std::move(signals).error();
     }
-    return report_failed_start(errors, opened.error());
+    signals_ = std::move(signals).value();
+    for (const std::string& warning : options_.warnings) {
+      server.log().write(base::LogLevel::Warning, "app", warning);
+    }
+    return {};
   }
-  runtime::Server& server = **opened;
-  const auto signals = Signals::watch(server);
-  if (!signals) {
-    return report_failed_start(errors, server, signals.error());
+
+  void on_started(runtime::Server& server) {
+    const PidFile& pid_file = pid_file_.emplace(options_.pid_file);
+    if (!pid_file.problem().empty()) {
+      server.log().write(base::LogLevel::Error, "app", "cannot write the pid file",
+                         {{"error", pid_file.problem()}});
+    }
+    if (options_.on_started) {
+      options_.on_started(server);
+    }
+    if (options_.is_daemon) {
+      server.log().flush();
+      errors_.flush();
+      daemon_.report_started();
+    }
+    watchdog_.emplace(server);
+    report_ready(server.log());
   }
-  for (const std::string& warning : options.warnings) {
-    server.log().write(base::LogLevel::Warning, "app", warning);
+
+  void on_failed(const runtime::Server* server, const base::Error& error) {
+    if (server == nullptr) {
+      if (const auto log = base::Log::open({.file = options_.log_file})) {
+        log_failed_start(**log, error);
+      }
+    } else if (const base::LogOptions& log = server->config().process.log;
+               !log.file.empty() || log.format != base::LogFormat::Text) {
+      // A log that is text on standard error would only repeat the message.
+      log_failed_start(server->log(), error);
+      server->log().flush();
+    }
+    errors_.write("kvferry: " + error.text() + "\n");
   }
-  if (auto started = server.start(); !started) {
-    return report_failed_start(errors, server, started.error());
+
+  void on_closing() {
+    watchdog_.reset();
+    signals_.reset();
   }
-  pid_file.emplace(options.pid_file);
-  if (!pid_file->problem().empty()) {
-    server.log().write(base::LogLevel::Error, "app", "cannot write the pid file",
-                       {{"error", pid_file->problem()}});
-  }
-  if (options.on_started) {
-    options.on_started(server);
-  }
-  if (options.is_daemon) {
-    server.log().flush();
-    errors.flush();
-    daemon.report_started();
-  }
-  Watchdog watchdog(server);  // NOLINT(misc-const-correctness): its timer changes it
-  report_ready(server.log());
-  return server.run() ? 0 : 1;
-}
+
+  ServeOptions options_;
+  Daemon& daemon_;
+  StandardError errors_;
+  std::optional<PidFile> pid_file_;
+  std::unique_ptr<Signals> signals_;
+  std::optional<Watchdog> watchdog_;
+};
 
 }  // namespace
 
@@ -118,7 +140,7 @@ int serve(ServeOptions options) {
     }
   }
   Signals::disarm();
-  return run_server(std::move(options), daemon);
+  return ServerProcess(std::move(options), daemon).run();
 }
 
 int fail_start(const std::string& reason) {

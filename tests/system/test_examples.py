@@ -1,6 +1,8 @@
 """Every file in examples/ is accepted by the program; test_lua_examples.py says what those in Lua do."""
 
 import os
+import re
+import shutil
 import signal
 import subprocess
 from pathlib import Path
@@ -18,6 +20,8 @@ API = EXAMPLES / "api"  # Fragments of scripts; test_lua_docs.py and test_routel
 FILES = sorted(file for file in EXAMPLES.rglob("*.yml") if file.parent != RING)
 SCRIPTS = sorted(file for file in EXAMPLES.rglob("*.lua") if file.parent not in (RING, API))
 PROGRAMS = sorted(file for file in EXAMPLES.rglob("*") if file.is_file() and not file.suffix)
+EMBED_FILES = sorted([*EXAMPLES.rglob("*.cc"), *EXAMPLES.rglob("*.txt")])
+EMBED_LINES_MAX = 99
 DEMO_PORTS = 12
 START_ARGUMENTS = {"migrate_by_time.lua": "switch_1:done_2"}
 
@@ -55,6 +59,38 @@ def test_each_ring_node_converges_and_draws_no_warning(file):
     done = subprocess.run([kvferry_support.program(), "check", file], capture_output=True, text=True, timeout=60,
                           cwd=EXAMPLES.parent)
     assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
+
+
+def test_the_embedding_example_builds_against_a_moved_installation_and_runs(tmp_path):
+    assert {file.parent for file in EMBED_FILES} == {EXAMPLES / "embed"}
+    assert sum(len(file.read_text().splitlines()) for file in EMBED_FILES) <= EMBED_LINES_MAX
+    build = kvferry_support.program().parent
+    if not (build / "src/embed/cmake_install.cmake").exists():
+        pytest.skip("the program is not in its build folder, which has the library")
+
+    def call(*argv):
+        done = subprocess.run(argv, capture_output=True, timeout=900, check=False)
+        assert done.returncode == 0, (done.stdout + done.stderr).decode(errors="replace")
+        return done
+
+    call("cmake", "--install", build, "--component", "Development", "--prefix", tmp_path / "first")
+    prefix = (tmp_path / "first").rename(tmp_path / "moved")
+    assert not (prefix / "bin").exists()
+    compiler = re.search(r'CMAKE_CXX_COMPILER "(.*)"', next(build.glob("CMakeFiles/*/CMakeCXXCompiler.cmake")).read_text())[1]
+    call("cmake", "-S", EXAMPLES / "embed", "-B", tmp_path / "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}",
+         f"-DCMAKE_CXX_COMPILER={compiler}")
+    call("cmake", "--build", tmp_path / "build")
+    done = call(tmp_path / "build/greeter")
+    assert (done.stdout, done.stderr) == (b"$12\r\nHello, world\r\n", b"")
+    for folder in (prefix, tmp_path / "build"):
+        shutil.rmtree(folder)  # Both are large, and pytest keeps the folders of earlier runs.
+
+
+def test_the_program_has_no_dispatchers(tmp_path):
+    file = tmp_path / "pool.yml"
+    file.write_text("app: {protocol: redis, listen: '127.0.0.1:0', servers: [dispatcher+db]}\n")
+    done = kvferry_support.run("-c", file)
+    assert done.returncode == 1 and "there is no dispatcher 'db'" in done.stderr, done.stderr
 
 
 @pytest.fixture(name="demo")

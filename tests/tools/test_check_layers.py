@@ -57,6 +57,18 @@ def test_a_clean_tree_has_no_problem(tree):
     assert problems(tree) == []
 
 
+@pytest.mark.parametrize("path, include, count", [
+    ("include/kvferry/a.h", "<kvferry/b.h>", 0),
+    ("include/kvferry/a.h", "<string_view>", 0),
+    ("include/kvferry/a.h", '"base/result.h"', 1),
+    ("include/kvferry/a.h", "<fmt/format.h>", 1),
+    ("src/pool/a.h", "<kvferry/b.h>", 1),
+])
+def test_public_headers_and_internal_ones_stay_apart(tree, path, include, count):
+    put(tree, path, f"#pragma once\n#include {include}\n")
+    assert len(problems(tree)) == count
+
+
 @pytest.mark.parametrize("path, include", [
     ("src/base/x.cc", "call/call.h"),                # upwards
     ("src/pool/x.cc", "protocol/memcache/request.h"),  # not listed

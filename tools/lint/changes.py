@@ -7,7 +7,7 @@ from pathlib import Path
 
 from lint.cpp_tokens import significant_tokens
 
-CPP_FOLDERS = ("src", "tests", "fuzz", "bench")
+CPP_FOLDERS = ("include", "src", "tests", "fuzz", "bench")
 CPP_SUFFIXES = (".cc", ".h")
 MARKER = "tools/lint/clean_commit.txt"
 # The project opens these namespaces only to specialize templates.
