@@ -146,7 +146,7 @@ bool Link::fail_if_refused(const Call& call, std::string_view error) {
     fail(handshake_failure(refusal, error));
     return true;
   }
-  host_.on_error_reply(call, error);
+  host_.on_error_reply(*calls_.front(), error);
   return false;
 }
 
