@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <ranges>
 #include <system_error>
 
 #include "protocol/redis_commands/learned_commands.h"
@@ -150,7 +151,7 @@ void RedisCensus::look(Server& server) {
   ++asking_;
   server.is_due = false;
   ask(server, request_of({"INFO", "server"}), 1,
-      [this, &server](std::vector<std::string> replies) { on_info(server, replies); });
+      [this, &server](const std::vector<std::string>& replies) { on_info(server, replies); });
 }
 
 void RedisCensus::ask(Server& server, std::string_view requests, std::size_t count,
@@ -206,7 +207,7 @@ void RedisCensus::on_info(Server& server, const std::vector<std::string>& replie
     return;
   }
   ask(server, request_of({"COMMAND"}), 1,
-      [this, &server](std::vector<std::string> told) { learn_commands(server, told); });
+      [this, &server](const std::vector<std::string>& told) { learn_commands(server, told); });
 }
 
 void RedisCensus::learn_commands(Server& server, const std::vector<std::string>& replies) {
@@ -276,8 +277,8 @@ void RedisCensus::restore_functions(Server& to, const std::string& dump) {
 void RedisCensus::refresh() {
   std::vector<redis::CommandDefinition> all = clients_.commands;
   // Of several versions the latest knows best.
-  for (auto of_version = learned_.rbegin(); of_version != learned_.rend(); ++of_version) {
-    all.insert(all.end(), of_version->second.begin(), of_version->second.end());
+  for (const auto& [version, commands] : std::views::reverse(learned_)) {
+    all.insert(all.end(), commands.begin(), commands.end());
   }
   commands_ = std::make_shared<const redis::ExtraCommands>(context_.shelf, all);
 }

@@ -81,7 +81,7 @@ constexpr Key<PoolDraft> kTopologyKeys[] = {
      kTopologyField<&backend::TopologyOptions::prefer>},
     {{.name = "rewrite",
       .type = ValueType::Mapping,
-      .hint = "write a mapping such as {\"172.17.0.2:6379\": \"10.0.0.1:7001\"}",
+      .hint = R"(write a mapping such as {"172.17.0.2:6379": "10.0.0.1:7001"})",
       .doc = "Mapping from announced hosts, `host:port` pairs or CIDR networks to a reachable host "
              "or `host:port`.",
       .scope = Scope::RedisServers},

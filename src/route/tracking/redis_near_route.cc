@@ -87,7 +87,7 @@ void RedisNearRoute::start(RouteRun& run) {
   run.mark = NearCopies::kNoToken;
   if (request::may_write(ask.command())) {
     note_write(ask, WriteStep::Sent);
-  } else if (answer_or_reserve(run, *ask.request)) {
+  } else if (ask.request != nullptr && answer_or_reserve(run, *ask.request)) {
     return;
   }
   run.enqueue(0);
@@ -125,7 +125,7 @@ void RedisNearRoute::on_wait_over(RouteRun& run) {
   const request::RedisAsk ask = ask_of(run);
   if (request::may_write(ask.command())) {
     note_write(ask, WriteStep::Answered);
-  } else if (run.mark != NearCopies::kNoToken) {
+  } else if (ask.request != nullptr && run.mark != NearCopies::kNoToken) {
     fill(run, *ask.request);
   }
   run.answer_with(0);

@@ -22,7 +22,7 @@ TEST(Greeting, AuthenticatesBeforeAllElse) {
             "*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n"
             "*2\r\n$6\r\nSELECT\r\n$2\r\n12\r\n");
   ASSERT_EQ(greeting.step_count, 3);
-  EXPECT_EQ(greeting.steps, (std::array{Step::Auth, Step::Hello, Step::Select, Step{}}));
+  EXPECT_EQ(greeting.steps, (decltype(greeting.steps){Step::Auth, Step::Hello, Step::Select}));
   options.user = "bob";
   EXPECT_EQ(redis_greeting(options, Version::Two, 0).bytes,
             "*3\r\n$4\r\nAUTH\r\n$3\r\nbob\r\n$7\r\ns3 cret\r\n");

@@ -268,13 +268,12 @@ void Redirector::advance(bool is_tick) {
     queues.push_back(queue.get());
   }
   if (std::ranges::any_of(queues, &ClientQueue::wants_scan)) {
-    kept_.for_each([&](RedisBackend& node) {
-      scan(node, [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
-        if (ClientQueue* const queue = busy_queue(call.origin.lane)) {
-          queue->track(call, requests, place);
-        }
-      });
-    });
+    const auto track = [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
+      if (ClientQueue* const queue = busy_queue(call.origin.lane)) {
+        queue->track(call, requests, place);
+      }
+    };
+    kept_.for_each([&](RedisBackend& node) { scan(node, track); });
     std::ranges::for_each(queues, &ClientQueue::on_scanned);
   }
   for (ClientQueue* const queue : queues) {
