@@ -83,6 +83,11 @@ std::string ring_label(const PlacementOptions& options, const ServerOptions& ser
   return options.naming == KetamaNaming::Libmemcached ? libmemcached_label_of(server) : point_label;
 }
 
+void assign_slots(const SlotRange& range, std::uint16_t shard, std::vector<std::uint16_t>& owners) {
+  KVF_CHECK(range.first <= range.last && range.last < owners.size());
+  std::fill_n(owners.begin() + range.first, range.last - range.first + 1, shard);
+}
+
 std::string rank_text(std::uint64_t rank, std::uint64_t count) {
   return std::to_string(rank) + " of " + std::to_string(count);
 }
@@ -139,9 +144,7 @@ std::shared_ptr<const Placement> Placement::make_cluster(
   placement->cluster_slots_.assign(kSlotCount, kUnassigned);
   for (std::size_t shard = 0; shard < slots.size(); ++shard) {
     for (const SlotRange& range : slots[shard]) {
-      KVF_CHECK(range.first <= range.last && range.last < kSlotCount);
-      std::fill_n(placement->cluster_slots_.begin() + range.first, range.last - range.first + 1,
-                  static_cast<std::uint16_t>(shard));
+      assign_slots(range, static_cast<std::uint16_t>(shard), placement->cluster_slots_);
     }
   }
   return placement;

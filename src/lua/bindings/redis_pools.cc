@@ -38,13 +38,13 @@ void read_number(lua_State* lua, int index, const char* name, std::uint32_t leas
 }
 
 /// Which of two words field `name` of the table at 2 is; nothing when it is absent.
-std::optional<bool> read_word(lua_State* lua, const char* name, std::string_view first,
-                              std::string_view second) {
+std::optional<bool> read_word(lua_State* lua, const char* name, const char* first,
+                              const char* second) {
   std::optional<bool> is_second;
   if (lua_getfield(lua, 2, name) != LUA_TNIL) {
     const std::string_view word = check_text(lua, -1);
     if (word != first && word != second) {
-      raise_format(lua, "%s must be \"%s\" or \"%s\"", name, first.data(), second.data());
+      raise_format(lua, R"(%s must be "%s" or "%s")", name, first, second);
     }
     is_second = word == second;
   }
