@@ -29,7 +29,7 @@ class Client {
   /// runs on the server's callback thread, or on the calling thread if the request cannot be sent.
   ///
   /// Commands that do not have exactly one reply fail with Unsupported: subscriptions, MONITOR,
-  /// `noreply`, quiet meta commands, and memcached's `stats` and `watch`.
+  /// `noreply`, quiet meta commands, and memcached's `stats`, `watch` and gets of several keys.
   virtual void send(const Request& request, Callback callback) = 0;
   /// Sends `request` and waits for the reply. On a callback thread it fails with WrongState.
   virtual Result<std::string> call(const Request& request) = 0;

@@ -57,7 +57,7 @@ class Server {
   virtual Status run() = 0;
   /// Refuses new clients, lets requests finish within `drain_timeout`, and waits for the server's
   /// threads to end. It returns the error with which the server ended, if there was one. Called
-  /// from one of the server's own callbacks, it does not wait.
+  /// from a callback or the seed provider of any server, it does not wait.
   virtual Status stop() = 0;
 
   // The next five functions fail with WrongState unless the server is running.

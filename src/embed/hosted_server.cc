@@ -196,7 +196,11 @@ Status HostedServer::stop() {
   }
   // A second request would cut the drain short.
   if (!std::exchange(is_stop_requested_, true) && state_ == State::Running) {
-    mailbox_->post([this] { runtime_->request_drain(); });
+    mailbox_->post([this] {
+      if (!runtime_->is_draining()) {
+        runtime_->request_drain();
+      }
+    });
   }
   if (CallbackThread::is_current() || SeedPoller::is_current()) {
     return kOk;

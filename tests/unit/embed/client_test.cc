@@ -52,6 +52,7 @@ TEST_F(LocalClient, RefusesWhatWouldShiftItsReplies) {
   EXPECT_EQ(code_of(memcached_->call({{"delete", "k", "noreply"}})), ErrorCode::Unsupported);
   EXPECT_EQ(code_of(memcached_->call({{"mg", "k", "q"}})), ErrorCode::Unsupported);
   EXPECT_EQ(code_of(memcached_->call({{"stats"}})), ErrorCode::Unsupported);
+  EXPECT_EQ(code_of(memcached_->call({{"get", "a", "b"}})), ErrorCode::Unsupported);
   EXPECT_EQ(ask(*memcached_, {"get", "k"}), "END\r\n");
   EXPECT_EQ(code_of(server_->connect("other", Protocol::Redis)), ErrorCode::InvalidInput);
 }
