@@ -10,6 +10,7 @@
 
 #include "config/address_text.h"
 #include "config/choices.h"
+#include "config/dispatcher_name.h"
 #include "config/field.h"
 #include "config/pool_reader.h"
 #include "config/reader.h"
@@ -75,6 +76,9 @@ std::vector<ServerOptions> read_server_list(const Value& value, Reader& reader) 
     } else if (server.discovery != placement::Discovery::None) {
       reader.fail(*item, "E-server", key, "dns+ and dnssrv+ cannot be used here",
                   "list each server by its own address or host name");
+    } else if (server.host.starts_with(kDispatcherPrefix)) {
+      reader.fail(*item, "E-server", key, "a dispatcher cannot be used here",
+                  "list it in the 'servers' of a pool with a fixed list");
     } else {
       placement::fill_labels(server);
       servers.push_back(std::move(server));
