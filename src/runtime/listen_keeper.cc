@@ -289,7 +289,8 @@ struct WantedListener {
   bool has_scripts = false;
   front::ServiceOptions service{};
   config::Secret password{};
-  std::string owner{};  // Names the pool or the routes in an error about the password.
+  std::string owner{};          // Names the pool or the routes in an error about the password.
+  net::Address kept_address{};  // Set if it takes over a listener of the running configuration.
 };
 
 std::vector<WantedListener> wanted_listeners(const config::Model& model) {
@@ -328,6 +329,30 @@ std::vector<WantedListener> wanted_listeners(const config::Model& model) {
   return wanted;
 }
 
+struct EarlierListener {
+  const config::Endpoint* endpoint;
+  std::string_view owner;
+  net::Address address;
+};
+
+/// Gives each earlier listener to at most one wanted listener with the same endpoint. Several may
+/// have port 0, so those that keep their pool or routes choose first.
+void find_kept_addresses(std::vector<WantedListener>& listeners,
+                         std::vector<EarlierListener> earlier) {
+  for (const bool needs_same_owner : {true, false}) {
+    for (WantedListener& wanted : listeners) {
+      const config::Endpoint endpoint = wanted.options->endpoint.as_bound();
+      const auto found = std::ranges::find_if(earlier, [&](const EarlierListener& other) {
+        return *other.endpoint == endpoint && (other.owner == wanted.owner || !needs_same_owner);
+      });
+      if (!wanted.kept_address.is_set() && found != earlier.end()) {
+        wanted.kept_address = found->address;
+        earlier.erase(found);
+      }
+    }
+  }
+}
+
 }  // namespace
 
 ListenSet::~ListenSet() {
@@ -343,11 +368,22 @@ ListenSet::~ListenSet() {
 base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t workers,
                                         const ListenSet& before, const ListenerSources& sources) {
   ListenSet made;
-  for (WantedListener& wanted : wanted_listeners(model)) {
+  std::vector<WantedListener> listeners = wanted_listeners(model);
+  std::vector<EarlierListener> earlier;
+  earlier.reserve(before.plans_.size());
+  for (std::size_t i = 0; i < before.plans_.size(); ++i) {
+    earlier.push_back({.endpoint = &before.entries_[i].endpoint,
+                       .owner = before.entries_[i].owner,
+                       .address = before.plans_[i].address});
+  }
+  find_kept_addresses(listeners, std::move(earlier));
+  for (WantedListener& wanted : listeners) {
     ListenerPlan plan;
+    plan.address = wanted.kept_address;
     if (auto opened = made.take_or_open(*wanted.options, plan, workers, before); !opened) {
       return std::move(opened).error();
     }
+    made.entries_.back().owner = wanted.owner;
     made.shares_ports_ = made.shares_ports_ || wanted.options->reuse_port;
     plan.pool = std::move(wanted.pool);
     plan.routes = std::move(wanted.routes);
@@ -365,18 +401,16 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
   return made;
 }
 
+/// On entry, `plan` has the address of the listener to take over, if there is one.
 base::Result<void> ListenSet::take_or_open(const config::ListenerOptions& listener,
                                            ListenerPlan& plan, std::size_t workers,
                                            const ListenSet& before) {
   Entry entry{.endpoint = listener.endpoint.as_bound(),
               .max_clients = listener.max_clients,
               .sockets = std::vector<int>(workers, -1)};
-  const auto known =
-      std::find_if(before.entries_.begin(), before.entries_.end(),
-                   [&](const Entry& other) { return other.endpoint == entry.endpoint; });
   base::Result<void> opened;
-  if (known != before.entries_.end()) {
-    plan = before.plans_[static_cast<std::size_t>(known - before.entries_.begin())];
+  if (plan.address.is_set()) {
+    plan = *std::ranges::find(before.plans_, plan.address, &ListenerPlan::address);
   } else {
     opened = open_one(listener, plan, workers, entry);
   }

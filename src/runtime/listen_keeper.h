@@ -59,6 +59,7 @@ class ListenSet {
     config::Endpoint endpoint;
     std::uint32_t max_clients = 0;
     std::vector<int> sockets;  // By worker; -1 once handed out.
+    std::string owner{};       // Describes its pool or its routes.
   };
 
   /// Adds the entry of `listener`, with the sockets that `before` has or with new ones.

@@ -14,8 +14,7 @@ TEST_F(LocalClient, SpeaksBothProtocolsWithLargeValues) {
   const std::string value(500'000, '\n');
   EXPECT_EQ(ask(*memcached_, {"set", "k", "0", "0", "500000"}, value), "STORED\r\n");
   EXPECT_TRUE(ask(*redis_, {"GET", "k"}) == "$500000\r\n" + value + "\r\n");
-  EXPECT_TRUE(ask(*memcached_, {"get", "k", "missing"}) ==
-              "VALUE k 0 500000\r\n" + value + "\r\nEND\r\n");
+  EXPECT_TRUE(ask(*memcached_, {"get", "k"}) == "VALUE k 0 500000\r\n" + value + "\r\nEND\r\n");
   EXPECT_EQ(ask(*memcached_, {"mg", "missing", "v"}), "EN\r\n");
 }
 

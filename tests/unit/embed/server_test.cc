@@ -127,6 +127,21 @@ TEST(EmbeddedServer, ReloadsANewTextCompletelyOrNotAtAll) {
   EXPECT_EQ(server->listeners().value().size(), 2U);
 }
 
+TEST(EmbeddedServer, EachListenerOnPortZeroKeepsItsOwnPortOverAReload) {
+  const auto pool = [](const std::string& name) {
+    return name + ": {protocol: store, listen: '127.0.0.1:0'}\n";
+  };
+  const auto server = started({.yaml = kProcess + pool("a") + pool("b")});
+  const auto before = server->listeners().value();
+  EXPECT_EQ(message_of(server->reload(kProcess + pool("c") + pool("b") + pool("a"))), "");
+  const auto after = server->listeners().value();
+  ASSERT_EQ(after.size(), 3U);
+  EXPECT_EQ(after[2].address, before.at(0).address);
+  EXPECT_EQ(after[1].address, before.at(1).address);
+  EXPECT_NE(after[0].address, after[1].address);
+  EXPECT_NE(after[0].address, after[2].address);
+}
+
 TEST(EmbeddedServer, ReadsAFileAgainAtAReload) {
   const ScratchFile file(store_options().yaml);
   const auto server = started({.file = file.path});
