@@ -48,7 +48,7 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"max_lag", "2s"},
     {"observability", "{otlp_traces_endpoint: \"https://[::1]/t\", traces_sampling: 0.00001}"},
     {"read", "{primary: 1, zones: {a: 0}}"},
-    {"rewrite", "{\"fd00::/8\": \"h:1\"}"},
+    {"rewrite", R"({"fd00::/8": "h:1"})"},
     {"routes", "[{listen: h:8, default: store}]"},
     {"sampling", "0.25"},
     {"sentinels", "[i:1, \"[::1]:2:3 name\"]"},

@@ -8,6 +8,7 @@
 #include "tests/unit/topology/replies.h"
 
 namespace kvferry::topology::cluster_replies_test {
+namespace {
 
 using test::error_of;
 using test::list;
@@ -128,4 +129,5 @@ TEST(ClusterReplies, LimitsTheNumberOfNodes) {
   EXPECT_EQ(error_of(parse_cluster_shards(reply, false)), "it lists more than 4096 nodes");
 }
 
+}  // namespace
 }  // namespace kvferry::topology::cluster_replies_test

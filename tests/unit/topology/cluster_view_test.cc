@@ -7,6 +7,7 @@
 #include "tests/unit/topology/replies.h"
 
 namespace kvferry::topology::cluster_view_test {
+namespace {
 
 using backend::PreferAddress;
 
@@ -103,4 +104,5 @@ TEST(ClusterView, StateOutranksEpoch) {
   EXPECT_FALSE(outranks(healthy, healthy));
 }
 
+}  // namespace
 }  // namespace kvferry::topology::cluster_view_test

@@ -10,60 +10,61 @@
 #include "tests/support/loop_rig.h"
 
 namespace kvferry::topology::dns_source_test {
+namespace {
 
 using placement::Discovery;
 
 class DnsSourceTest : public testing::Test {
  protected:
   void add(const char* host, Discovery discovery) {
-    placement::ServerOptions& server = options.servers.emplace_back();
+    placement::ServerOptions& server = options_.servers.emplace_back();
     server.host = host;
     server.port = discovery == Discovery::Services ? 0 : 7;
     server.label = "fixed";
     server.discovery = discovery;
   }
 
-  /// Starts a source, as a reload does if there is one already.
+  /// Starts a source_, as a reload does if there is one already.
   void start() {
-    source = std::make_unique<DnsSource>(SourceContext{
-        *rig.loop, resolver, *log, options, nullptr, layout,
-        [this](Layout found) { layout = std::make_shared<const Layout>(std::move(found)); },
-        [this](std::string reason) { failure = std::move(reason); }});
-    source->start();
+    source_ = std::make_unique<DnsSource>(SourceContext{
+        *rig_.loop, resolver_, *log_, options_, nullptr, layout_,
+        [this](Layout found) { layout_ = std::make_shared<const Layout>(std::move(found)); },
+        [this](std::string reason) { failure_ = std::move(reason); }});
+    source_->start();
   }
 
   void wait_for_lookups(std::size_t count) {
-    rig.run_until(
-        [&] { return resolver.callbacks.size() + resolver.srv_callbacks.size() >= count; });
+    rig_.run_until(
+        [&] { return resolver_.callbacks.size() + resolver_.srv_callbacks.size() >= count; });
   }
 
   void fail(std::size_t lookup) {
-    resolver.callbacks.at(lookup)(base::Error(base::ErrorCode::NotFound, "no such name"));
+    resolver_.callbacks.at(lookup)(base::Error(base::ErrorCode::NotFound, "no such name"));
   }
 
   std::string servers() const {
     std::string text;
-    for (const Shard& shard : layout == nullptr ? std::vector<Shard>() : layout->shards) {
+    for (const Shard& shard : layout_ == nullptr ? std::vector<Shard>() : layout_->shards) {
       text += shard.primary.label + "*" + std::to_string(shard.primary.weight) + " ";
     }
     return text;
   }
 
   std::string servers_of(std::vector<net::SrvRecord> records) {
-    const std::size_t lookup = resolver.srv_callbacks.size();
+    const std::size_t lookup = resolver_.srv_callbacks.size();
     start();
     wait_for_lookups(lookup + 1);
-    resolver.srv_callbacks.at(lookup)(net::SrvAnswer{.records = std::move(records)});
+    resolver_.srv_callbacks.at(lookup)(net::SrvAnswer{.records = std::move(records)});
     return servers();
   }
 
-  test::LoopRig rig{test::kEpoll};
-  test::HeldResolver resolver;
-  std::unique_ptr<base::Log> log = base::Log::open({}).value();
-  backend::PoolOptions options;
-  std::shared_ptr<const Layout> layout;
-  std::string failure;
-  std::unique_ptr<DnsSource> source;
+  test::LoopRig rig_{test::kEpoll};
+  test::HeldResolver resolver_;
+  std::unique_ptr<base::Log> log_ = base::Log::open({}).value();
+  backend::PoolOptions options_;
+  std::shared_ptr<const Layout> layout_;
+  std::string failure_;
+  std::unique_ptr<DnsSource> source_;
 };
 
 TEST_F(DnsSourceTest, WaitsForAllNamesAndListsEachServerOnceInAStableOrder) {
@@ -72,9 +73,9 @@ TEST_F(DnsSourceTest, WaitsForAllNamesAndListsEachServerOnceInAStableOrder) {
   add("10.0.0.3", Discovery::None);
   start();
   wait_for_lookups(2);
-  resolver.answer(0, {"10.0.0.2", "10.0.0.3", "10.0.0.1", "10.0.0.2"});
-  EXPECT_EQ(layout, nullptr);
-  resolver.answer(1, {"fd00::1", "10.0.0.1"});
+  resolver_.answer(0, {"10.0.0.2", "10.0.0.3", "10.0.0.1", "10.0.0.2"});
+  EXPECT_EQ(layout_, nullptr);
+  resolver_.answer(1, {"fd00::1", "10.0.0.1"});
   EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 [fd00::1]:7*1 fixed*1 ");
 }
 
@@ -83,15 +84,15 @@ TEST_F(DnsSourceTest, AMissingNameJoinsLaterAndAFailingOneKeepsItsServers) {
   add("b", Discovery::Addresses);
   start();
   wait_for_lookups(2);
-  resolver.answer(0, {"10.0.0.1"}, base::Seconds(1));
+  resolver_.answer(0, {"10.0.0.1"}, base::Seconds(1));
   fail(1);
   EXPECT_EQ(servers(), "10.0.0.1:7*1 ");
-  EXPECT_EQ(failure, "a DNS lookup failed: no such name");
+  EXPECT_EQ(failure_, "a DNS lookup failed: no such name");
 
   wait_for_lookups(4);
-  ASSERT_EQ(resolver.hosts[2], "a:7");
+  ASSERT_EQ(resolver_.hosts[2], "a:7");
   fail(2);
-  resolver.answer(3, {"10.0.0.2"});
+  resolver_.answer(3, {"10.0.0.2"});
   EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 ");
 }
 
@@ -100,13 +101,13 @@ TEST_F(DnsSourceTest, AReloadDuringAnOutageKeepsOnlyTheNamesThatStay) {
   add("b", Discovery::Addresses);
   start();
   wait_for_lookups(2);
-  resolver.answer(0, {"10.0.0.1"});
-  resolver.answer(1, {"10.0.0.2"});
-  options.servers.pop_back();
+  resolver_.answer(0, {"10.0.0.1"});
+  resolver_.answer(1, {"10.0.0.2"});
+  options_.servers.pop_back();
   start();
   wait_for_lookups(3);
   fail(2);
-  resolver.answer(0, {"10.0.0.9"});  // This lookup belongs to the source that is gone.
+  resolver_.answer(0, {"10.0.0.9"});  // This lookup belongs to the source that is gone.
   EXPECT_EQ(servers(), "10.0.0.1:7*1 ");
 }
 
@@ -116,7 +117,8 @@ TEST_F(DnsSourceTest, SrvRecordsOfTheLowestPriorityCountWithReducedWeights) {
   EXPECT_EQ(servers_of({{"a", 1, 0, 33}, {"a", 2, 0, 33}, {"a", 1, 0, 33}}), "a:1*1 a:2*1 ");
   EXPECT_EQ(servers_of({{"a", 1, 0, 0}, {"b", 1, 0, 60'000}}), "a:1*1 b:1*100 ");
   EXPECT_EQ(servers_of({{"", 1, 0, 0}, {"c", 0, 0, 0}}), "a:1*1 b:1*100 ");
-  EXPECT_EQ(failure, "a DNS lookup failed: 's' has no usable record");
+  EXPECT_EQ(failure_, "a DNS lookup failed: 's' has no usable record");
 }
 
+}  // namespace
 }  // namespace kvferry::topology::dns_source_test

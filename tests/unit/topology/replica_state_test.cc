@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace kvferry::topology::replica_state_test {
+namespace {
 
 base::SteadyTime at(int seconds) {
   return base::SteadyTime(base::Seconds(10'000 + seconds));
@@ -60,4 +61,5 @@ TEST(ReplicaState, RoleAndLinkCountWithoutALimit) {
   EXPECT_EQ(replica_problem(replica, at(0), {}, {}), "it is not a replica");
 }
 
+}  // namespace
 }  // namespace kvferry::topology::replica_state_test

@@ -23,6 +23,7 @@ inline topology::ReplyValue recorded(const std::string& server, const std::strin
 /// Lets a test write a reply as nested lists. A text that starts with "-ERR" is an error.
 struct Reply : topology::ReplyValue {
   Reply() = default;
+  // NOLINTBEGIN(google-explicit-constructor): the elements of a list convert implicitly
   Reply(const char* value) : Reply(std::string(value)) {}
   Reply(const std::string& value) {
     kind = value.starts_with("-ERR") ? Kind::Error : Kind::Text;
@@ -32,6 +33,7 @@ struct Reply : topology::ReplyValue {
     kind = Kind::Integer;
     text = std::to_string(value);
   }
+  // NOLINTEND(google-explicit-constructor)
 };
 
 inline Reply list(std::initializer_list<Reply> items) {

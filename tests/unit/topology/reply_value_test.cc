@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 namespace kvferry::topology::reply_value_test {
+namespace {
 
 TEST(ReplyValue, HoldsEveryKindOfValue) {
   const ReplyValue reply =
@@ -48,4 +49,5 @@ TEST(ReplyValue, AnExcerptIsShortAndPrintable) {
   EXPECT_EQ(excerpt(std::string(999, 'x')), "'" + std::string(kQuotedBytesMax, 'x') + "...'");
 }
 
+}  // namespace
 }  // namespace kvferry::topology::reply_value_test

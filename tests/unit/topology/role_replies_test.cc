@@ -7,6 +7,7 @@
 #include "tests/unit/topology/replies.h"
 
 namespace kvferry::topology::role_replies_test {
+namespace {
 
 using test::recorded;
 using test::Reply;
@@ -35,4 +36,5 @@ TEST(RoleReplies, RefusesOtherRolesAndErrors) {
   EXPECT_FALSE(parse_replication(Reply("-ERR a")));
 }
 
+}  // namespace
 }  // namespace kvferry::topology::role_replies_test

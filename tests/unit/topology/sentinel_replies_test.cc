@@ -7,6 +7,7 @@
 #include "tests/unit/topology/replies.h"
 
 namespace kvferry::topology::sentinel_replies_test {
+namespace {
 
 using test::error_of;
 using test::list;
@@ -65,4 +66,5 @@ TEST(SentinelReplies, ParsesEvents) {
   EXPECT_EQ(master_of_event("slave b:2 b 2 @ main a 1"), "main");
 }
 
+}  // namespace
 }  // namespace kvferry::topology::sentinel_replies_test
