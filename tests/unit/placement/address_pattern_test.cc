@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace kvferry::placement::address_pattern_test {
+namespace {
 
 bool matches(const char* pattern, const char* host, std::uint16_t port = 1) {
   return AddressPattern::parse(pattern).value().matches(host, port);
@@ -34,4 +35,5 @@ TEST(AddressPattern, RefusesMalformedText) {
   }
 }
 
+}  // namespace
 }  // namespace kvferry::placement::address_pattern_test
