@@ -14,7 +14,8 @@ STALE_MAP = {"refresh_interval": "3600s"}  # Only a server's reply can then reve
 
 
 @pytest.fixture(name="shared_cluster", scope="module")
-def fixture_shared_cluster(tmp_path_factory):
+def fixture_shared_cluster(tmp_path_factory, io):
+    """Each I/O engine gets its own cluster, because nodes vote on the same primary only once in two node timeouts."""
     with RedisCluster(tmp_path_factory.mktemp("cluster"), primaries=3, replicas=1, node_timeout_ms=60000,
                       config=["notify-keyspace-events KEA"]) as cluster:
         yield cluster

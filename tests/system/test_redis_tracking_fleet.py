@@ -12,7 +12,8 @@ COMMON = "listen: 127.0.0.1:0, timeout: 30s, connect_timeout: 30s, read: prefer_
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
+def cluster(tmp_path_factory, io):
+    """Each I/O engine gets its own cluster, because a test gives the empty primary a slot."""
     with RedisCluster(tmp_path_factory.mktemp("cluster"), primaries=2, empty=1) as started:
         yield started
 
