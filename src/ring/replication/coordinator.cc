@@ -113,10 +113,12 @@ void Coordinator::dispatch(Call& call, const Request& request, const LevelOverri
         return;
       }
       view_.list_nodes(nodes_.failures(true), replicas_);
-      // The client's next request may reach any node by another path, and must find this one done.
-      take_ring_call().start(call, request,
-                             {.level = Consistency::DcOne, .is_write = true, .awaits_all = true},
-                             replicas_);
+      // The client's next request may reach any node by another path, and must find a write done.
+      // SCRIPT commands are answered at once, as Dynomite does; clients recover from NOSCRIPT.
+      take_ring_call().start(
+          call, request,
+          {.level = Consistency::DcOne, .is_write = true, .awaits_all = request.command.is_write()},
+          replicas_);
       return;
   }
 }
