@@ -109,6 +109,9 @@ int ping_abstract_socket(const std::string& name) {
       offsetof(sockaddr_un, sun_path) + 1 + name.copy(address.sun_path + 1, name.size());
   const int fd = socket(AF_UNIX, SOCK_STREAM, 0);
   int outcome = 2;
+  if (fd < 0) {
+    return outcome;
+  }
   if (connect(fd, reinterpret_cast<sockaddr*>(&address), static_cast<socklen_t>(size)) == 0) {
     char byte = 0;
     outcome = send(fd, "PING\r\n", 6, MSG_NOSIGNAL) > 0 && recv(fd, &byte, 1, 0) == 1 ? 1 : 0;
