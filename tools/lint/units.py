@@ -8,7 +8,8 @@ import shlex
 from dataclasses import dataclass
 from pathlib import Path
 
-INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*"([^"]+)"', re.MULTILINE)
+# The public headers are included with angle brackets.
+INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*(?:"|<(?=kvferry/))([^">]+)[">]', re.MULTILINE)
 
 
 @dataclass(frozen=True)
