@@ -2,7 +2,6 @@
 
 import subprocess
 import threading
-import time
 from pathlib import Path
 
 from support.process import wait_for
@@ -18,7 +17,6 @@ class CachingClient(RedisWire):
 
     def __init__(self, port: int, *tracking_options, login=()):
         super().__init__(port, *login, version=3, seconds=SECONDS)
-        self.connected_at = time.monotonic()
         self.cache = {}
         self.invalidated = []
         assert self.run("CLIENT", "TRACKING", "ON", *tracking_options) == b"OK"

@@ -1,7 +1,6 @@
 """CLIENT TRACKING through static pools and routes: it behaves as on a server, and no client keeps a stale value."""
 
 import re
-import time
 import urllib.request
 
 import pytest
@@ -15,7 +14,6 @@ from support.ring import Ring
 from support.upgrades import Lineage
 
 PATIENT = {"timeout": "30s", "connect_timeout": "30s", "backoff_max": "100ms"}
-SILENT_SECONDS = 3  # kvferry does not give up a silent server sooner.
 
 
 def redis_pool(servers, port=0, **keys) -> str:
@@ -72,8 +70,6 @@ def changed(client, direct, *keys, fence="fence") -> list:
     while not {fence, EVERYTHING} & set(client.invalidated):
         client.take_push(client.receive_reply())
     found, client.invalidated = client.invalidated, []
-    if EVERYTHING in found and time.monotonic() - client.connected_at >= SILENT_SECONDS:
-        pytest.skip("the machine stalled for so long that kvferry gave up the server and invalidated everything")
     assert EVERYTHING not in found
     return sorted(key for key in found if key != fence)
 
