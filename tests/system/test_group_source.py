@@ -52,6 +52,20 @@ def test_a_probe_finds_the_primary_and_keeps_it_when_the_old_one_returns_empty(k
     wait_state(proxy, primary, REPLICA)
 
 
+def test_the_log_reports_a_recovery_only_when_the_group_has_a_primary_again(kvferry, cleanup):
+    primary, replica = MockServer(cleanup), MockServer(cleanup)
+    primary.replies["ROLE"], replica.replies["ROLE"] = ["master"], ["slave"]
+    proxy = kvferry(group_pool([primary, replica], role_source="probe"))
+    wait_state(proxy, replica, REPLICA)
+    primary.replies["ROLE"] = ReplyError("ERR down")
+    proxy.wait_log("group 'g' has no primary", WAIT_SECONDS)
+    primary.replies["ROLE"] = ["slave"]  # This changes the layout while the refreshes keep failing.
+    wait_for(lambda: "topology changed" in proxy.log().partition("has no primary")[2], WAIT_SECONDS, "the layout changes")
+    assert "works again" not in proxy.log()
+    replica.replies["ROLE"] = ["master"]
+    proxy.wait_log("topology refresh works again", WAIT_SECONDS)
+
+
 @pytest.fixture(name="returned")
 def fixture_returned(kvferry, cleanup):
     """A group that has failed over from `old` to `new`, after which `old` has come back as a primary."""

@@ -73,10 +73,11 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
   status_.fresh_at = setup_.context.loop.now();
   status_.error.clear();
   has_refreshed_ = true;
-  if (std::exchange(logs_recovery_, false)) {
-    log.write(base::LogLevel::Notice, "pool", "topology refresh works again", {{"pool", pool}});
-  }
   if (layout_ != nullptr && *layout_ == layout) {
+    // A failing refresh may report a change too, so only an unchanged layout proves a recovery.
+    if (std::exchange(logs_recovery_, false)) {
+      log.write(base::LogLevel::Notice, "pool", "topology refresh works again", {{"pool", pool}});
+    }
     return;
   }
   const auto before =
