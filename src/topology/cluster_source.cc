@@ -29,10 +29,10 @@ ClusterSource::ClusterSource(SourceContext context)
 }
 
 void ClusterSource::add_node(const placement::ServerOptions& server, bool is_seed) {
-  nodes_.push_back(std::make_unique<Node>(
-      Node{.inquiry = std::make_unique<ClusterInquiry>(context_, rules_, server),
-           .label = address_label(server.host, server.port),
-           .is_seed = is_seed}));
+  Node& node = *nodes_.emplace_back(std::make_unique<Node>());
+  node.inquiry = std::make_unique<ClusterInquiry>(context_, rules_, server);
+  node.label = address_label(server.host, server.port);
+  node.is_seed = is_seed;
 }
 
 void ClusterSource::track_nodes(const Layout& layout) {
