@@ -65,7 +65,7 @@ bool operator==(const PoolConfig& left, const PoolConfig& right) {
   const auto members = [](const PoolConfig& one) {
     return std::tie(one.name, one.protocol, one.listeners, one.client_idle_timeout, one.redis_auth,
                     one.redis_clients, one.client_output_limits, one.is_cluster,
-                    one.cluster_announce, one.transactions, one.sentinel_auth);
+                    one.cluster_announce, one.transactions, one.sentinel_auth, one.durable);
   };
   return members(left) == members(right) &&
          without_positions(left.options) == without_positions(right.options);

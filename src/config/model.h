@@ -138,6 +138,20 @@ struct ClientOutputLimits {
   friend bool operator==(const ClientOutputLimits&, const ClientOutputLimits&) = default;
 };
 
+/// When the durable store calls fsync: before each reply, once a second, or never.
+enum class FsyncPolicy : std::uint8_t { Always, EverySecond, Never };
+
+/// The database on disk that serves a `protocol: store` pool or a ring node.
+struct DurableOptions {
+  std::string path{};  // Its directory. If empty, the pool has no durable store.
+  FsyncPolicy fsync = FsyncPolicy::Always;
+  std::uint64_t memory_bytes = std::uint64_t{128} << 20;  // For its caches and write buffers.
+
+  bool is_on() const noexcept { return !path.empty(); }
+
+  friend bool operator==(const DurableOptions&, const DurableOptions&) = default;
+};
+
 struct PoolConfig {
   std::string name;
   Position where;
@@ -153,6 +167,7 @@ struct PoolConfig {
   RedisClientOptions redis_clients;
   bool is_cluster = false;                      // Clients of Redis are shown a cluster, ...
   std::vector<std::string> cluster_announce{};  // ... whose nodes are at these addresses.
+  DurableOptions durable{};
 
   bool is_redis() const noexcept { return protocol == PoolProtocol::Redis; }
   /// Not so the embedded store, and a node of a ring whose store is another pool.
@@ -211,12 +226,43 @@ struct AdminOptions {
 /// What becomes of a start whose snapshot cannot be read.
 enum class OnBadSnapshot : std::uint8_t { Refuse, StartEmpty };
 
+struct FlashFile {
+  std::string path{};
+  std::uint64_t bytes = 0;
+
+  friend bool operator==(const FlashFile&, const FlashFile&) = default;
+};
+
+/// The mapping `store.flash`, and memcached's `-o ext_*` options. The defaults are memcached's.
+struct FlashOptions {
+  std::string path{};  // A file, or a directory for one. If empty, there is no flash tier.
+  std::uint64_t bytes = 0;
+  std::vector<FlashFile> more_files{};  // From further `-o ext_path` options.
+  std::uint64_t page_bytes = std::uint64_t{64} << 20;
+  std::uint64_t write_buffer_bytes = std::uint64_t{4} << 20;
+  std::uint32_t threads = 1;
+  std::uint64_t item_bytes_min = 512;
+  std::optional<base::Millis> item_age{};  // None: only memory pressure moves values.
+  base::Millis low_ttl{0};
+  std::uint32_t recache_rate = 2000;  // One in so many hits returns to memory. 0: none does.
+  double max_fragmentation = 0.8;
+  std::uint32_t compact_under = 0;  // Free pages. 0: one percent of all pages.
+  std::uint32_t drop_under = 0;     // The same.
+  base::Micros max_sleep{1'000'000};
+  bool drops_unread = false;
+
+  bool is_on() const noexcept { return !path.empty(); }
+
+  friend bool operator==(const FlashOptions&, const FlashOptions&) = default;
+};
+
 struct StoreOptions {
   std::uint64_t memory_bytes = std::uint64_t{64} << 20;
   std::uint64_t item_bytes_max = std::uint64_t{1} << 20;
   std::string snapshot;  // The path of its file; empty: none.
   OnBadSnapshot on_bad_snapshot = OnBadSnapshot::Refuse;
   base::Millis snapshot_timeout{60000};  // Of reading it, and of writing it.
+  FlashOptions flash{};
 
   // Only memcached's command line sets these. They have no key in a file.
   bool is_evicting = true;       // If false, a full store refuses writes (-M).
