@@ -47,6 +47,9 @@ if(KVFERRY_SANITIZE)
   # Flow through the whole tree, libraries of tests included, or reports lose their stacks.
   add_compile_options(-fsanitize=${KVFERRY_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${KVFERRY_SANITIZE})
+  # With instrumented code, g++'s flow analysis reports faults that do not exist. The dev build keeps these warnings.
+  add_compile_options("$<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread;-Wno-restrict>"
+    $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 endif()
 if(KVFERRY_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
