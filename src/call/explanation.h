@@ -19,6 +19,7 @@ struct Explanation {
   std::string server;  // Its label, or words for several or any.
   std::string reason;
   std::string error;  // What the request would be answered with instead; empty: it would be sent.
+  std::string read_from = "primary";  // The read policy that places the request.
 };
 
 }  // namespace kvferry::call
