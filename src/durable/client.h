@@ -1,0 +1,45 @@
+// Client: submits the jobs of one event loop to a database, and finishes them there in order.
+//
+// The jobs of one event-loop iteration cross to the database's thread together, and so do the
+// results of one commit. The client has no limit of its own, so its user bounds outstanding().
+//
+// Threads: that of the loop, which never waits for the disk.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "durable/job.h"
+#include "net/loop.h"
+
+namespace kvferry::durable {
+
+class Database;
+struct Port;
+
+class Client {
+ public:
+  /// `loop` must outlive the client.
+  Client(net::Loop& loop, std::shared_ptr<Database> database);
+  /// Outstanding jobs never finish, but they may still run.
+  ~Client();
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+
+  void submit(std::unique_ptr<Job> job);
+  /// Returns the number of jobs that have been submitted and have not finished.
+  std::size_t outstanding() const noexcept;
+  const std::shared_ptr<Database>& database() const noexcept { return database_; }
+
+ private:
+  void send_jobs();
+
+  net::Loop& loop_;
+  std::shared_ptr<Database> database_;
+  std::shared_ptr<Port> port_;
+  std::vector<std::unique_ptr<Job>> unsent_;
+  net::Task task_;
+};
+
+}  // namespace kvferry::durable

@@ -1,0 +1,84 @@
+// Database: a directory of items and records on disk, with the threads that run jobs on it.
+//
+//   Waiting --open()--> Open --release()--> Waiting
+//      \------------------+-----close()---> Closed
+//
+// Jobs queue up while the database is Waiting, and are refused once it is Closed. After a write
+// error an open database refuses writes, serves reads, and tries to resume once a second.
+//
+// Threads: open(), release(), close() and back_up() belong to one controlling thread, and block it.
+//          Any thread may call the others. The database's own threads receive no signals.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+#include "base/result.h"
+#include "durable/figures.h"
+#include "durable/job.h"
+
+namespace kvferry::durable {
+
+class Executor;
+struct Port;
+
+/// When a commit calls fsync. Under every policy, a commit survives the end of the process.
+enum class Fsync : std::uint8_t { Always, EverySecond, Never };
+
+/// The options that may change while a database is open.
+struct Policy {
+  Fsync fsync = Fsync::Always;
+  bool allows_flush = true;  // memcached's flush_all.
+  bool allows_dump = true;   // memcached's lru_crawler dumps.
+};
+
+struct DatabaseOptions {
+  std::string path{};
+  std::size_t memory_bytes = std::size_t{128} << 20;
+  std::size_t item_bytes_max = std::size_t{1} << 20;
+  Policy policy{};
+  /// Returns the Unix time in milliseconds, on any thread. If empty, the system's clock is used.
+  std::function<std::int64_t()> now_ms{};
+};
+
+class Database {
+ public:
+  /// Touches no file. `log`, and whatever `options.now_ms` uses, must stay valid until close().
+  Database(DatabaseOptions options, base::Log& log);
+  ~Database();
+  Database(const Database&) = delete;
+  Database& operator=(const Database&) = delete;
+
+  /// Opens the directory, which is created if it does not exist. It fails if RocksDB is missing, or
+  /// if the directory is in use, is damaged, holds other files, or has a newer layout.
+  base::Result<void> open();
+  /// Commits the jobs that have run, and unlocks the directory for another process.
+  void release();
+  /// Runs the queued jobs if the database is open, and then releases the directory for good.
+  void close();
+  /// Writes a consistent copy of all committed data to a new directory below `backups/`, and
+  /// returns its path. The copy shares unchanged files with the database through hard links.
+  base::Result<std::string> back_up();
+
+  void set_policy(const Policy& policy);
+  Policy policy() const;
+  const std::string& path() const noexcept;
+  std::size_t item_bytes_max() const noexcept;
+  /// Returns whether the database is open and accepts writes.
+  bool is_writable() const noexcept;
+  Figures figures() const;
+
+ private:
+  friend class Client;
+
+  void enqueue(const std::shared_ptr<Port>& port, std::vector<std::unique_ptr<Job>>& jobs);
+
+  std::unique_ptr<Executor> executor_;
+};
+
+}  // namespace kvferry::durable
