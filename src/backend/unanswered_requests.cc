@@ -4,6 +4,8 @@
 #include <sys/uio.h>
 #include <utility>
 
+#include "base/check.h"
+
 namespace kvferry::backend {
 
 call::Call* UnansweredRequests::next() {
@@ -16,6 +18,30 @@ call::Call* UnansweredRequests::next() {
 
 bool UnansweredRequests::is_paused() const {
   return call_ == link_.calls_.front() && link_.is_paused() && !link_.resume_task_.is_queued();
+}
+
+void UnansweredRequests::drop_answered(std::uint64_t unanswered_bytes) {
+  const std::uint64_t begin = call_->written_to - unanswered_bytes;
+  if (begin != begin_) {
+    KVF_CHECK(call_ == link_.calls_.front() && begin > begin_);
+    link_.answered_to_ = begin_ = begin;
+  }
+}
+
+void UnansweredRequests::split(call::Call& rest, std::uint64_t rest_bytes) {
+  KVF_CHECK(call_->reply_count > 1 && rest_bytes < call_->written_to - begin_);
+  rest.reply_count = std::exchange(call_->reply_count, 1) - 1;
+  rest.written_to = std::exchange(call_->written_to, call_->written_to - rest_bytes);
+  rest.source = &link_;
+  rest.sent_at_ms = call_->sent_at_ms;
+  rest.repeats = call_->repeats;
+  if (call_->next_at_target == nullptr) {
+    link_.calls_.push_back(rest);
+  } else {
+    rest.next_at_target = std::exchange(call_->next_at_target, &rest);
+  }
+  ++link_.inflight_;
+  link_.stats_.inflight.add(1);
 }
 
 void UnansweredRequests::add_runs(const base::ByteChain& chain) {

@@ -27,6 +27,13 @@ class UnansweredRequests {
   /// Whether the current call's sink has paused its reply and has not resumed it.
   bool is_paused() const;
 
+  // These two are for a call of several independent requests (Call::reply_count).
+  /// Removes the answered requests from the current call, so that its last `unanswered_bytes` stay.
+  void drop_answered(std::uint64_t unanswered_bytes);
+  /// Leaves one request to the current call. `rest` takes over the others, which are its last
+  /// `rest_bytes`, and becomes the link's next call.
+  void split(call::Call& rest, std::uint64_t rest_bytes);
+
  private:
   void gather();
   void add_runs(const base::ByteChain& chain);
