@@ -29,6 +29,7 @@ kvferry_library(store
     item_space.h
     key.h
     key_watch.h
+    loan.h
     new_record.h
     operations.h
     pending_value.h
@@ -47,7 +48,7 @@ kvferry_library(store
     store_hold.h
     store_stats.h
   LIBS PkgConfig::xxhash
-  DEPS base
+  DEPS base flash
   TESTS
     index_test.cc
     record_test.cc

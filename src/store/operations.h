@@ -7,10 +7,13 @@
 #include <string_view>
 
 #include "base/delegate.h"
+#include "flash/entry.h"
 #include "store/instant.h"
 #include "store/item_ref.h"
 
 namespace kvferry::store {
+
+class Record;
 
 /// Why nothing was found.
 enum class Miss : std::uint8_t { Absent, Expired, Flushed };
@@ -33,13 +36,19 @@ struct ItemView {
   bool is_stale = false;
   bool was_won = false;  // Another reader has been told to recache.
   bool has_won = false;  // This one is told now.
+  /// With ReadOptions::needs_value, `value` is then the whole lent value, of any size, and the
+  /// visitor runs after the shard is unlocked. Otherwise `value` is empty.
+  bool is_on_flash = false;
   std::uint32_t footprint_bytes = 0;
 
   Shard* shard = nullptr;  // For pin().
   Piece* pieces = nullptr;
+  const Record* record = nullptr;  // For flash_entry().
 
   /// Keeps the pieces of a large value after the read.
   ItemRef pin() const noexcept;
+  /// Returns the ticket of a value on flash. REQUIRES: The visitor got no lent value.
+  flash::Entry flash_entry() const noexcept;
 };
 using ItemVisitor = base::Delegate<void(const ItemView&)>;
 
@@ -47,6 +56,7 @@ struct ReadOptions {
   bool is_use = true;                      // Counts for eviction, marks the item as fetched.
   bool is_leasing = false;                 // Takes part in stale and win; plain reads do not.
   bool recache_sees_exptime = false;       // recache_below compares with the new exptime.
+  bool needs_value = true;                 // If false, an item on flash is a hit too.
   std::optional<Instant> exptime{};        // Set it.
   std::optional<Instant> vivify{};         // On a miss: create an empty item with this exptime.
   std::optional<Instant> recache_below{};  // Win when the item would be gone before.
@@ -58,6 +68,7 @@ enum class ReadStatus : std::uint8_t { Hit, Created, Miss, NoMemory };
 struct ReadResult {
   ReadStatus status = ReadStatus::Miss;
   Miss miss = Miss::Absent;
+  bool is_on_flash = false;  // With Miss: the value is on flash and was not lent.
 };
 
 enum class StoreMode : std::uint8_t { Set, Add, Replace, Append, Prepend, Cas };
@@ -77,6 +88,7 @@ enum class StoreStatus : std::uint8_t { Stored, NotStored, Exists, NotFound, Too
 struct StoreResult {
   StoreStatus status = StoreStatus::NotStored;
   bool is_base64_key = false;
+  bool is_on_flash = false;       // With NotStored: the old value is on flash and was not lent.
   std::uint64_t cas = 0;          // Of the stored item; 0 when nothing was stored.
   std::uint64_t value_bytes = 0;  // Of the stored item, or of the value that was not.
 };
@@ -112,6 +124,7 @@ enum class ArithStatus : std::uint8_t { Done, Created, NotFound, Exists, NonNume
 struct ArithResult {
   ArithStatus status = ArithStatus::NotFound;
   bool is_base64_key = false;
+  bool is_on_flash = false;  // With NonNumeric: the value is on flash and was not lent.
   std::uint64_t number = 0;
   std::uint64_t cas = 0;
   Instant exptime{};
@@ -119,6 +132,12 @@ struct ArithResult {
 };
 
 enum class TouchStatus : std::uint8_t { Done, NotFound, NoMemory };
+
+enum class RestoreStatus : std::uint8_t {
+  Done,
+  Changed,  // The key no longer has this value on flash, so nothing was done.
+  NoMemory,
+};
 
 /// An item that has to go although it is good.
 struct EvictedItem {

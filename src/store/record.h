@@ -15,8 +15,10 @@
 //
 // Records are multiples of kRecordAlignBytes long and lie one behind the other in the segments of a
 // log, without any link or allocator word; nothing in the head but the marks is something that the
-// protocol does not ask for. An item whose value has moved to flash will set a mark in the top bits
-// of the length, and keep the place of its value where the first piece is.
+// protocol does not ask for.
+//
+// A stub is the record of an item whose value is on flash. It has a mark in the top bits of the
+// length, and holds the value's checksum, location and size in place of the value.
 // Threads: guarded by the lock of the shard.
 #pragma once
 
@@ -26,6 +28,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "flash/entry.h"
 #include "store/instant.h"
 #include "store/key.h"
 #include "store/piece_set.h"
@@ -64,6 +67,9 @@ class Record {
   static constexpr std::size_t kHeadBytes = 12;
   /// In front of the first piece.
   static constexpr std::size_t kLargeBytes = sizeof(std::uint32_t) + sizeof(Piece*);
+
+  /// What a stub holds in place of its value: the start of a flash::Entry.
+  static constexpr std::size_t kStubBytes = offsetof(flash::Entry, key_bytes);
 
   static constexpr bool is_large_value(std::size_t bytes) noexcept {
     return bytes > kInlineBytesMax;
@@ -134,19 +140,35 @@ class Record {
                 static_cast<std::uint8_t>(seconds >> 16)};
   }
 
+  bool is_stub() const noexcept { return (length_ & kStub) != 0; }
+  /// REQUIRES: The record is a stub.
+  flash::Entry flash_entry() const noexcept {
+    flash::Entry entry;
+    std::memcpy(static_cast<void*>(&entry), body() + inline_at(), kStubBytes);
+    entry.key_bytes = key_bytes_;
+    return entry;
+  }
+  /// Makes this a stub. REQUIRES: Its shape has a value of kStubBytes.
+  void set_flash_entry(const flash::Entry& entry) noexcept {
+    length_ |= kStub;
+    std::memcpy(body() + inline_at(), &entry, kStubBytes);
+  }
+
+  /// The size of the item's value, wherever that is.
   std::size_t value_bytes() const noexcept {
-    return has(kLarge) ? word_at(large_at()) : inline_bytes();
+    return is_stub() ? word_at(inline_at() + offsetof(flash::Entry, value_bytes))
+                     : held_value_bytes();
   }
   RecordShape shape() const noexcept {
-    return {key_bytes_,       value_bytes(),  has(kHasFlags),
-            has(kHasExptime), has_wide_cas(), has_millis()};
+    return {key_bytes_,       held_value_bytes(), has(kHasFlags),
+            has(kHasExptime), has_wide_cas(),     has_millis()};
   }
   std::size_t total_bytes() const noexcept {
     return (kHeadBytes + inline_at() + inline_bytes() + kRecordAlignBytes - 1) &
            ~(kRecordAlignBytes - 1);
   }
   std::size_t pieces_bytes() const noexcept {
-    return has(kLarge) ? pieces_of(value_bytes()) * kPieceTotalBytes : 0;
+    return has(kLarge) ? pieces_of(held_value_bytes()) * kPieceTotalBytes : 0;
   }
   /// Memory that goes with this item, pieces included.
   std::size_t footprint_bytes() const noexcept { return total_bytes() + pieces_bytes(); }
@@ -176,9 +198,9 @@ class Record {
     return has(kHasExptime) && (has_millis() || exptime.millis_part() == 0);
   }
 
-  /// Takes over everything that `old` has, which is of the same key and value; this one may have
-  /// more fields.
-  void copy_from(const Record& old) noexcept {
+  /// Copies everything but the value from `old`. This record must have at least the same fields.
+  void copy_metadata_from(const Record& old) noexcept {
+    set_key(old.key());
     set(old.item_marks());
     used_at_ = old.used_at_;
     set_cas(old.cas());
@@ -188,9 +210,15 @@ class Record {
     if (has(kHasExptime)) {
       set_exptime(old.exptime());
     }
-    // Key, first piece and value lie behind each other in both.
-    std::memcpy(body() + key_at(), old.body() + old.key_at(),
-                old.inline_at() + old.inline_bytes() - old.key_at());
+  }
+  /// Takes over everything that `old` has, which is of the same key and value; this one may have
+  /// more fields.
+  void copy_from(const Record& old) noexcept {
+    copy_metadata_from(old);
+    length_ |= old.length_ & kStub;
+    // First piece and value lie behind each other in both.
+    std::memcpy(body() + large_at(), old.body() + old.large_at(),
+                old.inline_at() + old.inline_bytes() - old.large_at());
   }
 
   std::string_view key() const noexcept { return {body() + key_at(), key_bytes_}; }
@@ -216,11 +244,15 @@ class Record {
   static constexpr std::uint16_t kLengthMask = 0x1fff;
   static constexpr std::uint16_t kWideCas = 0x2000;
   static constexpr std::uint16_t kHasMillis = 0x4000;
+  static constexpr std::uint16_t kStub = 0x8000;
   static_assert(kInlineBytesMax <= kLengthMask);
 
   bool has_wide_cas() const noexcept { return (length_ & kWideCas) != 0; }
   bool has_millis() const noexcept { return (length_ & kHasMillis) != 0; }
   std::size_t inline_bytes() const noexcept { return length_ & kLengthMask; }
+  std::size_t held_value_bytes() const noexcept {
+    return has(kLarge) ? word_at(large_at()) : inline_bytes();
+  }
 
   char* body() noexcept { return reinterpret_cast<char*>(this) + kHeadBytes; }
   const char* body() const noexcept { return reinterpret_cast<const char*>(this) + kHeadBytes; }

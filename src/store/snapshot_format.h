@@ -12,6 +12,11 @@
 // header's checksum covers the bytes before it. A block's checksum covers its kind, size, number
 // (from 0) and payload, so that blocks cannot change places. Both are 64-bit XXH3.
 //
+// Version 3 is written only for a store with items on flash. Its first block is of the kind Flash,
+// with the payload: identity of the flash files 8. An item with the mark kSnapshotOnFlash has a
+// ticket in place of its value: checksum 8 | page 4 | the page's generation 4 | offset 4 |
+// value bytes 4. Version 2 has neither.
+//
 // Version 1 differs only in that the milliseconds are always 0. tests/data/snapshots has a file of
 // each version.
 //
@@ -24,6 +29,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "flash/entry.h"
 #include "store/instant.h"
 #include "store/key.h"
 
@@ -31,24 +37,28 @@ namespace kvferry::store {
 
 inline constexpr std::string_view kSnapshotMagic = "KVFSNAP\n";
 inline constexpr std::uint32_t kSnapshotVersion = 2;
-inline constexpr std::uint32_t kSnapshotVersionMin = 1;  // The oldest that can be read.
+inline constexpr std::uint32_t kSnapshotVersionWithFlash = 3;  // The newest that can be read.
+inline constexpr std::uint32_t kSnapshotVersionMin = 1;        // The oldest that can be read.
 inline constexpr std::size_t kSnapshotHeaderBytes = 40;
 inline constexpr std::size_t kSnapshotBlockHeadBytes = 16;
 inline constexpr std::size_t kSnapshotItemHeadBytes = 24;
 inline constexpr std::size_t kSnapshotEndBytes = 16;
+inline constexpr std::size_t kSnapshotFlashBytes = 8;
+inline constexpr std::size_t kSnapshotTicketBytes = 24;
 /// Payload of the largest block; writers fill blocks up to this.
 inline constexpr std::size_t kSnapshotPayloadBytesMax = std::size_t{256} * 1024;
 /// The largest value that a snapshot may have; that of the configuration may be smaller.
 inline constexpr std::uint32_t kSnapshotValueBytesMax = std::uint32_t{1} << 30;
 
-enum class SnapshotBlock : std::uint32_t { Items = 1, End = 2 };
+enum class SnapshotBlock : std::uint32_t { Items = 1, End = 2, Flash = 3 };
 
 enum SnapshotMark : std::uint8_t {
   kSnapshotFetched = 1,
   kSnapshotStale = 2,
   kSnapshotWon = 4,
   kSnapshotBase64Key = 8,
-  kSnapshotMarks = 15,  // All that there are.
+  kSnapshotMarks = 15,  // All that there are before version 3.
+  kSnapshotOnFlash = 16,
 };
 
 /// An item without its value.
@@ -65,11 +75,13 @@ struct SnapshotItem {
 
 struct SnapshotHead {
   Instant written_at{};
-  std::uint64_t last_cas = 0;  // No CAS unique that a client may know is above it.
+  std::uint64_t last_cas = 0;        // No CAS unique that a client may know is above it.
+  std::uint64_t flash_identity = 0;  // 0: no item is on flash.
 };
 
 using SnapshotHeader = std::array<char, kSnapshotHeaderBytes>;
 using SnapshotBlockHead = std::array<char, kSnapshotBlockHeadBytes>;
+using SnapshotTicket = std::array<char, kSnapshotTicketBytes>;
 
 template <typename Number>
 void put_number(char* to, Number number) noexcept {
@@ -90,6 +102,9 @@ Number get_number(const char* from) noexcept {
 SnapshotHeader compose_snapshot_header(const SnapshotHead& head) noexcept;
 SnapshotBlockHead compose_snapshot_block_head(SnapshotBlock kind, std::uint64_t number,
                                               std::string_view payload) noexcept;
+SnapshotTicket compose_snapshot_ticket(const flash::Entry& entry) noexcept;
+/// REQUIRES: `ticket` has kSnapshotTicketBytes.
+flash::Entry parse_snapshot_ticket(std::string_view ticket, std::size_t key_bytes) noexcept;
 /// Of the bytes of a header before its checksum.
 std::uint64_t snapshot_header_checksum(std::string_view header) noexcept;
 std::uint64_t snapshot_block_checksum(std::uint32_t kind, std::uint64_t number,

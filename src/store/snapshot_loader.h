@@ -2,6 +2,7 @@
 //
 // What has expired, and what is larger than the store takes, is left out and counted. When there is
 // more than fits, the store evicts as it always does; items that had been read before stay longer.
+// Items on flash are kept only if the store's log is paused and has the snapshot's files.
 // Threads: one user; the store is anybody's.
 #pragma once
 
@@ -20,6 +21,8 @@ struct SnapshotCounts {
   std::uint64_t expired = 0;
   std::uint64_t too_large = 0;  // For this store.
   std::uint64_t no_memory = 0;
+  std::uint64_t on_flash = 0;    // Those of `stored` whose value is on flash.
+  std::uint64_t flash_lost = 0;  // Items whose flash file is missing or has changed.
 
   friend bool operator==(const SnapshotCounts&, const SnapshotCounts&) = default;
 };
@@ -41,12 +44,14 @@ class SnapshotLoader final : public SnapshotHandler {
   enum class Way : std::uint8_t { Dropped, Whole, InParts };
 
   void count(StoreStatus status);
+  void adopt_stub();
   void restore_marks(const Key& key);
 
   Store& store_;
   Instant now_;
   Instant written_at_{};
   SnapshotCounts counts_;
+  bool adopts_stubs_ = false;
   Way way_ = Way::Dropped;
   SnapshotItem item_;  // Its key lies in key_.
   std::array<char, kKeyBytesMax> key_{};

@@ -65,6 +65,7 @@ class SnapshotReader {
   bool on_header(std::string_view header);
   bool on_block_head(std::string_view head);
   bool on_payload(std::string_view payload);
+  bool on_flash(std::string_view payload);
   bool on_end(std::string_view payload);
   bool on_items(std::string_view payload);
   bool on_item_head(std::string_view head, std::uint64_t at);
@@ -73,6 +74,8 @@ class SnapshotReader {
   SnapshotHandler& handler_;
   Phase phase_ = Phase::Header;
   ItemPhase item_phase_ = ItemPhase::Head;
+  SnapshotHead head_;
+  bool has_flash_ = false;         // The version is kSnapshotVersionWithFlash.
   std::string piece_;              // The begun header, head of a block, or payload.
   std::uint64_t taken_bytes_ = 0;  // Of pieces that are done with.
   std::uint64_t blocks_ = 0;

@@ -18,6 +18,8 @@ SnapshotSaver::SnapshotSaver(Store& store, SnapshotSink& sink, Instant now)
                                  .last_cas = store.last_cas()}),
       now_(now) {}
 
+SnapshotSaver::~SnapshotSaver() = default;
+
 bool SnapshotSaver::step() {
   bytes_.clear();
   staged_.clear();

@@ -3,6 +3,9 @@
 // The store may be in use meanwhile: each item is whole, as it was when the walk came to it. Shards
 // are locked for a bucket's items at a time, and never while something is written. Threads: one
 // user; the store is anybody's.
+//
+// The saver pauses the store's flash log for its own lifetime, and saves tickets for values on
+// flash.
 #pragma once
 
 #include <cstddef>
@@ -19,6 +22,9 @@ namespace kvferry::store {
 class SnapshotSaver {
  public:
   SnapshotSaver(Store& store, SnapshotSink& sink, Instant now);
+  SnapshotSaver(const SnapshotSaver&) = delete;
+  SnapshotSaver& operator=(const SnapshotSaver&) = delete;
+  ~SnapshotSaver();
 
   /// Writes some items, and the end after the last one. False: it is done, or the sink takes no
   /// more.

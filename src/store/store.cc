@@ -56,6 +56,8 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   return *this;
 }
 
+class FlashMover {};
+
 Store::Store(const StoreConfig& config)
     : config_(checked(config)),
       shard_count_(choose_shard_count(config_)),

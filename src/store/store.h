@@ -4,6 +4,11 @@
 // Keys are spread over shards by hash; each operation takes one short lock. Values up to
 // kInlineBytesMax are copied under it, larger ones are pinned (ItemRef) or filled in beforehand
 // (PendingValue). `now` comes from the caller and should never go back.
+//
+// With a flash log, large values move to it instead of being evicted, and their items stay in
+// memory as stubs. The store never reads the disk: an operation that needs such a value borrows it
+// from the caller (loan.h). If it cannot, it changes nothing and sets `is_on_flash` in its result.
+//
 // Source:    Operations follow memcached; docs/protocols.md lists the differences.
 // Threads:   any. maintain() from one thread, about every 100 ms.
 #pragma once
@@ -12,10 +17,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
 
+#include "flash/entry.h"
 #include "store/frame_pool.h"
 #include "store/item_copy.h"
 #include "store/key.h"
@@ -24,8 +31,13 @@
 #include "store/store_hold.h"
 #include "store/store_stats.h"
 
+namespace kvferry::flash {
+class Log;
+}  // namespace kvferry::flash
+
 namespace kvferry::store {
 
+class FlashMover;
 class KeyWatch;
 
 inline constexpr std::size_t kLimitBytesDefault = std::size_t{64} * 1024 * 1024;
@@ -42,6 +54,7 @@ struct StoreConfig {
   bool has_cas = true;                                // False: every CAS unique is 0.
   std::size_t shard_count = 0;                        // A power of two; 0: chosen from the limits.
   EvictionObserver* observer = nullptr;               // Outlives the store.
+  flash::Log* flash = nullptr;                        // Outlives the store; several may share it.
 };
 
 /// Where a walk over all items goes on.
@@ -90,6 +103,24 @@ class Store {
   /// Of an item that was found.
   EditStatus set_exptime(const Key& key, const ItemCopy& copy, Instant exptime, Instant now);
 
+  // For a store with a flash log. The log's thread takes its time from maintain().
+
+  /// Returns the ticket of the value of `key`, if that is on flash. It does not count as a use.
+  std::optional<flash::Entry> locate(const Key& key, Instant now);
+  /// Call this after each read from flash. A failed read removes the item, unless its value has
+  /// moved or changed since. One good read in Tuning::recache_rate restores the value.
+  void finish_read(const Key& key, const flash::Fetched& fetched, Instant now);
+  /// Brings a value back into memory, if the item still has it. The CAS, TTL and marks stay, and no
+  /// watch sees a change. REQUIRES: `fetched` is Ok.
+  RestoreStatus restore(const Key& key, const flash::Fetched& fetched, Instant now);
+  /// Back-pressure: returns true if a write of `value_bytes` might evict items now, and the log is
+  /// about to free memory. The caller should delay the write (flash::Reader::notify_on_room()), but
+  /// only up to a deadline, because a disk can hang. It returns false without a writable log.
+  bool should_wait(const Key& key, std::uint64_t value_bytes);
+  /// Adds a stub from a snapshot. `item` has its metadata. Returns false if there is no memory or
+  /// the log refuses the entry.
+  bool adopt(const ItemView& item, const flash::Entry& entry, Instant now);
+
   /// From now on `watch` learns what becomes of its key.
   void watch(KeyWatch& watch, Instant now);
   void unwatch(KeyWatch& watch);
@@ -135,6 +166,7 @@ class Store {
   void reset_counters();
 
  private:
+  friend class Loan;
   friend class StoreHold;
 
   Shard& shard_of(const Key& key) noexcept;
@@ -152,6 +184,7 @@ class Store {
   std::atomic<std::int64_t> wall_ahead_ms_{0};
   FramePool frames_;  // Outlives the shards.
   std::vector<std::unique_ptr<Shard>> shards_;
+  std::unique_ptr<FlashMover> mover_;  // Null without a flash log. It ends before the shards.
 };
 
 }  // namespace kvferry::store

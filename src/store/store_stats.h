@@ -15,6 +15,9 @@ struct StoreStats {
   std::uint64_t allocated_bytes = 0;  // Frames held, for items and index; the limit is for this.
   std::uint64_t index_bytes = 0;
   std::uint64_t index_buckets = 0;
+  std::uint64_t flash_items = 0;    // Those of curr_items whose value is on flash.
+  std::uint64_t movable_items = 0;  // Those whose value is in memory and can move to flash.
+  std::uint64_t movable_bytes = 0;  // Their memory.
   // Counts since the start or the last reset.
   std::uint64_t total_items = 0;
   std::uint64_t evictions = 0;          // Items that had to go although they were good.
@@ -27,6 +30,9 @@ struct StoreStats {
   std::uint64_t moves_to_main = 0;      // Items that proved useful.
   std::uint64_t moves_within_main = 0;  // Items of the main queue that got another round.
   std::uint64_t compacted_segments = 0;
+  std::uint64_t moves_to_flash = 0;
+  std::uint64_t moves_from_flash = 0;  // Values that were restored or recached.
+  std::uint64_t flash_misses = 0;      // Lookups and reads that found a value lost.
 
   StoreStats& operator+=(const StoreStats& other) noexcept;
 };

@@ -1,0 +1,88 @@
+// Log: the flash tier's files, and the thread that moves values into them and compacts them.
+//
+// Give the log to each store in store::StoreConfig::flash, and make one Reader for each worker.
+//
+//   start:    open() -> make the stores -> load the snapshot -> resume()
+//   stop:     pause() -> save the snapshot -> destroy readers and stores, then the log
+//   upgrade:  old process:  pause() -> send the snapshot -> retire(), or resume() after a failure
+//             new process:  open() with waits_for_lock -> load the snapshot -> commit -> resume()
+//
+// Lifetime: The log outlives its stores and its readers.
+// Errors:   After open(), disk errors go to LogOptions::on_notice, once for each outage. Values
+//           then stay in memory, and the log tries again until a write succeeds.
+// Threads:  Any. open(), pause(), retire() and begin_adoption() wait for the disk, so workers must
+//           not call them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "base/result.h"
+#include "flash/entry.h"
+#include "flash/options.h"
+
+namespace kvferry::flash {
+
+class Owner;
+struct LogParts;
+
+class Log {
+ public:
+  /// Locks and preallocates the files. A file with other contents, such as memcached's extstore
+  /// file, is reused with a warning. The new log is paused once.
+  static base::Result<std::unique_ptr<Log>> open(const LogOptions& options);
+  explicit Log(std::unique_ptr<LogParts> parts);
+  Log(const Log&) = delete;
+  Log& operator=(const Log&) = delete;
+  ~Log();
+
+  /// Stops all writing, and returns when no write is in progress. Reads go on. Pauses nest.
+  void pause();
+  void resume();
+  /// Stops all writing for good, and releases the files' locks. Reads go on.
+  void retire();
+
+  Tuning tuning() const;
+  void set_tuning(const Tuning& tuning);
+  LogStats stats() const;
+  std::vector<PageStats> page_stats() const;
+  /// Larger values stay in memory.
+  std::size_t value_bytes_max() const noexcept;
+
+  // The rest is for stores.
+
+  void attach(Owner& owner);
+  /// The log does not call `owner` after this returns. It never waits for the disk.
+  void detach(Owner& owner);
+  /// Makes the writer thread ask the owners for values soon.
+  void wake() noexcept;
+  /// Returns false while the log is paused, retired or failing.
+  bool is_writable() const noexcept;
+  /// Returns false if the page of `location` has been dropped or reused.
+  bool is_current(const Location& location) const noexcept;
+  /// Returns a number that changes whenever entries that were in use stop being current.
+  std::uint32_t drop_count() const noexcept;
+  /// Reports that no item refers to `entry` any more.
+  void release(const Entry& entry) noexcept;
+
+  /// Identifies the files' contents. A process changes it before its first write.
+  std::uint64_t identity() const noexcept;
+  /// Returns whether the files still have `identity`, which comes from a snapshot. Only then may
+  /// the snapshot's entries be adopted. REQUIRES: The log is paused.
+  bool begin_adoption(std::uint64_t identity);
+  /// Counts `entry` as in use. Returns false if it cannot be in these files.
+  bool adopt(const Entry& entry);
+
+  /// Runs one round of the writer thread on this thread, and returns whether it found work.
+  /// REQUIRES: The log is paused.
+  bool work_for_test();
+
+ private:
+  friend class Reader;
+
+  std::unique_ptr<LogParts> parts_;
+};
+
+}  // namespace kvferry::flash
