@@ -36,7 +36,7 @@ class Read : public base::ListHook<ReadTag> {
   bool is_pending() const noexcept { return is_pending_; }
 
  protected:
-  ~Read() = default;
+  virtual ~Read() = default;
 
  private:
   friend class Reader;

@@ -19,7 +19,14 @@ kvferry_library(store
     store.cc
     store_edit.cc
     store_join.cc
+    flash_mover.cc
+    item_demotion.cc
+    loan.cc
+    shard_flash.cc
+    store_flash.cc
   HEADERS
+    demotion.h
+    flash_mover.h
     frame_pool.h
     ghost.h
     index.h
@@ -60,4 +67,7 @@ kvferry_library(store
     store_model_test.cc
     store_test.cc
     store_watch_test.cc
-    store_threads_test.cc)
+    store_threads_test.cc
+    flash_snapshot_test.cc
+    flash_test.cc
+    flash_threads_test.cc)

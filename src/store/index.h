@@ -10,9 +10,10 @@
 //   +----------+-------+------+
 //
 // The tag is 13 bits of the hash. The uses (0..3) are what eviction goes by; they lie here so that
-// a read does not have to write into the record for them. The spare bit will tell records whose
-// value lies on flash. Memory:    frames that add_frame() brings; never given back while the index
-// lives. Threads:   guarded by the lock of the shard.
+// a read does not have to write into the record for them.
+//
+// Memory:    frames that add_frame() brings; never given back while the index lives.
+// Threads:   guarded by the lock of the shard.
 #pragma once
 
 #include <array>

@@ -1,6 +1,7 @@
 // Who has to go: the part of ItemSpace that wins memory back.
 #include <algorithm>
 
+#include "flash/log.h"
 #include "store/item_space.h"
 
 namespace kvferry::store {
@@ -14,6 +15,8 @@ constexpr std::size_t kFramesReservedMax = 4;
 constexpr std::size_t kFramesPerReserved = 64;
 /// Share of the memory that the Small queue is left with.
 constexpr std::size_t kSmallPercent = 10;
+/// Movable values are evicted only above this share. Below it, other items are what fills memory.
+constexpr std::size_t kMovablePercent = 25;
 /// Uses in the Small queue that move an item to Main.
 constexpr unsigned kUsesToPromote = 2;
 /// Records that one search for memory walks before it stops being choosy.
@@ -36,6 +39,9 @@ std::size_t ItemSpace::frames_available() const noexcept {
 }
 
 void* ItemSpace::try_acquire_frame(Purpose purpose) noexcept {
+  if (log_ != nullptr && purpose == Purpose::Growth) {
+    request_demotion();
+  }
   if (frames_available() <= (purpose == Purpose::Moving ? 0 : frames_reserved())) {
     return nullptr;
   }
@@ -90,6 +96,13 @@ bool ItemSpace::reclaim(Walk& walk, Instant now) noexcept {
 SegmentQueue* ItemSpace::queue_to_evict() noexcept {
   SegmentQueue& small = queue(QueueName::Small);
   SegmentQueue& main = queue(QueueName::Main);
+  SegmentQueue& movable = queue(QueueName::Movable);
+  if (!movable.segments.empty() &&
+      (movable.live_bytes > frames_max_ * kFrameBytes / 100 * kMovablePercent ||
+       movable.live_bytes / 2 > small.live_bytes + main.live_bytes ||
+       (small.segments.empty() && main.segments.empty()))) {
+    return &movable;
+  }
   if (small.segments.empty()) {
     return main.segments.empty() ? nullptr : &main;
   }
@@ -133,13 +146,14 @@ void ItemSpace::judge(Record& record, bool is_forced, Instant now) noexcept {
     return;
   }
   const unsigned uses = slot.uses();
-  if (Segment::of(record).queue == QueueName::Small) {
+  const QueueName name = Segment::of(record).queue;
+  if (name == QueueName::Small) {
     if (uses >= kUsesToPromote && !is_forced && relocate(slot, QueueName::Main, 0)) {
       ++counts_.moves_to_main;
       return;
     }
     ghost_.add(key);
-  } else if (uses > 0 && !is_forced && relocate(slot, QueueName::Main, uses - 1)) {
+  } else if (uses > 0 && !is_forced && relocate(slot, name, uses - 1)) {
     ++counts_.moves_within_main;
     return;
   }
@@ -189,20 +203,28 @@ bool ItemSpace::compact_segment(Segment& segment, Instant now) noexcept {
 }
 
 void ItemSpace::maintain(Instant now) noexcept {
+  maintained_at_ = now.seconds_part();
+  demand_frames_ -= demand_frames_ / 8;
   crawl(now);
   shrink(now);
 }
 
 void ItemSpace::crawl(Instant now) noexcept {
+  const std::uint32_t drops = flash_items_ > 0 ? log_->drop_count() : 0;
   std::size_t walked = 0;
   for (std::size_t heads = 0; heads < kCrawlHeadsMax && walked < kCrawlSegmentsMax; ++heads) {
     if (crawled_ == nullptr) {
-      crawled_queue_ = crawled_queue_ == QueueName::Small ? QueueName::Main : QueueName::Small;
+      crawled_queue_ =
+          static_cast<QueueName>((static_cast<std::size_t>(crawled_queue_) + 1) % kQueueCount);
       crawled_ = queue(crawled_queue_).segments.front();
       continue;
     }
     Segment& segment = *crawled_;
-    if (segment.exptime_min <= now.seconds_part() || segment.generation != generation_) {
+    const bool may_have_lost =
+        drops != 0 && segment.queue == QueueName::Main && segment.drops_seen != drops;
+    if (segment.exptime_min <= now.seconds_part() || segment.generation != generation_ ||
+        may_have_lost) {
+      segment.drops_seen = drops;
       crawl_segment(segment, now);
       ++walked;
     }
@@ -224,7 +246,7 @@ void ItemSpace::crawl_segment(Segment& segment, Instant now) noexcept {
     }
     left -= bytes;
     ++counts_.crawler_items_checked;
-    if (is_expired(record, now) || is_flushed(record)) {
+    if (is_expired(record, now) || is_flushed(record) || is_lost(record)) {
       ++counts_.crawler_reclaimed;
       const Key key(record.key());
       remove_if_gone(key, index_.find_record(key, record), now);
@@ -244,7 +266,7 @@ void ItemSpace::shrink(Instant now) noexcept {
   while (frames_held_ > frames_max_ && returned < kShrinkFramesMax) {
     if (return_free_frame()) {
       ++returned;
-    } else if (!reclaim(walk, now)) {
+    } else if (can_expect_demotion() || !reclaim(walk, now)) {
       break;
     }
   }

@@ -22,6 +22,7 @@ ItemSpace::ItemSpace(FramePool& frames, std::size_t frames_max, bool is_evicting
 }
 
 ItemSpace::~ItemSpace() {
+  release_all_stubs();
   // The pool unmaps the frames; only the hooks in them have to be let go of.
   for (SegmentQueue& each : queues_) {
     while (Segment* segment = each.segments.pop_front()) {
@@ -38,7 +39,7 @@ Slot ItemSpace::find(const Key& key, Instant now) noexcept {
 bool ItemSpace::remove_if_gone(const Key& key, const Slot& slot, Instant now) noexcept {
   const Record& record = slot.record();
   const bool is_out = is_expired(record, now);
-  if (!is_out && !is_flushed(record)) {
+  if (!is_out && !is_flushed(record) && !is_lost(record)) {
     return false;
   }
   if (is_out && !record.has(kFetched)) {
@@ -101,9 +102,7 @@ void ItemSpace::replace(Slot& slot, Record& record) noexcept {
   count_exptime_change(old.exptime(), record.exptime());
   note_exptime(record);
   index_.set_record(slot, record);
-  if (old.has(kLarge)) {
-    release_chain(old.first_piece());
-  }
+  release_value(old);
   bury(old);
 }
 
@@ -116,10 +115,26 @@ void ItemSpace::remove(const Key& key, const Slot& slot) noexcept {
     count_exptime_change(record.exptime(), kNever);
   }
   index_.erase(key, slot);
+  release_value(record);
+  bury(record);
+}
+
+void ItemSpace::release_value(const Record& record) noexcept {
   if (record.has(kLarge)) {
     release_chain(record.first_piece());
+  } else if (record.is_stub()) [[unlikely]] {
+    release_stub(record);
   }
-  bury(record);
+}
+
+Record& ItemSpace::append_successor(Slot& slot, QueueName name, std::size_t value_bytes) noexcept {
+  RecordShape shape = slot.record().shape();
+  shape.value_bytes = value_bytes;
+  Record& record = append(name, shape);
+  --counts_.total_items;  // The same item in another place.
+  record.copy_metadata_from(slot.record());
+  replace(slot, record);
+  return record;
 }
 
 Slot ItemSpace::reshape(const Key& key, Slot slot, const RecordShape& shape, Instant now) noexcept {
@@ -170,7 +185,8 @@ Record& ItemSpace::place(QueueName name, std::size_t record_bytes,
   segment.end_bytes += static_cast<std::uint32_t>(record_bytes);
   segment.live_bytes += static_cast<std::uint32_t>(record_bytes);
   into.piece_bytes += pieces_bytes;
-  counts_.bytes += record_bytes + pieces_bytes;
+  into.live_bytes += record_bytes + pieces_bytes;
+  ++into.item_count;
   return record;
 }
 
@@ -180,8 +196,10 @@ void ItemSpace::bury(Record& record) noexcept {
   const std::size_t pieces_bytes = record.pieces_bytes();
   record.set(kDead);
   segment.live_bytes -= static_cast<std::uint32_t>(record_bytes);
-  queue(segment.queue).piece_bytes -= pieces_bytes;
-  counts_.bytes -= record_bytes + pieces_bytes;
+  SegmentQueue& from = queue(segment.queue);
+  from.piece_bytes -= pieces_bytes;
+  from.live_bytes -= record_bytes + pieces_bytes;
+  --from.item_count;
   if (segment.is_open) {
     return;
   }
@@ -215,6 +233,7 @@ void ItemSpace::open_segment(QueueName name, void* frame) noexcept {
   SegmentQueue& into = queue(name);
   close_open_segment(into);
   into.open = std::construct_at(static_cast<Segment*>(frame), name, generation_);
+  into.open->opened_at = maintained_at_;
   segments_.add(*into.open);
   into.segments.push_back(*into.open);
   ++into.segment_count;
@@ -239,6 +258,10 @@ void ItemSpace::free_segment(Segment& segment) noexcept {
   if (crawled_ == &segment) {
     crawled_ = from.segments.next(segment);
   }
+  if (demoted_ == &segment) {
+    demoted_ = from.segments.next(segment);
+    demoted_bytes_ = Segment::kSegmentHeadBytes;
+  }
   if (from.walked == &segment) {
     from.walked = nullptr;
   }
@@ -261,7 +284,10 @@ void ItemSpace::flush() noexcept {
   for (SegmentQueue& each : queues_) {
     close_open_segment(each);
   }
-  flushed_segments_ = queues_[0].segment_count + queues_[1].segment_count;
+  flushed_segments_ = 0;
+  for (const SegmentQueue& each : queues_) {
+    flushed_segments_ += each.segment_count;
+  }
   hidden_items_ = index_.size();
   expiring_items_ = 0;
   if (++generation_ != 0) {
@@ -279,6 +305,12 @@ void ItemSpace::set_frames_max(std::size_t frames_max) {
 
 StoreStats ItemSpace::stats() const noexcept {
   StoreStats stats = counts_;
+  for (const SegmentQueue& each : queues_) {
+    stats.bytes += each.live_bytes;
+  }
+  stats.flash_items = flash_items_;
+  stats.movable_items = queue(QueueName::Movable).item_count;
+  stats.movable_bytes = queue(QueueName::Movable).live_bytes;
   stats.curr_items = index_.size();
   stats.hidden_items = hidden_items_;
   stats.expiring_items = expiring_items_;
@@ -290,9 +322,7 @@ StoreStats ItemSpace::stats() const noexcept {
 }
 
 void ItemSpace::reset_counters() noexcept {
-  const std::uint64_t bytes = counts_.bytes;
   counts_ = StoreStats{};
-  counts_.bytes = bytes;
 }
 
 }  // namespace kvferry::store

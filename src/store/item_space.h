@@ -16,6 +16,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "flash/entry.h"
+#include "store/demotion.h"
 #include "store/frame_pool.h"
 #include "store/ghost.h"
 #include "store/index.h"
@@ -25,6 +27,10 @@
 #include "store/segment.h"
 #include "store/segment_table.h"
 #include "store/store_stats.h"
+
+namespace kvferry::flash {
+class Log;
+}  // namespace kvferry::flash
 
 namespace kvferry::store {
 
@@ -47,14 +53,23 @@ class ItemSpace {
   bool is_flushed(const Record& record) const noexcept {
     return flushed_segments_ > 0 && Segment::of(record).generation != generation_;
   }
+  /// Returns whether `record` is a stub whose page of the flash log has been dropped.
+  bool is_lost(const Record& record) const noexcept {
+    return record.is_stub() && has_lost_value(record);
+  }
   Index& index() noexcept { return index_; }
   /// Those who want to know what becomes of a key. Removals are told here, other changes by whoever
   /// makes them.
   KeyWatches& watches() noexcept { return watches_; }
 
-  /// Where an item that is not in the index has to go; forgets that it was evicted.
-  QueueName queue_of_new(const Key& key) noexcept {
-    return ghost_.take(key) ? QueueName::Main : QueueName::Small;
+  /// Where an item has to go that replaces `old`, which may be empty; forgets that it was evicted.
+  QueueName queue_for(const Key& key, const Slot& old, std::uint64_t value_bytes) noexcept {
+    if (is_movable(value_bytes)) {
+      return QueueName::Movable;
+    }
+    const bool is_proven =
+        old ? Segment::of(old.record()).queue != QueueName::Small : ghost_.take(key);
+    return is_proven ? QueueName::Main : QueueName::Small;
   }
   /// Whether a record of `bytes` can be appended, and added to the index, without anything moving.
   bool has_room(QueueName queue, std::size_t bytes) const noexcept;
@@ -71,6 +86,9 @@ class ItemSpace {
   /// Moves the item of `slot` to a record of `shape`, which has more fields. Returns its slot, an
   /// empty one when there is no memory or the item went to make some.
   Slot reshape(const Key& key, Slot slot, const RecordShape& shape, Instant now) noexcept;
+  /// Moves the item of `slot` to a record for a value of `value_bytes`, which the caller fills in,
+  /// and releases its old value. REQUIRES: `queue` has room.
+  Record& append_successor(Slot& slot, QueueName queue, std::size_t value_bytes) noexcept;
   /// Changes the exptime in place. `record` must have the field.
   void set_exptime(Record& record, Instant exptime) noexcept {
     const Instant before = record.exptime();
@@ -102,6 +120,24 @@ class ItemSpace {
   /// Null: nobody is told of evictions.
   void set_observer(EvictionObserver* observer) noexcept { observer_ = observer; }
 
+  // The flash tier, in item_demotion.cc.
+
+  void set_flash(flash::Log& log, std::uint64_t value_bytes_min) noexcept;
+  /// See Store::should_wait().
+  bool should_wait(std::uint64_t value_bytes) noexcept;
+  /// Compacts one segment if memory is short. Returns whether it did.
+  bool compact_before_demotion(Instant now) noexcept;
+  /// Starts a search at the oldest movable value. Only one search may run at a time.
+  void begin_demotion(DemotionScan& scan) noexcept;
+  /// Looks at the next value, and returns its record if it should move. The lock may be released
+  /// between two calls.
+  const Record* select_for_demotion(DemotionScan& scan) noexcept;
+  /// Works like make_room() for any stub in Main, but may use a reserved frame.
+  bool make_room_for_stub(Instant now) noexcept;
+  /// Completes a new record as a stub, which takes over `entry`.
+  void make_stub(Record& record, const flash::Entry& entry) noexcept;
+
+  StoreStats& counts() noexcept { return counts_; }
   StoreStats stats() const noexcept;
   void reset_counters() noexcept;
 
@@ -149,8 +185,24 @@ class ItemSpace {
   void close_open_segment(SegmentQueue& queue) noexcept;
   void free_segment(Segment& segment) noexcept;
   Record& place(QueueName name, std::size_t record_bytes, std::size_t pieces_bytes) noexcept;
+  void release_value(const Record& record) noexcept;
   void bury(Record& record) noexcept;
   bool relocate(Slot slot, QueueName name, unsigned uses) noexcept;
+
+  // The flash tier.
+  bool is_movable(std::uint64_t value_bytes) const noexcept {
+    return value_bytes >= movable_bytes_min_ && value_bytes <= movable_bytes_max_;
+  }
+  bool has_lost_value(const Record& stub) const noexcept;
+  void release_stub(const Record& stub) noexcept;
+  void release_all_stubs() noexcept;
+  std::size_t headroom_frames() const noexcept;
+  bool has_movable_share(std::size_t divisor) const noexcept;
+  std::size_t bytes_to_demote() const noexcept;
+  bool can_expect_demotion() const noexcept;
+  void request_demotion() const noexcept;
+  Record* next_movable() noexcept;
+  bool stays_in_memory(const Slot& slot, DemotionScan& scan) noexcept;
 
   // Who has to go.
   SegmentQueue* queue_to_evict() noexcept;
@@ -181,10 +233,19 @@ class ItemSpace {
   Index index_;
   Ghost ghost_;
   PieceSet pieces_;
-  SegmentQueue queues_[2];
+  SegmentQueue queues_[kQueueCount];
   LivenessIndex liveness_;
   Segment* crawled_ = nullptr;  // Where the crawl goes on, in crawled_queue_.
   QueueName crawled_queue_ = QueueName::Main;
+
+  flash::Log* log_ = nullptr;
+  std::uint64_t movable_bytes_min_ = UINT64_MAX;
+  std::uint64_t movable_bytes_max_ = 0;
+  std::size_t flash_items_ = 0;
+  std::size_t demand_frames_ = 0;  // What the largest recent write needs, on top of the headroom.
+  Segment* demoted_ = nullptr;     // Where the search for values to move goes on.
+  std::size_t demoted_bytes_ = 0;  // How far it has got there.
+  std::uint32_t maintained_at_ = 0;
 
   StoreStats counts_;
 };

@@ -21,7 +21,9 @@
 namespace kvferry::store {
 
 /// Which queue of S3-FIFO: new items enter Small, those that proved useful live in Main.
-enum class QueueName : std::uint8_t { Small, Main };
+/// With a flash log, values that can move to it wait in Movable, and their stubs live in Main.
+enum class QueueName : std::uint8_t { Small, Main, Movable };
+inline constexpr std::size_t kQueueCount = 3;
 
 /// Later than every exptime.
 inline constexpr std::uint32_t kNoExptime = std::numeric_limits<std::uint32_t>::max();
@@ -52,6 +54,8 @@ struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
   std::uint32_t live_bytes = 0;
   std::uint32_t exptime_min = kNoExptime;  // The earliest expiry, rounded up to seconds.
   std::uint32_t number = 0;                // In the table of the shard.
+  std::uint32_t opened_at = 0;             // In seconds, as of the last maintain().
+  std::uint32_t drops_seen = 0;            // flash::Log::drop_count() when it was last crawled.
   std::uint16_t generation = 0;            // Of every record here: the number of flushes before it.
   QueueName queue;
   bool is_open = true;
@@ -73,6 +77,8 @@ struct SegmentQueue {
   std::size_t walked_bytes = 0;  // How far it has got there.
   std::size_t segment_count = 0;
   std::size_t piece_bytes = 0;  // Of pieces of the items in here.
+  std::size_t live_bytes = 0;   // Of those items' records and pieces.
+  std::size_t item_count = 0;
 
   /// Memory that eviction from this queue can win.
   std::size_t footprint_bytes() const noexcept { return segment_count * kFrameBytes + piece_bytes; }

@@ -28,6 +28,9 @@ Slot Shard::find(const Key& key, Instant now, Miss& miss) {
     miss = Miss::Flushed;
   } else if (space_.is_expired(record, now)) [[unlikely]] {
     miss = Miss::Expired;
+  } else if (space_.is_lost(record)) [[unlikely]] {
+    miss = Miss::Absent;
+    ++space_.counts().flash_misses;
   } else {
     return slot;
   }
@@ -52,7 +55,7 @@ void Shard::use(Slot& slot, Instant now) {
 ItemView Shard::view_of(const Record& record, Instant now) {
   return ItemView{
       .key = record.key(),
-      .value = record.inline_value(),
+      .value = record.is_stub() ? std::string_view{} : record.inline_value(),
       .cas = record.cas(),
       .value_bytes = static_cast<std::uint32_t>(record.value_bytes()),
       .client_flags = record.client_flags(),
@@ -64,9 +67,11 @@ ItemView Shard::view_of(const Record& record, Instant now) {
       .is_base64_key = record.has(kBase64Key),
       .is_stale = record.has(kStale),
       .was_won = record.has(kWon),
+      .is_on_flash = record.is_stub(),
       .footprint_bytes = static_cast<std::uint32_t>(record.footprint_bytes()),
       .shard = this,
       .pieces = record.has(kLarge) ? record.first_piece() : nullptr,
+      .record = &record,
   };
 }
 
@@ -77,6 +82,9 @@ ReadResult Shard::read(const Key& key, const ReadOptions& options, Instant now, 
   Slot slot = find(key, now, result.miss);
   bool has_won = false;
   if (slot) {
+    if (slot.record().is_stub() && options.needs_value && visit) [[unlikely]] {
+      return ReadResult{.is_on_flash = true};
+    }
     result.status = ReadStatus::Hit;
   } else if (options.vivify.has_value()) {
     slot =
@@ -277,7 +285,7 @@ bool Shard::visit_bucket(std::size_t number, Instant now, ItemVisitor visit) {
     return false;
   }
   index.for_each_in(number, [&](const Record& record) {
-    if (!space_.is_flushed(record) && !space_.is_expired(record, now)) {
+    if (!space_.is_flushed(record) && !space_.is_expired(record, now) && !space_.is_lost(record)) {
       visit(view_of(record, now));
     }
   });

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string_view>
 
+#include "flash/owner.h"
 #include "store/item_copy.h"
 #include "store/item_space.h"
 #include "store/operations.h"
@@ -15,6 +16,8 @@
 #include "store/shard_lock.h"
 
 namespace kvferry::store {
+
+struct LoanCounts;
 
 struct ShardOptions {
   std::size_t frames_max = 0;
@@ -94,6 +97,34 @@ class alignas(64) Shard {
   /// Goes on above `cas`.
   void raise_cas(std::uint64_t cas);
 
+  // The flash tier, in shard_flash.cc. Store, flash::Owner and ItemSpace describe these.
+
+  void set_flash(flash::Log& log, std::uint64_t value_bytes_min);
+  bool should_wait(std::uint64_t value_bytes);
+  std::optional<flash::Entry> locate(const Key& key, Instant now);
+  /// Repeats a read() that met a stub, with the value that this thread's loan has for it.
+  ReadResult read_lent(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit);
+  void discard(const Key& key, const flash::Entry& entry);
+  /// `rest` is what lies in the record. A large value also has `pieces`, which Done takes.
+  RestoreStatus restore(const Key& key, const flash::Entry& entry, std::string_view rest,
+                        PendingValue* pieces, Instant now);
+  bool adopt(const Key& key, const ItemView& item, const flash::Entry& entry, Instant now);
+
+  struct WrittenValue {
+    std::string_view bytes;
+    const Piece* first_piece = nullptr;  // Of a large value. It has been pinned since the copy.
+    flash::Entry entry;
+  };
+  enum class Demotion : std::uint8_t { Done, Refused, OnLoan };
+  bool compact_before_demotion(Instant now);
+  void begin_demotion(DemotionScan& scan);
+  /// Shows the next value if it should move.
+  void step_demotion(DemotionScan& scan, ItemVisitor visit);
+  /// Replaces the value of `key` with a stub, if it is still the one that was written.
+  Demotion demote(const Key& key, const WrittenValue& value, const LoanCounts& loans, Instant now);
+  flash::Claim claim(const Key& key, const flash::Entry& entry, bool drops_unread, Instant now);
+  bool relocate_on_flash(const Key& key, const flash::Entry& entry, const flash::Location& to);
+
  private:
   enum class Verdict : std::uint8_t { Store, Join, Refuse };
   struct Decision {
@@ -131,6 +162,12 @@ class alignas(64) Shard {
                             Instant now) KVF_REQUIRES(lock_);
   ArithResult write_number(const Key& key, Slot slot, const ArithOptions& options,
                            std::uint64_t number, Instant now) KVF_REQUIRES(lock_);
+
+  /// Brings the lent value of a stub back for add_delta(). Returns nothing if it did.
+  std::optional<ArithResult> restore_number(const Key& key, Slot& slot, Instant now)
+      KVF_REQUIRES(lock_);
+  RestoreStatus restore_locked(const Key& key, const flash::Entry& entry, std::string_view rest,
+                               Piece* pieces, Instant now) KVF_REQUIRES(lock_);
 
   ShardLock lock_;
   ItemSpace space_ KVF_GUARDED_BY(lock_);

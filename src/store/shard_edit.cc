@@ -2,6 +2,7 @@
 #include <cstring>
 #include <utility>
 
+#include "store/loan.h"
 #include "store/new_record.h"
 #include "store/shard.h"
 
@@ -14,6 +15,14 @@ void Shard::fill_copy(const Record& record, ItemCopy& copy) {
   copy.client_flags = record.client_flags();
   copy.exptime = record.exptime();
   copy.value_bytes = record.value_bytes();
+  copy.is_on_flash = record.is_stub();
+  if (copy.is_on_flash) [[unlikely]] {
+    const flash::Entry entry = record.flash_entry();
+    copy.flash_checksum = entry.checksum;
+    copy.lent_value = Loan::borrow(entry).value_or(std::string_view{});
+    copy.first_piece = nullptr;
+    return;
+  }
   rest.copy(copy.rest.data(), rest.size());
   copy.first_piece = record.has(kLarge) ? record.first_piece() : nullptr;
   if (copy.first_piece != nullptr) {
@@ -22,6 +31,10 @@ void Shard::fill_copy(const Record& record, ItemCopy& copy) {
 }
 
 bool Shard::has_same_value(const Record& record, const ItemCopy& copy) {
+  if (record.is_stub() || copy.is_on_flash) [[unlikely]] {
+    return record.is_stub() && copy.is_on_flash && record.value_bytes() == copy.value_bytes &&
+           record.flash_entry().checksum == copy.flash_checksum;
+  }
   // Pinned pieces cannot have become another value's, and the rest is compared itself.
   return record.value_bytes() == copy.value_bytes &&
          (record.has(kLarge) ? record.first_piece() : nullptr) == copy.first_piece &&
@@ -40,6 +53,7 @@ bool Shard::is_same(const Slot& slot, const ItemCopy& copy) {
 void Shard::copy(const Key& key, Instant now, ItemCopy& copy) {
   copy.pieces.release();  // Takes the lock itself.
   copy.is_found = false;
+  copy.is_on_flash = false;
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "store/loan.h"
 #include "store/new_record.h"
 #include "store/shard.h"
 
@@ -58,7 +59,8 @@ Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, Instant now) {
   const std::size_t bytes = Record::total_bytes_of(shape);
   if (slot) {
     Record& old = slot.record();
-    if (!old.has(kLarge) && item.pieces == nullptr && old.total_bytes() == bytes) {
+    if (!old.has(kLarge) && !old.is_stub() && item.pieces == nullptr &&
+        old.total_bytes() == bytes) {
       // Nobody looks at a record without the lock, so it can be written over.
       const Instant old_exptime = old.exptime();
       fill(old, key, item, now);
@@ -68,7 +70,7 @@ Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, Instant now) {
     }
   }
 
-  const QueueName name = slot ? Segment::of(slot.record()).queue : space_.queue_of_new(key);
+  const QueueName name = space_.queue_for(key, slot, item.value_bytes);
   if (!space_.has_room(name, bytes)) {
     if (!space_.make_room(name, bytes, now)) {
       return {};
@@ -189,10 +191,16 @@ std::optional<StoreResult> Shard::store(const Key& key, const StoreOptions& opti
   if (old->value_bytes() + value.size() > kInlineBytesMax) {
     return std::nullopt;
   }
+  const std::optional<std::string_view> lent =
+      old->is_stub() ? Loan::borrow(old->flash_entry()) : std::nullopt;
+  if (old->is_stub() && !lent.has_value()) {
+    return StoreResult{
+        .is_base64_key = options.is_base64_key, .is_on_flash = true, .value_bytes = value.size()};
+  }
   // Joined outside of the store, because making room may move the old value away.
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): filled as far as it is used
   std::array<char, kInlineBytesMax> joined;
-  const std::string_view old_value = old->inline_value();
+  const std::string_view old_value = lent.value_or(old->inline_value());
   const bool is_append = options.mode == StoreMode::Append;
   const std::string_view first = is_append ? old_value : value;
   const std::string_view second = is_append ? value : old_value;
@@ -268,23 +276,28 @@ ArithResult Shard::add_delta(const Key& key, const ArithOptions& options, Instan
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
-  const Slot slot = find(key, now, miss);
+  Slot slot = find(key, now, miss);
   if (!slot) {
     return options.vivify.has_value() ? create_number(key, options, *options.vivify, now)
                                       : ArithResult{};
   }
-  const Record& record = slot.record();
-  ArithResult result{.is_base64_key = record.has(kBase64Key)};
-  if (record.value_bytes() == 0) {
+  ArithResult result{.is_base64_key = slot.record().has(kBase64Key)};
+  if (slot.record().value_bytes() == 0) {
     // What holds nothing is no number, whatever its CAS unique.
     result.status = ArithStatus::NonNumeric;
     return result;
   }
   const bool compares = options.has_compare_cas && options.compare_cas != 0;
-  if (compares && options.compare_cas != record.cas()) {
+  if (compares && options.compare_cas != slot.record().cas()) {
     result.status = ArithStatus::Exists;
     return result;
   }
+  if (slot.record().is_stub()) [[unlikely]] {
+    if (const std::optional<ArithResult> refusal = restore_number(key, slot, now); refusal) {
+      return *refusal;
+    }
+  }
+  const Record& record = slot.record();
   std::uint64_t number = 0;
   if (record.has(kLarge) || !parse_number(record.inline_value(), number)) {
     result.status = ArithStatus::NonNumeric;
@@ -296,6 +309,26 @@ ArithResult Shard::add_delta(const Key& key, const ArithOptions& options, Instan
     number += options.delta;  // Wraps at 2^64, as memcached's does.
   }
   return write_number(key, slot, options, number, now);
+}
+
+std::optional<ArithResult> Shard::restore_number(const Key& key, Slot& slot, Instant now) {
+  const flash::Entry entry = slot.record().flash_entry();
+  ArithResult refusal{.status = ArithStatus::NonNumeric,
+                      .is_base64_key = slot.record().has(kBase64Key)};
+  if (Record::is_large_value(entry.value_bytes)) {
+    return refusal;
+  }
+  const std::optional<std::string_view> lent = Loan::borrow(entry);
+  refusal.is_on_flash = !lent.has_value();
+  if (std::uint64_t number = 0; !lent.has_value() || !parse_number(*lent, number)) {
+    return refusal;
+  }
+  if (restore_locked(key, entry, *lent, nullptr, now) != RestoreStatus::Done) {
+    refusal.status = ArithStatus::NoMemory;
+    return refusal;
+  }
+  slot = space_.index().find(key);
+  return std::nullopt;
 }
 
 ArithResult Shard::create_number(const Key& key, const ArithOptions& options, Instant exptime,

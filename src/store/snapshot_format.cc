@@ -22,7 +22,8 @@ constexpr std::uint64_t kPlaceFactor = 0x9e3779b97f4a7c15U;
 SnapshotHeader compose_snapshot_header(const SnapshotHead& head) noexcept {
   SnapshotHeader header{};
   std::copy(kSnapshotMagic.begin(), kSnapshotMagic.end(), header.begin());
-  put_number(header.data() + kVersionAt, kSnapshotVersion);
+  put_number(header.data() + kVersionAt,
+             head.flash_identity != 0 ? kSnapshotVersionWithFlash : kSnapshotVersion);
   put_number(header.data() + kHeaderBytesAt, static_cast<std::uint32_t>(kSnapshotHeaderBytes));
   put_number(header.data() + kWrittenAt, head.written_at.get());
   put_number(header.data() + kLastCasAt, head.last_cas);
@@ -38,6 +39,25 @@ SnapshotBlockHead compose_snapshot_block_head(SnapshotBlock kind, std::uint64_t 
   put_number(head.data() + 8,
              snapshot_block_checksum(static_cast<std::uint32_t>(kind), number, payload));
   return head;
+}
+
+SnapshotTicket compose_snapshot_ticket(const flash::Entry& entry) noexcept {
+  SnapshotTicket ticket{};
+  put_number(ticket.data(), entry.checksum);
+  put_number(ticket.data() + 8, entry.location.page);
+  put_number(ticket.data() + 12, entry.location.generation);
+  put_number(ticket.data() + 16, entry.location.offset);
+  put_number(ticket.data() + 20, entry.value_bytes);
+  return ticket;
+}
+
+flash::Entry parse_snapshot_ticket(std::string_view ticket, std::size_t key_bytes) noexcept {
+  return {.checksum = get_number<std::uint64_t>(&ticket.front()),
+          .location = {.page = get_number<std::uint32_t>(&ticket[8]),
+                       .generation = get_number<std::uint32_t>(&ticket[12]),
+                       .offset = get_number<std::uint32_t>(&ticket[16])},
+          .value_bytes = get_number<std::uint32_t>(&ticket[20]),
+          .key_bytes = static_cast<std::uint8_t>(key_bytes)};
 }
 
 std::uint64_t snapshot_header_checksum(std::string_view header) noexcept {

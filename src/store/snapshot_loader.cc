@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "flash/log.h"
+
 namespace kvferry::store {
 
 namespace {
@@ -18,6 +20,9 @@ constexpr Instant kLatest{std::numeric_limits<std::uint32_t>::max()};
 void SnapshotLoader::on_head(const SnapshotHead& head) {
   written_at_ = head.written_at;
   store_.raise_cas(std::min(head.last_cas, kCasMax));
+  flash::Log* const log = store_.config().flash;
+  adopts_stubs_ =
+      head.flash_identity != 0 && log != nullptr && log->begin_adoption(head.flash_identity);
 }
 
 void SnapshotLoader::on_item(const SnapshotItem& item) {
@@ -61,6 +66,10 @@ void SnapshotLoader::on_item_end() {
   if (way_ == Way::Dropped) {
     return;
   }
+  if (item_.has(kSnapshotOnFlash)) {
+    adopt_stub();
+    return;
+  }
   const StoreOptions options{.mode = StoreMode::Set,
                              .is_base64_key = item_.has(kSnapshotBase64Key),
                              .client_flags = item_.client_flags,
@@ -72,6 +81,26 @@ void SnapshotLoader::on_item_end() {
   count(status);
   if (status == StoreStatus::Stored) {
     restore_marks(key);
+  }
+}
+
+void SnapshotLoader::adopt_stub() {
+  const flash::Entry entry = parse_snapshot_ticket(value_, item_.key.size());
+  const ItemView item{.key = item_.key,
+                      .cas = item_.cas,
+                      .client_flags = item_.client_flags,
+                      .exptime = item_.exptime,
+                      .was_fetched = item_.has(kSnapshotFetched),
+                      .is_base64_key = item_.has(kSnapshotBase64Key),
+                      .is_stale = item_.has(kSnapshotStale),
+                      .was_won = item_.has(kSnapshotWon)};
+  if (store_.is_too_large(item_.key.size(), entry.value_bytes)) {
+    ++counts_.too_large;
+  } else if (adopts_stubs_ && store_.adopt(item, entry, now_)) {
+    ++counts_.stored;
+    ++counts_.on_flash;
+  } else {
+    ++counts_.flash_lost;
   }
 }
 

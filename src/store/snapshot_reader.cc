@@ -92,10 +92,10 @@ bool SnapshotReader::on_header(std::string_view header) {
     return fail(0, "this is no snapshot of kvferry, which begins with KVFSNAP");
   }
   const auto version = get_number<std::uint32_t>(header.data() + 8);
-  if (version < kSnapshotVersionMin || version > kSnapshotVersion) {
+  if (version < kSnapshotVersionMin || version > kSnapshotVersionWithFlash) {
     return fail(8, "the snapshot has version " + number(version) +
                        "; this program reads versions " + number(kSnapshotVersionMin) + " to " +
-                       number(kSnapshotVersion));
+                       number(kSnapshotVersionWithFlash));
   }
   const auto header_bytes = get_number<std::uint32_t>(header.data() + 12);
   if (header_bytes != kSnapshotHeaderBytes) {
@@ -106,8 +106,12 @@ bool SnapshotReader::on_header(std::string_view header) {
       snapshot_header_checksum(header.substr(0, kHeaderChecksumAt))) {
     return fail(kHeaderChecksumAt, "the header is damaged: its checksum does not fit");
   }
-  handler_.on_head({.written_at = Instant{get_number<std::uint32_t>(header.data() + 16)},
-                    .last_cas = get_number<std::uint64_t>(header.data() + 24)});
+  head_ = {.written_at = Instant{get_number<std::uint32_t>(header.data() + 16)},
+           .last_cas = get_number<std::uint64_t>(header.data() + 24)};
+  has_flash_ = version == kSnapshotVersionWithFlash;
+  if (!has_flash_) {
+    handler_.on_head(head_);
+  }
   phase_ = Phase::BlockHead;
   return true;
 }
@@ -117,6 +121,14 @@ bool SnapshotReader::on_block_head(std::string_view head) {
   kind_ = get_number<std::uint32_t>(head.data());
   payload_bytes_ = get_number<std::uint32_t>(head.data() + 4);
   checksum_ = get_number<std::uint64_t>(head.data() + 8);
+  if (has_flash_ && blocks_ == 0) {
+    if (kind_ != static_cast<std::uint32_t>(SnapshotBlock::Flash) ||
+        payload_bytes_ != kSnapshotFlashBytes) {
+      return fail(taken_bytes_, "block 0 does not identify the flash files, as version 3 requires");
+    }
+    phase_ = Phase::Payload;
+    return true;
+  }
   const bool is_end = kind_ == static_cast<std::uint32_t>(SnapshotBlock::End);
   if (!is_end && kind_ != static_cast<std::uint32_t>(SnapshotBlock::Items)) {
     return fail(taken_bytes_, "block " + number(blocks_) + " is of kind " + number(kind_) +
@@ -139,11 +151,24 @@ bool SnapshotReader::on_payload(std::string_view payload) {
                 "block " + number(blocks_) + " is damaged: its checksum does not fit");
   }
   const bool is_end = kind_ == static_cast<std::uint32_t>(SnapshotBlock::End);
-  if (!(is_end ? on_end(payload) : on_items(payload))) {
+  if (kind_ == static_cast<std::uint32_t>(SnapshotBlock::Flash)) {
+    if (!on_flash(payload)) {
+      return false;
+    }
+  } else if (!(is_end ? on_end(payload) : on_items(payload))) {
     return false;
   }
   ++blocks_;
   phase_ = is_end ? Phase::Done : Phase::BlockHead;
+  return true;
+}
+
+bool SnapshotReader::on_flash(std::string_view payload) {
+  head_.flash_identity = get_number<std::uint64_t>(&payload.front());
+  if (head_.flash_identity == 0) {
+    return fail(taken_bytes_, "the identity of the flash files is 0");
+  }
+  handler_.on_head(head_);
   return true;
 }
 
@@ -206,8 +231,13 @@ bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
   const auto marks = static_cast<std::uint8_t>(head[0]);
   key_bytes_ = static_cast<unsigned char>(head[1]);
   value_left_ = get_number<std::uint32_t>(head.data() + 4);
-  if ((marks & ~kSnapshotMarks) != 0) {
+  if ((marks & ~(kSnapshotMarks | (has_flash_ ? kSnapshotOnFlash : 0))) != 0) {
     return fail(at, "item " + number(items_) + " has marks that this program does not know");
+  }
+  if ((marks & kSnapshotOnFlash) != 0 && value_left_ != kSnapshotTicketBytes) {
+    return fail(at + 4, "the flash ticket of item " + number(items_) + " has " +
+                            number(value_left_) + " bytes; allowed are " +
+                            number(kSnapshotTicketBytes));
   }
   if (key_bytes_ == 0 || key_bytes_ > kKeyBytesMax) {
     return fail(at + 1, "the key of item " + number(items_) + " has " + number(key_bytes_) +

@@ -1,5 +1,7 @@
 #include "store/snapshot_saver.h"
 
+#include "flash/log.h"
+
 namespace kvferry::store {
 
 namespace {
@@ -7,18 +9,30 @@ namespace {
 std::uint8_t marks_of(const ItemView& item) {
   return static_cast<std::uint8_t>(
       (item.was_fetched ? kSnapshotFetched : 0) | (item.is_stale ? kSnapshotStale : 0) |
-      (item.was_won ? kSnapshotWon : 0) | (item.is_base64_key ? kSnapshotBase64Key : 0));
+      (item.was_won ? kSnapshotWon : 0) | (item.is_base64_key ? kSnapshotBase64Key : 0) |
+      (item.is_on_flash ? kSnapshotOnFlash : 0));
+}
+
+/// Pauses the flash log, so that no stub appears after the version has been chosen.
+SnapshotHead begin_snapshot(Store& store, Instant now) {
+  SnapshotHead head{.written_at = store.wall_offset().to_wall(now), .last_cas = store.last_cas()};
+  if (flash::Log* const log = store.config().flash; log != nullptr) {
+    log->pause();
+    head.flash_identity = store.snapshot().flash_items > 0 ? log->identity() : 0;
+  }
+  return head;
 }
 
 }  // namespace
 
 SnapshotSaver::SnapshotSaver(Store& store, SnapshotSink& sink, Instant now)
-    : store_(store),
-      writer_(sink, SnapshotHead{.written_at = store.wall_offset().to_wall(now),
-                                 .last_cas = store.last_cas()}),
-      now_(now) {}
+    : store_(store), writer_(sink, begin_snapshot(store, now)), now_(now) {}
 
-SnapshotSaver::~SnapshotSaver() = default;
+SnapshotSaver::~SnapshotSaver() {
+  if (flash::Log* const log = store_.config().flash; log != nullptr) {
+    log->resume();
+  }
+}
 
 bool SnapshotSaver::step() {
   bytes_.clear();
@@ -52,6 +66,12 @@ void SnapshotSaver::on_item(const ItemView& item) {
     staged.pieces = item.pin();
   }
   bytes_.append(item.key).append(item.value);
+  if (item.is_on_flash) {
+    const SnapshotTicket ticket = compose_snapshot_ticket(item.flash_entry());
+    bytes_.append(ticket.data(), ticket.size());
+    staged.rest_bytes = kSnapshotTicketBytes;
+    staged.item.value_bytes = kSnapshotTicketBytes;
+  }
   staged_.push_back(std::move(staged));
 }
 

@@ -10,6 +10,11 @@ SnapshotWriter::SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head) : s
   payload_.reserve(kSnapshotPayloadBytesMax);
   const SnapshotHeader header = compose_snapshot_header(head);
   write({header.data(), header.size()});
+  if (head.flash_identity != 0) {
+    std::array<char, kSnapshotFlashBytes> identity{};
+    put_number(identity.data(), head.flash_identity);
+    write_block(SnapshotBlock::Flash, {identity.data(), identity.size()});
+  }
 }
 
 void SnapshotWriter::add(const SnapshotItem& item) {

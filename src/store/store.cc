@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "base/check.h"
+#include "store/flash_mover.h"
 #include "store/segment_table.h"
 #include "store/shard.h"
 
@@ -42,6 +43,9 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   allocated_bytes += other.allocated_bytes;
   index_bytes += other.index_bytes;
   index_buckets += other.index_buckets;
+  flash_items += other.flash_items;
+  movable_items += other.movable_items;
+  movable_bytes += other.movable_bytes;
   total_items += other.total_items;
   evictions += other.evictions;
   evicted_unfetched += other.evicted_unfetched;
@@ -53,10 +57,11 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   moves_to_main += other.moves_to_main;
   moves_within_main += other.moves_within_main;
   compacted_segments += other.compacted_segments;
+  moves_to_flash += other.moves_to_flash;
+  moves_from_flash += other.moves_from_flash;
+  flash_misses += other.flash_misses;
   return *this;
 }
-
-class FlashMover {};
 
 Store::Store(const StoreConfig& config)
     : config_(checked(config)),
@@ -70,6 +75,9 @@ Store::Store(const StoreConfig& config)
                                .cas_step = config_.has_cas ? shard_count_ : 0};
     shards_.push_back(std::make_unique<Shard>(frames_, options));
     shards_.back()->set_observer(config_.observer);
+  }
+  if (config_.flash != nullptr) {
+    mover_ = std::make_unique<FlashMover>(*config_.flash, shards_);
   }
 }
 
@@ -110,7 +118,12 @@ void Store::prefetch(std::span<const std::string_view> keys) {
 }
 
 ReadResult Store::read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit) {
-  return shard_of(key).read(key, options, now, visit);
+  Shard& shard = shard_of(key);
+  const ReadResult result = shard.read(key, options, now, visit);
+  if (result.is_on_flash) [[unlikely]] {
+    return shard.read_lent(key, options, now, visit);
+  }
+  return result;
 }
 
 TouchStatus Store::touch(const Key& key, Instant exptime, Instant now) {
@@ -232,6 +245,9 @@ Instant Store::pending_flush(Instant now) {
 }
 
 void Store::maintain(Instant now) {
+  if (mover_ != nullptr) {
+    mover_->set_time(now);
+  }
   for (const std::unique_ptr<Shard>& shard : shards_) {
     shard->maintain(now);
   }

@@ -61,6 +61,11 @@ std::optional<StoreResult> try_join(const Store& store, Shard& shard, const Key&
   if (store.is_too_large(key.bytes.size(), joined_bytes)) {
     return refused(StoreStatus::TooLarge);
   }
+  if (base.item.lacks_value()) {
+    StoreResult result = refused(StoreStatus::NotStored);
+    result.is_on_flash = true;
+    return result;
+  }
   PendingValue joined;
   joined.begin(shard, joined_bytes);
   const bool is_append = options.mode == StoreMode::Append;

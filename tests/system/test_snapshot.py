@@ -132,7 +132,7 @@ def damage_version(data):
 
 @pytest.mark.parametrize("damage, message", [
     (damage_cut, "the snapshot is cut off"), (damage_bit, "byte 48: block 0 is damaged: its checksum does not fit"),
-    (damage_version, "byte 8: the snapshot has version 7; this program reads versions 1 to 2"),
+    (damage_version, "byte 8: the snapshot has version 7; this program reads versions 1 to 3"),
     (lambda data: b"#!/bin/sh\n" * 100, "byte 0: this is no snapshot of kvferry, which begins with KVFSNAP"),
     (lambda data: data + b"x", "there are bytes behind the end of the snapshot"),
     (lambda data: b"", "byte 0: the snapshot is cut off: it has 0 bytes and no end")])

@@ -188,7 +188,7 @@ TEST(Snapshot, BlocksCannotChangePlacesOrBeLeftOut) {
 
 TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
   std::string old = header();
-  put_number(old.data() + 8, std::uint32_t{3});
+  put_number(old.data() + 8, std::uint32_t{4});
   std::string long_header = header();
   put_number(long_header.data() + 12, std::uint32_t{41});
   std::string kind(block(SnapshotBlock::Items, 0, "x"));
@@ -205,7 +205,7 @@ TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
     std::string error;
   } cases[] = {
       {std::string(100, 'x'), 0, "this is no snapshot of kvferry, which begins with KVFSNAP"},
-      {old, 8, "the snapshot has version 3; this program reads versions 1 to 2"},
+      {old, 8, "the snapshot has version 4; this program reads versions 1 to 3"},
       {long_header, 12, "the header says that it has 41 bytes; allowed are 40"},
       {header() + kind, 40, "block 0 is of kind 3; allowed are 1 (items) and 2 (the end)"},
       {header() + huge, 44, "block 0 says that it has 262145 bytes; allowed are 1 to 262144"},

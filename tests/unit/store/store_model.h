@@ -54,6 +54,7 @@ class StoreModel {
     }
   }
 
+  Store& store() { return store_; }
   StoreStats stats() { return store_.snapshot(); }
 
  private:

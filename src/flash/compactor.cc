@@ -1,0 +1,94 @@
+#include "flash/compactor.h"
+
+#include <algorithm>
+#include <mutex>
+#include <span>
+
+#include "flash/format.h"
+
+namespace kvferry::flash {
+
+bool Compactor::step(const Tuning& tuning) {
+  if (!current_.has_value() || !disk_.pages().is_current(current_->next)) {
+    current_ = disk_.pages().select_compaction(tuning);
+  }
+  if (!current_.has_value()) {
+    return false;
+  }
+  Compaction& compaction = *current_;
+  const std::size_t left_bytes = compaction.end_bytes - compaction.next.offset;
+  const std::span<char> part = batch_.buffer().first(std::min(batch_.buffer().size(), left_bytes));
+  std::size_t scanned_bytes = part.size();
+  batch_.clear();
+  if (const int error = read_fully(disk_.files().extent_of(compaction.next), part); error != 0) {
+    disk_.report_read_error(compaction.next, error);
+  } else {
+    scanned_bytes = select_live({part.data(), part.size()}, compaction);
+  }
+  const bool is_written = disk_.append(batch_);
+  relocate_written();
+  if (!is_written) {
+    return false;
+  }
+  compaction.next.offset += static_cast<std::uint32_t>(scanned_bytes);
+  // The buffer holds any whole entry, so a scan makes no progress only at the end of the page.
+  if (scanned_bytes == 0 || scanned_bytes == left_bytes) {
+    disk_.pages().finish_compaction(compaction.next);
+    current_.reset();
+  }
+  return true;
+}
+
+std::size_t Compactor::select_live(std::string_view bytes, const Compaction& compaction) {
+  EntryScanner scanner(bytes, compaction.next, disk_.entry_bytes_max());
+  while (batch_.items().size() < kBatchItemsMax) {
+    const std::optional<Entry> entry = scanner.next();
+    if (!entry.has_value()) {
+      break;
+    }
+    BatchItem item{.entry = *entry,
+                   .source = entry->location,
+                   .at = entry->location.offset - compaction.next.offset,
+                   .stream = Stream::Compacted};
+    claim(item, compaction.drops_unread);
+    if (item.owner != 0) {
+      batch_.add_in_place(item);
+    }
+  }
+  return scanner.scanned_bytes();
+}
+
+void Compactor::claim(BatchItem& item, bool drops_unread) {
+  const std::scoped_lock lock(owners_.mutex);
+  for (const Owners::Member& member : owners_.members) {
+    const Claim answer = member.owner->claim(batch_.key_of(item), item.entry, drops_unread);
+    if (answer == Claim::Live) {
+      item.owner = member.number;
+      return;
+    }
+    if (answer == Claim::Dropped) {
+      ++disk_.counts().compact_skipped;
+      return;
+    }
+  }
+}
+
+void Compactor::relocate_written() {
+  const std::scoped_lock lock(owners_.mutex);
+  for (const BatchItem& item : batch_.items()) {
+    if (!item.is_written) {
+      continue;
+    }
+    Entry old = item.entry;
+    old.location = item.source;
+    Owner* const owner = owners_.find(item.owner);
+    if (owner != nullptr && owner->relocate(batch_.key_of(item), old, item.entry.location)) {
+      disk_.pages().release(old);
+      ++disk_.counts().compact_rescues;
+    } else {
+      disk_.pages().release(item.entry);
+    }
+  }
+}
+
+}  // namespace kvferry::flash

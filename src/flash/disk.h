@@ -1,0 +1,77 @@
+// Disk: the files and their page table, with the counting and reporting of what is read and
+// written.
+//
+// Threads: Any thread may call the functions for reads. The others belong to the writer thread.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <sys/uio.h>
+#include <vector>
+
+#include "base/result.h"
+#include "flash/batch.h"
+#include "flash/entry.h"
+#include "flash/file_set.h"
+#include "flash/options.h"
+#include "flash/page_table.h"
+
+namespace kvferry::flash {
+
+struct DiskCounts {
+  std::atomic<std::uint64_t> objects_written{0};
+  std::atomic<std::uint64_t> bytes_written{0};
+  std::atomic<std::uint64_t> write_errors{0};
+  std::atomic<std::uint64_t> compact_rescues{0};
+  std::atomic<std::uint64_t> compact_skipped{0};
+  std::atomic<std::uint64_t> objects_read{0};
+  std::atomic<std::uint64_t> bytes_read{0};
+  std::atomic<std::uint64_t> bad_checksums{0};
+  std::atomic<std::uint64_t> read_errors{0};
+  std::atomic<std::uint64_t> io_queue{0};
+};
+
+class Disk {
+ public:
+  /// REQUIRES: The sizes in `options` have been checked.
+  explicit Disk(LogOptions options);
+
+  const LogOptions& options() const noexcept { return options_; }
+  std::size_t entry_bytes_max() const noexcept { return entry_bytes_max_; }
+  FileSet& files() noexcept { return files_; }
+  PageTable& pages() noexcept { return pages_; }
+  DiskCounts& counts() noexcept { return counts_; }
+  LogStats stats() const;
+
+  /// Checks and counts a read of `entry`, which ended with `bytes` or the errno value `error`.
+  Fetched verify(const Entry& entry, std::string_view bytes, int error);
+  void report_read_error(const Location& location, int error);
+
+  /// Gives the items of `batch` their locations, and writes them. Those that end up written count
+  /// as live until they are released. Returns false if a write failed.
+  bool append(Batch& batch);
+  bool has_written() const noexcept { return has_written_; }
+  /// Starts an outage, or continues one. The next successful append() ends it.
+  void fail(const base::Error& error);
+  void recover();
+  bool is_failing() const noexcept { return is_failing_.load(std::memory_order_relaxed); }
+
+ private:
+  bool append_stream(Batch& batch, Stream stream);
+  bool write_run(Stream stream);
+  void notify(Severity severity, std::string_view text) const;
+
+  const LogOptions options_;
+  const std::size_t entry_bytes_max_;
+  FileSet files_;
+  PageTable pages_;
+  DiskCounts counts_;
+  std::atomic<bool> is_failing_{false};
+  bool has_written_ = false;
+  std::vector<BatchItem*> run_;  // Items that are adjacent in one page, and not yet written.
+  std::vector<iovec> run_parts_;
+};
+
+}  // namespace kvferry::flash

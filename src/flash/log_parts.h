@@ -1,0 +1,22 @@
+// LogParts: what a Log consists of. It keeps these headers away from the log's users.
+#pragma once
+
+#include "flash/disk.h"
+#include "flash/options.h"
+#include "flash/owner.h"
+#include "flash/read_engine.h"
+#include "flash/writer.h"
+
+namespace kvferry::flash {
+
+struct LogParts {
+  explicit LogParts(const LogOptions& options)
+      : disk(options), read_threads(options.read_threads), writer(disk, owners) {}
+
+  Disk disk;
+  Owners owners;
+  ReadThreads read_threads;
+  Writer writer;
+};
+
+}  // namespace kvferry::flash

@@ -1,0 +1,71 @@
+// Owner: a store, as the log's writer thread sees it. Owners: the stores that share one log.
+//
+// A value moves in two phases. The owner copies it into a batch and keeps it in memory. After the
+// write, the owner replaces it with a stub if it is still the same. Reads therefore never need the
+// write buffer, and a failed write loses nothing.
+//
+// Threads: The writer thread calls an owner while it holds Owners::mutex, and does no I/O
+// meanwhile.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <string_view>
+#include <vector>
+
+#include "flash/batch.h"
+#include "flash/entry.h"
+#include "flash/options.h"
+
+namespace kvferry::flash {
+
+enum class Claim : std::uint8_t {
+  None,  // No item refers to the entry.
+  Live,
+  Dropped,  // The item was never read, and the owner has removed it.
+};
+
+class Owner {
+ public:
+  /// Adds the values that should leave memory.
+  virtual void offer(Batch& batch, const Tuning& tuning) = 0;
+  /// Reports that the item at `index` of the batch is on flash. Returns whether a stub now refers
+  /// to it.
+  virtual bool commit(std::size_t index, std::string_view key, std::string_view value,
+                      const Entry& entry) = 0;
+  /// Follows the last commit() of a batch, also if its write failed.
+  virtual void end_batch() = 0;
+
+  virtual Claim claim(std::string_view key, const Entry& entry, bool drops_unread) = 0;
+  /// Points the stub that refers to `entry` at `to`. Returns false if there is none any more.
+  virtual bool relocate(std::string_view key, const Entry& entry, const Location& to) = 0;
+
+ protected:
+  ~Owner() = default;
+};
+
+struct Owners {
+  /// Batch items name their owner by a number that is never reused, because it may detach while
+  /// they are being written.
+  struct Member {
+    std::uint64_t number = 0;
+    Owner* owner = nullptr;
+  };
+
+  /// Returns null if the owner has detached. REQUIRES: `mutex` is held.
+  Owner* find(std::uint64_t number) const noexcept {
+    for (const Member& member : members) {
+      if (member.number == number) {
+        return member.owner;
+      }
+    }
+    return nullptr;
+  }
+
+  std::mutex mutex;
+  std::vector<Member> members;
+  std::uint64_t last_number = 0;
+};
+
+}  // namespace kvferry::flash

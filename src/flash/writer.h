@@ -1,0 +1,83 @@
+// Writer: the thread that does all writing. Each round compacts, and then moves one batch of
+// values.
+//
+// Locks are taken in this order: round_mutex_, Owners::mutex, a shard, then mutex_ or the page
+// table. Threads: Any.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <vector>
+
+#include "flash/batch.h"
+#include "flash/compactor.h"
+#include "flash/disk.h"
+#include "flash/options.h"
+#include "flash/owner.h"
+
+namespace kvferry::flash {
+
+class Writer {
+ public:
+  /// The writer is paused once, and has no thread before start().
+  Writer(Disk& disk, Owners& owners);
+  Writer(const Writer&) = delete;
+  Writer& operator=(const Writer&) = delete;
+  ~Writer();
+
+  void start();
+  // Log describes these.
+  void pause();
+  void resume();
+  void retire();
+  void wake() noexcept;
+  bool is_paused() const noexcept { return pauses_.load() > 0; }
+  Tuning tuning() const;
+  void set_tuning(const Tuning& tuning);
+  bool begin_adoption(std::uint64_t identity);
+  bool work_for_test();
+
+  /// Signals the eventfd `descriptor` after the next round.
+  void add_waiter(int descriptor);
+  void remove_waiter(int descriptor);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  void run();
+  /// Runs a round if one is allowed, and returns how long the thread may sleep.
+  std::chrono::microseconds work(const Tuning& tuning);
+  bool prepare_files();
+  /// Returns whether work is left.
+  bool run_round(const Tuning& tuning);
+  void collect(const Tuning& tuning);
+  void commit();
+
+  Disk& disk_;
+  Owners& owners_;
+  std::atomic<int> pauses_{1};
+  std::atomic<bool> is_woken_{false};
+
+  std::mutex round_mutex_;  // It guards the next group, and the writing side of disk_.
+  Batch batch_;
+  Compactor compactor_;
+  std::size_t rounds_ = 0;
+  Clock::time_point retry_at_{};
+  std::optional<Clock::time_point> lock_deadline_;
+
+  mutable std::mutex mutex_;
+  std::condition_variable wakeup_;
+  Tuning tuning_;
+  std::vector<int> waiters_;
+  bool is_stopping_ = false;
+
+  std::thread thread_;
+};
+
+}  // namespace kvferry::flash

@@ -1,0 +1,22 @@
+// The state of one search for values that should move from a shard to flash.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "store/instant.h"
+
+namespace kvferry::store {
+
+struct DemotionScan {
+  Instant now{};
+  std::optional<std::uint32_t> age_seconds{};  // Values that were idle for so long move anyway.
+  std::size_t room_bytes = 0;                  // What the next key and value together may have.
+  std::size_t wanted_bytes = 0;                // The memory that is still to be freed.
+  std::size_t records = 0;                     // Those that the search has looked at.
+  bool is_done = false;
+  bool is_out_of_room = false;
+};
+
+}  // namespace kvferry::store
