@@ -67,15 +67,14 @@ std::uint32_t take_eight_bytes_of_crc32(std::uint32_t crc, const char* bytes) no
          kCrc32Tables[1][(high >> 16) & 0xffU] ^ kCrc32Tables[0][high >> 24];
 }
 
-std::uint32_t take_eight_bytes_of_crc16(std::uint32_t crc, const char* bytes) noexcept {
+inline std::uint32_t take_eight_bytes_of_crc16(std::uint32_t crc, const char* bytes) noexcept {
   // This CRC takes the highest bit first, so its register meets the first two bytes crosswise.
-  const std::uint32_t low = load_little32(bytes) ^ (crc >> 8) ^ ((crc & 0xffU) << 8);
-  const std::uint32_t high = load_little32(bytes + 4);
-  const std::uint32_t first = kCrc16Tables[7][low & 0xffU] ^ kCrc16Tables[6][(low >> 8) & 0xffU];
-  const std::uint32_t second = kCrc16Tables[5][(low >> 16) & 0xffU] ^ kCrc16Tables[4][low >> 24];
-  const std::uint32_t third = kCrc16Tables[3][high & 0xffU] ^ kCrc16Tables[2][(high >> 8) & 0xffU];
-  const std::uint32_t last = kCrc16Tables[1][(high >> 16) & 0xffU] ^ kCrc16Tables[0][high >> 24];
-  return first ^ second ^ third ^ last;
+  const auto entry = [bytes](std::size_t at, std::uint32_t mixed) -> std::uint32_t {
+    return kCrc16Tables[kSlices - 1 - at][static_cast<unsigned char>(bytes[at]) ^ mixed];
+  };
+  const std::uint32_t rest =
+      entry(2, 0) ^ entry(3, 0) ^ entry(4, 0) ^ entry(5, 0) ^ entry(6, 0) ^ entry(7, 0);
+  return rest ^ entry(0, crc >> 8) ^ entry(1, crc & 0xffU);
 }
 
 }  // namespace
@@ -104,6 +103,20 @@ std::uint32_t hash_crc16(std::string_view key) noexcept {
   }
   for (; left > 0; --left, ++bytes) {
     crc = (crc << 8) ^ kCrc16Tables[0][((crc >> 8) ^ static_cast<unsigned char>(*bytes)) & 0xffU];
+  }
+  return crc;
+}
+
+std::uint32_t crc16_xmodem(std::string_view key) noexcept {
+  // The register starts at zero, so the bytes that fill no slice can go first, and none of their
+  // lookups waits for another.
+  const std::size_t odd_bytes = key.size() % kSlices;
+  std::uint32_t crc = 0;
+  for (std::size_t i = 0; i < odd_bytes; ++i) {
+    crc ^= kCrc16Tables[odd_bytes - 1 - i][static_cast<unsigned char>(key[i])];
+  }
+  for (std::size_t at = odd_bytes; at != key.size(); at += kSlices) {
+    crc = take_eight_bytes_of_crc16(crc, key.data() + at);
   }
   return crc;
 }

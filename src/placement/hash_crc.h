@@ -13,4 +13,7 @@ std::uint32_t hash_crc32a(std::string_view key) noexcept;
 /// are the true CRC-16.
 std::uint32_t hash_crc16(std::string_view key) noexcept;
 
+/// Returns the low 16 bits of hash_crc16(), without the byte-wise steps that its upper half needs.
+std::uint32_t crc16_xmodem(std::string_view key) noexcept;
+
 }  // namespace kvferry::placement

@@ -130,7 +130,7 @@ std::string_view hashed_part(std::string_view key, std::string_view hash_tag) no
 }
 
 std::uint32_t cluster_slot(std::string_view key) noexcept {
-  return hash_crc16(between_tags(key, "{}", key)) % kSlotCount;
+  return crc16_xmodem(between_tags(key, "{}", key)) % kSlotCount;
 }
 
 std::string_view hashed_part(std::string_view key, KeyFilter filter,
