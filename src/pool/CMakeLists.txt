@@ -183,4 +183,8 @@ kvferry_library(pool
     redis/script_cache_test.cc
     redis/redirects/redirector_test.cc
     redis/tracking/invalidation_reader_test.cc
-    redis/tracking/watched_keys_test.cc)
+    redis/tracking/watched_keys_test.cc
+    redis/redirects/redirect_retries_test.cc
+    redis/redirects/redirect_commands_test.cc
+    redis/redirects/redirect_buffers_test.cc
+    redis/redirects/redirect_failover_test.cc)
