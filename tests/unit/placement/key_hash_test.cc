@@ -157,6 +157,7 @@ TEST(KeyHash, GivesTheSameChecksumsByEightBytesAsBitByBit) {
     }
     EXPECT_EQ(hash_crc32a(key), ~crc32) << size;
     EXPECT_EQ(hash_crc16(key), crc16) << size;
+    EXPECT_EQ(crc16_xmodem(key), crc16 & 0xffffU) << size;
   }
 }
 
