@@ -133,6 +133,13 @@ void Link::keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin,
   CallFifo lost;
   for (std::size_t number = 0; Call* call = calls.pop_front(); ++number) {
     const std::uint64_t size = call->written_to - std::exchange(begin, call->written_to);
+    if (number == 0 && requests.size() == 0 && (is_front_spoilt || call->repeats == kNeverAgain)) {
+      // The first of its requests were answered before the last had left. The next connection would
+      // return more replies than the call still counts.
+      remains.unsent.consume(size - std::exchange(sent, {}).size());
+      lost.push_back(*call);
+      continue;
+    }
     if (number >= requests.size()) {
       // What had left of it was not enough to run.
       held_.append(loop_.blocks(), std::exchange(sent, {}));

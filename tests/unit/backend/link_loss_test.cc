@@ -266,6 +266,39 @@ TEST_P(LinkLossTest, ACallWithSeveralRequestsIsNotRepeatedOnceOneOfThemIsAnswere
   EXPECT_TRUE(sink.bytes.starts_with("-UNAVAIL kvferry: connection lost after")) << sink.bytes;
 }
 
+TEST_P(LinkLossTest, AHalfSentCallIsNotSentAgainOnceOneOfItsRequestsIsAnswered) {
+  constexpr std::size_t kBeyondSocketBuffers = std::size_t{24} << 20;
+  host_.pool.protocol = Protocol::Redis;
+  host_.pool.max_queue_bytes = 2 * kBeyondSocketBuffers;
+  make_link();
+  const std::string request = "*2\r\n$3\r\nGET\r\n$1\r\na\r\n";
+  Outcome& first = send(Command::Unknown, request);
+  expect_received(request);
+  peer().send("$1\r\nA\r\n");
+  ASSERT_TRUE(run_until([&] { return first.is_done; }));
+  peer().stream->pause_reading();
+  LastPart sink(calls_);
+  call::Call& both = calls_.acquire();
+  both.sink = &sink;
+  both.redis_command = redis::find_command("get")->id;
+  both.reply_count = 2;
+  ASSERT_FALSE(link_->admit().has_value());
+  link_->write(request + "*2\r\n$3\r\nGET\r\n$" + std::to_string(kBeyondSocketBuffers) + "\r\n" +
+               std::string(kBeyondSocketBuffers, 'k') + "\r\n");
+  link_->commit(both);
+  Outcome& behind = send(Command::Unknown, request, 2);
+  behind.call->redis_command = both.redis_command;  // With io_uring it counts as sent.
+  peer().send("$1\r\nA\r\n");
+  ASSERT_TRUE(run_until([&] { return sink.parts == 1; }));
+  peer().close();
+  ASSERT_TRUE(run_until([&] { return sink.is_done; }));
+  EXPECT_NE(sink.bytes.find("may have run"), std::string::npos) << sink.bytes;
+  expect_received(request, 1);
+  peer().send("$1\r\nB\r\n");
+  ASSERT_TRUE(run_until([&] { return behind.is_done; }));
+  EXPECT_EQ(behind.bytes, "$1\r\nB\r\n");
+}
+
 TEST_P(LinkLossTest, ARetiredLinkSendsNothingAgain) {
   prove();
   Outcome& a = get("a");
