@@ -149,7 +149,7 @@ class StartCheck {
   template <typename Address>
   void check_address(const Address& address, const KeyPlace& place) {
     if (address.path.empty()) {
-      require(net::resolve_listen_address(address.host, address.port), "E-addr", place);
+      expect_here(net::resolve_listen_address(address.host, address.port), place);
     } else {
       check_directory_of(address.path, place);
     }

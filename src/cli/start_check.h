@@ -17,7 +17,7 @@
 namespace kvferry::cli {
 
 /// Returns errors and warnings. Those whose position the model does not record name `file`.
-/// `absence` is the severity of a secret or script that this machine lacks.
+/// `absence` is the severity of a secret, script or host name that this machine lacks.
 std::vector<config::Problem> check_start(const config::Model& model,
                                          const std::optional<ring::NodeConfig>& node,
                                          const std::string& file, config::Severity absence);

@@ -29,8 +29,8 @@ constexpr std::string_view kHead = R"(# Configuration
 - `kvferry config convert -c FILE` rewrites a file in kvferry's dialect.
 
 `check` also reads secrets and certificates, runs Lua scripts and resolves the listeners' host names, but binds no address and contacts no server.
-A missing secret, ring key or script is only warning W48, so that a build machine can check a server's files. On the server, run
-`check --strict` with the service's user, directory and environment.
+A missing secret, ring key or script, or a name that does not resolve, is only warning W48, so that a build machine can check a server's files.
+On the server, run `check --strict` with the service's user, directory and environment.
 
 ## Shape of a file
 
@@ -153,7 +153,7 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W45 | secret from a file or variable with whitespace at either end, or the password `***` |
 | W46 | missing directory for a log, snapshot or Unix socket (`check` only) |
 | W47 | warning about a script's settings (`check` only) |
-| W48 | missing secret, key or script file (`check` only; an error with `--strict`) |
+| W48 | missing secret, key or script file, or unresolved listener name (`check` only; an error with `--strict`) |
 | W49 | `memory_limit` raised to fit the workers' buffers (`check` only; the server logs it) |
 | W60 | ineffective `commands` entry for a known command |
 | W70 | `${NAME}` without `expand_env` |

@@ -47,8 +47,6 @@ AGREED = {
     "listen on port 0": pool(listen="  listen: 127.0.0.1:0\n"),
     "listen on port 65536": pool(listen="  listen: 127.0.0.1:65536\n"),
     "listen by name": pool(listen="  listen: localhost:22121\n"),
-    # A label of 64 bytes is refused without a query.
-    "listen on a name that does not exist": pool(listen="  listen: %s.invalid:22121\n" % ("x" * 64)),
     "listen on IPv6": pool(listen="  listen: ::1:22121\n"),
     "listen on a path": pool(listen="  listen: /tmp/kvferry-peer.sock\n"),
     "listen with a mode": pool(listen="  listen: /tmp/kvferry-peer.sock 0666\n"),
@@ -125,6 +123,8 @@ WIDER = {
     "our hashes": pool("  hash: murmur3\n"),
     "our keys": pool("  connect_timeout: 500ms\n"),
     "time with a unit": pool("  timeout: 400ms\n"),
+    # A label of 64 bytes is refused without a query.
+    "listen on a name that does not exist": pool(listen="  listen: %s.invalid:22121\n" % ("x" * 64)),
 }
 
 # Ours is stricter: what nutcracker reads and then wraps, ignores or trips over.

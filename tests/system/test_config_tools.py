@@ -53,7 +53,8 @@ def test_check_refuses_a_script_that_does_not_start(write, script, cause):
     ("ring: {listen: '127.0.0.1:PORT', stats_listen: '127.0.0.1:PORT', store: own,"
      " secure_server_option: all, pem_key_file: GONE}\n"
      "own: {protocol: store}", "pem_key_file"),
-], ids=["script", "library script", "password beside a script", "token", "password", "ring key"])
+    ("a: {protocol: store, listen: '%s:0'}" % NO_SUCH_HOST, "cannot find the address"),
+], ids=["script", "library script", "password beside a script", "token", "password", "ring key", "listener name"])
 def test_what_this_machine_lacks_is_a_warning_unless_check_is_strict(write, tmp_path, text, cause):
     text = re.sub("PORT", lambda _: str(free_port()), text).replace("GONE", str(tmp_path / "gone"))
     write(POOLS % "mcp.named_pool('a')" + ROUTES % "", "gone.lua")
@@ -62,10 +63,6 @@ def test_what_this_machine_lacks_is_a_warning_unless_check_is_strict(write, tmp_
         done = run(*words, file)
         assert done.returncode == status and cause in done.stderr, (words, done.stderr)
         assert status == 1 or re.search("warning: .*a start on this machine would fail", done.stderr)
-
-
-def test_check_refuses_a_listener_whose_name_has_no_address(write):
-    assert_check_and_start_fail(write("a: {protocol: store, listen: '%s:0'}" % NO_SUCH_HOST), "cannot find the address")
 
 
 def test_check_warns_of_a_memory_limit_that_is_too_small_for_the_workers(write):

@@ -350,7 +350,8 @@ constexpr Key<Draft> kNearKeys[] = {
       .type = ValueType::Enum,
       .default_text = "ttl",
       .doc = "`ttl` sees other writers after `ttl`, and `tracked` at once. `tracked` needs Redis "
-             "clients and Redis 6 or later.",
+             "clients and Redis 6 or later, and is refused above a `failover`, `zfailover`, "
+             "`allfastest` or `random` route.",
       .choices = kNearModeWords},
      kField<Draft, &RouteSpec::is_near_tracked>},
     kStats,
