@@ -196,6 +196,7 @@ void ClusterSource::end_round() {
   track_nodes(view.layout);
   schedule_.finish(is_settled ? RefreshOutcome::Settled : RefreshOutcome::Unsettled);
   context_.on_layout(view.layout);
+  context_.on_success();
 }
 
 void ClusterSource::report_failure() {

@@ -100,11 +100,13 @@ void DnsSource::on_answer(Entry& entry, DnsServers servers, std::optional<base::
     }
   }
   // One failing name must not hold back the changes of the others.
-  if (Layout now = layout(); !now.shards.empty() && (problems.empty() || now != reported_)) {
+  if (Layout now = layout(); !now.shards.empty() && now != reported_) {
     context_.on_layout(reported_.emplace(std::move(now)));
   }
   if (!problems.empty()) {
     context_.on_failure("a DNS lookup failed" + list_reasons(problems));
+  } else if (reported_) {
+    context_.on_success();
   }
 }
 

@@ -66,6 +66,7 @@ void GroupSource::begin_round() {
   if (context_.options.topology.role_source == backend::RoleSource::Config) {
     schedule_.finish(RefreshOutcome::Settled);
     context_.on_layout(layout());
+    context_.on_success();
     return;
   }
   context_.loop.timers().arm(slow_timer_, context_.loop.now() + kSlowServerWait);
@@ -182,11 +183,13 @@ void GroupSource::end_round() {
   schedule_.finish(is_settled ? RefreshOutcome::Settled : RefreshOutcome::Unsettled);
   // The trouble of one group must not hold back the failover of another.
   const bool is_worth_reporting = reported_ || std::ranges::any_of(groups_, has_primary);
-  if (Layout now = layout(); is_worth_reporting && (failure.empty() || now != reported_)) {
+  if (Layout now = layout(); is_worth_reporting && now != reported_) {
     context_.on_layout(reported_.emplace(std::move(now)));
   }
   if (!failure.empty()) {
     context_.on_failure(std::move(failure));
+  } else if (is_worth_reporting) {
+    context_.on_success();
   }
 }
 

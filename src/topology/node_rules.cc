@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "placement/server_label.h"
+#include "topology/layout_servers.h"
 #include "topology/reply_value.h"
 
 namespace kvferry::topology {
@@ -20,6 +21,27 @@ placement::ServerOptions unknown_primary(const std::string& name) {
   placement::ServerOptions server;
   server.label = name;
   return server;
+}
+
+std::vector<std::string> unmatched_zone_patterns(const backend::TopologyOptions& options,
+                                                 const Layout& layout) {
+  std::vector<std::string> unmatched;
+  if (options.zones.empty()) {
+    return unmatched;
+  }
+  const std::vector<placement::ServerOptions> servers = servers_of(layout);
+  for (const backend::AddressRule& rule : options.zones) {
+    const auto pattern = placement::AddressPattern::parse(rule.pattern);
+    // A layout lacks the addresses from before a rewrite. The zone shows that one may have matched.
+    const auto matches = [&](const placement::ServerOptions& server) {
+      return pattern->matches(server.host, server.port) ||
+             (!options.rewrite.empty() && server.zone == rule.value);
+    };
+    if (pattern && std::ranges::none_of(servers, matches)) {
+      unmatched.push_back(rule.pattern);
+    }
+  }
+  return unmatched;
 }
 
 NodeRules::NodeRules(const backend::TopologyOptions& options)

@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "placement/address_pattern.h"
 #include "placement/server_options.h"
+#include "topology/layout.h"
 
 namespace kvferry::topology {
 
@@ -21,6 +22,10 @@ std::string address_label(std::string_view host, std::uint16_t port);
 
 /// Returns the stand-in for the primary of shard `name` while that primary is unknown.
 placement::ServerOptions unknown_primary(const std::string& name);
+
+/// Returns the patterns of `zones` that match no server of `layout`.
+std::vector<std::string> unmatched_zone_patterns(const backend::TopologyOptions& options,
+                                                 const Layout& layout);
 
 class NodeRules {
  public:

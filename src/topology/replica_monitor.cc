@@ -46,12 +46,12 @@ ReplicaMonitor::ReplicaMonitor(SourceContext context, const Factory& make_inner)
       slow_timer_(net::Timer::Callback::to<&ReplicaMonitor::conclude>(this)) {
   SourceContext inner = context_;
   inner.on_layout = [this](Layout layout) { on_layout(std::move(layout)); };
+  inner.on_success = [this] { on_success(); };
   inner_ = make_inner(std::move(inner));
 }
 
 void ReplicaMonitor::on_layout(Layout layout) {
   if (layout == found_ && reported_) {
-    context_.on_layout(*reported_);
     return;
   }
   if (layout != found_) {
@@ -72,6 +72,21 @@ void ReplicaMonitor::on_layout(Layout layout) {
   if (reported_ || context_.before != nullptr || !is_asking()) {
     report(annotated());
   }
+}
+
+/// A failing refresh may lack servers, so only a successful one can show that a pattern is unused.
+void ReplicaMonitor::on_success() {
+  const std::vector<std::string> before =
+      std::exchange(unmatched_zones_, unmatched_zone_patterns(context_.options.topology, found_));
+  for (const std::string& pattern : unmatched_zones_) {
+    if (std::ranges::find(before, pattern) == before.end()) {
+      warnings_.write("a pattern in 'zones' has no effect",
+                      "'" + pattern +
+                          "' matches no server; patterns are compared with the addresses in the "
+                          "topology, and names are not resolved");
+    }
+  }
+  context_.on_success();
 }
 
 void ReplicaMonitor::watch(std::map<std::string, Server>& watched,

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "net/timer.h"
@@ -49,6 +50,7 @@ class ReplicaMonitor final : public Source {
   };
 
   void on_layout(Layout layout);
+  void on_success();
   void watch(std::map<std::string, Server>& watched, const placement::ServerOptions& options,
              bool is_replica);
   bool needs_zone(const placement::ServerOptions& server) const;
@@ -68,6 +70,7 @@ class ReplicaMonitor final : public Source {
   std::map<std::string, Server> servers_;  // By address.
   Layout found_;                           // As the inner source has reported it.
   std::optional<Layout> reported_;
+  std::vector<std::string> unmatched_zones_;  // The patterns that the log has named.
   std::unique_ptr<Source> inner_;
 };
 

@@ -224,7 +224,7 @@ void SentinelSource::end_round() {
   const bool is_settled = std::ranges::all_of(masters_, &SentinelMaster::is_settled);
   schedule_.finish(is_settled ? RefreshOutcome::Settled : RefreshOutcome::Unsettled);
   if (reported_) {
-    context_.on_layout(*reported_);
+    context_.on_success();
   }
 }
 

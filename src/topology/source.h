@@ -1,7 +1,8 @@
 // Source: finds the layout of one pool, and follows its changes.
 //
-// A source reports only layouts that it has checked. After a failure it reports none, so the pool
-// keeps the last good layout.
+// A source reports only layouts that it has checked, so the pool keeps the last good one after a
+// failure. Layouts and the results of refreshes are reported separately: a refresh can change one
+// shard and fail for another, and a Sentinel's event changes the layout without a refresh.
 //
 // Threads: control.
 #pragma once
@@ -38,8 +39,10 @@ struct SourceContext {
   net::TlsContextPtr tls;
   /// The layout in use before a reload, or null.
   std::shared_ptr<const Layout> before;
-  /// Receives the result of each successful refresh, whether or not it has changed.
+  /// Receives the source's first layout and each change. It may receive an unchanged layout too.
   std::function<void(Layout layout)> on_layout;
+  /// Is called for each successful refresh.
+  std::function<void()> on_success;
   /// Receives the reason for each failed refresh. The receiver logs and counts it.
   std::function<void(std::string reason)> on_failure;
   SourceMemory memory{};  // From before a reload.

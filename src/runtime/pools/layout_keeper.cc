@@ -49,6 +49,7 @@ void LayoutKeeper::start() {
        .tls = setup_.tls,
        .before = layout_,
        .on_layout = [this](topology::Layout layout) { on_layout(std::move(layout)); },
+       .on_success = [this] { on_success(); },
        .on_failure = [this](std::string reason) { on_failure(std::move(reason)); },
        .memory = inherited_});
   source_->start();
@@ -67,17 +68,8 @@ void LayoutKeeper::end_start_wait() {
 }
 
 void LayoutKeeper::on_layout(topology::Layout layout) {
-  base::Log& log = setup_.context.log;
-  const std::string& pool = setup_.options.name;
-  ++status_.refreshes_ok;
-  status_.fresh_at = setup_.context.loop.now();
-  status_.error.clear();
   has_refreshed_ = true;
   if (layout_ != nullptr && *layout_ == layout) {
-    // A failing refresh may report a change too, so only an unchanged layout proves a recovery.
-    if (std::exchange(logs_recovery_, false)) {
-      log.write(base::LogLevel::Notice, "pool", "topology refresh works again", {{"pool", pool}});
-    }
     return;
   }
   const auto before =
@@ -85,11 +77,21 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
   ++status_.changes;
   // The workers come first, because they may still be writing to a former primary.
   setup_.on_change(before == nullptr || !place_alike(*before, *layout_));
-  log.write(base::LogLevel::Notice, "pool",
-            before == nullptr ? "topology found" : "topology changed",
-            {{"pool", pool},
-             {"shards", std::to_string(layout_->shards.size())},
-             {"changes", describe_changes(before.get(), *layout_)}});
+  setup_.context.log.write(base::LogLevel::Notice, "pool",
+                           before == nullptr ? "topology found" : "topology changed",
+                           {{"pool", setup_.options.name},
+                            {"shards", std::to_string(layout_->shards.size())},
+                            {"changes", describe_changes(before.get(), *layout_)}});
+}
+
+void LayoutKeeper::on_success() {
+  ++status_.refreshes_ok;
+  status_.fresh_at = setup_.context.loop.now();
+  status_.error.clear();
+  if (std::exchange(logs_recovery_, false)) {
+    setup_.context.log.write(base::LogLevel::Notice, "pool", "topology refresh works again",
+                             {{"pool", setup_.options.name}});
+  }
 }
 
 void LayoutKeeper::on_failure(std::string reason) {

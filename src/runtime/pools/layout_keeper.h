@@ -68,6 +68,7 @@ class LayoutKeeper {
 
  private:
   void on_layout(topology::Layout layout);
+  void on_success();
   void on_failure(std::string reason);
   void end_start_wait();
   topology::SourceMemory memory() const;

@@ -29,7 +29,7 @@ class DnsSourceTest : public testing::Test {
     source_ = std::make_unique<DnsSource>(SourceContext{
         *rig_.loop, resolver_, *log_, options_, nullptr, layout_,
         [this](Layout found) { layout_ = std::make_shared<const Layout>(std::move(found)); },
-        [this](std::string reason) { failure_ = std::move(reason); }});
+        [this] { ++successes_; }, [this](std::string reason) { failure_ = std::move(reason); }});
     source_->start();
   }
 
@@ -63,6 +63,7 @@ class DnsSourceTest : public testing::Test {
   std::unique_ptr<base::Log> log_ = base::Log::open({}).value();
   backend::PoolOptions options_;
   std::shared_ptr<const Layout> layout_;
+  int successes_ = 0;
   std::string failure_;
   std::unique_ptr<DnsSource> source_;
 };
@@ -77,6 +78,7 @@ TEST_F(DnsSourceTest, WaitsForAllNamesAndListsEachServerOnceInAStableOrder) {
   EXPECT_EQ(layout_, nullptr);
   resolver_.answer(1, {"fd00::1", "10.0.0.1"});
   EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 [fd00::1]:7*1 fixed*1 ");
+  EXPECT_EQ(successes_, 1);
 }
 
 TEST_F(DnsSourceTest, AMissingNameJoinsLaterAndAFailingOneKeepsItsServers) {
@@ -94,6 +96,7 @@ TEST_F(DnsSourceTest, AMissingNameJoinsLaterAndAFailingOneKeepsItsServers) {
   fail(2);
   resolver_.answer(3, {"10.0.0.2"});
   EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 ");
+  EXPECT_EQ(successes_, 0);  // The layout has changed twice, but one name has always failed.
 }
 
 TEST_F(DnsSourceTest, AReloadDuringAnOutageKeepsOnlyTheNamesThatStay) {
