@@ -130,7 +130,9 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       --call->reply_count;
       call->repeats = kNeverAgain;  // All of its requests would run again, for fewer replies.
     }
-    prefetch_merges_behind(*call, rest);
+    if (handed.is_last) [[likely]] {
+      prefetch_merges_behind(*call, rest);
+    }
     hand_over(*call, handed, rest.substr(0, chunk.size_bytes));
     if (is_end_of_one) [[unlikely]] {
       is_in_reply_ = false;

@@ -187,4 +187,5 @@ kvferry_library(pool
     redis/redirects/redirect_retries_test.cc
     redis/redirects/redirect_commands_test.cc
     redis/redirects/redirect_buffers_test.cc
-    redis/redirects/redirect_failover_test.cc)
+    redis/redirects/redirect_failover_test.cc
+    redis/redirects/redirect_bundles_test.cc)

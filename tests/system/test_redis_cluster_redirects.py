@@ -241,10 +241,26 @@ class Counters:
         self.commands = self.errors = 0
 
     def next_command(self):
+        if self.random.random() < 0.1:
+            return ("MGET", *self.random.sample(list(self.possible), 5))
         key, number = self.random.choice(list(self.possible)), self.random.randrange(1, 10**6)
         return self.random.choice([("GET", key), ("INCRBY", key, number), ("INCRBY", key, number), ("GETSET", key, number)])
 
+    def check_mget(self, keys, reply):
+        if isinstance(reply, ReplyError):
+            assert not re.search(r"\b(MOVED|ASK)\b", str(reply)), (keys, reply)
+            self.commands += 1
+            self.errors += 1
+            return
+        for key, value in zip(keys, reply, strict=True):
+            assert int(value) in self.possible[key], (key, value, self.possible[key])
+            self.possible[key] = {int(value)}
+        self.commands += 1
+
     def check(self, words, reply):
+        if words[0] == "MGET":
+            self.check_mget(words[1:], reply)
+            return
         name, key = words[:2]
         before = self.possible[key]
 
@@ -281,7 +297,7 @@ def test_pipelined_commands_keep_their_order_through_migrations_and_a_failover(k
     is_over = threading.Event()
 
     with RedisCluster(tmp_path, primaries=3, replicas=1) as cluster, ThreadPoolExecutor(len(models)) as threads:
-        proxy = kvferry(cluster_pool(cluster))
+        proxy = kvferry(cluster_pool(cluster, on_partial="error"))
         client = connect(proxy.port())
         assert client.value("MSET", *itertools.chain(*((key, 0) for key in keys))) == b"OK"
         runs = [threads.submit(model.run, connect(proxy.port()), is_over.is_set) for model in models]

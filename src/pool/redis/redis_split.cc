@@ -1,12 +1,14 @@
 #include "pool/redis/redis_split.h"
 
 #include <algorithm>
+#include <cstring>
 #include <map>
 #include <span>
 #include <sys/uio.h>
 #include <utility>
 #include <vector>
 
+#include "backend/unanswered_requests.h"
 #include "base/prefetch.h"
 #include "fanout/merge_failure.h"
 #include "fanout/merge_text.h"
@@ -27,8 +29,9 @@ namespace {
 
 /// No command counts so many keys; sums of such numbers fit.
 constexpr std::int64_t kPartNumberMax = std::int64_t{1} << 40;
-/// Bounds what prefetch() brings into the cache.
-constexpr std::uint32_t kPartsFetchedMax = 8;
+/// Replies up to this size share blocks.
+constexpr std::size_t kSmallReplyBytesMax = base::kBlockBytesSmall - sizeof(base::Block);
+constexpr std::string_view kHeadOfOneElement = "*1\r\n";
 
 }  // namespace
 
@@ -49,24 +52,56 @@ const backend::PoolOptions& RedisSplit::options() const {
   return home_.options();
 }
 
-void RedisSplit::prefetch(const Call& /*call*/) const {
-  if (parts_left_ != 1) {
+Call& RedisSplit::make_call(std::uint32_t index) {
+  Call& call = home_.calls_.acquire_child(parent_, *this);
+  call.command = parent_.command;
+  call.redis_command = parent_.redis_command;
+  call.reply_kind = parent_.reply_kind;
+  call.owner_index = index;
+  return call;
+}
+
+void RedisSplit::separate(Call& call, backend::UnansweredRequests& requests) {
+  Part& part = parts_[call.owner_index];
+  if (part.request_bytes == 0) {
+    return;
+  }
+  std::uint64_t rest_bytes = 0;
+  for (std::uint32_t i = part.next_in_bundle; i != kNone; i = parts_[i].next_in_bundle) {
+    rest_bytes += parts_[i].request_bytes;
+  }
+  requests.drop_answered(std::exchange(part.request_bytes, 0) + rest_bytes);
+  if (std::exchange(part.followers, 0) != 0) {
+    --home_.followers_of_shard_[part.shard];
+    requests.split(make_call(std::exchange(part.next_in_bundle, kNone)), rest_bytes);
+  }
+}
+
+void RedisSplit::prefetch(const Call& call) const {
+  if (parts_left_ != call.reply_count) {
     return;  // The reply will only be stored.
   }
   base::prefetch(&parent_, sizeof(Call));
-  for (const Part& part : std::span(parts_, std::min(part_count_, kPartsFetchedMax))) {
-    const std::string_view kept = part.bytes.front();
-    base::prefetch(kept.data(), std::min(kept.size(), base::kBlockBytesSmall));
+  if (small_replies_ != nullptr) {
+    base::prefetch(small_replies_,
+                   sizeof(base::Block) + std::min(kept_bytes_, kSmallReplyBytesMax));
   }
 }
 
 Flow RedisSplit::on_reply(Call& call, const ReplyPart& reply) {
   Part& part = parts_[call.owner_index];
-  if (!part.is_failed && !is_refused()) {
+  if (!reply.is_last && call.reply_count == part.followers) {  // One reply of a bundle has ended.
+    ReplyPart last = reply;
+    last.is_last = true;
+    finish_part(call, last);
+  } else if (!reply.is_last) {
     take(part, reply);
-  }
-  if (reply.is_last) {
-    finish_part(part);
+  } else {
+    // Only a failure ends a bundle early, and it applies to each unanswered part.
+    while (call.owner_index != kNone) {
+      finish_part(call, reply);
+    }
+    home_.calls_.release(call);
     if (parts_left_ == 0 && !is_starting_) {
       finish_all();
     }
@@ -74,7 +109,20 @@ Flow RedisSplit::on_reply(Call& call, const ReplyPart& reply) {
   return Flow::Continue;
 }
 
+inline void RedisSplit::finish_part(Call& call, const ReplyPart& reply) {
+  Part& part = parts_[call.owner_index];
+  take(part, reply);
+  --parts_left_;
+  call.owner_index = part.next_in_bundle;
+  if (part.followers != 0) {
+    --home_.followers_of_shard_[part.shard];
+  }
+}
+
 void RedisSplit::take(Part& part, const ReplyPart& reply) {
+  if (part.is_failed || is_refused()) {
+    return;
+  }
   if (reply.is_broken) {
     fail(part, fanout::lost_part_line(options()), fanout::kLostPart);
     return;
@@ -87,23 +135,24 @@ void RedisSplit::take(Part& part, const ReplyPart& reply) {
     }
     return;
   }
-  switch (merge_) {
-    case Merge::KeyedArray:
-      take_elements(part, reply);
-      return;
-    case Merge::Sum:
-    case Merge::Minimum:
-      if (!fanout::read_number_reply(reply.bytes, part.number) || part.number < 0 ||
-          part.number > kPartNumberMax) {
-        fail_as_bad(part);
-      }
-      return;
-    default:
-      part.number = part.key_count;
-      if (reply.code != ReplyCode::Ok) {
-        fail_as_bad(part);
-      }
-      return;
+  if (is_keyed()) {
+    take_elements(part, reply);
+  } else {
+    take_number(part, reply);
+  }
+}
+
+void RedisSplit::take_number(Part& part, const ReplyPart& reply) {
+  std::int64_t number = part.key_count;
+  const bool is_good = merge_ == Merge::Sum || merge_ == Merge::Minimum
+                           ? fanout::read_number_reply(reply.bytes, number) && number >= 0 &&
+                                 number <= kPartNumberMax
+                           : reply.code == ReplyCode::Ok;
+  if (!is_good) {
+    fail_as_bad(part);
+  } else if (reply.is_last) {
+    sum_ += merge_ == Merge::Minimum ? number * part.key_count : number;
+    has_zero_ = has_zero_ || number == 0;
   }
 }
 
@@ -117,10 +166,8 @@ void RedisSplit::take_elements(Part& part, const ReplyPart& reply) {
     }
     return;
   }
-  ArrayWalker walker;
-  std::uint32_t key = part.first_key;
   std::size_t head_bytes = 0;
-  if (!measure(reply.bytes, walker, key, head_bytes) || !walker.is_over() || key != kNone) {
+  if (!measure_whole(part, reply.bytes, head_bytes)) {
     fail_as_bad(part);
     return;
   }
@@ -129,9 +176,49 @@ void RedisSplit::take_elements(Part& part, const ReplyPart& reply) {
     return;
   }
   if (parts_left_ == 1 && !is_starting_ && merged_bytes_max() <= kComposeBytesMax) {
-    part.borrowed = elements;  // The merged reply is composed before on_reply() returns.
+    part.elements = elements;  // The merged reply is composed before on_reply() returns.
   } else {
+    keep_elements(part, elements);
+  }
+}
+
+inline bool RedisSplit::measure_whole(const Part& part, std::string_view reply,
+                                      std::size_t& head_bytes) {
+  // The reply was framed already, so all that follows this head is one element.
+  if (part.key_count == 1 && reply.size() > kHeadOfOneElement.size() &&
+      std::memcmp(reply.data(), kHeadOfOneElement.data(), kHeadOfOneElement.size()) == 0) {
+    head_bytes = kHeadOfOneElement.size();
+    keys_[part.first_key].element_bytes = static_cast<std::uint32_t>(reply.size() - head_bytes);
+    return true;
+  }
+  ArrayWalker walker;
+  std::uint32_t key = part.first_key;
+  return measure(reply, walker, key, head_bytes) && walker.is_over() && key == kNone;
+}
+
+inline void RedisSplit::keep_elements(Part& part, std::string_view elements) {
+  if (elements.size() > kSmallReplyBytesMax) {
     part.bytes.append(blocks(), elements);
+    return;
+  }
+  if (small_replies_ == nullptr || small_replies_->room() < elements.size()) {
+    base::Block* const block = blocks().acquire(false);
+    block->next = std::exchange(small_replies_, block);
+  }
+  char* const copy = small_replies_->bytes() + small_replies_->end;
+  std::memcpy(copy, elements.data(), elements.size());
+  small_replies_->end += static_cast<std::uint32_t>(elements.size());
+  part.elements = {copy, elements.size()};
+}
+
+void RedisSplit::release_replies() {
+  for (Part& part : std::span(parts_, part_count_)) {
+    if (!part.bytes.empty()) {
+      part.bytes.clear();
+    }
+  }
+  while (small_replies_ != nullptr) {
+    base::BlockPool::release(std::exchange(small_replies_, small_replies_->next));
   }
 }
 
@@ -178,9 +265,7 @@ bool RedisSplit::admit(std::size_t bytes) {
   kept_bytes_ += bytes;
   refusal_ = fanout::judge_merge(options(), blocks(), kept_bytes_);
   if (is_refused()) {
-    for (std::uint32_t i = 0; i < part_count_; ++i) {
-      parts_[i].bytes.clear();
-    }
+    release_replies();
   }
   return !is_refused();
 }
@@ -190,19 +275,18 @@ void RedisSplit::fail(Part& part, std::string_view error, call::Failure failure)
   part.failure = failure;
   on_partial_ = fanout::on_partial_after(on_partial_, failure);
   part.bytes.clear();
-  part.error = error;
+  errors_.resize(part_count_);
+  errors_[static_cast<std::size_t>(&part - parts_)] = error;
 }
 
 void RedisSplit::fail_as_bad(Part& part) {
   fail(part, fanout::bad_part_line(options()), fanout::kBadPart);
 }
 
-void RedisSplit::finish_part(Part& part) {
-  home_.calls_.release(*std::exchange(part.call, nullptr));
-  --parts_left_;
-}
-
 const RedisSplit::Part* RedisSplit::first_failed() const {
+  if (errors_.empty()) {
+    return nullptr;
+  }
   const Part* end = parts_ + part_count_;
   const Part* found = std::find_if(static_cast<const Part*>(parts_), end,
                                    [](const Part& part) { return part.is_failed; });
@@ -233,24 +317,15 @@ std::string RedisSplit::partial_error(const Part& first_failed, std::int64_t cou
                                                     .done = static_cast<std::size_t>(done),
                                                     .total = is_done.size(),
                                                     .counted = counted,
-                                                    .first_failure = first_failed.error});
+                                                    .first_failure = error_of(first_failed)});
 }
 
 void RedisSplit::finish_numbers() {
-  std::int64_t sum = 0;
-  std::int64_t least = 1;
-  for (std::uint32_t i = 0; i < part_count_; ++i) {
-    const Part& part = parts_[i];
-    const std::int64_t counted =
-        merge_ == Merge::Minimum ? part.number * part.key_count : part.number;
-    sum += part.is_failed ? 0 : counted;
-    least = std::min(least, part.number);
-  }
   const Part* failed = first_failed();
   // OK, or 1, may not be said of what did not happen.
   const bool may_hide = on_partial_ == backend::OnPartial::Null && merge_ == Merge::Sum;
   if (failed != nullptr && !may_hide) {
-    finish_failed(partial_error(*failed, sum), fanout::partial_kind(failed->failure));
+    finish_failed(partial_error(*failed, sum_), fanout::partial_kind(failed->failure));
     return;
   }
   if (failed != nullptr) {
@@ -260,14 +335,15 @@ void RedisSplit::finish_numbers() {
     finish("+OK\r\n", ReplyCode::Ok);
     return;
   }
-  const std::int64_t number = merge_ == Merge::Sum ? sum : least;
+  const std::int64_t least = has_zero_ ? 0 : 1;
+  const std::int64_t number = merge_ == Merge::Sum ? sum_ : least;
   finish(resp::LengthLine(':', static_cast<std::uint64_t>(number)).text(), ReplyCode::Number);
 }
 
 void RedisSplit::finish_elements() {
   const Part* failed = first_failed();
   if (failed != nullptr && on_partial_ == backend::OnPartial::Error) {
-    finish_failed(fanout::part_failure(options(), failed->error), failed->failure.kind);
+    finish_failed(fanout::part_failure(options(), error_of(*failed)), failed->failure.kind);
     return;
   }
   if (failed != nullptr && on_partial_ == backend::OnPartial::Null) {
@@ -285,12 +361,12 @@ std::string_view RedisSplit::substitute(const Part& part) const {
   if (on_partial_ == backend::OnPartial::Null) {
     return version_ == resp::Version::Two ? "$-1\r\n" : "_\r\n";
   }
-  return fanout::part_failure(options(), part.error);
+  return fanout::part_failure(options(), error_of(part));
 }
 
 std::size_t RedisSplit::merged_bytes_max() const {
   std::size_t bytes = kept_bytes_ + resp::LengthLine('*', key_count_).text().size();
-  for (std::uint32_t i = 0; i < part_count_; ++i) {
+  for (std::size_t i = 0; i < errors_.size(); ++i) {
     if (parts_[i].is_failed) {
       bytes += parts_[i].key_count * substitute(parts_[i]).size();
     }
@@ -316,9 +392,9 @@ char* RedisSplit::move_element(const Key& key, char* out) {
   if (part.is_failed) [[unlikely]] {
     return std::ranges::copy(substitute(part), out).out;
   }
-  if (!part.borrowed.empty()) {
-    out += part.borrowed.copy(out, key.element_bytes);
-    part.borrowed.remove_prefix(key.element_bytes);
+  if (!part.elements.empty()) {
+    out += part.elements.copy(out, key.element_bytes);
+    part.elements.remove_prefix(key.element_bytes);
     return out;
   }
   for (std::size_t left = key.element_bytes; left != 0;) {
@@ -348,6 +424,12 @@ void RedisSplit::pass_element(Key& key) {
   if (part.is_failed) {
     key.element_bytes = 0;
     pass(substitute(part));
+    return;
+  }
+  if (!part.elements.empty()) {
+    const std::string_view element = part.elements.substr(0, std::exchange(key.element_bytes, 0));
+    part.elements.remove_prefix(element.size());
+    pass(element);
     return;
   }
   while (key.element_bytes != 0 && !is_parent_paused_) {

@@ -12,6 +12,11 @@
 // order alone. All parts are kept until the last one has come, within the bounds of merge_limit.h,
 // so a part that fails can still change what is said of the others (on_partial).
 //
+// A cluster needs one part for each slot. The parts of a read that go to one node form a bundle:
+// one call with several requests and as many replies. Redirects and failovers handle single
+// requests, so they first take a bundle apart with separate(). Writes are never bundled, because a
+// half-sent bundle could not tell which of them may have run.
+//
 // Lifetime:  from RedisSplits::start() to the last part of the parent's reply. It owns the calls of
 // its parts. Threads:   one worker.
 #pragma once
@@ -19,6 +24,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backend/options.h"
 #include "base/byte_chain.h"
@@ -30,6 +36,10 @@
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/array_walker.h"
 #include "protocol/resp/reply_writer.h"
+
+namespace kvferry::backend {
+class UnansweredRequests;
+}  // namespace kvferry::backend
 
 namespace kvferry::pool {
 
@@ -48,6 +58,10 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   void resume(call::Call& call) override;
   void discard(call::Call& call) override;
 
+  /// If `call`, the current one of `requests`, is a bundle, it keeps only its first unanswered
+  /// part. The other parts follow it on the link as a bundle of their own.
+  void separate(call::Call& call, backend::UnansweredRequests& requests);
+
  private:
   friend class RedisSplits;
   static constexpr std::uint32_t kNone = ~std::uint32_t{0};
@@ -58,23 +72,32 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
     std::uint32_t element_bytes = 0;     // What of Part::bytes is its element.
   };
   struct Part {
-    call::Call* call = nullptr;  // Null once its last reply part has come.
-    base::ByteChain bytes;       // Its reply; without the head once that has come whole.
-    /// In place of `bytes`: the elements of the last reply, while that is being delivered.
-    std::string_view borrowed;
-    std::string error;  // The whole error reply, when it failed.
+    base::ByteChain bytes;  // Its reply; without the head once that has come whole.
+    /// In place of `bytes`: the elements of a small reply in `small_replies_`, or those of the last
+    /// reply while that is being delivered.
+    std::string_view elements;
     std::uint32_t first_key = kNone;
     std::uint32_t key_count = 0;
     std::uint32_t shard = 0;  // The place of its backend.
-    std::int64_t number = 0;
+    std::uint32_t next_in_bundle = kNone;
+    std::uint32_t request_bytes = 0;  // It is set in a bundle only.
+    std::uint8_t followers = 0;       // The number of parts behind it in its bundle.
+    bool is_follower = false;
     bool is_failed = false;
     call::Failure failure{};  // None if the part failed with an error of its backend.
   };
 
   bool is_keyed() const { return merge_ == redis::Merge::KeyedArray; }
   bool is_refused() const { return refusal_ != fanout::MergeRefusal::None; }
+  /// Returns a call that carries the part `index`.
+  call::Call& make_call(std::uint32_t index);
   void take(Part& part, const call::ReplyPart& reply);
+  void take_number(Part& part, const call::ReplyPart& reply);
   void take_elements(Part& part, const call::ReplyPart& reply);
+  /// As measure(), for a complete reply.
+  bool measure_whole(const Part& part, std::string_view reply, std::size_t& head_bytes);
+  void keep_elements(Part& part, std::string_view elements);
+  void release_replies();
   /// Finds the elements of `part` in `bytes`, in which its reply goes on. False when it is none.
   bool measure(std::string_view bytes, resp::ArrayWalker& walker, std::uint32_t& key,
                std::size_t& head_bytes);
@@ -83,7 +106,12 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   bool admit(std::size_t bytes);
   void fail(Part& part, std::string_view error, call::Failure failure);
   void fail_as_bad(Part& part);
-  void finish_part(Part& part);
+  /// Returns the whole error reply of `part`, which has failed.
+  const std::string& error_of(const Part& part) const {
+    return errors_[static_cast<std::size_t>(&part - parts_)];
+  }
+  /// Ends the part that `call` is at with the last piece of its reply, and moves on to the next.
+  void finish_part(call::Call& call, const call::ReplyPart& reply);
   /// All parts are there. This object is gone when it returns, or waits for its parent.
   void finish_all();
   void finish_elements();
@@ -111,7 +139,10 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   Key* keys_ = nullptr;
   Part* parts_ = nullptr;
   fanout::Room room_;
+  base::Block* small_replies_ = nullptr;  // A list of blocks that the parts share, newest first.
+  std::vector<std::string> errors_;       // One for each part, as soon as any has failed.
   std::size_t kept_bytes_ = 0;
+  std::int64_t sum_ = 0;  // The keys that the successful parts have counted or set.
   std::uint32_t key_count_ = 0;
   std::uint32_t part_count_ = 0;
   std::uint32_t parts_left_ = 0;
@@ -120,6 +151,7 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   resp::Version version_;
   backend::OnPartial on_partial_;
   fanout::MergeRefusal refusal_ = fanout::MergeRefusal::None;
+  bool has_zero_ = false;    // A part has answered 0.
   bool is_starting_ = true;  // Parts are being sent: nothing is passed on yet.
   bool has_passed_ = false;  // The parent's sink has taken something.
   bool is_parent_paused_ = false;

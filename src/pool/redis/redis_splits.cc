@@ -1,16 +1,20 @@
 #include "pool/redis/redis_splits.h"
 
 #include <algorithm>
+#include <array>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/line_end.h"
 #include "fanout/multigets.h"
 #include "placement/key_hash.h"
 #include "pool/redis/fleet/replica_reads.h"
 #include "pool/redis/redis_upload.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::pool {
@@ -22,6 +26,51 @@ namespace {
 
 /// Larger buffers of a part's own request are freed after use.
 constexpr std::size_t kPartBytesKept = std::size_t{64} * 1024;
+constexpr std::uint8_t kBundlePartsMax = 32;
+
+/// Writes the parts that have one key, as most in a cluster do, from the client's own bytes.
+class OneKeyWriter {
+ public:
+  explicit OneKeyWriter(const Request& request) : request_(request) {
+    const std::string_view name = request.args.front();
+    if (RedisSplits::stride_of(request.command) == 1 && name.size() <= kNameBytesMax &&
+        request.bytes.starts_with('*')) {
+      const auto put = [this](std::string_view piece) {
+        head_bytes_ += piece.copy(head_.data() + head_bytes_, piece.size());
+      };
+      put("*2\r\n");
+      resp::write_bulk(name, put);
+    }
+  }
+
+  /// Returns the size of the part, or 0 if it has written nothing because the request's bytes do
+  /// not contain its arguments.
+  std::size_t write(backend::Link& link, std::uint32_t key) const {
+    // The bulk string of a key begins where that of the argument before it ends.
+    const std::size_t begin = end_of(request_.args[key]);
+    const std::size_t end = end_of(request_.args[key + 1]);
+    if (head_bytes_ == 0 || begin >= end || end > request_.bytes.size() ||
+        request_.bytes[begin] != '$') [[unlikely]] {
+      return 0;
+    }
+    link.write({head_.data(), head_bytes_});
+    link.write({request_.bytes.data() + begin, end - begin});
+    return head_bytes_ + end - begin;
+  }
+
+ private:
+  static constexpr std::size_t kNameBytesMax = 16;
+
+  /// Returns the offset behind the line end of `arg`. It is out of range for an `arg` elsewhere.
+  std::size_t end_of(std::string_view arg) const {
+    return reinterpret_cast<std::uintptr_t>(arg.data()) + arg.size() + base::kLineEndBytes -
+           reinterpret_cast<std::uintptr_t>(request_.bytes.data());
+  }
+
+  const Request& request_;
+  std::array<char, 2 * kNameBytesMax> head_{};
+  std::size_t head_bytes_ = 0;
+};
 
 }  // namespace
 
@@ -92,9 +141,12 @@ RedisSplits::Load RedisSplits::start(Call& parent, const Request& request, redis
   number_parts(options().redis.split_batch);
   inflight_max_ = 0;
   RedisSplit& split = make(parent, request, merge);
-  const std::uint32_t count = split.part_count_;
-  for (std::uint32_t part = 0; part < count; ++part) {
-    send_part(split, part, request);
+  if (may_bundle(parent, request)) {
+    send_bundles(split, request);
+  } else {
+    for (std::uint32_t part = 0; part < split.part_count_; ++part) {
+      send_part(split, part, request);
+    }
   }
   trim();
   split.is_starting_ = false;
@@ -120,12 +172,6 @@ RedisSplit& RedisSplits::make(Call& parent, const Request& request, redis::Merge
   split.key_count_ = static_cast<std::uint32_t>(places_.size());
   split.part_count_ = split.parts_left_ = static_cast<std::uint32_t>(part_count);
   for (std::uint32_t i = 0; i < split.part_count_; ++i) {
-    Call& call = calls_.acquire_child(parent, split);
-    call.command = parent.command;
-    call.redis_command = parent.redis_command;
-    call.reply_kind = parent.reply_kind;
-    call.owner_index = i;
-    split.parts_[i].call = &call;
     split.parts_[i].shard = backend_of_part_[i];
     split.parts_[i].key_count = keys_of_part_[i];
   }
@@ -180,8 +226,95 @@ void RedisSplits::with_part(const RedisSplit& split, std::uint32_t index, const 
   }
 }
 
+/// A trace has a span for each request, and the read policy places each request by itself.
+bool RedisSplits::may_bundle(const Call& parent, const Request& request) const {
+  return is_cluster() && redis::is_always_read(request.command) && parent.origin.trace == 0 &&
+         !reads_.is_involved(parent);
+}
+
+void RedisSplits::send_bundles(RedisSplit& split, const Request& request) {
+  const std::size_t shard_count = kept_.list().size();
+  if (followers_of_shard_.size() < shard_count) [[unlikely]] {
+    followers_of_shard_.resize(shard_count);
+    bundle_of_shard_.resize(shard_count, RedisSplit::kNone);
+  }
+  const std::span<RedisSplit::Part> parts(split.parts_, split.part_count_);
+  for (std::uint32_t i = split.part_count_; i-- > 0;) {
+    RedisSplit::Part& part = parts[i];
+    if (part.shard >= shard_count) [[unlikely]] {
+      continue;  // No node owns its slot.
+    }
+    const std::uint32_t next = std::exchange(bundle_of_shard_[part.shard], i);
+    if (next != RedisSplit::kNone && parts[next].followers + 1 < kBundlePartsMax) {
+      part.next_in_bundle = next;
+      part.followers = static_cast<std::uint8_t>(parts[next].followers + 1);
+      parts[next].is_follower = true;
+    }
+  }
+  // Sending may start another split, which needs the scratch to be clean.
+  for (const RedisSplit::Part& part : parts) {
+    if (part.shard < shard_count) {
+      bundle_of_shard_[part.shard] = RedisSplit::kNone;
+    }
+  }
+  for (std::uint32_t i = 0; i < parts.size(); ++i) {
+    if (!parts[i].is_follower) {
+      send_bundle(split, i, request);
+    }
+  }
+}
+
+void RedisSplits::send_bundle(RedisSplit& split, std::uint32_t first, const Request& request) {
+  const std::uint32_t shard = split.parts_[first].shard;
+  const std::uint32_t followers = split.parts_[first].followers;
+  if (followers == 0 || followers_of_shard_[shard] + followers > options().max_inflight / 2) {
+    for (std::uint32_t i = first; i != RedisSplit::kNone;) {
+      RedisSplit::Part& part = split.parts_[i];
+      part.followers = 0;
+      send_part(split, std::exchange(i, std::exchange(part.next_in_bundle, RedisSplit::kNone)),
+                request);
+    }
+    return;
+  }
+  followers_of_shard_[shard] += followers;
+  Call& call = split.make_call(first);
+  call.reply_count = followers + 1;
+  backend::Backend& lane = kept_.list()[shard]->lane(request.version, request.database);
+  backend::Failure why;
+  backend::Link* const link = lane.admit(call, why);
+  if (link == nullptr) {
+    lane.refuse(call, why);
+    return;
+  }
+  const OneKeyWriter one_key(request);
+  std::size_t bytes = 0;
+  for (std::uint32_t i = first; i != RedisSplit::kNone; i = split.parts_[i].next_in_bundle) {
+    RedisSplit::Part& part = split.parts_[i];
+    std::size_t size = part.key_count == 1 ? one_key.write(*link, part.first_key) : 0;
+    if (size == 0) {
+      write_part(split, i, request, [&](std::string_view piece) {
+        link->write(piece);
+        size += piece.size();
+      });
+    }
+    part.request_bytes = static_cast<std::uint32_t>(size);
+    bytes += size;
+  }
+  lane.stats().bytes_sent.add(bytes);
+  lane.stats().fragments.add(followers + 1);
+  lane.stats().requests.add(followers);  // The link counts the first one.
+  link->commit(call);
+  note_load(*link, shard);
+}
+
+void RedisSplits::note_load(const backend::Link& link, std::uint32_t shard) {
+  const std::uint32_t followers =
+      shard < followers_of_shard_.size() ? followers_of_shard_[shard] : 0;
+  inflight_max_ = std::max(inflight_max_, link.inflight() + followers);
+}
+
 void RedisSplits::send_part(RedisSplit& split, std::uint32_t index, const Request& request) {
-  Call& call = *split.parts_[index].call;
+  Call& call = split.make_call(index);
   const std::uint32_t shard = split.parts_[index].shard;
   if (shard == gutter_place()) [[unlikely]] {
     with_part(split, index, request, [&](const Request& part) { gutter_.send(call, part); });
@@ -224,7 +357,7 @@ void RedisSplits::send_to_primary(const RedisSplit& split, std::uint32_t index, 
   lane.stats().bytes_sent.add(bytes);
   lane.stats().fragments.add(1);
   link->commit(call);
-  inflight_max_ = std::max(inflight_max_, link->inflight());
+  note_load(*link, split.parts_[index].shard);
 }
 
 /// Room that a request of very many keys took is not kept.
@@ -235,9 +368,8 @@ void RedisSplits::trim() {
 }
 
 void RedisSplits::release(RedisSplit& split) {
-  for (std::uint32_t i = 0; i < split.part_count_; ++i) {
-    split.parts_[i].~Part();
-  }
+  // The parts own nothing after this, so their destructors need not run.
+  split.release_replies();
   const fanout::Room room = split.room_;
   split.~RedisSplit();
   fanout::release_room(loop_.blocks(), room, &split);

@@ -63,6 +63,11 @@ class RedisSplits {
   std::uint32_t place_slots(const redis::Request& request);
   void number_parts(std::uint32_t batch);
   RedisSplit& make(call::Call& parent, const redis::Request& request, redis::Merge merge);
+  /// Whether the parts of `request` that go to one node may share a call.
+  bool may_bundle(const call::Call& parent, const redis::Request& request) const;
+  void send_bundles(RedisSplit& split, const redis::Request& request);
+  /// Sends the part `first` and the parts that it links to.
+  void send_bundle(RedisSplit& split, std::uint32_t first, const redis::Request& request);
   void send_part(RedisSplit& split, std::uint32_t index, const redis::Request& request);
   /// Passes the request of a part to `write(std::string_view)`.
   template <typename Write>
@@ -76,6 +81,7 @@ class RedisSplits {
                  Use use);
   /// The place of the gutter behind the backends.
   std::uint32_t gutter_place() const { return static_cast<std::uint32_t>(kept_.list().size()); }
+  void note_load(const backend::Link& link, std::uint32_t shard);
   void release(RedisSplit& split);
   void trim();
 
@@ -95,6 +101,10 @@ class RedisSplits {
   std::string part_bytes_;
   std::vector<iovec> runs_;
   std::string text_;
+  std::vector<std::uint32_t> bundle_of_shard_;  // The first part of the bundle being formed.
+  /// The parts in flight that have no call of their own. They count towards `max_inflight`, because
+  /// a redirect gives each of them a call.
+  std::vector<std::uint32_t> followers_of_shard_;
   std::uint32_t inflight_max_ = 0;  // Among the links that the parts were written to.
 };
 

@@ -10,6 +10,7 @@
 #include "placement/key_hash.h"
 #include "pool/redis/redirects/redirect_policy.h"
 #include "pool/redis/redirects/redirector.h"
+#include "pool/redis/redis_split.h"
 
 namespace kvferry::pool {
 
@@ -50,6 +51,9 @@ TrackedCall& ClientQueue::track(Call& call, backend::UnansweredRequests& request
                                 const LanePlace& place) {
   TrackedCall*& entry = by_call_[&call];
   if (entry == nullptr) {
+    if (auto* const split = dynamic_cast<RedisSplit*>(call.sink)) {
+      split->separate(call, requests);
+    }
     if (calls_.size() == 1) {
       resume_link(calls_.begin()->second);  // Only a lone call may pause its link.
     }
