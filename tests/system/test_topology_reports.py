@@ -119,6 +119,7 @@ def test_every_report_shows_the_nodes_of_a_cluster(kvferry, redis_wire, cluster)
     client = redis_wire(proxy.port("main"))
     listed = {row["server"]: row for row in map(fields_of, client.value("KVFERRY", "TOPOLOGY", "main"))}
     assert (listed[owner.address]["keys"], listed[replica.address]["role"]) == ("50.00%", "replica")
+    assert listed[owner.address]["role"] == "primary"
     summary = fields_of(client.value("KVFERRY", "POOLS")[1])
     assert (summary["protocol"], summary["servers"]) == ("redis_cluster", "4")
     assert owner.address.encode() in client.command("KVFERRY", "EXPLAIN", "GET", "k")

@@ -1,6 +1,7 @@
 #include "runtime/management/redis_operations.h"
 
 #include <algorithm>
+#include <chrono>
 #include <fmt/format.h>
 #include <mutex>
 #include <tuple>
@@ -215,6 +216,7 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
   const pool::PoolSnapshot& snapshot = *found->second->snapshot();
   const std::vector<placement::Placement::Share> shares = snapshot.placement->shares();
   const std::vector<LayoutMember> members = members_of(snapshot);
+  const LayoutStatus* const status = found->second->layout_status();
   reply.array(members.size());
   for (std::size_t i = 0; i < members.size(); ++i) {
     const LayoutMember& member = members[i];
@@ -222,15 +224,19 @@ void RedisOperations::topology(const Words& words, ReplyWriter& reply) const {
     Fields fields = {
         {"server", member.server->label},
         {"address", address.is_set() ? address.to_string() : std::string("unresolved")},
-        {"role", member.role == "replica" ? "replica" : "master"},
+        // Scripts rely on the word that a fixed list of servers has always had.
+        {"role", status == nullptr ? "master" : std::string(member.role)},
         {"weight", std::to_string(member.server->weight)},
         {"keys", fmt::format("{:.2f}%", i < shares.size() ? shares[i].actual * 100 : 0.0)},
         {"state", snapshot.health[i]->is_down() ? "down" : "up"}};
-    if (snapshot.layout != nullptr) {
+    if (status != nullptr) {
+      const auto age = std::chrono::duration_cast<base::Seconds>(std::chrono::steady_clock::now() -
+                                                                 status->fresh_at);
       fields.insert(fields.end(), {{"shard", std::string(member.shard)},
                                    {"zone", member.server->zone},
                                    {"slots", slots_text(member.slots)},
-                                   {"problem", std::string(member.problem)}});
+                                   {"problem", std::string(member.problem)},
+                                   {"age_seconds", std::to_string(age.count())}});
     }
     write_fields(fields, reply);
   }

@@ -110,7 +110,7 @@ void kvferry_explain(const CommandContext& context, CommandArgs args, ReplyWrite
   reply.bulk("RESP" + std::to_string(static_cast<int>(context.version)) + ", database " +
              std::to_string(context.database));
   reply.bulk("read_from");
-  reply.bulk("primary");
+  reply.bulk(explanation.read_from);
   reply.bulk("repeatable");
   reply.bulk(word(redis::kRetryNames, command.retry));
   if (!explanation.error.empty()) {

@@ -14,6 +14,20 @@ using backend::ReadPolicy;
 using call::Call;
 using redis::Request;
 
+namespace {
+
+bool suits_replica(const Request& request) {
+  return request.command.may_ask_replica && !request.command.name.ends_with("scan") &&
+         request.is_complete() && request.bytes.size() < call::kApartBytesMin;
+}
+
+bool has_only_primary(const ReadPlan& plan, std::uint32_t shard) {
+  const std::span<const ReadCandidate> candidates = plan.of_shard(shard);
+  return candidates.size() == 1 && candidates.front().server == shard;
+}
+
+}  // namespace
+
 ReplicaReads::ReplicaReads(const PoolContext& context, Kept& kept, Dispatcher& pool,
                            RedisScripts& scripts)
     : context_(context), kept_(kept), pool_(pool), scripts_(scripts) {
@@ -39,15 +53,15 @@ void ReplicaReads::follow() {
 
 bool ReplicaReads::may_leave_primary(std::uint32_t shard, const Call& call,
                                      const Request& request) const {
-  const redis::Command& command = request.command;
-  if (!command.may_ask_replica || call.origin.needs_primary || call.origin.is_tracked ||
-      command.name.ends_with("scan") || !request.is_complete() ||
-      request.bytes.size() >= call::kApartBytesMin || !is_current()) {
-    return false;
-  }
-  const std::span<const ReadCandidate> candidates = plan_of(call).of_shard(shard);
-  const bool is_primary_alone = candidates.size() == 1 && candidates.front().server == shard;
-  return !is_primary_alone && !writes_->covers(call.origin.lane, shard, context_.loop.now());
+  return suits_replica(request) && !call.origin.needs_primary && !call.origin.is_tracked &&
+         is_current() && !has_only_primary(plan_of(call), shard) &&
+         !writes_->covers(call.origin.lane, shard, context_.loop.now());
+}
+
+ReadPolicy ReplicaReads::policy_for(std::uint32_t shard, const Request& request) const {
+  return suits_replica(request) && is_current() && !has_only_primary(plan_, shard)
+             ? kept_.options().reads.policy
+             : ReadPolicy::Primary;
 }
 
 void ReplicaReads::read(std::uint32_t shard, Call& call, const Request& request) {

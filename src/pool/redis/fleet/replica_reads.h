@@ -63,6 +63,9 @@ class ReplicaReads {
   /// Whether `request` is a read that the policy places.
   bool may_leave_primary(std::uint32_t shard, const call::Call& call,
                          const redis::Request& request) const;
+  /// Returns the policy that places `request` on `shard` for a client without READONLY, tracking or
+  /// recent writes. That is Primary if no replica can serve it.
+  backend::ReadPolicy policy_for(std::uint32_t shard, const redis::Request& request) const;
   /// Sends a request for which may_leave_primary() holds.
   void read(std::uint32_t shard, call::Call& call, const redis::Request& request);
 
