@@ -32,6 +32,7 @@ kvferry_library(cli
     explain/model_explainer.cc
     upgrade/takeover_hooks.cc
     upgrade/upgrade_command.cc
+    flash/flash_suboptions.cc
   HEADERS
     change_user.h
     cli_check.h
@@ -65,6 +66,7 @@ kvferry_library(cli
     explain/cli_explain.h
     explain/key_explainer.h
     explain/model_explainer.h
+    flash/flash_suboptions.h
     upgrade/takeover_hooks.h
     upgrade/upgrade_command.h
   DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime embed

@@ -7,10 +7,12 @@
 #include <utility>
 #include <vector>
 
+#include "cli/flash/flash_suboptions.h"
 #include "cli/memcached_help.h"
 #include "cli/memcached_listen.h"
 #include "cli/memcached_option_table.h"
 #include "cli/memcached_tls.h"
+#include "config/keys/flash_keys.h"
 #include "config/lua_reader.h"
 #include "stats/version.h"
 
@@ -136,6 +138,7 @@ class Reader {
   ListenOptions listen_;
   std::optional<std::uint16_t> udp_port_;
   std::vector<std::string> tls_suboptions_;  // Those that need -Z.
+  std::vector<std::string> flash_suboptions_;  // Those that need ext_path.
 };
 
 bool Reader::read_long(std::span<const std::string> arguments, std::size_t& at) {
@@ -414,10 +417,10 @@ bool Reader::take_suboption(std::string_view name, std::string_view value) {
     const std::string_view allowed = take_tls_suboption(name, value, made_);
     return allowed.empty() || refuse_value("-o " + std::string(name), allowed, value);
   }
-  if (name == "ext_path") {
-    made_.warnings.emplace_back(
-        "-o ext_path has no effect: there is no flash tier, so all values count against -m");
-    return true;
+  if (name.starts_with("ext_") && name != "ext_io_depth") {
+    flash_suboptions_.push_back("-o " + std::string(name));
+    const std::string allowed = take_flash_suboption(name, value, made_);
+    return allowed.empty() || refuse_value(flash_suboptions_.back(), allowed, value);
   }
   made_.ignored.push_back("-o " + std::string(name));
   return true;
@@ -441,6 +444,11 @@ void Reader::note_unused_options() {
       made_.warnings.push_back(name + " has no effect without -Z: clients connect without TLS");
     }
   }
+  if (!made_.flash.is_on()) {
+    for (const std::string& name : flash_suboptions_) {
+      made_.warnings.push_back(name + " has no effect without -o ext_path");
+    }
+  }
   if (made_.lua_files.empty() && (made_.proxy_arg || made_.traces_lua_memory)) {
     made_.warnings.emplace_back(
         "-o proxy_arg and -o proxy_memprofile have no effect without -o proxy_config");
@@ -458,6 +466,12 @@ void Reader::finish() {
   }
   if (made_.item_bytes_max > made_.memory_bytes / 2) {
     refuse("-I may be at most half of -m");
+    return;
+  }
+  if (const std::string conflict = config::find_flash_conflict(
+          {.item_bytes_max = made_.item_bytes_max, .snapshot = {}, .flash = made_.flash}, true);
+      !conflict.empty()) {
+    refuse(conflict);
     return;
   }
   if (made_.has_tls && made_.tls.cert.empty()) {

@@ -58,11 +58,23 @@ std::string_view memcached_help() noexcept {
    - ssl_session_cache:   clients may resume sessions
    - ssl_min_version:     0 (tlsv1.0) to 3 (tlsv1.3) (default: 2)
    - ssl_wbuf_size, ssl_kernel_tls: accepted, without effect
-   - ext_path:            file of the flash tier: accepted, values stay in memory
+   - ext_path:            FILE:SIZE of the flash tier, such as /data/flash:64g; may be repeated
+   - ext_page_size:       megabytes that are compacted or evicted at once (default: 64)
+   - ext_wbuf_size:       megabytes that are written at once, at least -I (default: 4)
+   - ext_threads:         threads that read the file without io_uring (default: 1)
+   - ext_item_size:       smaller items stay in memory (default: 512)
+   - ext_item_age:        idle seconds after which a value moves (default: when memory is full)
+   - ext_low_ttl:         values that expire sooner get pages of their own (default: 0)
+   - ext_recache_rate:    one in so many reads returns its value to memory (default: 2000)
+   - ext_max_frag:        pages whose live fraction is lower can be compacted (default: 0.8)
+   - ext_compact_under:   free pages at which compaction starts (default: 1% of all)
+   - ext_drop_unread:     compaction evicts values that were not read
+   - ext_drop_under:      free pages at which ext_drop_unread applies (default: 1% of all)
+   - ext_max_sleep:       longest pause of the flash writer in microseconds (default: 1000000)
 
 Without effect, as kvferry needs no such tuning: -k -L -r -f -n -N and, of -o, the names that begin
-with hash, lru_, slab_, hot_, warm_, ext_, and maxconns_fast, track_sizes, modern and the like; each
-may have no_ in front. The log names those that were given.
+with hash, lru_, slab_, hot_, warm_, and ext_io_depth, maxconns_fast, track_sizes, modern and the
+like; each may have no_ in front. The log names those that were given.
 )";
 }
 

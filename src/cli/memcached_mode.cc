@@ -167,6 +167,7 @@ config::StoreOptions store_options_of(const MemcachedOptions& options) {
           .snapshot = options.snapshot_file,
           // memcached starts empty if it cannot use the file that it finds.
           .on_bad_snapshot = config::OnBadSnapshot::StartEmpty,
+          .flash = options.flash,
           .is_evicting = options.is_evicting,
           .has_cas = options.has_cas,
           .allows_flush = options.allows_flush,

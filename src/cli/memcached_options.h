@@ -41,6 +41,7 @@ struct MemcachedOptions {
   std::string auth_file;      // Empty: no authentication.
   bool wants_sasl = false;    // -S
   std::string snapshot_file;  // Empty: none (-e).
+  config::FlashOptions flash{};
 
   bool has_tls = false;  // -Z
   net::TlsOptions tls{.has_session_cache = false};

@@ -79,6 +79,7 @@ class StartCheck {
     }
     check_directory_of(process.log.file, {"log"});
     check_directory_of(process.store.snapshot, {"snapshot"});
+    check_directory_of(process.store.flash.path, {"flash"});
     check_directory_of(process.takeover_socket, {"takeover_socket"});
   }
 

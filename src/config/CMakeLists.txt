@@ -47,6 +47,7 @@ kvferry_library(config
     topology/topology_keys.cc
     topology/topology_rules.cc
     topology/topology_values.cc
+    keys/flash_keys.cc
   HEADERS
     access_reader.h
     address_text.h
@@ -80,6 +81,7 @@ kvferry_library(config
     yaml_text.h
     yaml_tree.h
     environment/variables.h
+    keys/flash_keys.h
     keys/key_table.h
     keys/observation_keys.h
     ring/convergence_rules.h

@@ -5,6 +5,7 @@
 #include <span>
 #include <string_view>
 
+#include "config/keys/flash_keys.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
 #include "config/lua_reader.h"
@@ -151,7 +152,7 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W43 | users exist, but a listener serves memcached clients |
 | W44 | restricted users may run scripts, which bypass their rules |
 | W45 | secret from a file or variable with whitespace at either end, or the password `***` |
-| W46 | missing directory for a log, snapshot or Unix socket (`check` only) |
+| W46 | missing directory for a log, snapshot, flash file or Unix socket (`check` only) |
 | W47 | warning about a script's settings (`check` only) |
 | W48 | missing secret, key or script file, or unresolved listener name (`check` only; an error with `--strict`) |
 | W49 | `memory_limit` raised to fit the workers' buffers (`check` only; the server logs it) |
@@ -315,6 +316,10 @@ std::string configuration_document() {
   out += table("Log", "These keys go under `kvferry: log:`.", log_keys());
   out += table("Admin", "These keys go under `kvferry: admin:`.", admin_keys());
   out += table("Store", "These keys go under `kvferry: store:`.", store_keys());
+  out += table("Flash tier",
+               "These keys go under `kvferry: store: flash:`. A change of the first five needs a "
+               "restart.",
+               flash_keys());
   out += table("Hot keys", "These keys go under `kvferry: hot_keys:`.", hot_key_keys());
   out += table("Tracing",
                "These keys go under `observability:`, in `kvferry:` or a ring node's block.",

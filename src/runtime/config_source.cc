@@ -1,5 +1,6 @@
 #include "runtime/config_source.h"
 
+#include <tuple>
 #include <utility>
 
 #include "config/ring/server_loader.h"
@@ -69,6 +70,15 @@ base::Result<void> check_reloadable(const config::ProcessOptions& running,
     return base::Error(
         base::ErrorCode::Unsupported,
         "'item_size_max' of 'store' cannot change while kvferry runs; restart it to change it");
+  }
+  const auto layout_of = [](const config::FlashOptions& flash) {
+    return std::tie(flash.path, flash.bytes, flash.page_bytes, flash.write_buffer_bytes,
+                    flash.threads);
+  };
+  if (layout_of(running.store.flash) != layout_of(next.store.flash)) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "'path', 'size', 'page_size', 'write_buffer_size' and 'threads' of 'flash' "
+                       "cannot change while kvferry runs; restart it to change them");
   }
   if (running.takeover_socket != next.takeover_socket) {
     return base::Error(

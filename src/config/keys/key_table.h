@@ -166,6 +166,5 @@ std::span<const Key<net::TlsOptions>> server_tls_keys();
 /// dialect.
 std::span<const ReservedKey> reserved_pool_keys();
 std::span<const ReservedKey> reserved_listener_keys();
-std::span<const ReservedKey> reserved_store_keys();
 
 }  // namespace kvferry::config

@@ -2,12 +2,14 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "config/access_reader.h"
 #include "config/choices.h"
 #include "config/environment/variables.h"
 #include "config/field.h"
+#include "config/keys/flash_keys.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
 #include "config/lua_reader.h"
@@ -75,10 +77,19 @@ struct GroupName {
 
 template <typename Target>
 void read_group(const Value& value, Reader& reader, std::span<const Key<Target>> keys,
-                const GroupName& name, Target& target, std::span<const ReservedKey> reserved = {}) {
-  reader.read_mapping(
-      *value.node, keys,
-      {.noun = name.noun, .path = name.path, .reserved = reserved, .is_process = true}, target);
+                const GroupName& name, Target& target) {
+  reader.read_mapping(*value.node, keys, {.noun = name.noun, .path = name.path, .is_process = true},
+                      target);
+}
+
+void set_store(Process& process, const Value& value, Reader& reader) {
+  read_group(value, reader, store_keys(), {"'store'", "store."}, process.store);
+  if (reader.error_count() != 0) {
+    return;
+  }
+  if (std::string conflict = find_flash_conflict(process.store, false); !conflict.empty()) {
+    reader.fail(*value.key_node, "E-range", "flash", std::move(conflict));
+  }
 }
 
 void set_admin(Process& process, const Value& value, Reader& reader) {
@@ -151,10 +162,7 @@ constexpr Key<Process> kProcessKeys[] = {
       .doc = "The [admin server](#admin), which is off without this key."},
      {set_admin, write_admin}},
     {{.name = "store", .type = ValueType::Mapping, .doc = "See [Store](#store)."},
-     {[](Process& process, const Value& value, Reader& reader) {
-        read_group(value, reader, store_keys(), {"'store'", "store."}, process.store,
-                   reserved_store_keys());
-      },
+     {set_store,
       [](const Process& process, const Writer& writer) {
         return writer.block_mapping(store_keys(), process.store);
       }}},
@@ -330,9 +338,9 @@ constexpr Key<StoreOptions> kStoreKeys[] = {
       .doc = "Time limit for loading the snapshot, which then stays partial, and for writing it, "
              "which then leaves none."},
      kField<StoreOptions, &StoreOptions::snapshot_timeout>},
+    {{.name = "flash", .type = ValueType::Mapping, .doc = "See [Flash tier](#flash-tier)."},
+     {read_flash, write_flash}},
 };
-
-constexpr ReservedKey kReservedStoreKeys[] = {{"flash"}};
 
 }  // namespace
 
@@ -350,10 +358,6 @@ std::span<const Key<AdminOptions>> admin_keys() {
 
 std::span<const Key<StoreOptions>> store_keys() {
   return kStoreKeys;
-}
-
-std::span<const ReservedKey> reserved_store_keys() {
-  return kReservedStoreKeys;
 }
 
 }  // namespace kvferry::config

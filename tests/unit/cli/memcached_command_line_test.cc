@@ -180,7 +180,9 @@ TEST(MemcachedCommandLine, WarnsOfDifferencesThatClientsCouldNotice) {
   };
   EXPECT_THAT(warnings({"-U", "0"}), IsEmpty());
   EXPECT_THAT(warnings({"-U", "11211"}), ElementsAre(HasSubstr("UDP is not served")));
-  EXPECT_THAT(warnings({"-o", "ext_path=/f:1g"}), ElementsAre(HasSubstr("no flash tier")));
+  EXPECT_THAT(warnings({"-o", "ext_path=/f:1g"}), IsEmpty());
+  EXPECT_THAT(warnings({"-o", "ext_path=/f:1g:old"}), ElementsAre(HasSubstr("bucket 'old'")));
+  EXPECT_THAT(warnings({"-o", "ext_threads=2"}), ElementsAre(HasSubstr("without -o ext_path")));
   EXPECT_THAT(warnings({"-o", "ssl_key=k"}), ElementsAre(HasSubstr("without -Z")));
   EXPECT_THAT(warnings({"-o", "proxy_arg="}), ElementsAre(HasSubstr("without -o proxy_config")));
   EXPECT_THAT(warnings({"-t", "256"}), IsEmpty());

@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "config/environment/variables.h"
+#include "config/keys/flash_keys.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
 #include "config/loader.h"
@@ -35,6 +36,7 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"commands", "{m.get: {}}"},
     {"deny", "[eval]"},
     {"emulate", "{server: valkey}"},
+    {"flash", "{path: f, size: 1gb}"},
     {"groups", "[{name: g, weight: 2, zone: z, servers: [i:1, \"j:1 name\"]}]"},
     {"gutter", "other"},
     {"hot_keys", "{sampling: 0.5}"},
@@ -44,9 +46,11 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"lua", "{file: a.lua, listen: h:8}"},
     {"map", "{k: other}"},
     {"masters", "[n, {name: o, weight: 2}]"},
+    {"max_fragmentation", "0.5"},
     {"max_lag", "2mb"},
     {"max_lag", "2s"},
     {"observability", "{otlp_traces_endpoint: \"https://[::1]/t\", traces_sampling: 0.00001}"},
+    {"page_size", "8mb"},
     {"read", "{primary: 1, zones: {a: 0}}"},
     {"rewrite", R"({"fd00::/8": "h:1"})"},
     {"routes", "[{listen: h:8, default: store}]"},
@@ -215,6 +219,7 @@ TEST(RoundTrip, KeysOfTheProcess) {
   check_table(log_keys(), {{"kvferry: {log: ", {}, "}"}});
   check_table(admin_keys(), {{"kvferry: {admin: ", {{"listen", "h:1"}}, "}"}});
   check_table(store_keys(), {{"kvferry: {store: ", {}, "}"}});
+  check_table(flash_keys(), {{"kvferry: {store: {flash: ", {{"path", "f"}, {"size", "1gb"}}, "}}"}});
   check_table(hot_key_keys(), {{"kvferry: {hot_keys: ", {}, "}"}});
   check_table(lua_keys(), {{"kvferry: {lua: ", {{"file", "f"}, {"listen", "h:1"}}, "}"}});
 }

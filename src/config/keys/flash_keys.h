@@ -1,0 +1,29 @@
+// The keys of `store.flash`, and the rules that they share with memcached's `-o ext_*` options.
+//
+// Threads: constant data and pure functions.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "config/keys/key_table.h"
+#include "config/model.h"
+#include "config/yaml_text.h"
+
+namespace kvferry::config {
+
+inline constexpr std::uint32_t kFlashPageMegabytesMax = 2048;
+inline constexpr std::uint32_t kFlashThreadsMax = 64;
+inline constexpr std::int64_t kFlashFileBytesMax = std::int64_t{1} << 50;
+
+std::span<const Key<FlashOptions>> flash_keys();
+
+void read_flash(StoreOptions& store, const Value& value, Reader& reader);
+YamlValue write_flash(const StoreOptions& store, const Writer& writer);
+
+/// Returns what is wrong with the sizes of the store's flash tier and how to correct it, or an
+/// empty text. `is_memcached` selects the names of memcached's options instead of the keys.
+std::string find_flash_conflict(const StoreOptions& store, bool is_memcached);
+
+}  // namespace kvferry::config
