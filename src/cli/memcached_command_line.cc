@@ -137,7 +137,7 @@ class Reader {
   MemcachedOptions& made_ = line_.options;
   ListenOptions listen_;
   std::optional<std::uint16_t> udp_port_;
-  std::vector<std::string> tls_suboptions_;  // Those that need -Z.
+  std::vector<std::string> tls_suboptions_;    // Those that need -Z.
   std::vector<std::string> flash_suboptions_;  // Those that need ext_path.
 };
 

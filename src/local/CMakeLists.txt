@@ -23,6 +23,11 @@ kvferry_library(local
     redis/number_commands.cc
     redis/store_commands.cc
     redis/string_commands.cc
+    flash/flash_gate.cc
+    flash/flash_reads.cc
+    flash/flash_request.cc
+    flash/flash_values.cc
+    flash/request_keys.cc
   HEADERS
     embedded_store.h
     near_stores.h
@@ -40,9 +45,14 @@ kvferry_library(local
     store_replies.h
     store_target.h
     store_transfers.h
+    flash/flash_gate.h
+    flash/flash_reads.h
+    flash/flash_request.h
+    flash/flash_values.h
+    flash/request_keys.h
     redis/expiry.h
     redis/store_commands.h
-  DEPS base memcache resp redis_commands call watch store request pool
+  DEPS base net memcache resp redis_commands call watch flash store request pool
   TESTS
     redis_store_target_test.cc
     snapshot_file_test.cc

@@ -8,8 +8,8 @@ NearStore NearStores::of(NearSpace space, std::size_t limit_bytes) {
   const std::scoped_lock lock(mutex_);
   NearStore& store = stores_[space];
   if (store == nullptr) {
-    store = std::make_shared<store::Store>(
-        store::StoreConfig{.limit_bytes = limit_bytes, .item_bytes_max = item_bytes_max_});
+    store = std::make_shared<store::Store>(store::StoreConfig{
+        .limit_bytes = limit_bytes, .item_bytes_max = item_bytes_max_, .flash = flash_});
   }
   return store;
 }

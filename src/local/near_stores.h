@@ -32,8 +32,9 @@ using NearStore = std::shared_ptr<store::Store>;
 
 class NearStores {
  public:
-  /// No item is larger than `item_bytes_max`.
-  explicit NearStores(std::size_t item_bytes_max) : item_bytes_max_(item_bytes_max) {}
+  /// No item is larger than `item_bytes_max`. `flash` may be null, and outlives all the stores.
+  explicit NearStores(std::size_t item_bytes_max, flash::Log* flash = nullptr)
+      : item_bytes_max_(item_bytes_max), flash_(flash) {}
 
   /// The store of `space`; made, with `limit_bytes`, when nobody has it.
   NearStore of(NearSpace space, std::size_t limit_bytes);
@@ -57,6 +58,7 @@ class NearStores {
   std::map<NearSpace, NearStore> all();
 
   const std::size_t item_bytes_max_;
+  flash::Log* const flash_;
   std::mutex mutex_;
   std::map<NearSpace, NearStore> stores_;  // Under mutex_.
 };

@@ -7,7 +7,7 @@ namespace kvferry::local {
 namespace {
 
 /// In the order of StoreCount.
-constexpr std::array<std::string_view, kStoreCounts> kNames = {
+constexpr std::array<std::string_view, static_cast<std::size_t>(StoreCount::FlashReads)> kNames = {
     "cmd_get",         "cmd_set",         "cmd_flush",   "cmd_touch",   "cmd_meta",
     "get_hits",        "get_misses",      "get_expired", "get_flushed", "delete_misses",
     "delete_hits",     "incr_misses",     "incr_hits",   "decr_misses", "decr_hits",
@@ -34,7 +34,7 @@ std::vector<StatLine> store_stat_lines(const StoreCommandTotals& totals,
                                        const store::StoreStats& stats) {
   std::vector<StatLine> lines;
   lines.reserve(kStoreCounts);
-  for (std::size_t i = 0; i < kStoreCounts; ++i) {
+  for (std::size_t i = 0; i < kNames.size(); ++i) {
     lines.push_back({kNames[i], totals[i]});
   }
   const auto hash_power = static_cast<std::uint64_t>(std::bit_width(stats.index_buckets));

@@ -37,8 +37,12 @@ enum class StoreCount : std::uint8_t {
   TouchMisses,
   TooLarge,
   NoMemory,
+  // store_stat_lines() leaves the rest out, because they are shown only with a flash tier.
+  FlashReads,
+  FlashAborted,
+  FlashNoMemory,
 };
-inline constexpr std::size_t kStoreCounts = static_cast<std::size_t>(StoreCount::NoMemory) + 1;
+inline constexpr std::size_t kStoreCounts = static_cast<std::size_t>(StoreCount::FlashNoMemory) + 1;
 
 /// Sums over workers.
 using StoreCommandTotals = std::array<std::uint64_t, kStoreCounts>;

@@ -111,6 +111,7 @@ struct StoreTarget::MetaGetVisit {
   const MetaFlags& flags;
   Delivery* delivery = nullptr;
   ReplyCode code = ReplyCode::MetaHd;
+  bool has_begun = false;  // A part of the reply has been sent.
 
   void on_item(const store::ItemView& item) {
     ReplyText& text = target.text_;
@@ -130,6 +131,12 @@ struct StoreTarget::MetaGetVisit {
     }
     if (item.is_large) {
       target.need_delivery(call, delivery).take_value(item);
+      return;
+    }
+    if (item.is_on_flash) [[unlikely]] {
+      Retrieval retrieval{.is_meta = true};
+      target.send_lent_value(call, retrieval, item.value);
+      has_begun = true;
       return;
     }
     text.add(item.value);
@@ -179,6 +186,7 @@ void StoreTarget::on_meta_get(call::Call& call, const memcache::Request& request
   store::ReadOptions options;
   options.is_use = !flags.has('u');
   options.is_leasing = true;
+  options.needs_value = flags.has('v');
   options.is_base64_key = flags.has('b');
   options.vivify_cas = flags.new_cas;
   if (flags.has('T')) {
@@ -205,6 +213,11 @@ void StoreTarget::on_meta_get(call::Call& call, const memcache::Request& request
     add_request_echoes(request, flags);
     text_.add("\r\n");
     answer_text(call, ReplyCode::MetaEn);
+    return;
+  }
+  if (visit.has_begun) [[unlikely]] {
+    Retrieval rest{.is_meta = true, .has_begun = true};
+    send_part(call, rest, text_.take(), true);
     return;
   }
   if (visit.delivery == nullptr) {
@@ -454,7 +467,7 @@ struct StoreTarget::DebugVisit {
 void StoreTarget::on_meta_debug(call::Call& call, std::string_view key) {
   DebugVisit visit{*this};
   const store::ReadResult result =
-      store_.read(store::Key(key), store::ReadOptions{.is_use = false}, now_,
+      store_.read(store::Key(key), store::ReadOptions{.is_use = false, .needs_value = false}, now_,
                   store::ItemVisitor::to<&DebugVisit::on_item>(&visit));
   if (result.status != store::ReadStatus::Hit) {
     call::answer(call, "EN\r\n", ReplyCode::MetaEn);

@@ -40,7 +40,7 @@ void StoreTarget::observe(const call::Call& call, const memcache::Request& reque
 void StoreTarget::observe_key(memcache::Command command, int client_fd, std::string_view key) {
   SizeVisit visit;
   const store::ReadResult result =
-      store_.read(store::Key(key), store::ReadOptions{.is_use = false}, now_,
+      store_.read(store::Key(key), store::ReadOptions{.is_use = false, .needs_value = false}, now_,
                   store::ItemVisitor::to<&SizeVisit::on_item>(&visit));
   if (events_.wants(watch::Stream::Fetchers)) {
     events_.write_fetch(key, result, visit.value_bytes, client_fd);

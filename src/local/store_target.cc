@@ -140,6 +140,11 @@ struct StoreTarget::GetVisit {
       target.need_delivery(call, delivery).take_value(item);
       return;
     }
+    if (item.is_on_flash) [[unlikely]] {
+      retrieval.has_hit = true;
+      target.send_lent_value(call, retrieval, item.value);
+      return;
+    }
     text.add(item.value);
     text.add("\r\n");
   }
@@ -239,6 +244,15 @@ bool StoreTarget::send_value(Delivery& delivery) {
   text_.add(std::string_view(delivery.rest_.data(), delivery.rest_bytes_));
   text_.add("\r\n");
   return true;
+}
+
+/// A lent value dies with its loan, so the lender's sink must take every part without a pause.
+void StoreTarget::send_lent_value(call::Call& call, Retrieval& retrieval, std::string_view value) {
+  for (const std::string_view bytes : {text_.take(), value}) {
+    const call::Flow flow = send_part(call, retrieval, bytes, false);
+    KVF_CHECK(flow == call::Flow::Continue);
+  }
+  text_.add("\r\n");
 }
 
 call::Flow StoreTarget::send_part(call::Call& call, Retrieval& retrieval, std::string_view bytes,

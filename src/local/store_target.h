@@ -30,6 +30,8 @@
 
 namespace kvferry::local {
 
+class FlashReads;
+
 struct StoreTargetOptions {
   bool is_flush_enabled = true;
   bool is_dump_enabled = true;
@@ -61,6 +63,9 @@ class StoreTarget final : public call::Target {
   const StoreCommandStats& stats() const noexcept { return stats_; }
   StoreCommandStats& stats() noexcept { return stats_; }
   store::Store& store() noexcept { return store_; }
+  /// The worker's reader for the flash tier, which its near caches use too. It is null without one.
+  FlashReads* flash_reads() const noexcept { return flash_reads_; }
+  void set_flash_reads(FlashReads* reads) noexcept { flash_reads_ = reads; }
   /// Gives memory of finished transfers back; call about once a second.
   void trim() noexcept;
 
@@ -133,6 +138,7 @@ class StoreTarget final : public call::Target {
   void look_up(std::string_view key, Retrieval& retrieval, call::Call& call, Delivery*& delivery);
   void count_read(const store::ReadResult& result, bool is_touch);
   bool send_value(Delivery& delivery);
+  void send_lent_value(call::Call& call, Retrieval& retrieval, std::string_view value);
   static call::Flow send_part(call::Call& call, Retrieval& retrieval, std::string_view bytes,
                               bool is_last);
   Delivery& need_delivery(call::Call& call, Delivery*& delivery);
@@ -143,6 +149,7 @@ class StoreTarget final : public call::Target {
 
   store::Store& store_;
   StoreTargetOptions options_;
+  FlashReads* flash_reads_ = nullptr;
   StoreEvents events_;
   std::vector<std::unique_ptr<StoreDump>> dumps_;  // On their way.
   store::Instant now_{1};

@@ -26,6 +26,7 @@ kvferry_library(route
     tracking/redis_near_route.cc
     tracking/route_sources.cc
     tracking/redis_near_pin.cc
+    near_flash.cc
   HEADERS
     coalesce_route.h
     command_choice.h
@@ -34,6 +35,7 @@ kvferry_library(route
     final_error.h
     native_route.h
     near_copies.h
+    near_flash.h
     near_route.h
     passing_routes.h
     rename_route.h

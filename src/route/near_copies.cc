@@ -56,6 +56,14 @@ void trim(std::string& buffer) {
 
 }  // namespace
 
+NearCopies::NearCopies(local::NearStore store, const local::StoreTarget& clock,
+                       const NearOptions& options)
+    : store_(std::move(store)), clock_(clock), options_(options) {
+  if (store_->config().flash != nullptr) {
+    flash_ = std::make_unique<NearFlash>(*clock.flash_reads(), *store_);
+  }
+}
+
 /// Takes the item while it is locked; what is large is only pinned.
 struct NearCopies::Visit {
   std::string& bytes;
@@ -82,8 +90,12 @@ NearCopies::Found NearCopies::look_up(std::string_view key, base::SteadyTime now
   Visit visit{.bytes = found_, .rest = rest_, .cutoff = cutoff};
   const store::Instant store_now = clock_.now();
   const store::ReadOptions options{.vivify = store::Instant{store_now.get() + kReservationSeconds}};
-  store_->read(store::Key(key), options, store_now,
-               store::ItemVisitor::to<&Visit::on_item>(&visit));
+  const auto visitor = store::ItemVisitor::to<&Visit::on_item>(&visit);
+  if (flash_ == nullptr) [[likely]] {
+    store_->read(store::Key(key), options, store_now, visitor);
+  } else if (flash_->read(key, options, store_now, visitor).is_on_flash) {
+    return {.is_on_flash = true};
+  }
   if (visit.pieces) {
     while (visit.pieces.has_more()) {
       found_.append(visit.pieces.take());

@@ -15,6 +15,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,6 +24,7 @@
 #include "base/clock.h"
 #include "local/near_stores.h"
 #include "local/store_target.h"
+#include "route/near_flash.h"
 #include "store/item_ref.h"
 
 namespace kvferry::route {
@@ -53,11 +55,11 @@ class NearCopies {
   struct Found {
     std::optional<NearItem> item{};  // None: nothing fresh.
     Token token = kNoToken;
+    bool is_on_flash = false;  // There is a copy, which is being read; see NearFlash::wait().
   };
 
   /// `clock` says what time it is for stores, and outlives this.
-  NearCopies(local::NearStore store, const local::StoreTarget& clock, const NearOptions& options)
-      : store_(std::move(store)), clock_(clock), options_(options) {}
+  NearCopies(local::NearStore store, const local::StoreTarget& clock, const NearOptions& options);
 
   /// Whether items of `key` can be kept. Scripts make requests with any key.
   static bool can_keep(std::string_view key) noexcept {
@@ -75,6 +77,14 @@ class NearCopies {
   void forget(std::string_view key);
   /// The same for all keys.
   void forget_all() { store_->flush(store::kNever, clock_.now()); }
+  /// Returns null without a flash tier.
+  NearFlash* flash() noexcept { return flash_.get(); }
+  /// Call this before a request that must not overtake its client's earlier reads.
+  void end_waits(int client_fd) {
+    if (flash_ != nullptr) [[unlikely]] {
+      flash_->end_waits(client_fd);
+    }
+  }
 
  private:
   struct Visit;
@@ -82,6 +92,7 @@ class NearCopies {
   local::NearStore store_;
   const local::StoreTarget& clock_;
   NearOptions options_;
+  std::unique_ptr<NearFlash> flash_;
   std::string found_;    // What look_up() found.
   std::string rest_;     // Used within look_up() only.
   std::string written_;  // Used within fill() only.

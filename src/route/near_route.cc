@@ -77,6 +77,7 @@ void NearRoute::start(RouteRun& run) {
     case request::KeyEffect::Looks:
       break;
     case request::KeyEffect::Changes: {
+      copies_.end_waits(run.context().client_fd());
       request::KeyBuffer buffer;
       copies_.forget(request::plain_key(request, buffer));
       break;
@@ -92,6 +93,10 @@ void NearRoute::start_read(RouteRun& run, const MetaFlags& flags) {
     return;
   }
   const NearCopies::Found found = copies_.look_up(request.key, loop().now());
+  if (found.is_on_flash &&
+      copies_.flash()->wait(run.context().client_fd(), [this, &run] { start(run); })) {
+    return;
+  }
   if (found.item && compose(request, flags, *found.item)) {
     host().count(RouteEvent::Hit);
     const ReplyCode meta = flags.has('v') ? ReplyCode::MetaVa : ReplyCode::MetaHd;

@@ -56,6 +56,8 @@ kvferry_library(runtime
     pools/protocol_hints.cc
     pools/server_keeper.cc
     management/topology_report.cc
+    flash_tier.cc
+    worker/worker_store.cc
   HEADERS
     auth_file.h
     auto_reload.h
@@ -65,6 +67,7 @@ kvferry_library(runtime
     control_inbox.h
     cpu_quota.h
     descriptor_plan.h
+    flash_tier.h
     listen_keeper.h
     named_pool_kind.h
     plan.h
@@ -119,7 +122,8 @@ kvferry_library(runtime
     worker/worker_pools.h
     worker/worker_redis.h
     worker/worker_routes.h
-  DEPS base net takeover resp redis_commands http acl call watch observe store placement backend topology request pool local route front ring_membership lua config ring_discovery admin dashboard ring_node stats
+    worker/worker_store.h
+  DEPS base net takeover resp redis_commands http acl call watch observe flash store placement backend topology request pool local route front ring_membership lua config ring_discovery admin dashboard ring_node stats
   TESTS
     config_source_test.cc
     config_watch_test.cc

@@ -9,6 +9,7 @@
 #include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
 #include "runtime/descriptor_plan.h"
+#include "runtime/flash_tier.h"
 #include "runtime/management/topology_routes.h"
 #include "runtime/management/traffic_routes.h"
 
@@ -41,11 +42,16 @@ base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
     return std::move(control).error();
   }
   log_warnings(first->warnings, *control->log);
-  return std::unique_ptr<Server>(
-      new Server(std::move(options), std::move(first).value(), std::move(control).value()));
+  auto flash = open_flash_tier(process, *control->log, options.is_interrupted);
+  if (!flash) {
+    return std::move(flash).error();
+  }
+  return std::unique_ptr<Server>(new Server(std::move(options), std::move(first).value(),
+                                            std::move(control).value(), std::move(flash).value()));
 }
 
-Server::Server(ServerOptions options, Configuration first, ControlContext control)
+Server::Server(ServerOptions options, Configuration first, ControlContext control,
+               std::unique_ptr<flash::Log> flash)
     : options_(std::move(options)),
       running_(std::move(first)),
       control_(std::move(control)),
@@ -55,7 +61,8 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .budget = *control_.budget,
               .watch = watch_,
               .log = log(),
-              .is_interrupted = options_.is_interrupted}),
+              .is_interrupted = options_.is_interrupted},
+             std::move(flash)),
       client_limit_(plan_descriptors(running_, workers_.count(), options_.clients_max).clients_max),
       users_(clients_, log()),
       succession_(
@@ -295,7 +302,8 @@ base::Result<void> Server::start_workers() {
                          .observation = &observation_.hub(),
                          .clock = &store_.clock(),
                          .scripts = scripts_ == nullptr ? nullptr : &scripts_->shared(),
-                         .store_options = store_.target_options()});
+                         .store_options = store_.target_options(),
+                         .tries_page_cache = !options_.has_test_hooks});
 }
 
 base::Result<void> Server::load_and_apply() {

@@ -82,7 +82,8 @@ struct ServerOptions {
   /// If set, nutcracker's statistics are served there.
   std::optional<net::Address> nutcracker_stats{};
   TakeoverOptions takeover{};
-  bool has_test_hooks = false;  // Clients may move the store's clock.
+  /// Clients may move the store's clock, and every read from flash is asynchronous.
+  bool has_test_hooks = false;
   /// With test hooks, in builds with checks: every n-th allocation of a script that serves a
   /// request fails. 0 disables this.
   std::uint64_t failing_allocation = 0;
@@ -90,7 +91,8 @@ struct ServerOptions {
 
 class Server {
  public:
-  /// Loads the configuration and opens the log. No worker runs and nothing listens yet.
+  /// Loads the configuration and opens the log and the flash tier. No worker runs and nothing
+  /// listens yet.
   static base::Result<std::unique_ptr<Server>> open(ServerOptions options);
   /// Stops any workers that still run, without waiting for their clients.
   ~Server();
@@ -136,7 +138,8 @@ class Server {
   net::Loop& control_loop() const { return *control_.loop; }
 
  private:
-  Server(ServerOptions options, Configuration first, ControlContext control);
+  Server(ServerOptions options, Configuration first, ControlContext control,
+         std::unique_ptr<flash::Log> flash);
 
   std::unique_ptr<ScriptControl> make_scripts();
   TakeoverContext takeover_context();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "local/snapshot_file.h"
+#include "runtime/flash_tier.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -36,19 +37,21 @@ std::string millis_since(base::SteadyTime begin) {
 
 }  // namespace
 
-SharedStore::SharedStore(const Setup& setup)
+SharedStore::SharedStore(const Setup& setup, std::unique_ptr<flash::Log> flash)
     : options_(setup.options),
       watch_(setup.watch),
       log_(setup.log),
       is_interrupted_(setup.is_interrupted),
       eviction_report_(setup.watch),
       prefixes_(options_.prefix_delimiter, options_.counts_prefixes),
+      flash_(std::move(flash)),
       items_(store::StoreConfig{.limit_bytes = options_.memory_bytes,
                                 .item_bytes_max = options_.item_bytes_max,
                                 .is_evicting = options_.is_evicting,
                                 .has_cas = options_.has_cas,
-                                .observer = &eviction_report_}),
-      near_stores_(items_.config().item_bytes_max),
+                                .observer = &eviction_report_,
+                                .flash = flash_.get()}),
+      near_stores_(items_.config().item_bytes_max, flash_.get()),
       exchange_(setup.workers, setup.budget) {}
 
 base::Result<std::unique_ptr<local::SnapshotLock>> SharedStore::prepare(
@@ -82,6 +85,13 @@ void SharedStore::configure(const config::StoreOptions& options,
   }
   options_ = options;
   items_.set_memory_limit(options.memory_bytes);
+  if (flash_ != nullptr) {
+    flash_->set_tuning(flash_tuning_of(options.flash));
+    if (!std::exchange(has_started_flash_, true)) {
+      maintain();  // The log's thread takes the time from this.
+      flash_->resume();
+    }
+  }
 }
 
 /// A restart may overlap the end of the previous process, so this waits while that one writes.
@@ -160,7 +170,16 @@ base::Result<void> SharedStore::load_snapshot() {
               {"no_memory", std::to_string(done.counts.no_memory)},
               {"written_at", std::to_string(done.written_at.get())},
               {"ms", millis_since(begin)}});
+  report_lost_flash_items(done.counts);
   return {};
+}
+
+void SharedStore::report_lost_flash_items(const store::SnapshotCounts& counts) const {
+  if (counts.flash_lost != 0) {
+    log_.write(base::LogLevel::Warning, "store",
+               "dropped items whose flash file is not configured or has changed",
+               {{"items", std::to_string(counts.flash_lost)}});
+  }
 }
 
 base::Result<void> SharedStore::save_snapshot() {
@@ -168,6 +187,9 @@ base::Result<void> SharedStore::save_snapshot() {
     return {};
   }
   const base::SteadyTime begin = std::chrono::steady_clock::now();
+  if (flash_ != nullptr) {
+    flash_->pause();  // The files must stay as the snapshot describes them.
+  }
   items_.set_wall_offset(clock_.wall_offset());
   auto written = local::write_snapshot(options_.snapshot, items_, clock_.now(),
                                        stop_after(options_.snapshot_timeout, is_interrupted_));
@@ -189,7 +211,10 @@ int SharedStore::snapshot_lock_descriptor() const {
   return snapshot_lock_ == nullptr ? -1 : snapshot_lock_->descriptor();
 }
 
-void SharedStore::leave_snapshot() {
+void SharedStore::leave_files() {
+  if (flash_ != nullptr) {
+    flash_->retire();
+  }
   if (snapshot_lock_ != nullptr) {
     snapshot_lock_->leave_file();
     snapshot_lock_.reset();

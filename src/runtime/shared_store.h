@@ -1,5 +1,5 @@
-// SharedStore: the embedded store that all workers share, with its clock, the near caches and the
-// snapshot file for warm starts.
+// SharedStore: the embedded store that all workers share, with its clock, the near caches, the
+// flash tier and the snapshot file for warm starts.
 //
 // Threads: the accessors and the objects that they return may be used from any thread. The other
 // functions belong to the control thread.
@@ -17,6 +17,7 @@
 #include "base/memory_budget.h"
 #include "base/result.h"
 #include "config/model.h"
+#include "flash/log.h"
 #include "local/near_stores.h"
 #include "local/prefix_stats.h"
 #include "local/snapshot_lock.h"
@@ -25,6 +26,7 @@
 #include "local/store_exchange.h"
 #include "local/store_target.h"
 #include "route/write_generations.h"
+#include "store/snapshot_loader.h"
 #include "store/store.h"
 #include "watch/hub.h"
 
@@ -43,7 +45,8 @@ class SharedStore {
     std::function<bool()> is_interrupted;
   };
 
-  explicit SharedStore(const Setup& setup);
+  /// `flash` is the result of open_flash_tier().
+  explicit SharedStore(const Setup& setup, std::unique_ptr<flash::Log> flash = nullptr);
   SharedStore(const SharedStore&) = delete;
   SharedStore& operator=(const SharedStore&) = delete;
 
@@ -51,8 +54,8 @@ class SharedStore {
   /// snapshot could not be written there, or would replace a file.
   base::Result<std::unique_ptr<local::SnapshotLock>> prepare(
       const config::StoreOptions& options) const;
-  /// Applies the options that a reload may change: the memory limit and those of the snapshot.
-  /// `lock` is the result of prepare().
+  /// Applies the options that a reload may change: the memory limit and those of the snapshot and
+  /// the flash tier, which the first call starts. `lock` is the result of prepare().
   void configure(const config::StoreOptions& options,
                  std::unique_ptr<local::SnapshotLock> lock = nullptr);
   /// Fills the store from the snapshot, if one is configured and exists. Call this before the
@@ -65,6 +68,9 @@ class SharedStore {
   /// Writes the snapshot, if one is configured, and logs the outcome. Call this after the workers
   /// have ended.
   base::Result<void> save_snapshot();
+  /// Logs a warning if a snapshot or a predecessor had items whose values are not in the flash
+  /// tier.
+  void report_lost_flash_items(const store::SnapshotCounts& counts) const;
   /// Reclaims expired items. Call this about every 100 ms.
   void maintain();
 
@@ -72,14 +78,16 @@ class SharedStore {
 
   /// Returns -1 if this process holds no lock.
   int snapshot_lock_descriptor() const;
-  /// Gives up the snapshot to a successor, so that save_snapshot() does nothing.
-  void leave_snapshot();
+  /// Gives up the snapshot and the flash files to a successor. save_snapshot() then does nothing.
+  void leave_files();
   /// Replaces load_snapshot(). prepare() then treats the predecessor's `path` as the current one.
   void expect_snapshot_lock(const std::string& path) { options_.snapshot = path; }
   /// Takes over the predecessor's lock, unless `descriptor` is -1. Call this before configure().
   void adopt_snapshot_lock(int descriptor);
 
   store::Store& items() { return items_; }
+  /// Returns null without a flash tier.
+  flash::Log* flash() { return flash_.get(); }
   local::StoreClock& clock() { return clock_; }
   local::PrefixStats& prefixes() { return prefixes_; }
   local::NearStores& near_stores() { return near_stores_; }
@@ -105,6 +113,8 @@ class SharedStore {
   local::EvictionReport eviction_report_;
   local::StoreClock clock_;
   local::PrefixStats prefixes_;
+  std::unique_ptr<flash::Log> flash_;  // It outlives the stores.
+  bool has_started_flash_ = false;
   store::Store items_;
   local::NearStores near_stores_;
   local::StoreExchange exchange_;

@@ -13,8 +13,10 @@ kvferry_library(stats
     stats_registry.cc
     stats_text.cc
     tls_settings.cc
+    flash_stats.cc
   HEADERS
     administration.h
+    flash_stats.h
     front_sums.h
     metrics.h
     pool_counts.h
@@ -29,7 +31,7 @@ kvferry_library(stats
     stats_text.h
     tls_settings.h
     version.h
-  DEPS base net memcache resp redis_commands watch store backend pool local front config admin
+  DEPS base net memcache resp redis_commands watch flash store backend pool local front config admin
   TESTS
     administration_test.cc
     rate_meter_test.cc

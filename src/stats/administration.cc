@@ -8,6 +8,7 @@
 
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
+#include "stats/flash_stats.h"
 
 namespace kvferry::stats {
 namespace {
@@ -62,6 +63,8 @@ bool Administration::run(const memcache::Request& request, std::string& out) {
     case Command::CacheMemlimit:
       set_memory_limit(text, out);
       return true;
+    case Command::Extstore:
+      return tune_flash(text, out);
     case Command::Shutdown:
       shut_down(text, out);
       return true;
@@ -136,6 +139,20 @@ void Administration::set_memory_limit(std::string_view text, std::string& out) c
     setup_.store->set_memory_limit(std::size_t{megabytes} << 20);
     out += kOkLine;
   }
+}
+
+bool Administration::tune_flash(std::string_view text, std::string& out) const {
+  flash::Log* const log = setup_.store->config().flash;
+  if (log == nullptr) {
+    return false;
+  }
+  flash::Tuning tuning = log->tuning();
+  const bool is_valid = change_flash_tuning(text, tuning);
+  if (is_valid) {
+    log->set_tuning(tuning);
+  }
+  out += is_valid ? kOkLine : kError;
+  return true;
 }
 
 void Administration::shut_down(std::string_view text, std::string& out) const {

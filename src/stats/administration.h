@@ -38,6 +38,7 @@ class Administration {
   void lru(std::string_view text, std::string& out);
   void slabs(std::string_view text, std::string& out);
   void set_memory_limit(std::string_view text, std::string& out) const;
+  bool tune_flash(std::string_view text, std::string& out) const;
   void shut_down(std::string_view text, std::string& out) const;
   void refresh_certificates(std::string& out) const;
   bool move_clock(std::string_view text, std::string& out) const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "protocol/redis_commands/command_table.h"
+#include "stats/flash_stats.h"
 #include "stats/front_sums.h"
 
 namespace kvferry::stats {
@@ -240,6 +241,12 @@ admin::MetricsModel collect_metrics(StatsRegistry& registry, store::Store& store
   if (serves_store) {
     for (const local::StatLine& stat :
          local::store_stat_lines(registry.store_totals(), store.snapshot())) {
+      model.store.push_back({std::string(stat.name), stat.value});
+    }
+  }
+  if (const flash::Log* const log = store.config().flash) {
+    for (const local::StatLine& stat :
+         flash_stat_lines(*log, registry.store_totals(), store.snapshot())) {
       model.store.push_back({std::string(stat.name), stat.value});
     }
   }

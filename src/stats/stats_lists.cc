@@ -17,6 +17,7 @@
 #include "net/address.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
+#include "stats/flash_stats.h"
 #include "stats/stat_line.h"
 #include "stats/tls_settings.h"
 #include "store/record.h"
@@ -214,6 +215,9 @@ void append_settings(const StatsSources& sources, std::string& out) {
   flag(out, "watch_enabled", options.allows_watch);
   stat_line(out, "memory_file",
             text_or_null(is_memcached ? process.store.snapshot : std::string_view()));
+  if (store.flash != nullptr) {
+    append_flash_settings(store.flash->tuning(), process.store.flash.write_buffer_bytes, out);
+  }
   append_tls_settings(options, out);
   flag(out, "proxy_enabled", is_memcached && process.lua);
   flag(out, "proxy_uring_enabled", is_memcached && process.io == config::IoEngine::Uring);
@@ -227,7 +231,7 @@ void append_items(const StatsSources& sources, std::string& out) {
   const auto add = [&](std::string_view name, std::uint64_t value) {
     stat_line(out, "items:" + std::to_string(local::kOnlyClass) + ":" + std::string(name), value);
   };
-  add("number", stats.curr_items);
+  add("number", stats.curr_items - std::min(stats.curr_items, stats.movable_items));
   for (const char* name :
        {"number_hot", "number_warm", "number_cold", "age_hot", "age_warm", "age"}) {
     add(name, 0);
@@ -251,6 +255,10 @@ void append_items(const StatsSources& sources, std::string& out) {
   for (const char* name :
        {"direct_reclaims", "hits_to_hot", "hits_to_warm", "hits_to_cold", "hits_to_temp"}) {
     add(name, 0);
+  }
+  // memcached's clients wait for values to reach flash until the classes above 2 are empty.
+  if (stats.movable_items != 0) {
+    stat_line(out, "items:3:number", stats.movable_items);
   }
 }
 

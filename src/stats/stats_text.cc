@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "stats/flash_stats.h"
 #include "stats/front_sums.h"
 #include "stats/pool_counts.h"
 #include "stats/stat_line.h"
@@ -148,6 +149,12 @@ void append_cache_counts(const StatsSources& sources, std::string& out) {
   if (has_store) {
     idle(out);
   }
+  if (const flash::Log* const log = sources.store.config().flash) {
+    for (const local::StatLine& line : flash_stat_lines(*log, totals, store)) {
+      stat_line(out, line.name, line.value);
+    }
+    append_memory_pressure(store, out);
+  }
 }
 
 void backends(const StatsSources& sources, std::string& out) {
@@ -205,8 +212,10 @@ bool compose_stats(const StatsSources& sources, std::string_view words, std::str
   } else if (list == "cachedump") {
     answer_cachedump(sources, words, out);
     return true;
-  } else if (list != "extstore") {  // Without a flash tier that list is empty, as in memcached.
+  } else if (list != "extstore") {
     return false;
+  } else if (const flash::Log* const log = sources.store.config().flash) {
+    append_flash_pages(*log, out);
   }
   out += "END\r\n";
   return true;

@@ -19,10 +19,7 @@ RUN_SECONDS = 1200
 # How much longer a step may take than with the recorded program: sanitizers and busy machines.
 SLOW = "6" if os.environ.get("KVFERRY_BUILD") in ("asan", "tsan") else "2"
 
-KNOWN_OPEN = {
-    "memcache/flash/accepts-and-serves.case":
-        "reads the figures of a flash file, which there is none of yet; all of its requests are answered",
-}
+KNOWN_OPEN = {}
 
 FOLDERS = sorted(str(folder.relative_to(CASES)) for part in ("memcache", "lua", "better")
                  for folder in (CASES / part).iterdir() if folder.is_dir())

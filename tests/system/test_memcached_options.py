@@ -10,7 +10,7 @@ from support.ports import free_port
 TUNING_FLAGS = ("-k", "-L", "-r", "-f1.1", "-n64", "-N1")
 TUNING_SUBOPTIONS = """
     drop_privileges ext_compact_under=2 ext_drop_under=1 ext_drop_unread ext_io_depth=1 ext_item_age=2 ext_item_size=512
-    ext_low_ttl=60 ext_max_frag=0.9 ext_max_sleep=1000 ext_page_size=8 ext_path=/nowhere/flash:64m ext_recache_rate=10
+    ext_low_ttl=60 ext_max_frag=0.9 ext_max_sleep=1000 ext_page_size=8 ext_recache_rate=10
     ext_threads=1 ext_wbuf_size=2 hash_algorithm=xxh3 hashpower=20 hot_lru_pct=10 hot_max_factor=0.2 inline_ascii_resp
     lru_crawler lru_crawler_sleep=10 lru_crawler_tocrawl=5 lru_maintainer maxconns_fast modern no_chunked_items
     no_drop_privileges no_hashexpand no_inline_ascii_resp no_lru_crawler no_lru_maintainer no_maxconns_fast no_modern

@@ -13,8 +13,8 @@
 
 namespace kvferry::config {
 
-inline constexpr std::uint32_t kFlashPageMegabytesMax = 2048;
-inline constexpr std::uint32_t kFlashThreadsMax = 64;
+inline constexpr std::uint32_t kFlashPageMegabytesMax = 1024;
+inline constexpr std::uint32_t kFlashThreadsMax = 256;
 inline constexpr std::int64_t kFlashFileBytesMax = std::int64_t{1} << 50;
 
 std::span<const Key<FlashOptions>> flash_keys();

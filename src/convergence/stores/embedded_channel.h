@@ -1,11 +1,14 @@
 // EmbeddedChannel: the embedded store as a Channel, in both of its protocols.
 //
-// Commands run within send(). Their replies are kept for the end of the event-loop iteration.
+// Commands run in order: within send(), unless one of them waits for the flash tier. Their replies
+// are kept for the end of the event-loop iteration in which their group becomes complete.
 //
 // Threads: that of the engine.
 #pragma once
 
 #include <cstddef>
+#include <deque>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,8 +22,10 @@ namespace kvferry::convergence {
 
 class EmbeddedChannel final : public Channel, private call::ReplySink {
  public:
-  EmbeddedChannel(net::Loop& loop, call::CallPool& calls, call::Target& target);
-  virtual ~EmbeddedChannel() = default;
+  EmbeddedChannel(net::Loop& loop, call::Target& target);
+  EmbeddedChannel(const EmbeddedChannel&) = delete;
+  EmbeddedChannel& operator=(const EmbeddedChannel&) = delete;
+  virtual ~EmbeddedChannel() { abandon_calls(); }
 
   void send(std::string_view commands) override;
   void expect(std::size_t count, base::Millis extra_time, OnReplies done) override;
@@ -31,6 +36,7 @@ class EmbeddedChannel final : public Channel, private call::ReplySink {
  private:
   struct Group {
     std::size_t reply_end = 0;  // An index of `ends`.
+    std::size_t count = 0;      // It includes malformed commands, which have no reply there.
     OnReplies done{};
   };
   struct Queue {
@@ -43,13 +49,16 @@ class EmbeddedChannel final : public Channel, private call::ReplySink {
   std::size_t run_redis(std::string_view commands, call::Call& call);
   std::size_t run_memcached(std::string_view commands, call::Call& call);
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void take_complete_groups();
   void deliver();
+  void abandon_calls();
 
   net::Loop& loop_;
-  call::CallPool& calls_;
   call::Target& target_;
   net::Task task_;
   resp::RequestParser redis_parser_;
+  std::unique_ptr<call::Call> free_call_;
+  std::deque<std::unique_ptr<call::Call>> unanswered_;  // The target answers them in order.
   Queue waiting_;
   Queue delivering_;
   std::vector<std::string_view> replies_;

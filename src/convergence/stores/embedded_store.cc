@@ -15,7 +15,7 @@ class EmbeddedTableStore final : public TableStore {
   EmbeddedTableStore(const StoreContext& context, const StorePlace& place)
       : TableStore(context,
                    context.options.is_redis ? embedded_redis_dialect() : memcached_dialect()),
-        channel_(context.loop, context.calls, *place.embedded),
+        channel_(context.loop, *place.embedded),
         timer_(net::Timer::Callback::to<&EmbeddedTableStore::on_opening_due>(this)) {
     update(place, 0);
   }

@@ -119,8 +119,9 @@ StoreCommands::Look StoreCommands::look_at(Request& request, std::string_view ke
     }
   };
   Visit visit;
-  store_.read(store::Key(key), store::ReadOptions{.is_use = access == Access::Counts}, request.now,
-              store::ItemVisitor::to<&Visit::on_item>(&visit));
+  store_.read(store::Key(key),
+              store::ReadOptions{.is_use = access == Access::Counts, .needs_value = false},
+              request.now, store::ItemVisitor::to<&Visit::on_item>(&visit));
   return visit.look;
 }
 

@@ -57,12 +57,14 @@ RedisNearRoute::~RedisNearRoute() {
 
 call::RedisPinPtr RedisNearRoute::pin(call::Call& call, const redis::Request& request,
                                       call::PinUse use) {
+  entries_->copies().end_waits(call.origin.client_fd);
   call::RedisPinPtr pin = WaitingRoute::pin(call, request, use);
   return pin == nullptr ? nullptr : make_near_pin(entries_, std::move(pin));
 }
 
 void RedisNearRoute::serve(call::Call& call, const request::RedisAsk& ask) {
   if (request::may_write(ask.command())) {
+    entries_->copies().end_waits(call.origin.client_fd);
     WaitingRoute::serve(call, ask);
   } else if (call.origin.is_tracked || !is_cacheable(ask)) {
     pass(call, ask, children().front());
@@ -96,10 +98,14 @@ void RedisNearRoute::start(RouteRun& run) {
   }
 }
 
-/// Returns true if it has answered the read.
+/// Returns true if it has answered the read, or will start it again with a copy from flash.
 bool RedisNearRoute::answer_or_reserve(RouteRun& run, const redis::Request& request) {
   const std::string_view key = request.args[1];
   const NearCopies::Found found = entries_->copies().look_up(entries_->name_of(key), loop().now());
+  if (found.is_on_flash &&
+      entries_->copies().flash()->wait(run.context().client_fd(), [this, &run] { start(run); })) {
+    return true;
+  }
   if (found.item) {
     if (const auto reply =
             find_cached_reply(found.item->value, question_of(request), loop().now() - ttl_)) {

@@ -39,6 +39,29 @@ Remaining fate_of_remaining(const TakeoverContext& context) {
   return pool != nullptr && pool->has_servers() ? Remaining::Seal : Remaining::SealWithRing;
 }
 
+/// Keeps a flash log, which may be null, from writing.
+class FlashPause {
+ public:
+  explicit FlashPause(flash::Log* log) : log_(log) {
+    if (log_ != nullptr) {
+      log_->pause();
+    }
+  }
+  FlashPause(const FlashPause&) = delete;
+  FlashPause& operator=(const FlashPause&) = delete;
+  ~FlashPause() {
+    if (log_ != nullptr) {
+      log_->resume();
+    }
+  }
+
+  /// The log stays paused.
+  void hand_over() { log_ = nullptr; }
+
+ private:
+  flash::Log* log_;
+};
+
 /// Sends a snapshot as Items messages.
 class ItemsSender final : public store::SnapshotSink {
  public:
@@ -238,6 +261,7 @@ base::Result<void> Handover::transfer(const takeover::Prepared& prepared) {
   if (!clients) {
     return std::move(clients).error();
   }
+  FlashPause flash_pause(context_.store.flash());
   const store::Instant now = context_.store.clock().now();
   if (auto sent = send_items(now); !sent) {
     return sent;
@@ -249,6 +273,7 @@ base::Result<void> Handover::transfer(const takeover::Prepared& prepared) {
     return committed;
   }
   net::ListenerRegistry::of_process().leave_files();
+  flash_pause.hand_over();
   pause.hand_over();
   const auto paused = std::chrono::ceil<base::Millis>(std::chrono::steady_clock::now() - begin);
   log().write(base::LogLevel::Notice, "takeover", "handed over to the successor",
@@ -302,7 +327,7 @@ void Handover::step_down() {
   successor_watch_.reset();
   requester_.close();
   listener_.reset();
-  context_.store.leave_snapshot();
+  context_.store.leave_files();
   context_.options.on_replaced(successor_pid_);
   hooks_.step_down();
   const config::ProcessOptions& process = context_.process();

@@ -234,6 +234,7 @@ void Succession::resume_when_resolved() {
                 "evicted items that did not fit into the store's memory",
                 {{"evicted", std::to_string(evicted)}});
   }
+  context_.store.report_lost_flash_items(items_);
   distribute_clients(context_.workers, std::move(clients_), log());
   std::exchange(gate_, nullptr)->open();
   distribute_surplus_listeners(context_.workers, std::move(surplus_listeners_));

@@ -10,6 +10,7 @@
 
 #include "front/session.h"
 #include "runtime/worker/worker_node.h"
+#include "runtime/worker/worker_store.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -105,6 +106,7 @@ void end_remaining(const Worker::Parts& parts, Remaining remaining) {
                                        : &front::Session::resume_after_takeover);
     slot.service->drain();
   });
+  parts.store.refuse_queued_writes();
   // Otherwise peers are heard until the worker's own drain, which follows.
   if (remaining != Remaining::Drain) {
     parts.node.drain();

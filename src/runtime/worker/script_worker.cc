@@ -26,7 +26,7 @@ ScriptWorker::ScriptWorker(const Setup& setup)
           .profile_name = setup.shared.profiles_memory ? "worker " + std::to_string(setup.index)
                                                        : std::string(),
           .failing_allocation = setup.shared.failing_allocation,
-          .clock = &setup.local.memcache_server(),
+          .clock = &setup.clock,
           .near_stores = &setup.near_stores,
           .writes = &setup.writes,
           .redis_clients = this})) {}

@@ -20,7 +20,7 @@
 #include "call/target.h"
 #include "front/redis/client_registry.h"
 #include "front/service.h"
-#include "local/embedded_store.h"
+#include "local/store_target.h"
 #include "lua/script_stats.h"
 #include "lua/worker_state.h"
 #include "net/loop.h"
@@ -83,7 +83,8 @@ class ScriptWorker final : private lua::PoolMaker,
     std::size_t index;
     net::Loop& loop;
     call::CallPool& calls;
-    local::EmbeddedStore& local;
+    call::Target& local;
+    const local::StoreTarget& clock;
     PoolHandles& pools;
     WorkerNode& node;
     const front::ClientRegistry& clients;

@@ -10,8 +10,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "local/embedded_store.h"
-#include "local/store_hub.h"
 #include "observe/sampler.h"
 #include "pool/redis/redis_pool.h"
 #include "runtime/worker/client_spreader.h"
@@ -20,6 +18,7 @@
 #include "runtime/worker/worker_pools.h"
 #include "runtime/worker/worker_redis.h"
 #include "runtime/worker/worker_routes.h"
+#include "runtime/worker/worker_store.h"
 #include "stats/version.h"
 
 namespace kvferry::runtime {
@@ -60,6 +59,14 @@ struct Worker::Room {
         calls(budget),
         observer(*worker.setup_.observation, worker.setup_.index, random_seed()),
         sessions(front::session_bytes(), budget),
+        store({.index = worker.setup_.index,
+               .loop = *loop,
+               .budget = budget,
+               .registry = *worker.setup_.registry,
+               .items = *worker.setup_.store,
+               .exchange = *worker.setup_.exchange,
+               .clock = *worker.setup_.clock,
+               .options = worker.setup_.store_options}),
         routes(WorkerRoutes::Setup{.loop = *loop,
                                    .calls = calls,
                                    .budget = budget,
@@ -70,7 +77,6 @@ struct Worker::Room {
         redis_host(*worker.setup_.redis, redis_pools),
         node(*loop, *worker.setup_.log, *worker.setup_.host, *worker.setup_.clients,
              worker.setup_.index == 0),
-        clock_timer(net::Timer::Callback::to<&Worker::tick_clock>(&worker)),
         house_timer(net::Timer::Callback::to<&Worker::keep_house>(&worker)),
         drain_timer(net::Timer::Callback::to<&Worker::check_drained>(&worker)) {}
 
@@ -80,9 +86,9 @@ struct Worker::Room {
     return pool != nullptr ? pool : redis_pools.find(name);
   }
   /// A name that belongs to no pool of servers stands for the embedded store.
-  call::Target& pool_or_store(const std::string& name) const {
+  call::Target& pool_or_store(const std::string& name) {
     call::Target* const pool = find_pool(name);
-    return pool != nullptr ? *pool : *store;
+    return pool != nullptr ? *pool : store.target();
   }
   /// Returns what listeners and routes mean by `name`: the ring, a pool or the embedded store.
   call::Target& target(const std::string& name) {
@@ -94,8 +100,7 @@ struct Worker::Room {
   call::CallPool calls;
   observe::WorkerObserver observer;
   base::SlabPool sessions;
-  std::unique_ptr<local::StoreHub> store_hub;
-  std::unique_ptr<local::EmbeddedStore> store;
+  WorkerStore store;
   WorkerPools<pool::Pool> pools;
   WorkerPools<pool::RedisPool> redis_pools;
   WorkerRoutes routes;
@@ -109,7 +114,6 @@ struct Worker::Room {
   std::vector<ServiceSlot> retired_services;                     // Draining.
   std::unordered_map<std::string, base::LogThrottle> throttles;  // By pool and backend.
   std::unordered_set<std::string> binary_hosts;                  // Told of in the log.
-  net::Timer clock_timer;
   net::Timer house_timer;
   net::Timer drain_timer;
   base::Micros flush_delay{0};  // The longest that a pool asks for.
@@ -154,25 +158,19 @@ void Worker::run(const std::function<void(base::Result<void>)>& on_started) {
   mailbox_ = loop_->mailbox();
   engine_name_ = loop_->engine_name();
   fallback_reason_ = loop_->fallback_reason();
-  if (setup_.store != nullptr) {
-    room_->store_hub = std::make_unique<local::StoreHub>(
-        *setup_.exchange, setup_.index,
-        [mailbox = mailbox_](std::function<void()> work) { mailbox->post(std::move(work)); });
-    room_->store = std::make_unique<local::EmbeddedStore>(
-        *setup_.store, *setup_.budget, setup_.store_options, room_->store_hub.get());
-    setup_.registry->add(
-        stats::StatsRegistry::PubsubEntry{.pool = {},
-                                          .stats = room_->store_hub->shared_stats(),
-                                          .counts = setup_.exchange->shared_counts()});
-    setup_.registry->add(room_->store->memcache_server().stats());
-    tick_clock();
+  if (auto flash = room_->store.open_flash(setup_.tries_page_cache); !flash) {
+    room_->store.leave_registry();
+    room_.reset();
+    on_started(std::move(flash));
+    return;
   }
   if (setup_.scripts != nullptr) {
     room_->scripts =
         std::make_unique<ScriptWorker>(ScriptWorker::Setup{.index = setup_.index,
                                                            .loop = *loop_,
                                                            .calls = room_->calls,
-                                                           .local = *room_->store,
+                                                           .local = room_->store.target(),
+                                                           .clock = room_->store.memcache_server(),
                                                            .pools = room_->pool_handles,
                                                            .node = room_->node,
                                                            .clients = *setup_.clients,
@@ -189,9 +187,7 @@ void Worker::run(const std::function<void(base::Result<void>)>& on_started) {
   loop_->set_pace(net::Loop::Pace::to<&Worker::pace>(this));
   on_started(base::Result<void>{});
   loop_->run();
-  if (room_->store != nullptr) {
-    setup_.registry->remove(room_->store->memcache_server().stats());
-  }
+  room_->store.leave_registry();
   if (has_busy_scripts()) {
     // A function sleeps, or waits for another. Nothing can be taken away from under it, and the
     // process ends.
@@ -236,7 +232,7 @@ void Worker::take_over(const Plan& plan, const std::vector<int>& sockets) {
   const auto find_pool = [this](std::string_view name) -> call::Target& {
     return room_->target(std::string(name));
   };
-  room_->routes.apply(plan.routes, find_pool, room_->store->memcache_server());
+  room_->routes.apply(plan.routes, find_pool, room_->store.memcache_server());
   std::vector<ServiceSlot> before = std::exchange(room_->services, {});
   for (std::size_t i = 0; i < plan.listeners.size(); ++i) {
     const ListenerPlan& listener = plan.listeners[i];
@@ -349,10 +345,8 @@ void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
 void Worker::introduce(ServiceSlot& slot) {
   using Forget = base::Delegate<void(std::string_view)>;
   const bool is_store = slot.pool.empty() && slot.routes.empty();
-  slot.service->set_forget(is_store ? Forget::to<&local::StoreTarget::on_value_too_large>(
-                                          &room_->store->memcache_server())
-                                    : Forget());
-  slot.service->set_prefetch(&target_of(slot) == room_->store.get()
+  slot.service->set_forget(is_store ? room_->store.on_value_too_large() : Forget());
+  slot.service->set_prefetch(&target_of(slot) == &room_->store.target()
                                  ? front::KeyPrefetch::to<&store::Store::prefetch>(setup_.store)
                                  : front::KeyPrefetch());
   setup_.registry->add(
@@ -393,8 +387,8 @@ front::ServiceOptions Worker::service_options(const ListenerPlan& listener) {
 
 void Worker::visit(std::function<void(const Parts&)> work) {
   mailbox_->post([this, work = std::move(work)] {
-    work(
-        {*loop_, room_->services, room_->lingering_services, room_->retired_services, room_->node});
+    work({*loop_, room_->services, room_->lingering_services, room_->retired_services, room_->node,
+          room_->store});
   });
 }
 
@@ -488,21 +482,8 @@ void Worker::keep_house() {
   }
   room_->calls.trim();
   room_->sessions.trim();
-  if (room_->store != nullptr) {
-    room_->store->memcache_server().trim();
-  }
+  room_->store.memcache_server().trim();
   loop_->timers().arm(room_->house_timer, loop_->now() + kHouseKeeping);
-}
-
-void Worker::read_clock() {
-  room_->store->memcache_server().set_now(setup_.clock->now());
-}
-
-/// memcached requests use whole seconds, so the worker reads the clock at the start of each.
-void Worker::tick_clock() {
-  const auto into_second = base::Millis(setup_.clock->now_ms()) % base::Seconds(1);
-  read_clock();
-  loop_->timers().arm(room_->clock_timer, loop_->now() + base::Seconds(1) - into_second);
 }
 
 void Worker::ping(std::function<void()> on_answer) {
@@ -538,6 +519,7 @@ void Worker::shut_pools() {
   int passes = 0;
   room_->node.shut();
   do {
+    room_->store.shut();
     room_->pools.shut();
     room_->redis_pools.shut();
     if (room_->scripts != nullptr) {
@@ -615,7 +597,7 @@ void Worker::run_user_file_task(front::UserFileTask task,
 }
 
 void Worker::renew_clock() {
-  mailbox_->post([this] { read_clock(); });
+  mailbox_->post([this] { room_->store.read_clock(); });
 }
 
 void Worker::on_binary_client(int fd) {

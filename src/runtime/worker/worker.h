@@ -53,6 +53,7 @@ namespace kvferry::runtime {
 class ClientSpreader;
 class RedisManagement;
 class WorkerNode;
+class WorkerStore;
 template <typename PoolType>
 class WorkerPools;
 
@@ -109,6 +110,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     const local::StoreClock* clock = nullptr;
     ScriptShared* scripts = nullptr;  // Null: no scripts decide the routes.
     local::StoreTargetOptions store_options{};
+    bool tries_page_cache = true;  // If false, every read from flash is asynchronous.
   };
 
   struct ServiceSlot {
@@ -129,6 +131,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     std::vector<ServiceSlot>& lingering_services;
     std::vector<ServiceSlot>& retired_services;
     WorkerNode& node;
+    WorkerStore& store;
   };
 
   explicit Worker(Setup setup);
@@ -207,8 +210,6 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   void announce_backends(const backend::PoolOptions& options, const Backends& backends) const;
   base::Micros pace();
   void keep_house();
-  void tick_clock();
-  void read_clock();
   void begin_drain(base::Millis deadline);
   void check_drained();
   void shut_pools();

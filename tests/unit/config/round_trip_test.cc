@@ -219,7 +219,8 @@ TEST(RoundTrip, KeysOfTheProcess) {
   check_table(log_keys(), {{"kvferry: {log: ", {}, "}"}});
   check_table(admin_keys(), {{"kvferry: {admin: ", {{"listen", "h:1"}}, "}"}});
   check_table(store_keys(), {{"kvferry: {store: ", {}, "}"}});
-  check_table(flash_keys(), {{"kvferry: {store: {flash: ", {{"path", "f"}, {"size", "1gb"}}, "}}"}});
+  check_table(flash_keys(),
+              {{"kvferry: {store: {flash: ", {{"path", "f"}, {"size", "1gb"}}, "}}"}});
   check_table(hot_key_keys(), {{"kvferry: {hot_keys: ", {}, "}"}});
   check_table(lua_keys(), {{"kvferry: {lua: ", {{"file", "f"}, {"listen", "h:1"}}, "}"}});
 }

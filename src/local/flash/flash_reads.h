@@ -1,0 +1,54 @@
+// FlashReads: a worker's flash::Reader, connected to its event loop.
+//
+// Lifetime: The loop, the log and the target outlive it, and it outlives all FlashValues that use
+//           it.
+// Threads:  One worker.
+#pragma once
+
+#include <memory>
+
+#include "base/delegate.h"
+#include "base/intrusive_list.h"
+#include "base/memory_budget.h"
+#include "base/result.h"
+#include "flash/reader.h"
+#include "local/store_target.h"
+#include "net/loop.h"
+
+namespace kvferry::local {
+
+class FlashValues;
+struct FlashValuesTag;
+
+class FlashReads {
+ public:
+  /// `target` supplies the store's time and keeps the counters.
+  /// REQUIRES: The target's store has a flash log.
+  static base::Result<std::unique_ptr<FlashReads>> open(net::Loop& loop, base::MemoryBudget& budget,
+                                                        StoreTarget& target, bool tries_page_cache);
+  FlashReads(std::unique_ptr<flash::Reader> reader, base::MemoryBudget& budget,
+             StoreTarget& target);
+  FlashReads(const FlashReads&) = delete;
+  FlashReads& operator=(const FlashReads&) = delete;
+  ~FlashReads();
+
+  /// Sets what runs after notify_on_room(). It may also run at other times.
+  void set_room_callback(base::Delegate<void()> callback) { on_room_ = callback; }
+  void notify_on_room() { reader_->notify_on_room(); }
+  /// Cancels all reads, and wakes the objects that wait for them.
+  void shut();
+
+ private:
+  friend class FlashValues;
+
+  void on_readable(unsigned events);
+
+  std::unique_ptr<flash::Reader> reader_;
+  base::MemoryBudget& budget_;
+  StoreTarget& target_;
+  std::unique_ptr<net::FdWatch> watch_;
+  base::Delegate<void()> on_room_;
+  base::List<FlashValues, FlashValuesTag> waiting_;
+};
+
+}  // namespace kvferry::local

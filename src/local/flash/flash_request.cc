@@ -1,0 +1,437 @@
+#include "local/flash/flash_request.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/line_end.h"
+#include "flash/log.h"
+#include "protocol/memcache/token_walker.h"
+#include "request/key_effect.h"
+#include "request/redis_answers.h"
+
+namespace kvferry::local {
+namespace {
+
+/// A retrieval sends what it has when that reaches this size.
+constexpr std::size_t kRetrievalPartBytes = std::size_t{64} * 1024;
+/// Only a part that is not the last can be paused, so a larger reply is sent in two.
+constexpr std::size_t kUnsplitReplyBytesMax = std::size_t{8} * 1024;
+constexpr std::size_t kFlashBufferBytesKept = 4 * kRetrievalPartBytes;
+/// A request looks at no more keys than this when it reads ahead.
+constexpr std::size_t kReadAheadKeysMax = 256;
+
+constexpr std::string_view kRetrievalEnd = "END\r\n";
+constexpr std::string_view kBadChunkLine = "CLIENT_ERROR bad data chunk\r\n";
+
+void recycle_flash_buffer(std::string& buffer) {
+  if (buffer.capacity() > kFlashBufferBytesKept) {
+    std::string().swap(buffer);
+  }
+  buffer.clear();
+}
+
+/// The values of one Redis command or transaction may take as much as its reply may.
+std::size_t redis_value_bytes_max(const base::MemoryBudget& budget) {
+  const std::size_t limit = budget.limit_bytes();
+  return limit == 0 ? kStoreReplyBytesMax : std::min(kStoreReplyBytesMax, limit / 4);
+}
+
+}  // namespace
+
+FlashRequest::FlashRequest(FlashContext& context)
+    : context_(context),
+      values_(context.reads, context.store.memcache_server().store(),
+              base::Delegate<void()>::to<&FlashRequest::on_values_ready>(this)) {}
+
+void FlashRequest::begin(call::Call& call, const memcache::Request& request) {
+  call_ = &call;
+  request_ = request;
+}
+
+void FlashRequest::begin(call::Call& call, const request::RedisAsk& ask, SharedPin pin) {
+  call_ = &call;
+  command_.borrow(ask);
+  pin_ = std::move(pin);
+}
+
+void FlashRequest::begin_removal(std::string_view key) {
+  request_.key = key;
+}
+
+void FlashRequest::reset() {
+  values_.clear();
+  call_ = nullptr;
+  request_ = {};
+  if (is_redis()) {
+    command_.reset();
+  }
+  pin_.reset();
+  recycle_flash_buffer(text_);
+  recycle_flash_buffer(reply_);
+  progress_ = {};
+  account();
+}
+
+void FlashRequest::keep(base::Delegate<void()> on_ready) {
+  on_ready_ = on_ready;
+  progress_.is_kept = true;
+  if (is_redis()) {
+    command_.keep();
+    account();
+    return;
+  }
+  // With this capacity, no later append moves the views.
+  text_.reserve(request_.line.size() + request_.key.size() + request_.keys.size() +
+                std::max<std::size_t>(request_.value.size(), request_.value_bytes) +
+                memcache::kValueEndBytes);
+  for (std::string_view* const view :
+       {&request_.line, &request_.key, &request_.keys, &request_.value}) {
+    const std::size_t begin = text_.size();
+    text_.append(*view);
+    *view = std::string_view(text_).substr(begin);
+  }
+  if (!request_.has_complete_value) {
+    progress_.is_collecting = true;
+    call_->body_sink = this;
+  }
+  account();
+}
+
+void FlashRequest::account() {
+  const std::size_t bytes =
+      progress_.is_kept
+          ? sizeof(*this) + reply_.size() +
+                (is_redis() ? command_.ask().bytes().size()
+                            : request_.line.size() + static_cast<std::size_t>(request_.value_bytes))
+          : 0;
+  if (bytes > charged_bytes_) {
+    context_.budget.charge(bytes - charged_bytes_);
+  } else if (bytes < charged_bytes_) {
+    context_.budget.release(charged_bytes_ - bytes);
+  }
+  charged_bytes_ = bytes;
+}
+
+bool FlashRequest::stores(std::string_view key) const {
+  request::KeyBuffer buffer;
+  return memcache::has_value(request_.command) && request::plain_key(request_, buffer) == key;
+}
+
+bool FlashRequest::is_write() const {
+  return is_redis() ? request::may_write(command_.command())
+                    : !memcache::is_retrieval(request_.command) &&
+                          request_.command != memcache::Command::Mg;
+}
+
+FlashRequest::Wait FlashRequest::advance() {
+  if (call_ == nullptr) {
+    context_.store.memcache_server().forget(request_.key);
+    return Wait::Nothing;
+  }
+  if (progress_.is_collecting || progress_.is_paused) {
+    return progress_.is_collecting ? Wait::Body : Wait::Sink;
+  }
+  Wait wait = Wait::Nothing;
+  while (call_ != nullptr && wait == Wait::Nothing) {
+    wait = progress_.has_run ? Wait::Nothing : run();
+    if (call_ != nullptr && wait == Wait::Nothing) {
+      wait = deliver();
+    }
+  }
+  if (wait != Wait::Nothing) {
+    account();
+  }
+  return wait;
+}
+
+/// Returns Wait::Nothing if it has passed the call on, or has put the next part in `reply_`.
+FlashRequest::Wait FlashRequest::run() {
+  if (context_.refuses_queued_writes && progress_.is_kept && is_write()) {
+    abort();
+    return Wait::Nothing;
+  }
+  if (values_.is_waiting()) {
+    return Wait::Disk;
+  }
+  if (memcache::is_retrieval(request_.command)) {
+    return run_retrieval();
+  }
+  if (lacks_room()) {
+    return Wait::Room;
+  }
+  return is_redis() ? run_redis() : run_memcache();
+}
+
+bool FlashRequest::lacks_room() {
+  if (!is_redis()) {
+    request::KeyBuffer buffer;
+    return memcache::has_value(request_.command) &&
+           must_wait_for(request::plain_key(request_, buffer), request_.value_bytes);
+  }
+  const request::RedisAsk ask = command_.ask();
+  const std::span<const std::string_view> keys = context_.keys.growing(ask);
+  return std::ranges::any_of(keys, [&](std::string_view key) {
+    return must_wait_for(key, ask.bytes().size() / keys.size());
+  });
+}
+
+bool FlashRequest::must_wait_for(std::string_view key, std::uint64_t value_bytes) {
+  if (key.empty() || key.size() > store::kKeyBytesMax ||
+      !items().should_wait(store::Key(key), value_bytes)) {
+    return false;
+  }
+  // Waiting writes hold their values, and sessions refuse requests at the memory limit.
+  const std::size_t limit = context_.budget.limit_bytes();
+  if (limit != 0 && context_.budget.used_bytes() > limit / 2) {
+    return false;
+  }
+  if (context_.stalled_at &&
+      *context_.stalled_at != items().config().flash->stats().objects_written) {
+    context_.stalled_at.reset();
+  }
+  return !context_.stalled_at;
+}
+
+FlashRequest::Wait FlashRequest::run_memcache() {
+  if (!needs_values(request_)) {
+    context_.store.send(*std::exchange(call_, nullptr), request_);
+    return Wait::Nothing;
+  }
+  if (!request_.has_complete_value) {
+    return Wait::Body;
+  }
+  request::KeyBuffer buffer;
+  store::Loan loan(items(), &values_);
+  values_.replace(loan, request::plain_key(request_, buffer));
+  if (values_.is_waiting()) {
+    return Wait::Disk;
+  }
+  call::Call child;
+  child.sink = this;
+  child.origin = call_->origin;
+  context_.store.send(child, request_);
+  progress_.has_run = true;
+  return Wait::Nothing;
+}
+
+FlashRequest::Wait FlashRequest::run_retrieval() {
+  call::Call child;
+  child.sink = this;
+  child.origin = call_->origin;
+  memcache::Request single = request_;
+  single.key_count = 1;
+  memcache::KeyWalker keys(request_.keys);
+  for (single.key = keys.next(); !single.key.empty(); single.key = keys.next()) {
+    if (reply_.size() >= kRetrievalPartBytes) {
+      progress_.code = memcache::ReplyCode::Value;
+      return Wait::Nothing;
+    }
+    store::Loan loan(items(), &values_);
+    values_.replace(loan, single.key);
+    if (values_.is_waiting()) {
+      read_keys_ahead(kReadAheadBytes);
+      return Wait::Disk;
+    }
+    single.keys = single.key;
+    context_.store.send(child, single);
+    if (progress_.code == memcache::ReplyCode::ClientError) {
+      progress_.has_run = true;  // The expiry of a gat is invalid, which shows at the first key.
+      return Wait::Nothing;
+    }
+    progress_.has_hit = progress_.has_hit || progress_.code == memcache::ReplyCode::Value;
+    reply_.resize(reply_.size() - kRetrievalEnd.size());
+    request_.keys = keys.rest();
+  }
+  reply_ += kRetrievalEnd;
+  progress_.code = progress_.has_hit ? memcache::ReplyCode::Value : memcache::ReplyCode::End;
+  progress_.has_run = true;
+  return Wait::Nothing;
+}
+
+FlashRequest::Wait FlashRequest::run_redis() {
+  const std::span<const std::string_view> keys = context_.keys.with_needed_values(command_.ask());
+  if (keys.empty()) {
+    send_redis(*std::exchange(call_, nullptr));
+    return Wait::Nothing;
+  }
+  store::Loan loan(items(), &values_);
+  const std::size_t bytes_max = redis_value_bytes_max(context_.budget);
+  if (keys.size() == 1) {
+    values_.replace(loan, keys.front());
+  } else if (!std::ranges::all_of(keys, [&](std::string_view key) {
+               return values_.add(loan, key,
+                                  context_.budget.is_exhausted() ? kReadAheadBytes : bytes_max);
+             })) {
+    context_.store.memcache_server().stats().count(StoreCount::FlashNoMemory);
+    finish_with(
+        "-OVERLOAD kvferry: the command has not run, because its values on flash do not fit in "
+        "memory_limit; ask for fewer values at once\r\n",
+        memcache::ReplyCode::ServerError, call::not_sent(call::FailureKind::Overload));
+    return Wait::Nothing;
+  }
+  if (values_.is_waiting()) {
+    return Wait::Disk;
+  }
+  call::Call child;
+  child.sink = this;
+  child.origin = call_->origin;
+  send_redis(child);
+  progress_.has_run = true;
+  return Wait::Nothing;
+}
+
+void FlashRequest::send_redis(call::Call& call) {
+  const request::RedisAsk ask = command_.ask();
+  if (pin_ == nullptr) {
+    ask.send(call, context_.store);
+  } else if (ask.is_block()) {
+    pin_->execute(call, *ask.block);
+  } else {
+    pin_->send(call, *ask.request);
+  }
+}
+
+void FlashRequest::read_ahead(std::size_t bytes_max) {
+  if (!std::exchange(progress_.has_read_ahead, true) && call_ != nullptr && !progress_.has_run) {
+    read_keys_ahead(bytes_max);
+  }
+}
+
+void FlashRequest::read_keys_ahead(std::size_t bytes_max) {
+  if (context_.budget.is_exhausted()) {
+    return;
+  }
+  store::Loan loan(items(), nullptr);
+  std::size_t count = 0;
+  const auto add = [&](std::string_view key) {
+    return !key.empty() && ++count <= kReadAheadKeysMax && values_.add(loan, key, bytes_max);
+  };
+  if (is_redis()) {
+    for (const std::string_view key : context_.keys.with_needed_values(command_.ask())) {
+      if (!add(key)) {
+        return;
+      }
+    }
+  } else if (memcache::is_retrieval(request_.command)) {
+    memcache::KeyWalker keys(request_.keys);
+    while (add(keys.next())) {
+    }
+  } else if (needs_values(request_)) {
+    request::KeyBuffer buffer;
+    add(request::plain_key(request_, buffer));
+  }
+}
+
+call::Flow FlashRequest::on_reply(call::Call& /*call*/, const call::ReplyPart& part) {
+  reply_.append(part.bytes);
+  progress_.code = part.code;
+  progress_.failure = part.failure;
+  return call::Flow::Continue;
+}
+
+void FlashRequest::finish_with(std::string_view error, memcache::ReplyCode code,
+                               call::Failure failure) {
+  reply_.assign(error);
+  progress_.code = code;
+  progress_.failure = failure;
+  progress_.has_run = true;
+}
+
+FlashRequest::Wait FlashRequest::deliver() {
+  if (progress_.has_run) {
+    values_.clear();
+  }
+  const bool is_split = reply_.size() > kUnsplitReplyBytesMax &&
+                        reply_.find('\n') < reply_.size() - base::kLineEnd.size();
+  if (!progress_.has_run || is_split) {
+    const std::size_t size = reply_.size() - (progress_.has_run ? base::kLineEnd.size() : 0);
+    progress_.is_paused =
+        send_part(std::string_view(reply_).substr(0, size), false) == call::Flow::Pause;
+    reply_.erase(0, size);
+    if (progress_.is_paused || !progress_.has_run) {
+      return progress_.is_paused ? Wait::Sink : Wait::Nothing;
+    }
+  }
+  send_part(reply_, true);
+  return Wait::Nothing;
+}
+
+call::Flow FlashRequest::send_part(std::string_view bytes, bool is_last) {
+  call::Call& call = *call_;
+  if (is_last) {
+    call_ = nullptr;
+  } else {
+    call.source = this;
+    call.is_half_done = !progress_.has_run;
+  }
+  return call.sink->on_reply(call, {.bytes = bytes,
+                                    .code = progress_.code,
+                                    .is_first = !std::exchange(progress_.has_begun, true),
+                                    .is_last = is_last,
+                                    .is_sure = progress_.has_run,
+                                    .failure = is_last ? progress_.failure : call::Failure{}});
+}
+
+void FlashRequest::resume(call::Call& /*call*/) {
+  progress_.is_paused = false;
+  on_ready_();
+}
+
+void FlashRequest::discard(call::Call& call) {
+  finish_with({}, progress_.code);
+  resume(call);
+}
+
+void FlashRequest::abort() {
+  values_.clear();
+  if (call_ == nullptr) {
+    return;
+  }
+  if (progress_.has_run) {
+    send_part(reply_, true);
+    return;
+  }
+  call::Call& call = *std::exchange(call_, nullptr);
+  if (progress_.is_collecting && call.body_source != nullptr) {
+    call.body_source->discard_body(call);
+  }
+  constexpr call::FailureKind kKind = call::FailureKind::Draining;
+  if (is_redis()) {
+    request::refuse_redis(call, "ERR kvferry: the server is ending; the command has not run",
+                          kKind);
+    return;
+  }
+  call.sink->on_reply(call, {.bytes = "SERVER_ERROR the server is ending\r\n",
+                             .code = progress_.has_begun ? memcache::ReplyCode::Value
+                                                         : memcache::ReplyCode::ServerError,
+                             .is_first = !progress_.has_begun,
+                             .is_last = true,
+                             .is_broken = progress_.has_begun,
+                             .failure = {.kind = kKind, .may_have_run = progress_.has_hit}});
+}
+
+call::Flow FlashRequest::on_body(call::Call& /*call*/, std::string_view bytes, bool is_last) {
+  const auto begin = static_cast<std::size_t>(request_.value.data() - text_.data());
+  const auto value_bytes = static_cast<std::size_t>(request_.value_bytes);
+  text_.append(bytes.substr(0, begin + value_bytes + memcache::kValueEndBytes - text_.size()));
+  if (!is_last) {
+    return call::Flow::Continue;
+  }
+  const std::string_view body = std::string_view(text_).substr(begin);
+  if (body.size() != value_bytes + memcache::kValueEndBytes || !body.ends_with(base::kLineEnd)) {
+    finish_with(kBadChunkLine, memcache::ReplyCode::ClientError);
+  }
+  request_.value = body.substr(0, value_bytes);
+  request_.has_complete_value = true;
+  progress_.is_collecting = false;
+  on_ready_();
+  return call::Flow::Continue;
+}
+
+void FlashRequest::on_body_lost(call::Call& /*call*/) {
+  finish_with(kBadChunkLine, memcache::ReplyCode::ClientError);
+  progress_.is_collecting = false;
+  on_ready_();
+}
+
+}  // namespace kvferry::local

@@ -1,0 +1,144 @@
+// FlashRequest: one request to a store with a flash tier, from its arrival to the end of its reply.
+//
+//   begin() -> advance() --Nothing--> reset()
+//                 ^   \--any other Wait--> keep(), the first time
+//                 +---- on_ready, or the owner's retry after Wait::Room
+//
+// A request that needs values runs under a store::Loan with a buffer as its sink, so the lent
+// values never have to outlive a pause. Any other request is passed on with its own call.
+//
+// Threads: One worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/delegate.h"
+#include "base/memory_budget.h"
+#include "call/call.h"
+#include "call/redis_pin.h"
+#include "local/embedded_store.h"
+#include "local/flash/flash_reads.h"
+#include "local/flash/flash_values.h"
+#include "local/flash/request_keys.h"
+#include "protocol/memcache/request.h"
+#include "request/redis_ask.h"
+#include "request/route_command.h"
+
+namespace kvferry::local {
+
+/// A client's later keys and requests are read ahead while their values fit in this.
+inline constexpr std::size_t kReadAheadBytes = std::size_t{2} << 20;
+
+/// What the requests of one worker share.
+struct FlashContext {
+  EmbeddedStore& store;
+  FlashReads& reads;
+  base::MemoryBudget& budget;
+  RedisKeyFinder keys{};
+  /// Set when a write has given up waiting for memory, to the log's count of written values. No
+  /// write waits until that count has changed.
+  std::optional<std::uint64_t> stalled_at{};
+  bool refuses_queued_writes = false;
+};
+
+/// Queued requests keep a pin alive after its client has released it.
+using SharedPin = std::shared_ptr<call::RedisPin>;
+
+class FlashRequest final : private call::ReplySink,
+                           private call::ReplySource,
+                           private call::BodySink {
+ public:
+  enum class Wait : std::uint8_t {
+    Nothing,  // The request has ended.
+    Disk,
+    Room,  // The write would evict items that are about to move to flash.
+    Sink,  // The reply is paused.
+    Body,  // The value of a streamed request is still arriving.
+  };
+
+  explicit FlashRequest(FlashContext& context);
+  FlashRequest(const FlashRequest&) = delete;
+  FlashRequest& operator=(const FlashRequest&) = delete;
+  virtual ~FlashRequest() { reset(); }
+
+  // These borrow the request's bytes until keep().
+
+  void begin(call::Call& call, const memcache::Request& request);
+  /// A `pin` that is not null takes the store's place.
+  void begin(call::Call& call, const request::RedisAsk& ask, SharedPin pin);
+  /// Makes this a removal of `key` that has no call and no reply.
+  void begin_removal(std::string_view key);
+
+  /// Copies the request. `on_ready` runs when advance() may get further, and may destroy this.
+  void keep(base::Delegate<void()> on_ready);
+  Wait advance();
+  /// Starts to read the values that the request will need, within `bytes_max`. Only the first call
+  /// has an effect.
+  void read_ahead(std::size_t bytes_max);
+  /// Fails the request, because the server is ending.
+  void abort();
+  void reset();
+
+  /// Tells the sink of the paused reply that other calls wait behind it.
+  void report_blocking() { call_->sink->on_blocked(*call_); }
+  /// Returns whether this is a memcached request that stores a value under `key`.
+  bool stores(std::string_view key) const;
+  std::size_t value_bytes() const noexcept { return values_.bytes(); }
+
+ private:
+  bool is_redis() const noexcept { return !command_.is_empty(); }
+  bool is_write() const;
+  store::Store& items() { return context_.store.memcache_server().store(); }
+
+  Wait run();
+  Wait run_memcache();
+  Wait run_retrieval();
+  Wait run_redis();
+  void send_redis(call::Call& call);
+  bool lacks_room();
+  bool must_wait_for(std::string_view key, std::uint64_t value_bytes);
+  void read_keys_ahead(std::size_t bytes_max);
+  void finish_with(std::string_view error, memcache::ReplyCode code, call::Failure failure = {});
+  Wait deliver();
+  call::Flow send_part(std::string_view bytes, bool is_last);
+  void account();
+  void on_values_ready() { on_ready_(); }
+
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  void resume(call::Call& call) override;
+  void discard(call::Call& call) override;
+  call::Flow on_body(call::Call& call, std::string_view bytes, bool is_last) override;
+  void on_body_lost(call::Call& call) override;
+
+  /// How far the request has got.
+  struct Progress {
+    bool is_kept = false;
+    bool is_collecting = false;  // The body is being appended to `text_`.
+    bool has_read_ahead = false;
+    bool has_hit = false;
+    bool has_run = false;    // `reply_` holds all the rest of the reply.
+    bool has_begun = false;  // The sink has received a part.
+    bool is_paused = false;
+    memcache::ReplyCode code{};
+    call::Failure failure{};
+  };
+
+  FlashContext& context_;
+  FlashValues values_;
+  base::Delegate<void()> on_ready_;
+  call::Call* call_ = nullptr;
+  memcache::Request request_;  // For a retrieval, `keys` are those that have yet to run.
+  std::string text_;           // It holds the bytes of `request_` after keep().
+  request::RouteCommand command_;
+  SharedPin pin_;
+  std::string reply_;
+  Progress progress_;
+  std::size_t charged_bytes_ = 0;
+};
+
+}  // namespace kvferry::local

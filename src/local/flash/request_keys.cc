@@ -1,0 +1,92 @@
+#include "local/flash/request_keys.h"
+
+#include <algorithm>
+
+#include "local/redis/store_commands.h"
+#include "protocol/memcache/meta_flags.h"
+#include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_errors.h"
+#include "protocol/redis_commands/command_table.h"
+
+namespace kvferry::local {
+namespace {
+
+bool needs_redis_values(const redis::Request& request) {
+  static const std::vector<bool> kIgnoresValues = [] {
+    std::vector<bool> by_id(redis::command_count(), false);
+    for (const std::string_view name :
+         {"del",     "exists",  "expire",    "expireat",    "expiretime", "mset",   "msetnx",
+          "persist", "pexpire", "pexpireat", "pexpiretime", "psetex",     "pttl",   "setex",
+          "setnx",   "strlen",  "touch",     "ttl",         "type",       "unlink", "watch"}) {
+      by_id[redis::find_command(name)->id] = true;
+    }
+    return by_id;
+  }();
+  static const redis::Command* const kSet = redis::find_command("set");
+  constexpr std::size_t kSetOptionsAt = 3;
+  if (request.command.id == kSet->id) {
+    return request.args.size() > kSetOptionsAt &&
+           std::ranges::any_of(request.args.subspan(kSetOptionsAt),
+                               [](std::string_view word) { return is_word(word, "get"); });
+  }
+  return request.command.id >= kIgnoresValues.size() || !kIgnoresValues[request.command.id];
+}
+
+bool may_grow(const redis::Request& request) {
+  return (request.command.flags & redis::kDenyOom) != 0;
+}
+
+}  // namespace
+
+bool needs_values(const memcache::Request& request) {
+  switch (request.command) {
+    case memcache::Command::Append:
+    case memcache::Command::Prepend:
+    case memcache::Command::Incr:
+    case memcache::Command::Decr:
+    case memcache::Command::Ma:
+      return true;
+    case memcache::Command::Mg:
+      return memcache::parse_meta_flags(request).has('v');
+    case memcache::Command::Ms: {
+      const char mode = memcache::parse_meta_flags(request).mode;
+      return mode == 'A' || mode == 'P';
+    }
+    default:
+      return memcache::is_retrieval(request.command);
+  }
+}
+
+std::span<const std::string_view> RedisKeyFinder::with_needed_values(const request::RedisAsk& ask) {
+  return find(ask, needs_redis_values);
+}
+
+std::span<const std::string_view> RedisKeyFinder::growing(const request::RedisAsk& ask) {
+  return find(ask, may_grow);
+}
+
+std::span<const std::string_view> RedisKeyFinder::find(const request::RedisAsk& ask,
+                                                       Filter filter) {
+  if (keys_.capacity() > redis::kKeysKept) {
+    std::vector<std::string_view>().swap(keys_);
+  }
+  keys_.clear();
+  const auto add_keys = [&](const redis::Request& request) {
+    if (!filter(request) || !redis::has_good_count(request.command, request.arg_count)) {
+      return true;
+    }
+    redis::find_keys(request.command, request.args, places_);
+    for (const redis::KeyPlace& place : places_.all()) {
+      keys_.push_back(request.args[place.index]);
+    }
+    return true;
+  };
+  if (ask.is_block()) {
+    redis::for_each_request(*ask.block, add_keys);
+  } else {
+    add_keys(*ask.request);
+  }
+  return keys_;
+}
+
+}  // namespace kvferry::local

@@ -1,0 +1,63 @@
+#include "route/near_flash.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "store/loan.h"
+
+namespace kvferry::route {
+
+NearFlash::Wait::Wait(NearFlash& flash)
+    : owner(flash),
+      values(flash.reads_, flash.store_, base::Delegate<void()>::to<&Wait::on_ready>(this)) {}
+
+store::ReadResult NearFlash::read(std::string_view key, const store::ReadOptions& options,
+                                  store::Instant now, store::ItemVisitor visit) {
+  may_wait_ = restarted_ == nullptr;
+  if (may_wait_ && spare_.empty()) {
+    spare_.emplace_back(*this);
+  }
+  local::FlashValues& values =
+      may_wait_ ? spare_.front().values : std::exchange(restarted_, nullptr)->values;
+  store::Loan loan(store_, &values);
+  if (may_wait_) {
+    values.clear();
+    values.replace(loan, key);
+  }
+  return store_.read(store::Key(key), options, now, visit);
+}
+
+bool NearFlash::wait(int client_fd, base::Callback<void()> restart) {
+  if (!may_wait_ || !spare_.front().values.is_waiting()) {
+    return false;
+  }
+  Wait& made = spare_.front();
+  made.place = spare_.begin();
+  made.client_fd = client_fd;
+  made.restart = std::move(restart);
+  waits_.splice(waits_.end(), spare_);
+  return true;
+}
+
+void NearFlash::end_waits(int client_fd) {
+  for (;;) {
+    const auto found = std::ranges::find(waits_, client_fd, &Wait::client_fd);
+    if (found == waits_.end()) {
+      return;
+    }
+    restart(*found);
+  }
+}
+
+void NearFlash::restart(Wait& wait) {
+  if (!wait.restart) {
+    return;  // No request has waited for this read.
+  }
+  std::list<Wait> own;
+  own.splice(own.end(), waits_, wait.place);
+  restarted_ = &wait;
+  wait.restart();
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,24 @@
+// Opens the flash log that a configuration describes.
+//
+// Threads: The control thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "base/log.h"
+#include "base/result.h"
+#include "config/model.h"
+#include "flash/log.h"
+
+namespace kvferry::runtime {
+
+/// Returns a paused log, or null if `process` has no flash tier. The log reports to `log`.
+base::Result<std::unique_ptr<flash::Log>> open_flash_tier(
+    const config::ProcessOptions& process, base::Log& log,
+    const std::function<bool()>& is_interrupted);
+
+/// Returns the settings that a reload may change.
+flash::Tuning flash_tuning_of(const config::FlashOptions& options);
+
+}  // namespace kvferry::runtime

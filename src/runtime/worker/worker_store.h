@@ -1,0 +1,78 @@
+// WorkerStore: a worker's access to the embedded store, with or without a flash tier.
+//
+// Lifetime: Everything that its Setup names outlives it.
+// Threads:  One worker.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string_view>
+
+#include "base/delegate.h"
+#include "base/memory_budget.h"
+#include "base/result.h"
+#include "call/target.h"
+#include "local/embedded_store.h"
+#include "local/store_clock.h"
+#include "local/store_exchange.h"
+#include "local/store_hub.h"
+#include "local/store_target.h"
+#include "net/loop.h"
+#include "net/timer.h"
+#include "stats/stats_registry.h"
+#include "store/store.h"
+
+namespace kvferry::local {
+class FlashGate;
+}  // namespace kvferry::local
+
+namespace kvferry::runtime {
+
+class WorkerStore {
+ public:
+  struct Setup {
+    std::size_t index;
+    net::Loop& loop;
+    base::MemoryBudget& budget;
+    stats::StatsRegistry& registry;
+    store::Store& items;
+    local::StoreExchange& exchange;
+    const local::StoreClock& clock;
+    const local::StoreTargetOptions& options;
+  };
+
+  explicit WorkerStore(const Setup& setup);
+  WorkerStore(const WorkerStore&) = delete;
+  WorkerStore& operator=(const WorkerStore&) = delete;
+  ~WorkerStore();
+
+  /// Prepares for reads from the store's flash tier, if it has one. Call this before target().
+  base::Result<void> open_flash(bool tries_page_cache);
+  call::Target& target();
+  local::StoreTarget& memcache_server() { return store_.memcache_server(); }
+  /// Returns the receiver of the keys whose values a listener has refused as too large.
+  base::Delegate<void(std::string_view)> on_value_too_large();
+
+  void read_clock() { memcache_server().set_now(clock_.now()); }
+  /// Makes the writes that wait for the flash tier fail, because a successor has copied the store.
+  void refuse_queued_writes();
+  /// Ends all waits for the flash tier.
+  void shut();
+  /// Removes this worker's counters from the registry.
+  void leave_registry() { registry_.remove(memcache_server().stats()); }
+
+ private:
+  void tick_clock();
+
+  net::Loop& loop_;
+  base::MemoryBudget& budget_;
+  stats::StatsRegistry& registry_;
+  const local::StoreClock& clock_;
+  local::StoreHub hub_;
+  local::EmbeddedStore store_;
+  std::unique_ptr<local::FlashReads> flash_reads_;  // Both are null without a flash tier.
+  std::unique_ptr<local::FlashGate> flash_gate_;
+  net::Timer clock_timer_;
+};
+
+}  // namespace kvferry::runtime
