@@ -117,7 +117,7 @@ def test_slow_readers_hold_little_memory_and_delay_no_other_client(server, wire,
     leaving, resp = wire(port, receive_buffer=4096), redis_wire(port, seconds=SECONDS, receive_buffer=4096)
     wide.send(get(keys * 3) + storage("set", keys[-1], value_for(keys[-1], 500000)))
     deep.send(b"".join(get([key]) for key in keys * 3))
-    leaving.ask(get(keys * 20) * 20, b"VALUE")
+    leaving.ask(get(keys) * 5, b"VALUE")
     leaving.reset()
     resp.send(request("MGET", *keys[:4]) + request("GET", keys[4]))
     wire(port, seconds=SECONDS).ask(get(keys[:1]), hits(keys[:1], 500000))

@@ -21,7 +21,7 @@ def near_cache(folder, protocol: str, backend) -> str:
 
 
 def ports_of(server):
-    return next(port for name, port in server.listeners() if name != "own"), server.port("own")
+    return server.port("routes"), server.port("store")
 
 
 def wait_on_flash(port: int, count: int):

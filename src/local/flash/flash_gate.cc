@@ -99,7 +99,8 @@ void FlashGate::admit(const call::Origin& origin, RequestPtr request) {
     found->second.push_back(std::move(request), origin.started < loop_.now());
     return;
   }
-  const FlashRequest::Wait wait = request->advance();
+  std::size_t sent_bytes = 0;
+  const FlashRequest::Wait wait = request->advance(sent_bytes);
   if (wait == FlashRequest::Wait::Nothing) [[likely]] {
     put_back(std::move(request));
   } else {
@@ -151,7 +152,10 @@ void FlashGate::on_room() {
 }
 
 FlashGate::Queue::Queue(FlashGate& gate, ClientId id)
-    : gate_(gate), id_(std::move(id)), timer_(net::Timer::Callback::to<&Queue::on_timer>(this)) {}
+    : gate_(gate),
+      id_(std::move(id)),
+      timer_(net::Timer::Callback::to<&Queue::on_timer>(this)),
+      task_(net::Task::Callback::to<&Queue::advance>(this)) {}
 
 void FlashGate::Queue::push_front(RequestPtr request, FlashRequest::Wait wait) {
   request->keep(base::Delegate<void()>::to<&Queue::advance>(this));
@@ -177,8 +181,9 @@ void FlashGate::Queue::advance() {
   if (std::exchange(is_advancing_, true)) {
     return;
   }
+  std::size_t sent_bytes = 0;
   while (!requests_.empty()) {
-    const FlashRequest::Wait wait = requests_.front()->advance();
+    const FlashRequest::Wait wait = requests_.front()->advance(sent_bytes);
     if (wait != FlashRequest::Wait::Nothing) {
       is_advancing_ = false;
       note(wait);
@@ -217,6 +222,8 @@ void FlashGate::Queue::note(FlashRequest::Wait wait) {
   }
   if (wait == FlashRequest::Wait::Disk) {
     read_ahead();
+  } else if (wait == FlashRequest::Wait::Yield) {
+    gate_.loop_.defer(task_);
   }
 }
 

@@ -88,6 +88,7 @@ class FlashGate final : public call::Target {
     std::deque<RequestPtr> requests_;
     FlashRequest::Wait wait_ = FlashRequest::Wait::Nothing;  // That of the first request.
     net::Timer timer_;
+    net::Task task_;
     bool is_advancing_ = false;
     bool has_late_request_ = false;
   };

@@ -17,6 +17,8 @@ constexpr std::size_t kRetrievalPartBytes = std::size_t{64} * 1024;
 /// Only a part that is not the last can be paused, so a larger reply is sent in two.
 constexpr std::size_t kUnsplitReplyBytesMax = std::size_t{8} * 1024;
 constexpr std::size_t kFlashBufferBytesKept = 4 * kRetrievalPartBytes;
+/// A sink whose client has left never pauses, so this bounds the work between two other events.
+constexpr std::size_t kYieldBytes = std::size_t{1} << 20;
 /// A request looks at no more keys than this when it reads ahead.
 constexpr std::size_t kReadAheadKeysMax = 256;
 
@@ -123,7 +125,7 @@ bool FlashRequest::is_write() const {
                           request_.command != memcache::Command::Mg;
 }
 
-FlashRequest::Wait FlashRequest::advance() {
+FlashRequest::Wait FlashRequest::advance(std::size_t& sent_bytes) {
   if (call_ == nullptr) {
     context_.store.memcache_server().forget(request_.key);
     return Wait::Nothing;
@@ -133,8 +135,11 @@ FlashRequest::Wait FlashRequest::advance() {
   }
   Wait wait = Wait::Nothing;
   while (call_ != nullptr && wait == Wait::Nothing) {
-    wait = progress_.has_run ? Wait::Nothing : run();
+    if (!progress_.has_run) {
+      wait = sent_bytes < kYieldBytes ? run() : Wait::Yield;
+    }
     if (call_ != nullptr && wait == Wait::Nothing) {
+      sent_bytes += reply_.size();
       wait = deliver();
     }
   }

@@ -2,7 +2,7 @@
 //
 //   begin() -> advance() --Nothing--> reset()
 //                 ^   \--any other Wait--> keep(), the first time
-//                 +---- on_ready, or the owner's retry after Wait::Room
+//                 +---- on_ready, or the owner's retry after Room or Yield
 //
 // A request that needs values runs under a store::Loan with a buffer as its sink, so the lent
 // values never have to outlive a pause. Any other request is passed on with its own call.
@@ -56,9 +56,10 @@ class FlashRequest final : private call::ReplySink,
   enum class Wait : std::uint8_t {
     Nothing,  // The request has ended.
     Disk,
-    Room,  // The write would evict items that are about to move to flash.
-    Sink,  // The reply is paused.
-    Body,  // The value of a streamed request is still arriving.
+    Room,   // The write would evict items that are about to move to flash.
+    Sink,   // The reply is paused.
+    Body,   // The value of a streamed request is still arriving.
+    Yield,  // The client has had its share of this event-loop iteration.
   };
 
   explicit FlashRequest(FlashContext& context);
@@ -76,7 +77,8 @@ class FlashRequest final : private call::ReplySink,
 
   /// Copies the request. `on_ready` runs when advance() may get further, and may destroy this.
   void keep(base::Delegate<void()> on_ready);
-  Wait advance();
+  /// Adds the bytes of the reply that it sends to `sent_bytes`, and yields when that is large.
+  Wait advance(std::size_t& sent_bytes);
   /// Starts to read the values that the request will need, within `bytes_max`. Only the first call
   /// has an effect.
   void read_ahead(std::size_t bytes_max);
