@@ -13,7 +13,7 @@ namespace kvferry::config {
 namespace {
 
 template <auto Member>
-constexpr Binding<FlashOptions> kFlashField = kField<FlashOptions, Member>;
+constexpr auto kFlashField = kField<FlashOptions, Member>;
 
 void read_fragmentation(FlashOptions& flash, const Value& value, Reader& reader) {
   const char* const end = value.text.data() + value.text.size();
