@@ -48,7 +48,7 @@ class ItemSpace {
   /// Removes the item of `slot` when it has expired or was flushed; returns whether it had.
   bool remove_if_gone(const Key& key, const Slot& slot, Instant now) noexcept;
   bool is_expired(const Record& record, Instant now) const noexcept {
-    return has_passed(record.exptime(), now);
+    return record.has(kHasExptime) && has_passed(record.exptime(), now);
   }
   bool is_flushed(const Record& record) const noexcept {
     return flushed_segments_ > 0 && Segment::of(record).generation != generation_;

@@ -53,26 +53,31 @@ void Shard::use(Slot& slot, Instant now) {
 }
 
 ItemView Shard::view_of(const Record& record, Instant now) {
-  return ItemView{
+  const Instant exptime = record.exptime();
+  ItemView view{
       .key = record.key(),
-      .value = record.is_stub() ? std::string_view{} : record.inline_value(),
+      .value = record.inline_value(),
       .cas = record.cas(),
       .value_bytes = static_cast<std::uint32_t>(record.value_bytes()),
       .client_flags = record.client_flags(),
       .idle_seconds = record.idle_seconds(now),
-      .exptime = record.exptime(),
-      .exptime_before = record.exptime(),
+      .exptime = exptime,
+      .exptime_before = exptime,
       .is_large = record.has(kLarge),
       .was_fetched = record.has(kFetched),
       .is_base64_key = record.has(kBase64Key),
       .is_stale = record.has(kStale),
       .was_won = record.has(kWon),
-      .is_on_flash = record.is_stub(),
       .footprint_bytes = static_cast<std::uint32_t>(record.footprint_bytes()),
       .shard = this,
       .pieces = record.has(kLarge) ? record.first_piece() : nullptr,
-      .record = &record,
   };
+  if (record.is_stub()) [[unlikely]] {
+    view.value = {};
+    view.is_on_flash = true;
+    view.record = &record;
+  }
+  return view;
 }
 
 ReadResult Shard::read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit) {
@@ -100,7 +105,7 @@ ReadResult Shard::read(const Key& key, const ReadOptions& options, Instant now, 
     return result;
   }
 
-  const Instant exptime_before = slot.record().exptime();
+  const Instant exptime_before = slot.record().has(kHasExptime) ? slot.record().exptime() : kNever;
   if (options.exptime.has_value() && result.status == ReadStatus::Hit) {
     slot = give_exptime(key, slot, *options.exptime, now);
     if (!slot) {

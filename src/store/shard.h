@@ -102,8 +102,9 @@ class alignas(64) Shard {
   void set_flash(flash::Log& log, std::uint64_t value_bytes_min);
   bool should_wait(std::uint64_t value_bytes);
   std::optional<flash::Entry> locate(const Key& key, Instant now);
-  /// Repeats a read() that met a stub, with the value that this thread's loan has for it.
-  ReadResult read_lent(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit);
+  /// Works like read(), but takes the value of a stub from this thread's loan.
+  ReadResult read_or_borrow(const Key& key, const ReadOptions& options, Instant now,
+                            ItemVisitor visit);
   void discard(const Key& key, const flash::Entry& entry);
   /// `rest` is what lies in the record. A large value also has `pieces`, which Done takes.
   RestoreStatus restore(const Key& key, const flash::Entry& entry, std::string_view rest,

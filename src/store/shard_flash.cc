@@ -54,8 +54,11 @@ std::optional<flash::Entry> Shard::locate(const Key& key, Instant now) {
   return slot.record().flash_entry();
 }
 
-ReadResult Shard::read_lent(const Key& key, const ReadOptions& options, Instant now,
-                            ItemVisitor visit) {
+ReadResult Shard::read_or_borrow(const Key& key, const ReadOptions& options, Instant now,
+                                 ItemVisitor visit) {
+  if (const ReadResult plain = read(key, options, now, visit); !plain.is_on_flash) {
+    return plain;
+  }
   // The hold makes one step of finding the lent value and reading the stub.
   const bool is_own_hold = hold();
   const std::optional<flash::Entry> entry = locate(key, now);

@@ -119,11 +119,8 @@ void Store::prefetch(std::span<const std::string_view> keys) {
 
 ReadResult Store::read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit) {
   Shard& shard = shard_of(key);
-  const ReadResult result = shard.read(key, options, now, visit);
-  if (result.is_on_flash) [[unlikely]] {
-    return shard.read_lent(key, options, now, visit);
-  }
-  return result;
+  return mover_ == nullptr ? shard.read(key, options, now, visit)
+                           : shard.read_or_borrow(key, options, now, visit);
 }
 
 TouchStatus Store::touch(const Key& key, Instant exptime, Instant now) {

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "flash/format.h"
+#include "flash/owner.h"
 #include "store/key_watch.h"
 #include "tests/unit/store/flash_rig.h"
 
@@ -123,6 +124,45 @@ TEST_F(StoreOnFlash, ALocatedKeyStaysInMemoryUntilTheLoanEnds) {
   settle(*rig_.log);
   EXPECT_TRUE(rig_.is_on_flash("k"));
   EXPECT_EQ(rig_.log->stats().objects_used, 1U);
+}
+
+/// Overwrites a key in each round. Owners take turns at being first, so in every second round this
+/// happens between the store's offer and its commit.
+struct Overwriter final : flash::Owner {
+  Overwriter(Store& target, std::size_t bytes) : store(target), value(bytes, 'a') {}
+
+  void offer(flash::Batch& /*batch*/, const flash::Tuning& /*tuning*/) override {
+    ++value.front();
+    set(store, "k", value);
+  }
+  bool commit(std::size_t, std::string_view, std::string_view, const flash::Entry&) override {
+    return false;
+  }
+  void end_batch() override {}
+  flash::Claim claim(std::string_view, const flash::Entry&, bool) override { return {}; }
+  bool relocate(std::string_view, const flash::Entry&, const flash::Location&) override {
+    return false;
+  }
+
+  Store& store;
+  std::string value;
+};
+
+TEST_F(StoreOnFlash, AValueThatChangesDuringItsWriteStaysInMemory) {
+  for (const std::size_t bytes : {1000, 20'000}) {
+    Overwriter overwriter(store_, bytes);
+    rig_.log->attach(overwriter);
+    int rounds_on_flash = 0;
+    for (int round = 0; round < 4; ++round) {
+      set(store_, "k", overwriter.value);
+      EXPECT_TRUE(rig_.log->work_for_test());
+      EXPECT_TRUE(rig_.client.get("k") == overwriter.value);
+      EXPECT_EQ(rig_.log->stats().objects_used, store_.snapshot().flash_items);
+      rounds_on_flash += rig_.is_on_flash("k") ? 1 : 0;
+    }
+    EXPECT_EQ(rounds_on_flash, 2);
+    rig_.log->detach(overwriter);
+  }
 }
 
 TEST_F(StoreOnFlash, OnlyIdleValuesMoveByAge) {

@@ -111,7 +111,7 @@ TEST(FlashThreads, AWriterAtFullSpeedLosesNothing) {
   const StoreStats stats = rig.store.snapshot();
   EXPECT_EQ(stats.evictions, 0U);
   EXPECT_LE(stats.allocated_bytes, stats.limit_maxbytes);
-  EXPECT_GT(stats.movable_bytes, stats.limit_maxbytes / 3);
+  EXPECT_GT(stats.flash_items, count / 2);
 }
 
 /// Each value is the pattern of its first number, so a reader can check what another thread wrote.
