@@ -29,6 +29,12 @@ bool is_same_file(int first, int second) noexcept {
          one.st_ino == other.st_ino;
 }
 
+bool has_other_contents(int descriptor) noexcept {
+  std::array<char, kMagic.size()> magic{};
+  return size_of_file(descriptor) != 0 && (read_fully({descriptor, 0}, magic) != 0 ||
+                                           std::string_view(magic.data(), magic.size()) != kMagic);
+}
+
 /// Returns 0 or an errno value.
 int write_fully(Extent to, std::span<iovec> parts) noexcept {
   while (!parts.empty()) {
@@ -97,7 +103,28 @@ base::Result<void> FileSet::open() {
     // Entries are read one at a time, so read-ahead would only waste the disk's bandwidth.
     static_cast<void>(posix_fadvise(descriptor, 0, 0, POSIX_FADV_RANDOM));
   }
+  for (const File& file : files_) {
+    if (base::Result<void> marked = mark_if_empty(file); !marked) {
+      return marked;
+    }
+  }
   return {};
+}
+
+base::Result<void> FileSet::mark_if_empty(const File& file) const {
+  if (size_of_file(file.descriptor) != 0) {
+    return {};
+  }
+  // The magic bytes reach the disk before the file grows, so that a start after a crash accepts it.
+  std::array<char, kMagic.size()> magic{};
+  kMagic.copy(magic.data(), magic.size());
+  iovec part{magic.data(), magic.size()};
+  base::Result<void> written = write({.page = file.first_page}, {&part, 1});
+  if (written && fdatasync(file.descriptor) != 0) {
+    const int error = errno;
+    return base::Error::from_errno("cannot write to the flash file " + file.path, error);
+  }
+  return written;
 }
 
 base::Result<void> FileSet::check(const File& file) const {
@@ -112,6 +139,13 @@ base::Result<void> FileSet::check(const File& file) const {
                                                             file.path +
                                                             " are the same file; name it once");
     }
+  }
+  if (!options_.overwrites_other_files && has_other_contents(file.descriptor)) {
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "the flash path " + file.path + " names a file of " +
+                           std::to_string(status.st_size) +
+                           " bytes that is not a kvferry flash file; delete it or choose another "
+                           "path");
   }
   // Growing a file past the limit would raise SIGXFSZ on the caller's thread.
   rlimit limit{};
@@ -153,11 +187,8 @@ base::Result<bool> FileSet::try_prepare() {
 }
 
 void FileSet::report_other_contents(const File& file) const {
-  std::array<char, kMagic.size()> magic{};
-  const bool is_ours = read_fully({file.descriptor, 0}, magic) == 0 &&
-                       std::string_view(magic.data(), magic.size()) == kMagic;
-  const std::uint64_t size = size_of_file(file.descriptor);
-  if (!is_ours && size != 0 && options_.on_notice) {
+  if (has_other_contents(file.descriptor) && options_.on_notice) {
+    const std::uint64_t size = size_of_file(file.descriptor);
     options_.on_notice(Severity::Warning,
                        "overwriting " + file.path + " (" + std::to_string(size) +
                            " bytes), which is not a kvferry flash file; this is expected for a "

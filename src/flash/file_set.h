@@ -2,7 +2,8 @@
 //
 //   open() -> try_prepare() until it returns true -> renew_identity() -> write() ... -> unlock()
 //
-// Nothing in a file changes before this process holds the locks of all files.
+// An empty file gets the magic bytes in open(). Nothing else in a file changes before this process
+// holds the locks of all files.
 // Threads: Any thread may call extent_of() and identity(). The rest needs one thread at a time.
 #pragma once
 
@@ -37,7 +38,7 @@ class FileSet {
   FileSet& operator=(const FileSet&) = delete;
   ~FileSet();
 
-  /// Opens the files, and creates those that are missing.
+  /// Opens and checks the files, and creates those that are missing.
   base::Result<void> open();
   /// Locks and preallocates the files, and gives them headers unless they have matching ones.
   /// Returns false if another process holds a lock; locked_path() then names the file.
@@ -72,6 +73,7 @@ class FileSet {
   /// Returns the identity in the files' headers, or 0 unless all files match the options.
   std::uint64_t read_identity() const;
   base::Result<void> check(const File& file) const;
+  base::Result<void> mark_if_empty(const File& file) const;
   base::Result<void> allocate(const File& file) const;
   void report_other_contents(const File& file) const;
 

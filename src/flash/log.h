@@ -30,8 +30,8 @@ struct LogParts;
 
 class Log {
  public:
-  /// Locks and preallocates the files. A file with other contents, such as memcached's extstore
-  /// file, is reused with a warning. The new log is paused once.
+  /// Locks and preallocates the files. A file with other contents is an error, unless the options
+  /// allow overwriting it. The new log is paused once.
   static base::Result<std::unique_ptr<Log>> open(const LogOptions& options);
   explicit Log(std::unique_ptr<LogParts> parts);
   Log(const Log&) = delete;

@@ -50,6 +50,8 @@ struct LogOptions {
   /// Set this in the new process of an upgrade in place. A locked file is then no error: the log
   /// serves reads, and starts to write once the old process has released the lock.
   bool waits_for_lock = false;
+  /// A file with other contents is then overwritten with a warning. Otherwise it is an error.
+  bool overwrites_other_files = false;
   /// Receives sentences for the operator's log, on any thread. It must not call the log.
   std::function<void(Severity, std::string_view)> on_notice{};
 };

@@ -9,6 +9,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "flash/file_set.h"
 #include "flash/format.h"
 #include "flash/owner.h"
 #include "tests/support/temp_folder.h"
@@ -79,11 +80,39 @@ TEST(FlashLog, BadOptionsAndPathsAreExplained) {
   EXPECT_THAT(error_of(options_of(path)), HasSubstr("ulimit -f"));
 }
 
-TEST(FlashLog, AFileWithOtherContentsIsReusedWithOneWarning) {
+TEST(FlashLog, AFileWithOtherContentsIsRefusedAndUnchanged) {
+  const test::TempFolder folder;
+  const std::string path = folder.file("f");
+  std::filesystem::create_symlink(path, folder.file("link"));
+  // A disk image begins with zeros.
+  for (const std::string& contents :
+       {std::string("x"), std::string("pools: {}\n"), std::string(40'000, '\0') + "image"}) {
+    folder.write("f", contents);
+    EXPECT_THAT(error_of(options_of(path)),
+                testing::AllOf(HasSubstr(path), HasSubstr("not a kvferry flash file"),
+                               HasSubstr("delete it or choose another path")));
+    LogOptions options = options_of(folder.file("new"));
+    options.files.push_back({folder.file("link"), kMiB});
+    options.waits_for_lock = true;
+    EXPECT_THAT(error_of(options), HasSubstr("not a kvferry flash file"));
+    EXPECT_TRUE(read_file(path) == contents);
+  }
+}
+
+TEST(FlashLog, AFileThatACrashLeftWithoutAHeaderIsAccepted) {
+  const test::TempFolder folder;
+  const LogOptions options = options_of(folder.file("f"));
+  ASSERT_TRUE(FileSet(options).open().has_value());
+  std::filesystem::resize_file(folder.file("f"), 8 * kMiB);
+  EXPECT_EQ(error_of(options), "");
+}
+
+TEST(FlashLog, AFileWithOtherContentsIsOverwrittenOnRequestWithOneWarning) {
   const test::TempFolder folder;
   folder.write("f", "items of memcached");
   Notices notices;
   LogOptions options = options_of(folder.file("f"));
+  options.overwrites_other_files = true;
   notices.listen(options);
   open_log(options);
   open_log(options);
