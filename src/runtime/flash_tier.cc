@@ -42,6 +42,7 @@ flash::LogOptions flash_log_options_of(const config::ProcessOptions& process, ba
                             .read_threads = flash.threads,
                             .tuning = flash_tuning_of(flash),
                             .waits_for_lock = has_predecessor(process),
+                            .overwrites_other_files = process.memcached.has_value(),
                             .on_notice = [&log](flash::Severity severity, std::string_view text) {
                               log.write(severity == flash::Severity::Error ? base::LogLevel::Error
                                         : severity == flash::Severity::Warning
