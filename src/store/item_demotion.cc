@@ -135,7 +135,8 @@ const Record* ItemSpace::select_for_demotion(DemotionScan& scan) noexcept {
     scan.wanted_bytes -= footprint;
     return nullptr;
   }
-  if (!is_movable(record->value_bytes()) && relocate(slot, QueueName::Main, slot.uses())) {
+  if (!is_movable(record->value_bytes()) &&
+      relocate_without_reserve(slot, QueueName::Main, slot.uses())) {
     return nullptr;
   }
   if (stays_in_memory(slot, scan)) {
@@ -161,14 +162,22 @@ bool ItemSpace::stays_in_memory(const Slot& slot, DemotionScan& scan) noexcept {
   }
   const bool is_choosy = scan.records <= kChoosyRecordsMax;
   if (scan.wanted_bytes > 0) {
-    return is_choosy && slot.uses() >= kUsesToStayInMemory && relocate(slot, QueueName::Movable, 0);
+    return is_choosy && slot.uses() >= kUsesToStayInMemory &&
+           relocate_without_reserve(slot, QueueName::Movable, 0);
   }
   // An item in use must not hide the idle ones behind it. Any other ends the search, because what
   // follows is younger.
   const bool is_in_the_way =
       slot.uses() > 0 && Segment::of(record).opened_at + age <= scan.now.seconds_part();
-  scan.is_done = !is_choosy || !is_in_the_way || !relocate(slot, QueueName::Movable, 0);
+  scan.is_done =
+      !is_choosy || !is_in_the_way || !relocate_without_reserve(slot, QueueName::Movable, 0);
   return true;
+}
+
+bool ItemSpace::relocate_without_reserve(const Slot& slot, QueueName name, unsigned uses) noexcept {
+  return (has_open_room(name, slot.record().total_bytes()) ||
+          frames_available() > frames_reserved()) &&
+         relocate(slot, name, uses);
 }
 
 bool ItemSpace::make_room_for_stub(Instant now) noexcept {

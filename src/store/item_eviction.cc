@@ -27,6 +27,8 @@ constexpr std::size_t kCompactEighthsMax = 5;
 constexpr std::size_t kCrawlSegmentsMax = 4;
 constexpr std::size_t kCrawlHeadsMax = 128;
 constexpr std::size_t kShrinkFramesMax = 64;
+/// Each maintain() gives up this part of the frames kept for large writes, rounded up.
+constexpr std::size_t kDemandDecayDivisor = 8;
 
 }  // namespace
 
@@ -204,7 +206,7 @@ bool ItemSpace::compact_segment(Segment& segment, Instant now) noexcept {
 
 void ItemSpace::maintain(Instant now) noexcept {
   maintained_at_ = now.seconds_part();
-  demand_frames_ -= demand_frames_ / 8;
+  demand_frames_ -= (demand_frames_ + kDemandDecayDivisor - 1) / kDemandDecayDivisor;
   crawl(now);
   shrink(now);
 }

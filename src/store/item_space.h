@@ -203,6 +203,8 @@ class ItemSpace {
   void request_demotion() const noexcept;
   Record* next_movable() noexcept;
   bool stays_in_memory(const Slot& slot, DemotionScan& scan) noexcept;
+  /// Like relocate(), but leaves the reserved frames to the stubs of the selected values.
+  bool relocate_without_reserve(const Slot& slot, QueueName name, unsigned uses) noexcept;
 
   // Who has to go.
   SegmentQueue* queue_to_evict() noexcept;

@@ -289,5 +289,60 @@ TEST(StoreWithFlash, StubsAreEvictedOnlyWhenTheyFillTheMemory) {
   EXPECT_LE(stats.allocated_bytes, stats.limit_maxbytes);
 }
 
+/// A store of one shard whose values move only under memory pressure.
+struct PressedStore {
+  explicit PressedStore(bool is_evicting) {
+    flash::LogOptions options = eager_log(folder, 8, 2 * kMiB);
+    options.tuning.item_age.reset();
+    log = flash::open_log(options);
+    store = std::make_unique<Store>(StoreConfig{
+        .limit_bytes = 4 * kMiB, .is_evicting = is_evicting, .shard_count = 1, .flash = log.get()});
+    store->maintain(kNow);
+  }
+
+  test::TempFolder folder;
+  std::unique_ptr<flash::Log> log;
+  std::unique_ptr<Store> store;
+};
+
+TEST(StoreWithFlash, SecondChancesLeaveMemoryForStubs) {
+  constexpr std::size_t kItems = 3000;
+  const std::string value = patterned(1, 2000);
+  for (const bool is_evicting : {true, false}) {
+    const PressedStore pressed(is_evicting);
+    for (std::size_t i = 0; i < kItems; ++i) {
+      const std::string key = numbered("k", i);
+      ASSERT_EQ(pressed.store->store(Key(key), {}, value, kNow).status, StoreStatus::Stored) << i;
+      for (int use = 0; use < 2 && i % 5 != 0; ++use) {
+        has(*pressed.store, key);
+      }
+      if (i % 20 == 0) {
+        settle(*pressed.log);
+      }
+    }
+    EXPECT_EQ(pressed.store->snapshot().evictions, 0U);
+    EXPECT_EQ(pressed.store->snapshot().curr_items, kItems);
+  }
+}
+
+TEST(StoreWithFlash, TheRoomKeptForALargeWriteIsGivenBack) {
+  const auto items_moved_after_write_of = [](std::size_t bytes) {
+    const PressedStore pressed(true);
+    pressed.store->should_wait(Key("large"), bytes);
+    for (std::uint32_t second = 1; second <= 60; ++second) {
+      pressed.store->maintain(later(second));
+    }
+    const std::string value = patterned(1, 2000);
+    for (std::size_t i = 0; i < 1800; ++i) {
+      set(*pressed.store, numbered("k", i), value, later(60));
+    }
+    settle(*pressed.log);
+    return pressed.store->snapshot().flash_items;
+  };
+  const auto usual = items_moved_after_write_of(1);
+  EXPECT_GT(usual, 0U);
+  EXPECT_EQ(items_moved_after_write_of(500'000), usual);
+}
+
 }  // namespace
 }  // namespace kvferry::store::flash_test
