@@ -33,4 +33,5 @@ kvferry_library(flash
   TESTS
     format_test.cc
     log_test.cc
-    page_table_test.cc)
+    page_table_test.cc
+    writer_test.cc)

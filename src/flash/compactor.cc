@@ -1,12 +1,30 @@
 #include "flash/compactor.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <mutex>
 #include <span>
 
 #include "flash/format.h"
 
 namespace kvferry::flash {
+
+namespace {
+
+/// A read error spoils at least a block of this size.
+constexpr std::uint64_t kDiskBlockBytes = 4096;
+
+/// Returns the distance from `from` to the first byte after the error that may be readable.
+std::size_t bytes_to_skip(const Extent& from, const ReadOutcome& read,
+                          std::size_t left_bytes) noexcept {
+  if (read.error == ENODATA) {
+    return left_bytes;
+  }
+  const std::uint64_t next_block = (from.offset + read.bytes) / kDiskBlockBytes + 1;
+  return std::min<std::size_t>(next_block * kDiskBlockBytes - from.offset, left_bytes);
+}
+
+}  // namespace
 
 bool Compactor::step(const Tuning& tuning) {
   if (!current_.has_value() || !disk_.pages().is_current(current_->next)) {
@@ -18,21 +36,26 @@ bool Compactor::step(const Tuning& tuning) {
   Compaction& compaction = *current_;
   const std::size_t left_bytes = compaction.end_bytes - compaction.next.offset;
   const std::span<char> part = batch_.buffer().first(std::min(batch_.buffer().size(), left_bytes));
-  std::size_t scanned_bytes = part.size();
+  const Extent from = disk_.files().extent_of(compaction.next);
+  const ReadOutcome read = read_fully(from, part);
   batch_.clear();
-  if (const int error = read_fully(disk_.files().extent_of(compaction.next), part); error != 0) {
-    disk_.report_read_error(compaction.next, error);
-  } else {
-    scanned_bytes = select_live({part.data(), part.size()}, compaction);
+  std::size_t scanned_bytes = select_live({part.data(), read.bytes}, compaction);
+  if (read.error != 0) {
+    disk_.report_read_error(compaction.next, read.error);
+    // The next step reads the place again. Only a repeated error is skipped.
+    if (scanned_bytes == 0 && has_read_failed_) {
+      scanned_bytes = bytes_to_skip(from, read, left_bytes);
+    }
   }
+  has_read_failed_ = read.error != 0;
   const bool is_written = disk_.append(batch_);
   relocate_written();
   if (!is_written) {
     return false;
   }
   compaction.next.offset += static_cast<std::uint32_t>(scanned_bytes);
-  // The buffer holds any whole entry, so a scan makes no progress only at the end of the page.
-  if (scanned_bytes == 0 || scanned_bytes == left_bytes) {
+  // The buffer holds any whole entry, so a full read brings no progress only at the page's end.
+  if ((scanned_bytes == 0 && read.error == 0) || scanned_bytes == left_bytes) {
     disk_.pages().finish_compaction(compaction.next);
     current_.reset();
   }

@@ -36,6 +36,7 @@ class Compactor {
   Owners& owners_;
   Batch& batch_;
   std::optional<Compaction> current_;
+  bool has_read_failed_ = false;  // In the previous step.
 };
 
 }  // namespace kvferry::flash

@@ -1,6 +1,7 @@
 #include "flash/disk.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
@@ -12,6 +13,9 @@ namespace {
 
 /// The system's limit for one pwritev().
 constexpr std::size_t kRunPartsMax = 1024;
+/// A probe ends where the entries of a page begin, and leaves a file's header alone.
+constexpr std::uint32_t kProbeBytes = 512;
+static_assert(kFileHeaderBytes + kProbeBytes <= kPageStartBytes);
 
 std::size_t count_pages(const LogOptions& options) noexcept {
   std::size_t pages = 0;
@@ -100,6 +104,7 @@ void Disk::report_read_error(const Location& location, int error) {
 
 void Disk::fail(const base::Error& error) {
   ++counts_.write_errors;
+  needs_probe_.store(true, std::memory_order_relaxed);
   if (!is_failing_.exchange(true, std::memory_order_relaxed)) {
     notify(Severity::Error,
            error.text() + "; until a write succeeds, values stay in memory and may be evicted");
@@ -107,12 +112,44 @@ void Disk::fail(const base::Error& error) {
 }
 
 void Disk::recover() {
+  needs_probe_.store(false, std::memory_order_relaxed);
   if (is_failing_.exchange(false, std::memory_order_relaxed)) {
     notify(Severity::Info, "writes to the flash tier succeed again");
   }
 }
 
+void Disk::check_write_back() {
+  if (const base::Result<void> checked = files_.check_write_back(); !checked) {
+    fail(checked.error());
+  }
+}
+
+std::optional<Location> Disk::write_probe() {
+  // While no page is at stake, the pages take turns, in case only a part of the disk is bad.
+  const auto in_turn = static_cast<std::uint32_t>(probes_++ % count_pages(options_));
+  const Location probe{.page = pages_.next_to_drop().value_or(in_turn),
+                       .offset = kPageStartBytes - kProbeBytes};
+  std::array<char, kProbeBytes> zeros{};
+  iovec part{zeros.data(), zeros.size()};
+  if (const base::Result<void> written = files_.write(probe, {&part, 1}); !written) {
+    fail(written.error());
+    return std::nullopt;
+  }
+  return probe;
+}
+
+void Disk::confirm_probe(const Location& probe) {
+  if (const base::Result<void> written = files_.write_back(probe, kProbeBytes); !written) {
+    fail(written.error());
+    return;
+  }
+  needs_probe_.store(false, std::memory_order_relaxed);
+}
+
 bool Disk::append(Batch& batch) {
+  if (needs_probe()) {
+    return false;
+  }
   if (batch.items().empty()) {
     return true;
   }
@@ -172,8 +209,10 @@ bool Disk::write_run(Stream stream) {
     for (const BatchItem* const item : run_) {
       pages_.release(item->entry);
     }
-    // The next attempt takes another page, in case only this part of the disk is bad.
-    pages_.close(stream);
+    // The next attempt takes a spare page, in case only this part of the disk is bad.
+    if (!pages_.is_exhausted()) {
+      pages_.close(stream);
+    }
     fail(written.error());
   }
   run_.clear();

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <sys/uio.h>
 #include <vector>
@@ -57,6 +58,16 @@ class Disk {
   void fail(const base::Error& error);
   void recover();
   bool is_failing() const noexcept { return is_failing_.load(std::memory_order_relaxed); }
+  /// Starts an outage if the kernel has failed to write earlier data back.
+  void check_write_back();
+
+  /// After each failure, append() writes nothing until a probe has reached the disk. A dead disk
+  /// therefore costs no page of readable items, and the page cache cannot fake a recovery.
+  bool needs_probe() const noexcept { return needs_probe_.load(std::memory_order_relaxed); }
+  /// Writes a few unused bytes, and returns their place unless that failed.
+  std::optional<Location> write_probe();
+  /// Waits for the disk, so the caller must hold no lock.
+  void confirm_probe(const Location& probe);
 
  private:
   bool append_stream(Batch& batch, Stream stream);
@@ -69,6 +80,8 @@ class Disk {
   PageTable pages_;
   DiskCounts counts_;
   std::atomic<bool> is_failing_{false};
+  std::atomic<bool> needs_probe_{false};
+  std::size_t probes_ = 0;
   bool has_written_ = false;
   std::vector<BatchItem*> run_;  // Items that are adjacent in one page, and not yet written.
   std::vector<iovec> run_parts_;

@@ -31,7 +31,7 @@ bool is_same_file(int first, int second) noexcept {
 
 bool has_other_contents(int descriptor) noexcept {
   std::array<char, kMagic.size()> magic{};
-  return size_of_file(descriptor) != 0 && (read_fully({descriptor, 0}, magic) != 0 ||
+  return size_of_file(descriptor) != 0 && (read_fully({descriptor, 0}, magic).error != 0 ||
                                            std::string_view(magic.data(), magic.size()) != kMagic);
 }
 
@@ -60,22 +60,37 @@ int write_fully(Extent to, std::span<iovec> parts) noexcept {
   return 0;
 }
 
+base::Result<void> sync_range(const std::string& path, const Extent& from, std::size_t bytes,
+                              unsigned flags) {
+  if (sync_file_range(from.descriptor, static_cast<off_t>(from.offset), static_cast<off_t>(bytes),
+                      flags) == 0) {
+    return {};
+  }
+  const int error = errno;
+  // A sandbox or a file system that lacks the call says nothing about the disk.
+  if (error == ENOSYS || error == EPERM || error == EINVAL || error == EOPNOTSUPP) {
+    return {};
+  }
+  return base::Error::from_errno("cannot write to the flash file " + path, error);
+}
+
 }  // namespace
 
-int read_fully(const Extent& from, std::span<char> buffer) noexcept {
+ReadOutcome read_fully(const Extent& from, std::span<char> buffer) noexcept {
   std::size_t done = 0;
   while (done < buffer.size()) {
-    const ssize_t result = pread(from.descriptor, buffer.data() + done, buffer.size() - done,
-                                 static_cast<off_t>(from.offset + done));
+    const iovec rest{buffer.data() + done, buffer.size() - done};
+    const ssize_t result =
+        preadv(from.descriptor, &rest, 1, static_cast<off_t>(from.offset + done));
     if (result > 0) {
       done += static_cast<std::size_t>(result);
     } else if (result == 0) {
-      return ENODATA;
+      return {done, ENODATA};
     } else if (errno != EINTR) {
-      return errno;
+      return {done, errno};
     }
   }
-  return 0;
+  return {done, 0};
 }
 
 FileSet::~FileSet() {
@@ -229,7 +244,7 @@ std::uint64_t FileSet::read_identity() const {
   FileHeader expected{.page_bytes = static_cast<std::uint32_t>(options_.page_bytes)};
   for (const File& file : files_) {
     std::array<char, kFileHeaderBytes> bytes{};
-    if (read_fully({file.descriptor, 0}, bytes) != 0) {
+    if (read_fully({file.descriptor, 0}, bytes).error != 0) {
       return 0;
     }
     const std::optional<FileHeader> header = parse_file_header({bytes.data(), bytes.size()});
@@ -292,6 +307,24 @@ base::Result<void> FileSet::write(const Location& location, std::span<iovec> par
     return base::Error::from_errno("cannot write to the flash file " + path_of(location), error);
   }
   return {};
+}
+
+base::Result<void> FileSet::check_write_back() const {
+  for (const File& file : files_) {
+    // The kernel reports errors for the whole file. A range past its end has nothing to wait for.
+    const Extent past_end{file.descriptor, bytes_of(file) + options_.page_bytes};
+    if (base::Result<void> synced = sync_range(file.path, past_end, 1, SYNC_FILE_RANGE_WAIT_BEFORE);
+        !synced) {
+      return synced;
+    }
+  }
+  return {};
+}
+
+base::Result<void> FileSet::write_back(const Location& location, std::size_t bytes) const {
+  return sync_range(
+      path_of(location), extent_of(location), bytes,
+      SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
 }
 
 }  // namespace kvferry::flash

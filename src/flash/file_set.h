@@ -4,7 +4,7 @@
 //
 // An empty file gets the magic bytes in open(). Nothing else in a file changes before this process
 // holds the locks of all files.
-// Threads: Any thread may call extent_of() and identity(). The rest needs one thread at a time.
+// Threads: Any thread may call the const functions. The rest needs one thread at a time.
 #pragma once
 
 #include <atomic>
@@ -27,8 +27,13 @@ struct Extent {
   std::uint64_t offset = 0;
 };
 
-/// Reads all of `buffer`. Returns 0 or an errno value, which is ENODATA at the end of the file.
-int read_fully(const Extent& from, std::span<char> buffer) noexcept;
+struct ReadOutcome {
+  std::size_t bytes = 0;  // These were read, also if an error followed.
+  int error = 0;          // An errno value, which is ENODATA at the end of the file.
+};
+
+/// Reads all of `buffer`, or as much as precedes an error.
+ReadOutcome read_fully(const Extent& from, std::span<char> buffer) noexcept;
 
 class FileSet {
  public:
@@ -57,6 +62,11 @@ class FileSet {
   const std::string& path_of(const Location& location) const noexcept;
   /// Writes all of `parts`, which it modifies.
   base::Result<void> write(const Location& location, std::span<iovec> parts) const;
+  /// Returns an error that the kernel has met since the last call while it wrote cached data to the
+  /// disk. It neither starts nor waits for any I/O.
+  base::Result<void> check_write_back() const;
+  /// Sends the cached `bytes` at `location` to the disk, and waits for the result.
+  base::Result<void> write_back(const Location& location, std::size_t bytes) const;
 
  private:
   struct File {

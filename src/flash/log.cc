@@ -132,7 +132,7 @@ void Log::wake() noexcept {
 }
 
 bool Log::is_writable() const noexcept {
-  return !parts_->writer.is_paused() && !parts_->disk.is_failing();
+  return !parts_->writer.is_paused() && !parts_->disk.is_failing() && !parts_->writer.is_stalled();
 }
 
 bool Log::is_current(const Location& location) const noexcept {

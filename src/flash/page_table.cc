@@ -231,6 +231,15 @@ bool PageTable::is_exhausted() const {
   return spare_pages() == 0;
 }
 
+std::optional<std::uint32_t> PageTable::next_to_drop() {
+  const std::scoped_lock lock(mutex_);
+  const Page* const oldest = spare_pages() == 0 ? find_oldest(true) : nullptr;
+  if (oldest == nullptr) {
+    return std::nullopt;
+  }
+  return static_cast<std::uint32_t>(oldest - pages_.data());
+}
+
 LogStats PageTable::stats() const {
   const std::scoped_lock lock(mutex_);
   LogStats stats = counts_;

@@ -55,6 +55,8 @@ class PageTable {
   void finish_compaction(const Location& location);
   /// Returns whether the next page that values need costs a dropped page.
   bool is_exhausted() const;
+  /// Returns the page that would be dropped for new values, or nothing while one is spare.
+  std::optional<std::uint32_t> next_to_drop();
 
   /// Sets the fields that describe pages, and clears the others.
   LogStats stats() const;

@@ -59,7 +59,7 @@ std::unique_ptr<ReadEngine> ReadThreads::make_engine(int event_descriptor) {
   while (threads_.size() < count_) {
     threads_.push_back(start_thread("kvf-flash-read", [this] {
       while (ReadJob* const job = pop()) {
-        job->error = read_fully(job->from, job->buffer);
+        job->error = read_fully(job->from, job->buffer).error;
         job->engine->finish(*job);
       }
     }));

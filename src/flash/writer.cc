@@ -18,6 +18,8 @@ constexpr std::chrono::milliseconds kLockRetryInterval{10};
 constexpr std::chrono::seconds kLockPatience{5};
 /// Compaction steps in a round when no page is spare. A page that is 80 % live frees one fifth.
 constexpr std::size_t kUrgentCompactionSteps = 5;
+/// A few batches in a row may be refused merely because clients have replaced their values.
+constexpr std::size_t kRefusedRoundsMax = 4;
 constexpr std::size_t kWaitersReserved = 1024;
 
 }  // namespace
@@ -131,24 +133,27 @@ std::chrono::microseconds Writer::work(const Tuning& tuning) {
   if (is_paused()) {
     return idle;
   }
-  const std::scoped_lock lock(round_mutex_);
+  std::unique_lock round(round_mutex_);
   if (is_paused()) {
     return idle;
   }
-  if (disk_.is_failing()) {
-    if (Clock::now() < retry_at_) {
-      return kWriteRetryInterval;
-    }
-    retry_at_ = Clock::now() + kWriteRetryInterval;
+  if (is_backing_off() && Clock::now() < retry_at_) {
+    return kWriteRetryInterval;
   }
-  if (!prepare_files()) {
+  check_disk(round);
+  if (is_paused()) {
+    return idle;
+  }
+  const bool is_prepared = prepare_files();
+  const bool has_more = is_prepared && run_round(tuning);
+  if (is_backing_off()) {
+    retry_at_ = Clock::now() + kWriteRetryInterval;
+    return kWriteRetryInterval;
+  }
+  if (!is_prepared) {
     // Waiting writers wake this thread at once, so it sleeps here.
     std::this_thread::sleep_for(kLockRetryInterval);
     return {};
-  }
-  const bool has_more = run_round(tuning);
-  if (disk_.is_failing()) {
-    return kWriteRetryInterval;
   }
   return has_more ? std::chrono::microseconds{} : idle;
 }
@@ -156,8 +161,23 @@ std::chrono::microseconds Writer::work(const Tuning& tuning) {
 bool Writer::work_for_test() {
   KVF_CHECK(is_paused());
   const Tuning current = tuning();
-  const std::scoped_lock lock(round_mutex_);
-  return prepare_files() && (run_round(current) || !batch_.items().empty()) && !disk_.is_failing();
+  std::unique_lock round(round_mutex_);
+  check_disk(round);
+  return prepare_files() && (run_round(current) || !batch_.items().empty()) && !is_backing_off();
+}
+
+void Writer::check_disk(std::unique_lock<std::mutex>& round) {
+  if (!disk_.files().is_prepared()) {
+    return;
+  }
+  // The probe is written under the lock, because nothing may change a file after pause() returns.
+  const std::optional<Location> probe = disk_.needs_probe() ? disk_.write_probe() : std::nullopt;
+  round.unlock();
+  if (probe.has_value()) {
+    disk_.confirm_probe(*probe);
+  }
+  disk_.check_write_back();
+  round.lock();
 }
 
 bool Writer::prepare_files() {
@@ -184,6 +204,9 @@ bool Writer::prepare_files() {
 }
 
 bool Writer::run_round(const Tuning& tuning) {
+  if (disk_.needs_probe()) {
+    return false;
+  }
   const std::size_t steps = disk_.pages().is_exhausted() ? kUrgentCompactionSteps : 1;
   bool is_compacting = true;
   for (std::size_t i = 0; i < steps && is_compacting; ++i) {
@@ -191,7 +214,8 @@ bool Writer::run_round(const Tuning& tuning) {
   }
   collect(tuning);
   disk_.append(batch_);
-  commit();
+  refused_rounds_ = commit() ? 0 : refused_rounds_ + 1;
+  is_stalled_.store(refused_rounds_ >= kRefusedRoundsMax, std::memory_order_relaxed);
   return is_compacting || batch_.has_overflowed();
 }
 
@@ -210,9 +234,11 @@ void Writer::collect(const Tuning& tuning) {
   }
 }
 
-void Writer::commit() {
+bool Writer::commit() {
   const std::scoped_lock lock(owners_.mutex);
   const std::span<BatchItem> items = batch_.items();
+  bool has_refused = false;
+  bool has_committed = false;
   for (std::size_t i = 0; i < items.size(); ++i) {
     const BatchItem& item = items[i];
     if (!item.is_written) {
@@ -223,11 +249,15 @@ void Writer::commit() {
     if (owner == nullptr || !disk_.pages().is_current(item.entry.location) ||
         !owner->commit(i, batch_.key_of(item), batch_.value_of(item), item.entry)) {
       disk_.pages().release(item.entry);
+      has_refused = true;
+    } else {
+      has_committed = true;
     }
   }
   for (const Owners::Member& member : owners_.members) {
     member.owner->end_batch();
   }
+  return has_committed || !has_refused;
 }
 
 }  // namespace kvferry::flash

@@ -38,6 +38,8 @@ class Writer {
   void retire();
   void wake() noexcept;
   bool is_paused() const noexcept { return pauses_.load() > 0; }
+  /// Returns whether the owners keep refusing what is written, so that rounds are slowed down.
+  bool is_stalled() const noexcept { return is_stalled_.load(std::memory_order_relaxed); }
   Tuning tuning() const;
   void set_tuning(const Tuning& tuning);
   bool begin_adoption(std::uint64_t identity);
@@ -53,21 +55,27 @@ class Writer {
   void run();
   /// Runs a round if one is allowed, and returns how long the thread may sleep.
   std::chrono::microseconds work(const Tuning& tuning);
+  bool is_backing_off() const noexcept { return disk_.is_failing() || is_stalled(); }
+  /// Looks for write-back errors, and probes a failed disk. It releases `round` while it syncs.
+  void check_disk(std::unique_lock<std::mutex>& round);
   bool prepare_files();
   /// Returns whether work is left.
   bool run_round(const Tuning& tuning);
   void collect(const Tuning& tuning);
-  void commit();
+  /// Returns false if the owners refused all that was written.
+  bool commit();
 
   Disk& disk_;
   Owners& owners_;
   std::atomic<int> pauses_{1};
   std::atomic<bool> is_woken_{false};
+  std::atomic<bool> is_stalled_{false};
 
   std::mutex round_mutex_;  // It guards the next group, and the writing side of disk_.
   Batch batch_;
   Compactor compactor_;
   std::size_t rounds_ = 0;
+  std::size_t refused_rounds_ = 0;  // In a row.
   Clock::time_point retry_at_{};
   std::optional<Clock::time_point> lock_deadline_;
 
