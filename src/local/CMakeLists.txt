@@ -28,6 +28,7 @@ kvferry_library(local
     flash/flash_request.cc
     flash/flash_values.cc
     flash/request_keys.cc
+    redis/scan_options.cc
   HEADERS
     embedded_store.h
     near_stores.h
@@ -51,6 +52,7 @@ kvferry_library(local
     flash/flash_values.h
     flash/request_keys.h
     redis/expiry.h
+    redis/scan_options.h
     redis/store_commands.h
   DEPS base net memcache resp redis_commands call watch flash store request pool
   TESTS

@@ -1,10 +1,9 @@
 // Commands about keys, one and all.
 #include <algorithm>
-#include <charconv>
 #include <string>
-#include <system_error>
 #include <vector>
 
+#include "local/redis/scan_options.h"
 #include "local/redis/store_commands.h"
 #include "protocol/resp/glob.h"
 #include "protocol/resp/integer.h"
@@ -22,44 +21,6 @@ std::uint64_t cursor_of(const store::WalkPlace& place) {
 
 store::WalkPlace place_of(std::uint64_t cursor) {
   return {.shard = cursor % store::kShardsMax, .bucket = cursor / store::kShardsMax};
-}
-
-bool read_cursor(std::string_view text, std::uint64_t& cursor) {
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
-  const auto [stop, error] = std::from_chars(text.data(), end, cursor);
-  return error == std::errc{} && stop == end;
-}
-
-struct ScanOptions {
-  std::int64_t count = kScanCountDefault;
-  std::string_view pattern = "*";
-  bool has_strings = true;  // TYPE asks for them, or for everything.
-};
-
-/// Empty when they are read, else the error.
-std::string_view read_scan_options(std::span<const std::string_view> words, ScanOptions& options) {
-  for (std::size_t i = 0; i < words.size(); i += 2) {
-    if (i + 1 == words.size()) {
-      return kSyntaxError;
-    }
-    const std::string_view said = words[i + 1];
-    if (is_word(words[i], "count")) {
-      if (!resp::read_integer(said, options.count)) {
-        return kNoIntegerError;
-      }
-      if (options.count < 1) {
-        return kSyntaxError;
-      }
-    } else if (is_word(words[i], "match")) {
-      options.pattern = said;
-    } else if (is_word(words[i], "type")) {
-      options.has_strings = is_word(said, "string");
-    } else {
-      return kSyntaxError;
-    }
-  }
-  return {};
 }
 
 struct KeyCollector {

@@ -154,6 +154,20 @@ void StoreCommands::add_shards(std::span<const std::string_view> args, store::Sh
   });
 }
 
+std::string_view StoreCommands::list_keys(std::span<const std::string_view> args,
+                                          std::vector<std::string_view>& keys) {
+  const Command* const command = find(args.front());
+  if (command == nullptr || !has_good_count(*command, args.size()) ||
+      !has_good_keys(*command, args)) {
+    return {};
+  }
+  all_keys(*command, args, [&keys](std::string_view key) {
+    keys.push_back(key);
+    return true;
+  });
+  return command->name;
+}
+
 StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args,
                                           std::int64_t now_ms, resp::ReplyWriter& reply) {
   const Command* const command = args.empty() ? nullptr : find(args.front());

@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "local/redis/expiry.h"
 #include "local/store_command_stats.h"
@@ -48,6 +49,10 @@ class StoreCommands {
               resp::ReplyWriter& reply);
   /// Adds where the items are that run() would touch.
   static void add_shards(std::span<const std::string_view> args, store::ShardSet& shards);
+  /// Appends the keys that run() would touch, and returns the command's name in small letters. The
+  /// name is empty if run() would refuse the command for its name, its arity or its keys.
+  static std::string_view list_keys(std::span<const std::string_view> args,
+                                    std::vector<std::string_view>& keys);
 
  private:
   /// A request that is being run.

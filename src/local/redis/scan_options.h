@@ -1,0 +1,25 @@
+// The arguments of SCAN.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "local/redis/store_commands.h"
+
+namespace kvferry::local {
+
+struct ScanOptions {
+  std::int64_t count = kScanCountDefault;
+  std::string_view pattern = "*";
+  bool has_strings = true;  // TYPE asks for them, or for everything.
+};
+
+/// Returns false if `text` is not a cursor.
+bool read_cursor(std::string_view text, std::uint64_t& cursor);
+/// Parses the words after the cursor. Returns the error, or an empty text.
+std::string_view read_scan_options(std::span<const std::string_view> words, ScanOptions& options);
+
+}  // namespace kvferry::local
