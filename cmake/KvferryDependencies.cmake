@@ -17,6 +17,13 @@ target_include_directories(kvf_liblua SYSTEM INTERFACE ${lua_INCLUDE_DIRS})
 # Modules of scripts that are written in C expect these functions from whoever loads them.
 target_link_options(kvf_liblua INTERFACE "LINKER:--export-dynamic-symbol=lua_*" "LINKER:--export-dynamic-symbol=luaL_*")
 target_link_libraries(kvf_liblua INTERFACE ${KVFERRY_LUA_ARCHIVE} m ${CMAKE_DL_LIBS})
+# RocksDB is loaded when a durable store is opened, so only its header and its library's name are needed here.
+pkg_check_modules(rocksdb REQUIRED rocksdb)
+string(REGEX MATCH "^[0-9]+\\.[0-9]+" KVFERRY_ROCKSDB_SOVERSION "${rocksdb_VERSION}")
+add_library(kvf_rocksdb_api INTERFACE)
+target_include_directories(kvf_rocksdb_api SYSTEM INTERFACE ${rocksdb_INCLUDE_DIRS})
+target_link_libraries(kvf_rocksdb_api INTERFACE ${CMAKE_DL_LIBS})
+target_compile_definitions(kvf_rocksdb_api INTERFACE KVF_ROCKSDB_LIBRARY="librocksdb.so.${KVFERRY_ROCKSDB_SOVERSION}")
 if(KVFERRY_TESTS)
   find_package(GTest REQUIRED)
 endif()

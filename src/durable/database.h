@@ -6,8 +6,9 @@
 // Jobs queue up while the database is Waiting, and are refused once it is Closed. After a write
 // error an open database refuses writes, serves reads, and tries to resume once a second.
 //
-// Threads: open(), release(), close() and back_up() belong to one controlling thread, and block it.
-//          Any thread may call the others. The database's own threads receive no signals.
+// Threads: open(), is_open(), release(), close() and back_up() belong to one controlling thread,
+//          and may block it. Any thread may call the others. The database's own threads receive no
+//          signals.
 #pragma once
 
 #include <cstddef>
@@ -15,17 +16,19 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "base/log.h"
 #include "base/result.h"
 #include "durable/figures.h"
 #include "durable/job.h"
+#include "durable/transaction.h"
 
 namespace kvferry::durable {
 
-class Executor;
 struct Port;
+struct Shared;
 
 /// When a commit calls fsync. Under every policy, a commit survives the end of the process.
 enum class Fsync : std::uint8_t { Always, EverySecond, Never };
@@ -35,6 +38,8 @@ struct Policy {
   Fsync fsync = Fsync::Always;
   bool allows_flush = true;  // memcached's flush_all.
   bool allows_dump = true;   // memcached's lru_crawler dumps.
+  /// If this is null, such a change removes all records, which no longer describe the items.
+  ChangeHook on_command_change = nullptr;
 };
 
 struct DatabaseOptions {
@@ -57,9 +62,9 @@ class Database {
   /// Opens the directory, which is created if it does not exist. It fails if RocksDB is missing, or
   /// if the directory is in use, is damaged, holds other files, or has a newer layout.
   base::Result<void> open();
-  /// Commits the jobs that have run, and unlocks the directory for another process.
+  /// Runs the queued jobs, and unlocks the directory for another process.
   void release();
-  /// Runs the queued jobs if the database is open, and then releases the directory for good.
+  /// Releases the directory for good.
   void close();
   /// Writes a consistent copy of all committed data to a new directory below `backups/`, and
   /// returns its path. The copy shares unchanged files with the database through hard links.
@@ -69,16 +74,20 @@ class Database {
   Policy policy() const;
   const std::string& path() const noexcept;
   std::size_t item_bytes_max() const noexcept;
+  bool is_open() const noexcept;
   /// Returns whether the database is open and accepts writes.
   bool is_writable() const noexcept;
   Figures figures() const;
+  /// Restarts `commands` and `stored_items` of the figures from zero.
+  void reset_command_counts();
 
  private:
   friend class Client;
 
   void enqueue(const std::shared_ptr<Port>& port, std::vector<std::unique_ptr<Job>>& jobs);
 
-  std::unique_ptr<Executor> executor_;
+  std::unique_ptr<Shared> shared_;
+  std::thread thread_;  // It runs exactly while the database is open.
 };
 
 }  // namespace kvferry::durable

@@ -33,6 +33,8 @@ class Transaction {
   virtual bool is_writable() const = 0;
   /// Makes the commit of this job's changes call fsync, whatever the policy is.
   virtual void require_fsync() = 0;
+  /// Undoes all changes that the job has made so far. The job may go on.
+  virtual void roll_back() = 0;
 
   // Commands of clients.
 
@@ -59,7 +61,7 @@ class Transaction {
   /// Removes all items in constant time.
   virtual void clear_items() = 0;
 
-  // Records. Keys and values are any bytes, and keys are ordered as unsigned bytes.
+  // Records. Keys and values are any bytes. Keys are not empty, and are ordered as unsigned bytes.
 
   virtual std::optional<std::string_view> find_record(std::string_view key) = 0;
   /// Neither of these reads the disk.
@@ -74,5 +76,9 @@ class Transaction {
  protected:
   ~Transaction() = default;
 };
+
+/// Learns, within the same job, that a client of a DurableTarget has changed or removed the item
+/// of `key`, or all items if `key` is empty. It may use the records, but not the items.
+using ChangeHook = void (*)(Transaction& transaction, std::string_view key);
 
 }  // namespace kvferry::durable

@@ -1,0 +1,251 @@
+#include "durable/directory.h"
+
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <ctime>
+#include <fcntl.h>
+#include <filesystem>
+#include <fmt/format.h>
+#include <string_view>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <system_error>
+#include <unistd.h>
+#include <utility>
+
+#include "base/text_file.h"
+#include "durable/engine.h"
+#include "durable/layout.h"
+
+namespace kvferry::durable {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kMarkerName = "KVFERRY";
+constexpr const char* kNewMarkerName = "KVFERRY.new";
+constexpr const char* kLastCommitName = "LAST_COMMIT";
+constexpr const char* kProbeName = "PROBE";
+constexpr std::string_view kDataName = "data";
+constexpr std::size_t kMarkerBytesMax = 4096;
+constexpr std::size_t kCommitDigits = 20;
+constexpr mode_t kPrivateDirectoryMode = 0700;
+constexpr mode_t kPrivateFileMode = 0600;
+
+base::Error directory_refusal(std::string reason) {
+  return {base::ErrorCode::Refused, std::move(reason)};
+}
+
+base::Result<void> sync_directory(const fs::path& path) {
+  const net::Fd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory.is_set() || ::fsync(directory.get()) != 0) {
+    return base::Error::from_errno("cannot synchronise " + path.string(), errno);
+  }
+  return {};
+}
+
+/// Creates the missing directories of an absolute path, so that they survive a power failure.
+base::Result<void> make_directories(const fs::path& path) {
+  fs::path made;
+  for (const fs::path& name : path) {
+    made /= name;
+    if (::access(made.c_str(), F_OK) == 0) {
+      continue;
+    }
+    if (::mkdir(made.c_str(), kPrivateDirectoryMode) != 0 && errno != EEXIST) {
+      return base::Error::from_errno("cannot create " + made.string(), errno);
+    }
+    if (auto synced = sync_directory(made.parent_path()); !synced) {
+      return synced;
+    }
+  }
+  return {};
+}
+
+base::Result<void> write_marker(const fs::path& path) {
+  const std::string text = encode_marker(kLayoutVersion);
+  const net::Fd file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode));
+  errno = ENOSPC;  // A short write sets none.
+  if (!file.is_set() ||
+      ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
+      ::fsync(file.get()) != 0) {
+    return base::Error::from_errno("cannot write " + path.string(), errno);
+  }
+  return sync_directory(path.parent_path());
+}
+
+std::string backup_name(std::int64_t now_ms) {
+  constexpr std::int64_t kMillis = 1000;
+  const std::time_t seconds = now_ms / kMillis;
+  std::tm time{};
+  static_cast<void>(gmtime_r(&seconds, &time));
+  return fmt::format("{:04}{:02}{:02}T{:02}{:02}{:02}.{:03}Z", time.tm_year + 1900, time.tm_mon + 1,
+                     time.tm_mday, time.tm_hour, time.tm_min, time.tm_sec, now_ms % kMillis);
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path) {
+  std::error_code error;
+  const fs::path absolute = fs::absolute(path, error);
+  if (error) {
+    return base::Error::from_errno("cannot resolve the path", error.value());
+  }
+  if (auto made = make_directories(absolute); !made) {
+    return std::move(made).error();
+  }
+  net::Fd lock(::open(absolute.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!lock.is_set()) {
+    return base::Error::from_errno("cannot open the directory", errno);
+  }
+  if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
+    return errno == EWOULDBLOCK
+               ? directory_refusal(
+                     "is in use by another process or pool; stop that one, or choose another path")
+               : base::Error::from_errno("cannot lock the directory", errno);
+  }
+  std::unique_ptr<Directory> directory(new Directory(absolute.string(), std::move(lock)));
+  if (auto identified = directory->identify(); !identified) {
+    return std::move(identified).error();
+  }
+  directory->last_commit_ = net::Fd(::openat(directory->lock_.get(), kLastCommitName,
+                                             O_RDWR | O_CREAT | O_CLOEXEC, kPrivateFileMode));
+  if (!directory->last_commit_.is_set()) {
+    return base::Error::from_errno(std::string("cannot open ") + kLastCommitName, errno);
+  }
+  return directory;
+}
+
+base::Result<void> Directory::identify() {
+  if (::faccessat(lock_.get(), kMarkerName, F_OK, 0) != 0) {
+    return begin_creation();
+  }
+  auto text = base::read_text_file(path_ + "/" + kMarkerName, kMarkerBytesMax);
+  if (!text) {
+    return std::move(text).error();
+  }
+  const std::optional<std::uint32_t> version = parse_marker(*text);
+  if (!version) {
+    return directory_refusal(
+        fmt::format("its file {} is damaged; restore the directory from a backup", kMarkerName));
+  }
+  if (*version > kLayoutVersion) {
+    return directory_refusal(fmt::format(
+        "has layout version {}, and this kvferry reads only up to version {}; use a newer kvferry",
+        *version, kLayoutVersion));
+  }
+  return {};
+}
+
+base::Result<void> Directory::begin_creation() {
+  is_new_ = true;
+  if (::faccessat(lock_.get(), kNewMarkerName, F_OK, 0) == 0) {
+    return write_marker(fs::path(path_) / kNewMarkerName);  // An earlier creation was interrupted.
+  }
+  std::string foreign;
+  std::error_code error;
+  for (fs::directory_iterator entry(path_, error); !error && entry != fs::directory_iterator();
+       entry.increment(error)) {
+    const fs::path name = entry->path().filename();
+    if (name.extension() == ".ndb" || name.stem() == "noxu") {
+      return directory_refusal(
+          "holds a Noxu database, whose files kvferry cannot read; choose an empty directory, and "
+          "copy the data through a client or let the ring repair this node");
+    }
+    if (name != "lost+found") {
+      foreign = name.string();
+    }
+  }
+  if (error) {
+    return base::Error::from_errno("cannot list the directory", error.value());
+  }
+  if (!foreign.empty()) {
+    return directory_refusal(fmt::format(
+        "is not a durable store, and holds other files such as '{}'; choose an empty directory",
+        foreign));
+  }
+  return write_marker(fs::path(path_) / kNewMarkerName);
+}
+
+base::Result<void> Directory::finish_creation() {
+  if (::fsync(lock_.get()) != 0 ||
+      ::renameat(lock_.get(), kNewMarkerName, lock_.get(), kMarkerName) != 0 ||
+      ::fsync(lock_.get()) != 0) {
+    return base::Error::from_errno(std::string("cannot create ") + kMarkerName, errno);
+  }
+  is_new_ = false;
+  return {};
+}
+
+std::string Directory::data_path() const {
+  return (fs::path(path_) / kDataName).string();
+}
+
+base::Result<void> Directory::check_last_commit(std::uint64_t commit_number) const {
+  std::array<char, kCommitDigits> digits{};
+  std::uint64_t known = 0;
+  if (::pread(last_commit_.get(), digits.data(), digits.size(), 0) > 0) {
+    // A power failure may leave the file without a number, which proves nothing.
+    static_cast<void>(std::from_chars(digits.data(), digits.data() + digits.size(), known));
+  }
+  if (known <= commit_number) {
+    return {};
+  }
+  return directory_refusal(
+      fmt::format("has lost acknowledged writes: its data ends at commit {}, but commit {} was on "
+                  "disk; restore a backup, or delete its file {} to accept the loss",
+                  commit_number, known, kLastCommitName));
+}
+
+void Directory::note_commit(std::uint64_t commit_number) const noexcept {
+  std::array<char, kCommitDigits + 1> line{};
+  fmt::format_to_n(line.data(), line.size(), "{:0{}}\n", commit_number, kCommitDigits);
+  [[maybe_unused]] const ssize_t written =
+      ::pwrite(last_commit_.get(), line.data(), line.size(), 0);
+}
+
+bool Directory::has_room(std::size_t bytes) const {
+  const net::Fd probe(::openat(lock_.get(), kProbeName, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC,
+                               kPrivateFileMode));
+  static_cast<void>(::unlinkat(lock_.get(), kProbeName, 0));
+  return probe.is_set() && ::posix_fallocate(probe.get(), 0, static_cast<off_t>(bytes)) == 0 &&
+         ::write(probe.get(), "\n", 1) == 1 && ::fsync(probe.get()) == 0;
+}
+
+std::uint64_t Directory::data_bytes() const {
+  std::uint64_t total = 0;
+  std::error_code error;
+  for (fs::directory_iterator entry(data_path(), error);
+       !error && entry != fs::directory_iterator(); entry.increment(error)) {
+    std::error_code vanished;
+    const std::uintmax_t bytes = entry->file_size(vanished);
+    total += vanished ? 0 : bytes;
+  }
+  return total;
+}
+
+base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms) const {
+  const fs::path parent = fs::path(path_) / "backups";
+  std::error_code error;
+  fs::path copy = parent / backup_name(now_ms);
+  while (fs::exists(copy, error)) {
+    copy = parent / backup_name(++now_ms);
+  }
+  // The marker comes last, so an incomplete copy is not taken for a store.
+  base::Result<void> step = make_directories(copy);
+  if (step) {
+    step = engine.checkpoint((copy / kDataName).string());
+  }
+  if (step) {
+    step = write_marker(copy / kMarkerName);
+  }
+  if (!step) {
+    fs::remove_all(copy, error);
+    return std::move(step).error();
+  }
+  return copy.string();
+}
+
+}  // namespace kvferry::durable

@@ -1,0 +1,57 @@
+// Directory: the locked directory of a durable store.
+//
+//   KVFERRY       names the layout version; it is KVFERRY.new until the database has been created
+//   LAST_COMMIT   the number of a commit that was on disk, which reveals a log that lost its end
+//   data/         RocksDB's files
+//   backups/      copies, each of which is such a directory itself
+//
+// Threads: one at a time, except that another thread may call note_commit().
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "base/result.h"
+#include "net/socket.h"
+
+namespace kvferry::durable {
+
+class Engine;
+
+class Directory {
+ public:
+  /// Creates `path` if it is missing, and locks it until the object is destroyed. Errors do not
+  /// repeat the path.
+  static base::Result<std::unique_ptr<Directory>> open(const std::string& path);
+
+  /// Returns true until finish_creation() has succeeded once for this directory.
+  bool is_new() const noexcept { return is_new_; }
+  base::Result<void> finish_creation();
+  std::string data_path() const;
+
+  /// Fails if a commit after `commit_number` is known to have been on disk.
+  base::Result<void> check_last_commit(std::uint64_t commit_number) const;
+  /// Records that the commit is on disk. The record itself is not synchronised, and may lag.
+  void note_commit(std::uint64_t commit_number) const noexcept;
+
+  /// Returns whether a file of `bytes` can be written and synchronised now.
+  bool has_room(std::size_t bytes) const;
+  std::uint64_t data_bytes() const;
+  /// Returns the path of the new copy, which is named after `now_ms`.
+  base::Result<std::string> back_up(Engine& engine, std::int64_t now_ms) const;
+
+ private:
+  Directory(std::string path, net::Fd lock) : path_(std::move(path)), lock_(std::move(lock)) {}
+
+  base::Result<void> identify();
+  base::Result<void> begin_creation();
+
+  std::string path_;
+  net::Fd lock_;  // The directory itself.
+  net::Fd last_commit_;
+  bool is_new_ = false;
+};
+
+}  // namespace kvferry::durable

@@ -1,0 +1,97 @@
+// Engine: an open RocksDB database, as an ordered map of bytes with atomic batches.
+//
+// Threads: any number may use an engine. RocksDB's own threads inherit the signal mask of the
+//          thread that opens it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+
+struct rocksdb_t;
+struct rocksdb_readoptions_t;
+struct rocksdb_writebatch_t;
+
+namespace kvferry::durable {
+
+struct RocksApi;
+
+/// RocksDB keeps at most this many files open.
+inline constexpr std::size_t kOpenFilesMax = 200;
+
+/// The keys from `begin` up to, but not including, `end`.
+struct KeyRange {
+  std::string begin{};
+  std::string end{};
+
+  bool contains(std::string_view key) const noexcept { return key >= begin && key < end; }
+};
+
+/// Returns false to stop. The views are valid only during the call.
+using PairVisitor = std::function<bool(std::string_view key, std::string_view value)>;
+
+class Batch {
+ public:
+  explicit Batch(const RocksApi& api);
+  ~Batch();
+  Batch(const Batch&) = delete;
+  Batch& operator=(const Batch&) = delete;
+
+  void put(std::string_view key, std::string_view value);
+  void remove(std::string_view key);
+  void remove(const KeyRange& range);
+  std::size_t size_bytes() const;
+
+ private:
+  friend class Engine;
+
+  const RocksApi& api_;
+  rocksdb_writebatch_t* handle_;
+};
+
+class Engine {
+ public:
+  enum class Mode : std::uint8_t { Create, ReadWrite, ReadOnly };
+  struct Options {
+    std::string path{};
+    Mode mode = Mode::ReadWrite;
+    std::size_t write_buffer_bytes = 0;  // Of each of kWriteBuffers.
+    std::size_t block_cache_bytes = 0;
+  };
+  static constexpr std::size_t kWriteBuffers = 3;
+
+  static base::Result<std::unique_ptr<Engine>> open(const Options& options);
+  ~Engine();
+  Engine(const Engine&) = delete;
+  Engine& operator=(const Engine&) = delete;
+
+  /// Returns whether `key` exists, and then replaces `value`.
+  base::Result<bool> get(std::string_view key, std::string& value) const;
+  base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
+
+  std::unique_ptr<Batch> make_batch() const { return std::make_unique<Batch>(api_); }
+  /// A batch that fails stays invisible to this engine, but the log may hold it for the next one.
+  base::Result<void> write(const Batch& batch, bool calls_fsync);
+  /// Calls fsync for all earlier writes.
+  base::Result<void> sync();
+  /// Moves the write buffers to table files, so that the next open() has no log to replay.
+  base::Result<void> flush();
+  /// Starts to free the disk space of a range that has been removed.
+  base::Result<void> reclaim(const KeyRange& range);
+  /// Creates `path` as a consistent copy of the database.
+  base::Result<void> checkpoint(const std::string& path);
+
+ private:
+  Engine(const RocksApi& api, rocksdb_t* handle);
+
+  const RocksApi& api_;
+  rocksdb_t* handle_;
+  rocksdb_readoptions_t* read_options_;
+};
+
+}  // namespace kvferry::durable

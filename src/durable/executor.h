@@ -1,0 +1,85 @@
+// Executor: runs the jobs of an open database one at a time, and commits them in groups.
+//
+// The jobs that run while one group is being committed form the next group.
+//
+//   Writable --a commit fails--> Refusing --the disk has room, and a new engine commits--> Writable
+//
+// When a commit fails, the jobs of both groups that have written fail, and the others run again.
+//
+// Threads: the database's, from construction to destruction.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "durable/committer.h"
+#include "durable/overlay.h"
+#include "durable/shared.h"
+#include "durable/storage.h"
+#include "durable/workspace.h"
+
+namespace kvferry::durable {
+
+class Executor {
+ public:
+  /// `shared` must outlive the executor.
+  Executor(Shared& shared, std::unique_ptr<Storage> storage);
+
+  /// Serves jobs until Shared::should_stop is set and the jobs before that have finished.
+  void run();
+
+ private:
+  void wait_for_work();
+  bool can_run_jobs() const;
+  void run_jobs();
+  void run_job(QueuedJob& queued, std::int64_t now_ms);
+  /// Returns whether the job has written.
+  bool end_job(Verdict& verdict);
+  void apply_due_flush(std::int64_t now_ms);
+  void sweep_expired();
+  void keep_house(base::SteadyTime now);
+  void back_up_if_wanted();
+  void publish_counts();
+
+  void start_commit();
+  std::vector<KeyRange> take_dead_epochs();
+  void settle_commit();
+  void refuse_writes(const base::Error& error);
+  void try_to_resume();
+  void finish();
+
+  Shared& shared_;
+  std::unique_ptr<Storage> storage_;
+  Overlay overlay_;
+  Workspace workspace_;
+  Committer committer_;
+
+  std::vector<QueuedJob> arrived_;
+  std::deque<QueuedJob> waiting_;
+  std::vector<QueuedJob> group_;  // These have run since the last commit began.
+  bool is_stopping_ = false;
+  bool wants_backup_ = false;
+  bool group_has_writes_ = false;
+  bool needs_fsync_ = false;
+  bool has_unsynced_commits_ = false;
+  bool may_purge_ = false;
+  /// The error for jobs that write. It is null exactly while the database is writable.
+  std::shared_ptr<const std::string> refusal_;
+
+  base::SteadyTime next_sweep_{};
+  base::SteadyTime next_house_keeping_{};
+  base::SteadyTime next_resume_{};
+  base::LogThrottle read_error_throttle_;
+
+  // These count since the last publish_counts(), or hold what it has published.
+  Figures unpublished_;
+  local::StoreCommandTotals published_commands_{};
+  std::uint64_t published_stored_items_ = 0;
+};
+
+}  // namespace kvferry::durable

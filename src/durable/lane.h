@@ -1,0 +1,81 @@
+// Lane: the requests of one client on their way through a database, with back-pressure.
+//
+// A reply is built whole, and its size is unknown beforehand. The database's thread therefore skips
+// a lane's requests while the client has not taken kLaneReplyBytesMax of earlier replies. The lane
+// submits the skipped requests again, in order, when the client has caught up. Other lanes go on.
+//
+// Threads: one worker.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <list>
+#include <memory>
+#include <vector>
+
+#include "base/memory_budget.h"
+#include "call/call.h"
+#include "durable/client.h"
+#include "durable/exchange.h"
+#include "local/store_hub.h"
+
+namespace kvferry::durable {
+
+inline constexpr std::size_t kLaneReplyBytesMax = std::size_t{4} << 20;
+
+/// What the lanes of one target share. It must outlive them, and its client must not.
+struct LaneContext {
+  Client* client = nullptr;
+  base::MemoryBudget* budget = nullptr;
+  local::StoreHub* hub = nullptr;
+  std::size_t queued_bytes = 0;  // Of the requests that have no reply yet.
+};
+
+class Lane final : private call::ReplySource {
+ public:
+  explicit Lane(LaneContext& context);
+  ~Lane();
+  Lane(const Lane&) = delete;
+  Lane& operator=(const Lane&) = delete;
+
+  void send(Exchange&& exchange);
+  /// Answers all calls as failed.
+  void shut();
+  bool is_idle() const noexcept {
+    return submitted_.empty() && skipped_.empty() && held_.empty() && deliveries_.empty();
+  }
+
+ private:
+  class LaneJob;
+  struct Window;
+  /// A reply that is passed on in parts.
+  struct Delivery {
+    Exchange exchange{};
+    std::size_t sent_bytes = 0;  // Of this page.
+  };
+  using DeliveryPlace = std::list<Delivery>::iterator;
+
+  void submit(Exchange&& exchange);
+  void on_finished(Exchange& exchange, bool was_skipped, const JobOutcome& outcome);
+  void answer(Exchange& exchange);
+  void deliver(DeliveryPlace place);
+  void submit_skipped();
+  std::vector<Exchange> take_unsubmitted();
+  DeliveryPlace find_delivery(const call::Call& call);
+  void count_request(const Exchange& exchange, bool is_queued);
+  void count_reply(std::size_t bytes, bool is_held);
+
+  // call::ReplySource
+  void resume(call::Call& call) override;
+  void discard(call::Call& call) override;
+
+  LaneContext& context_;
+  std::shared_ptr<Window> window_;
+  std::deque<Exchange*> submitted_;  // They lie in their jobs.
+  std::vector<Exchange> skipped_;
+  std::vector<Exchange> held_;  // These arrived while `skipped_` was not empty.
+  std::list<Delivery> deliveries_;
+};
+
+}  // namespace kvferry::durable

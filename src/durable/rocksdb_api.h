@@ -1,0 +1,41 @@
+// RocksApi: the functions of RocksDB's C interface, which are loaded at their first use.
+//
+// Linking the library would add about 8 MB of resident memory and several milliseconds of start
+// time to every process, including those that only proxy.
+//
+// Threads: any. The library stays loaded until the process ends.
+#pragma once
+
+#include <rocksdb/c.h>
+
+#include "base/result.h"
+
+// clang-format off
+#define KVF_ROCKSDB_FUNCTIONS(X)                                                                  \
+  X(checkpoint_create) X(checkpoint_object_create) X(checkpoint_object_destroy)                   \
+  X(close) X(create_iterator) X(delete_file_in_range) X(flush) X(flush_wal)                       \
+  X(flushoptions_create) X(flushoptions_destroy) X(free)                                          \
+  X(get_options_from_string) X(get_pinned)                                                        \
+  X(iter_destroy) X(iter_get_error) X(iter_key) X(iter_next) X(iter_seek) X(iter_valid)           \
+  X(iter_value) X(open) X(open_for_read_only) X(options_create) X(options_destroy)                \
+  X(pinnableslice_destroy) X(pinnableslice_value)                                                 \
+  X(readoptions_create) X(readoptions_destroy) X(readoptions_set_fill_cache)                      \
+  X(readoptions_set_iterate_upper_bound) X(suggest_compact_range) X(write)                        \
+  X(writebatch_create) X(writebatch_data) X(writebatch_delete) X(writebatch_delete_range)         \
+  X(writebatch_destroy) X(writebatch_put)                                                         \
+  X(writeoptions_create) X(writeoptions_destroy) X(writeoptions_set_sync)
+// clang-format on
+
+namespace kvferry::durable {
+
+struct RocksApi {
+// NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is the name of a member
+#define KVF_ROCKSDB_MEMBER(name) decltype(&rocksdb_##name) name = nullptr;
+  KVF_ROCKSDB_FUNCTIONS(KVF_ROCKSDB_MEMBER)
+#undef KVF_ROCKSDB_MEMBER
+};
+
+/// Loads the library unless it is loaded. The pointer is never null.
+base::Result<const RocksApi*> load_rocksdb();
+
+}  // namespace kvferry::durable

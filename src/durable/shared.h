@@ -1,0 +1,41 @@
+// Shared: what the threads of one database have in common with each other and with its users.
+//
+// Threads: the fields after `mutex` are guarded by it.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <future>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/log.h"
+#include "base/result.h"
+#include "durable/database.h"
+#include "durable/figures.h"
+#include "durable/port.h"
+
+namespace kvferry::durable {
+
+struct Shared {
+  Shared(DatabaseOptions given, base::Log& given_log)
+      : options(std::move(given)), log(given_log), policy(options.policy) {}
+
+  const DatabaseOptions options;
+  base::Log& log;
+  std::atomic<bool> is_writable{false};
+
+  std::mutex mutex;
+  std::condition_variable wakes_executor;
+  std::vector<QueuedJob> inbox;
+  Policy policy;
+  std::optional<std::promise<base::Result<std::string>>> wanted_backup;
+  bool should_stop = false;
+  bool is_closed = false;
+  Figures figures;
+};
+
+}  // namespace kvferry::durable

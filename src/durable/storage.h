@@ -1,0 +1,66 @@
+// Storage: a locked directory together with its engine, from their opening to their orderly close.
+//
+// Threads: the executor's, which also lends the engine to the committer.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/result.h"
+#include "durable/committer.h"
+#include "durable/directory.h"
+#include "durable/engine.h"
+#include "durable/layout.h"
+#include "durable/overlay.h"
+#include "durable/shared.h"
+
+namespace kvferry::durable {
+
+/// DatabaseOptions::memory_bytes is divided into this many shares. Each write buffer gets one.
+inline constexpr std::size_t kMemoryShares = 8;
+inline constexpr std::size_t kOverlayShares = 2;
+
+class Storage {
+ public:
+  /// `shared` must outlive the storage.
+  static base::Result<std::unique_ptr<Storage>> open(Shared& shared);
+
+  /// Returns why the database could be opened only for reading, as on a full disk.
+  const std::optional<base::Error>& start_error() const noexcept { return start_error_; }
+  const Directory& directory() const noexcept { return *directory_; }
+  /// Returns null after a reopen() that could not even read the database.
+  Engine* engine() const noexcept { return engine_.get(); }
+  /// Returns the state of the last commit that succeeded.
+  const State& committed() const noexcept { return committed_; }
+  void set_committed(const State& state) noexcept { committed_ = state; }
+
+  /// Returns a commit of the changes in `overlay`, if that is set, and of `state`, whose commit
+  /// number it advances.
+  Commit prepare(Overlay* overlay, State& state) const;
+  /// Commits on the calling thread, with fsync.
+  base::Result<void> commit_now(Overlay* overlay, State state);
+  /// Returns whether the disk has room for a write buffer.
+  bool has_room() const;
+  /// Replaces an engine that has had a write error. If that fails, the engine only reads.
+  base::Result<void> reopen();
+  /// Records an orderly close, and leaves no log to replay.
+  base::Result<void> finish();
+
+ private:
+  Storage(Shared& shared, std::unique_ptr<Directory> directory)
+      : shared_(shared), directory_(std::move(directory)) {}
+
+  base::Result<void> open_engine(Engine::Mode mode);
+  base::Result<void> start();
+  base::Result<State> read_state() const;
+
+  Shared& shared_;
+  std::unique_ptr<Directory> directory_;
+  std::unique_ptr<Engine> engine_;
+  State committed_;
+  std::optional<base::Error> start_error_;
+};
+
+}  // namespace kvferry::durable
