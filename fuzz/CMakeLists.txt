@@ -43,6 +43,7 @@ kvferry_fuzz_target(cpu_quota SOURCES cpu_quota_fuzz.cc "${PROJECT_SOURCE_DIR}/s
 kvferry_fuzz_target(dnode_frames SOURCES dnode_frames_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(dnode_gossip SOURCES dnode_gossip_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(flash_file SOURCES flash_file_fuzz.cc DEPS flash)
+kvferry_fuzz_target(durable_layout SOURCES durable_layout_fuzz.cc DEPS durable)
 kvferry_fuzz_target(hint_file SOURCES hint_file_fuzz.cc DEPS convergence_hints)
 kvferry_fuzz_target(http_parser SOURCES http_parser_fuzz.cc DEPS http)
 kvferry_fuzz_target(http_query SOURCES http_query_fuzz.cc DEPS http)

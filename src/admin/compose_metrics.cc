@@ -458,6 +458,9 @@ std::string compose_metrics(const MetricsModel& model) {
   for (const MetricFamily& family : model.observation) {
     write_family(out, family);
   }
+  for (const MetricFamily& family : model.durable) {
+    write_family(out, family);
+  }
   write_seeds(out, model);
   write_tls(out, model);
   out.family("kvferry_store_value", "Values of the embedded store, under the names of its stats.",

@@ -207,6 +207,7 @@ struct MetricsModel {
   std::vector<TlsMetrics> tls = {};  // Empty when nobody speaks TLS.
   std::vector<NamedCount> certificates = {};  // Their ends, in seconds since 1970, by place.
   std::vector<NamedCount> store = {};         // Empty when no embedded store is served.
+  std::vector<MetricFamily> durable = {};     // Empty when no pool has a durable store.
 };
 
 /// Text for Prometheus (MetricsWriter's format).

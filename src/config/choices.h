@@ -19,6 +19,7 @@ inline constexpr std::array<std::string_view, 2> kInfoKeyspaceWords = {"none", "
 inline constexpr std::array<std::string_view, 2> kAuthModeWords = {"proxy", "passthrough"};
 inline constexpr std::array<std::string_view, 2> kOnReturnWords = {"serve", "flush"};
 inline constexpr std::array<std::string_view, 2> kOnBadSnapshotWords = {"refuse", "start_empty"};
+inline constexpr std::array<std::string_view, 3> kFsyncWords = {"always", "everysec", "no"};
 inline constexpr std::array<std::string_view, 3> kOnPartialWords = {"error", "element", "null"};
 inline constexpr std::array<std::string_view, 2> kOnGapWords = {"resubscribe", "disconnect"};
 inline constexpr std::array<std::string_view, 2> kSubscribeOnWords = {"all", "owner"};

@@ -38,6 +38,8 @@ constexpr std::string_view kPoolKeyOrder[] = {
     "transactions", "txn_max_commands", "txn_max_bytes", "txn_timeout", "allow", "deny",
     "handshake_timeout", "resp3", "hello_reject", "present_as", "cluster_announce",
     "latency_monitors", "client_output_limit",
+    // The durable store.
+    "durable", "durable_fsync", "durable_memory",
     // Topology.
     "read", "zone", "zones", "max_lag", "read_your_writes", "refresh_interval", "refresh_min",
     "prefer", "rewrite", "allow_nodes", "tryagain_timeout", "clusterdown_wait", "role_source",

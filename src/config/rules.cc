@@ -109,6 +109,32 @@ void check_tls(const PoolDraft& pool, Reader& reader) {
   }
 }
 
+void check_durable(const PoolDraft& pool, Reader& reader, TakenNames& taken) {
+  if (pool.node->find("durable") == nullptr) {
+    for (const std::string_view key : {"durable_fsync", "durable_memory"}) {
+      if (pool.node->find(key) != nullptr) {
+        reader.fail(key_or_name(pool, key), "E-missing", key,
+                    fmt::format("'{}' needs 'durable', which is missing", key),
+                    "add the directory, such as durable: /var/lib/kvferry/data");
+      }
+    }
+    return;
+  }
+  if (pool.config.protocol != PoolProtocol::Store) {
+    reader.fail(key_or_name(pool, "durable"), "E-missing", "durable",
+                "'durable' needs 'protocol: store', which is missing");
+  } else if (!pool.config.durable.is_on()) {
+    reader.fail(value_or_name(pool, "durable"), "E-range", "durable",
+                "'durable' must name a directory", "write a path such as /var/lib/kvferry/data");
+  } else if (const auto [first, is_new] =
+                 taken.durable_paths.emplace(pool.config.durable.path, pool.config.name);
+             !is_new) {
+    reader.fail(value_or_name(pool, "durable"), "E-dup", "durable",
+                fmt::format("pool '{}' uses this directory already", first->second),
+                "give each durable store a directory of its own, or add a listener to that pool");
+  }
+}
+
 void check_server_names(PoolDraft& pool, Reader& reader) {
   std::map<std::string, const Node*, std::less<>> seen;
   std::vector<placement::ServerOptions>& servers = pool.config.options.servers;
@@ -313,6 +339,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_protocols(pool.listeners, pool.config.protocol, reader);
   check_backoff(pool, reader);
   check_gutter(pool, reader);
+  check_durable(pool, reader, taken);
   check_slow_lane(pool, reader);
   check_jump(pool, reader);
   // Advice about a pool that is broken would only hide what is broken.

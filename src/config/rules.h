@@ -25,6 +25,7 @@ struct TakenNames {
   std::map<std::string, Address, std::less<>> addresses;
   /// The ports of listeners that are written ":::port". They serve IPv4 clients too.
   std::set<std::uint16_t> dual_stack_ports;
+  std::map<std::string, std::string, std::less<>> durable_paths;  // With the pool of each.
   SpreadCheck spread;
 };
 

@@ -47,4 +47,7 @@ kvferry_library(durable
     transaction.h
     workspace.h
   LIBS PkgConfig::xxhash kvf_rocksdb_api
-  DEPS base net memcache resp redis_commands call watch store request local)
+  DEPS base net memcache resp redis_commands call watch store request local
+  TESTS
+    database_test.cc
+    layout_test.cc)

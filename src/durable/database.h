@@ -60,7 +60,8 @@ class Database {
   Database& operator=(const Database&) = delete;
 
   /// Opens the directory, which is created if it does not exist. It fails if RocksDB is missing, or
-  /// if the directory is in use, is damaged, holds other files, or has a newer layout.
+  /// if the directory is in use, is damaged, holds other files, or has a newer layout. Only a
+  /// directory in use gives ErrorCode::Refused.
   base::Result<void> open();
   /// Runs the queued jobs, and unlocks the directory for another process.
   void release();

@@ -34,7 +34,7 @@ constexpr mode_t kPrivateDirectoryMode = 0700;
 constexpr mode_t kPrivateFileMode = 0600;
 
 base::Error directory_refusal(std::string reason) {
-  return {base::ErrorCode::Refused, std::move(reason)};
+  return {base::ErrorCode::InvalidInput, std::move(reason)};
 }
 
 base::Result<void> sync_directory(const fs::path& path) {
@@ -102,7 +102,8 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
   }
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     return errno == EWOULDBLOCK
-               ? directory_refusal(
+               ? base::Error(
+                     base::ErrorCode::Refused,
                      "is in use by another process or pool; stop that one, or choose another path")
                : base::Error::from_errno("cannot lock the directory", errno);
   }

@@ -30,6 +30,7 @@ std::string options_text(const Engine::Options& options) {
       "max_background_jobs=2;max_bgerror_resume_count=0;bytes_per_sync=1048576;"
       "info_log_level=WARN_LEVEL;keep_log_file_num=2;max_log_file_size=4194304;"
       "stats_dump_period_sec=0;stats_persist_period_sec=0;max_manifest_file_size=67108864;"
+      "manifest_preallocation_size=65536;"
       "allow_concurrent_memtable_write=false;write_buffer_size={};max_write_buffer_number={};"
       "memtable_whole_key_filtering=true;memtable_prefix_bloom_size_ratio=0.02;"
       "level_compaction_dynamic_level_bytes=true;target_file_size_multiplier=2;"

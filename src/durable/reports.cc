@@ -80,35 +80,35 @@ void insert_info_rows(std::string_view title, const ReportRows& rows, std::size_
 bool compose_stats(Database& database, const ServerStats& server_stats, std::string_view words,
                    std::string& out) {
   const std::string_view word = words.substr(0, words.find(' '));
+  // As in memcached, a list's name may be abbreviated.
+  const auto is = [word](std::string_view name) { return name.starts_with(word); };
   std::string list;
   if (word.empty()) {
     server_stats(words, list);
     merge_stat_rows(list, general_rows(database), out);
-  } else if (word == "settings") {
+  } else if (is("settings")) {
     server_stats(words, list);
     merge_stat_rows(list,
                     {{"maxbytes", std::to_string(database.figures().memory_limit_bytes)},
                      {"evictions", "off"},
                      {"cas_enabled", "yes"}},
                     out);
-  } else if (word == "items") {
+  } else if (is("items")) {
     const Figures figures = database.figures();
     if (figures.items != 0) {
       out.append(fmt::format("STAT items:{0}:number {1}\r\nSTAT items:{0}:mem_requested {2}\r\n",
                              local::kOnlyClass, figures.items, figures.item_bytes));
     }
     out.append("END\r\n");
-  } else if (word == "slabs") {
+  } else if (is("slabs")) {
     merge_stat_rows({}, {{"active_slabs", "0"}, {"total_malloced", "0"}}, out);
-  } else if (word == "extstore") {
+  } else if (is("extstore")) {
     out.append("END\r\n");
-  } else if (word == "reset") {
+  } else if (is("reset")) {
     database.reset_command_counts();
     out.append("RESET\r\n");
-  } else if (word == "cachedump" || word == "detail") {
-    out.append(fmt::format(
-        "CLIENT_ERROR stats {} is not available on a durable store; use lru_crawler metadump\r\n",
-        word));
+  } else if (is("cachedump") || is("detail")) {
+    out.append("CLIENT_ERROR a durable store has no such list; use lru_crawler metadump\r\n");
   } else {
     return server_stats(words, out);
   }

@@ -39,7 +39,15 @@ struct ScriptRedisPool {
 
 /// A pool that the configuration file of the process declares.
 struct NamedPool {
-  enum class Kind : std::uint8_t { None, Memcached, Redis, Store, MemcachedRing, RedisRing };
+  enum class Kind : std::uint8_t {
+    None,
+    Memcached,
+    Redis,
+    Store,
+    Durable,
+    MemcachedRing,
+    RedisRing
+  };
   std::string name;
   Kind kind = Kind::None;        // None: there is no such pool.
   ring::LevelOverride levels{};  // Of a ring.

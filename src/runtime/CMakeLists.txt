@@ -58,6 +58,9 @@ kvferry_library(runtime
     management/topology_report.cc
     flash_tier.cc
     worker/worker_store.cc
+    durable/durable_reports.cc
+    durable/durable_stores.cc
+    durable/worker_durable.cc
   HEADERS
     auth_file.h
     auto_reload.h
@@ -88,6 +91,10 @@ kvferry_library(runtime
     tls_watch.h
     user_accounts.h
     worker_set.h
+    durable/durable_reports.h
+    durable/durable_stores.h
+    durable/listener_commands.h
+    durable/worker_durable.h
     management/admin_endpoint.h
     management/key_report.h
     management/metrics_collector.h
@@ -123,7 +130,7 @@ kvferry_library(runtime
     worker/worker_redis.h
     worker/worker_routes.h
     worker/worker_store.h
-  DEPS base net takeover resp redis_commands http acl call watch observe flash store placement backend topology request pool local route front ring_membership lua config ring_discovery admin dashboard ring_node stats
+  DEPS base net takeover resp redis_commands http acl call watch observe flash store placement backend topology request pool local durable route front ring_membership lua config ring_discovery admin dashboard ring_node stats
   TESTS
     config_source_test.cc
     config_watch_test.cc

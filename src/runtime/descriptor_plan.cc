@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "durable/engine.h"
+
 namespace kvferry::runtime {
 namespace {
 
@@ -30,7 +32,9 @@ std::size_t expected_servers(const backend::PoolOptions& pool) {
 std::size_t needed_descriptors(const Configuration& configuration, std::size_t workers) {
   std::size_t per_worker = 0;
   std::size_t health_checks = 0;
+  std::size_t files = 0;
   for (const config::PoolConfig& pool : configuration.model.pools) {
+    files += pool.durable.is_on() ? durable::kOpenFilesMax : 0;
     const std::size_t servers = expected_servers(pool.options);
     per_worker += pool.listeners.size() + servers * pool.options.server_connections;
     health_checks += pool.options.check_interval.count() != 0 ? servers : 0;
@@ -47,7 +51,7 @@ std::size_t needed_descriptors(const Configuration& configuration, std::size_t w
     per_worker += 2 * node->seeds.size() *
                   std::max(node->local_peer_connections, node->remote_peer_connections);
   }
-  return per_worker * workers + health_checks;
+  return per_worker * workers + health_checks + files;
 }
 
 }  // namespace

@@ -40,6 +40,11 @@ constexpr std::uint64_t kStoreRequestItems = 16;
 /// ... and so much beside them.
 constexpr std::uint64_t kStoreRequestBytesMin = std::uint64_t{1} << 20;
 
+/// Returns whether the embedded store in memory serves `pool`.
+bool is_cache(const config::PoolConfig& pool) {
+  return pool.protocol == config::PoolProtocol::Store && !pool.durable.is_on();
+}
+
 front::TransactionOptions transaction_options(const config::PoolConfig& pool) {
   using config::Transactions;
   const config::TransactionConfig& config = pool.transactions;
@@ -73,7 +78,7 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
   options.resp.is_only = protocol == ListenerProtocol::Redis;
   options.resp.databases = pool.options.redis.databases;
   options.resp.transactions = transaction_options(pool);
-  options.resp.pool = is_store ? std::string() : pool.name;
+  options.resp.pool = is_cache(pool) ? std::string() : pool.name;
   options.resp.has_servers = pool.is_redis();
   if (const auto& slow = pool.options.redis.slow_commands; !slow.empty()) {
     options.resp.slow_commands =
@@ -300,13 +305,12 @@ std::vector<WantedListener> wanted_listeners(const config::Model& model) {
       front::ServiceOptions service = service_options(model, pool, listener);
       const config::Secret password =
           service.resp.passes_logins ? config::Secret() : pool.redis_auth;
-      wanted.push_back(
-          {.options = &listener,
-           .pool = pool.protocol == config::PoolProtocol::Store ? std::string{} : pool.name,
-           .has_scripts = is_memcached_proxy(model, listener),
-           .service = std::move(service),
-           .password = password,
-           .owner = "pool '" + pool.name + "'"});
+      wanted.push_back({.options = &listener,
+                        .pool = is_cache(pool) ? std::string{} : pool.name,
+                        .has_scripts = is_memcached_proxy(model, listener),
+                        .service = std::move(service),
+                        .password = password,
+                        .owner = "pool '" + pool.name + "'"});
     }
   }
   for (const config::RouteConfig& routes : model.process.routes) {

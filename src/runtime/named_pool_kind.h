@@ -21,7 +21,7 @@ inline lua::NamedPool::Kind named_pool_kind(const config::Model& model, const st
     return pool->is_redis() ? Kind::RedisRing : Kind::MemcachedRing;
   }
   if (pool->protocol == config::PoolProtocol::Store) {
-    return Kind::Store;
+    return pool->durable.is_on() ? Kind::Durable : Kind::Store;
   }
   return pool->is_redis() ? Kind::Redis : Kind::Memcached;
 }

@@ -2,6 +2,7 @@
 // turns.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,6 +12,10 @@
 #include "net/address.h"
 #include "pool/snapshot.h"
 #include "runtime/route_plan.h"
+
+namespace kvferry::durable {
+class Database;
+}
 
 namespace kvferry::runtime {
 
@@ -28,8 +33,12 @@ struct ListenerPlan {
   std::shared_ptr<ClientRotation> rotation;     // Set if workers share a socket.
 };
 
+/// The database of each pool that has a durable store.
+using DurablePlans = std::map<std::string, std::shared_ptr<durable::Database>>;
+
 struct Plan {
   std::vector<std::shared_ptr<const pool::PoolSnapshot>> pools;
+  DurablePlans databases;
   RoutePlans routes;
   std::vector<ListenerPlan> listeners;
   std::optional<base::Micros> batching;  // See net::Batcher::configure().

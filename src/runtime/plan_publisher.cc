@@ -12,7 +12,7 @@ namespace {
 
 /// Adapts a ring's listener to `store`, the pool that holds this node's data.
 void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& options) {
-  options.resp.pool = store.has_servers() ? store.name : std::string();
+  options.resp.pool = store.has_servers() || store.durable.is_on() ? store.name : std::string();
   options.resp.has_servers = store.is_redis();
   options.resp.is_ring = true;
   options.resp.sums_keyspace = store.is_redis();
@@ -90,6 +90,7 @@ void PlanPublisher::publish() {
   setup_.pools.query_redis_servers();
   auto plan = std::make_shared<Plan>();
   plan->pools = setup_.pools.snapshots();
+  plan->databases = setup_.durable.by_pool();
   plan->routes = routes_;
   plan->batching = setup_.model.process.batching;
   plan->listeners = listeners_->plans();

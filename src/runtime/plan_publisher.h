@@ -12,6 +12,7 @@
 #include "config/model.h"
 #include "front/credentials.h"
 #include "runtime/control_context.h"
+#include "runtime/durable/durable_stores.h"
 #include "runtime/listen_keeper.h"
 #include "runtime/plan.h"
 #include "runtime/pool_set.h"
@@ -30,6 +31,7 @@ class PlanPublisher {
     const config::Model& model;  // The running configuration, which a reload replaces in place.
     const WorkerSet& workers;
     PoolSet& pools;
+    const DurableStores& durable;
     const RingService& ring;
     stats::StatsRegistry& registry;
     ListenerSources listener_sources;  // Its preloaded certificates are used only once.

@@ -9,6 +9,7 @@
 #include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
 #include "runtime/descriptor_plan.h"
+#include "runtime/durable/durable_reports.h"
 #include "runtime/flash_tier.h"
 #include "runtime/management/topology_routes.h"
 #include "runtime/management/traffic_routes.h"
@@ -86,6 +87,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .model = config(),
               .workers = workers_,
               .pools = pools_,
+              .durable = durable_,
               .ring = ring_,
               .registry = registry_,
               .listener_sources = {.tls_monitor = control_.tls.get(),
@@ -114,6 +116,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                 .status = status_,
                 .registry = registry_,
                 .store = store_,
+                .durable = durable_,
                 .workers = workers_,
                 .pools = pools_,
                 .ring = ring_,
@@ -139,6 +142,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                         .add_routes =
                             [this](admin::AdminServer& server) {
                               add_topology_routes(server, config(), pools_, ring_);
+                              add_backup_route(server, durable_);
                               add_traffic_routes(server, observation_.hub().keys(),
                                                  operators_.redis().console().slow_log);
                             }}),
@@ -166,6 +170,7 @@ base::Result<void> Server::run() {
   tick();
   control_loop().run();
   workers_.stop();
+  durable_.close();
   base::Result<void> saved = store_.save_snapshot();
   log().write(base::LogLevel::Notice, "app", "ended");
   log().flush();
@@ -194,8 +199,9 @@ void Server::request_upgrade() {
 }
 
 TakeoverContext Server::takeover_context() {
-  return {options_.takeover, options_.is_interrupted, running_, control_, workers_, store_,
-          clients_};
+  return {
+      options_.takeover, options_.is_interrupted, running_, control_, workers_, store_, durable_,
+      clients_};
 }
 
 std::unique_ptr<ScriptControl> Server::make_scripts() {
@@ -340,6 +346,9 @@ base::Result<void> Server::apply(Configuration next) {
   if (!listeners) {
     return std::move(listeners).error();
   }
+  if (auto opened = durable_.prepare(next.model, succession_.is_under_way()); !opened) {
+    return opened;
+  }
   if (auto opened = admin_.configure(next.model.process.admin, listeners->shares_ports());
       !opened) {
     return opened;
@@ -366,6 +375,7 @@ base::Result<void> Server::apply(Configuration next) {
   }
   running_ = std::move(next);
   const config::ProcessOptions& process = config().process;
+  durable_.commit(config());
   pools_.commit(std::move(pools).value(), config());
   plans_.commit(std::move(listeners).value());
   stats_.on_certificates_loaded();
@@ -497,6 +507,7 @@ void Server::tick() {
   auto_reload_.sweep();
   log().flush();
   store_.maintain();
+  durable_.maintain();
   options_.on_tick();
   if (scripts_ != nullptr && !status_.is_draining) {
     scripts_->tick(workers_.all());

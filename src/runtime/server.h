@@ -32,6 +32,7 @@
 #include "runtime/config_source.h"
 #include "runtime/control_context.h"
 #include "runtime/control_inbox.h"
+#include "runtime/durable/durable_stores.h"
 #include "runtime/management/admin_endpoint.h"
 #include "runtime/management/metrics_collector.h"
 #include "runtime/management/observation.h"
@@ -168,6 +169,7 @@ class Server {
   WorkerSet workers_;
   watch::Hub watch_{&base::WallTime::clock::now};
   SharedStore store_;
+  DurableStores durable_{store_, log()};
   front::ClientLimit client_limit_;
   front::ClientRegistry clients_;
   UserAccounts users_;

@@ -10,6 +10,11 @@ namespace {
 
 using Pool = PoolDraft;
 
+template <auto Member>
+YamlValue write_if_durable(const PoolConfig& pool, const Writer& writer) {
+  return pool.durable.is_on() ? writer.value(pool.durable.*Member) : YamlValue();
+}
+
 constexpr Key<Pool> kGuardKeys[] = {
     {{.name = "gutter",
       .type = ValueType::Text,
@@ -80,6 +85,26 @@ constexpr Key<Pool> kGuardKeys[] = {
       .doc = "Microseconds that a busy worker waits between event-loop iterations to batch "
              "requests. The largest value of all pools applies."},
      kOptionField<&backend::PoolOptions::flush_delay>},
+    {{.name = "durable",
+      .type = ValueType::Text,
+      .doc = "Directory in which a `protocol: store` pool keeps its own items on disk, and never "
+             "evicts them."},
+     kPoolField<&PoolConfig::durable, &DurableOptions::path>},
+    {{.name = "durable_fsync",
+      .type = ValueType::Enum,
+      .default_text = "always",
+      .doc = "When writes are forced to disk: before their reply, once a second, or never.",
+      .choices = kFsyncWords},
+     {read_field<Pool, &PoolConfig::durable, &DurableOptions::fsync>,
+      write_if_durable<&DurableOptions::fsync>}},
+    {{.name = "durable_memory",
+      .type = ValueType::Bytes,
+      .least = 8 * kMegabyte,
+      .most = 256 * kGigabyte,
+      .default_text = "128mb",
+      .doc = "Memory for the caches and write buffers of the durable store."},
+     {read_field<Pool, &PoolConfig::durable, &DurableOptions::memory_bytes>,
+      write_if_durable<&DurableOptions::memory_bytes>}},
 };
 
 }  // namespace

@@ -404,6 +404,9 @@ void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
       child.target = setup_.pools.find_ring(pool->levels);
       box.ring = pool;
       break;
+    case NamedPool::Kind::Durable:
+      child = {.target = &setup_.pools.find_pool(pool->name), .protocols = route::Protocols::Both};
+      return;
     case NamedPool::Kind::Store:
     case NamedPool::Kind::None:
       child = local_child();

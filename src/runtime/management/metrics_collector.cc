@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "runtime/durable/durable_reports.h"
 #include "runtime/management/topology_report.h"
 #include "stats/metrics.h"
 #include "stats/version.h"
@@ -18,6 +19,7 @@ admin::MetricsModel MetricsCollector::collect() const {
     model.routes.push_back({name, count});
   }
   model.near_caches = sources_.store.near_cache_counts();
+  model.durable = durable_metrics(sources_.durable);
   add_tls(model);
   add_pools(model);
   model.topologies = measure_topologies(sources_.pools, sources_.control.loop->now());

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "front/redis/slow_log.h"
 #include "runtime/control_context.h"
+#include "runtime/durable/durable_stores.h"
 #include "runtime/management/observation.h"
 #include "runtime/plan_publisher.h"
 #include "runtime/pool_set.h"
@@ -38,6 +39,7 @@ class MetricsCollector {
     const ServerStatus& status;
     stats::StatsRegistry& registry;
     SharedStore& store;
+    const DurableStores& durable;
     const WorkerSet& workers;
     const PoolSet& pools;
     const RingService& ring;

@@ -266,6 +266,7 @@ base::Result<void> Handover::transfer(const takeover::Prepared& prepared) {
   if (auto sent = send_items(now); !sent) {
     return sent;
   }
+  context_.durable.release();  // After a failure, its maintain() takes the databases back.
   if (auto sent = send_clients(*clients, now); !sent) {
     return sent;
   }
@@ -328,6 +329,7 @@ void Handover::step_down() {
   requester_.close();
   listener_.reset();
   context_.store.leave_files();
+  context_.durable.close();
   context_.options.on_replaced(successor_pid_);
   hooks_.step_down();
   const config::ProcessOptions& process = context_.process();

@@ -131,6 +131,9 @@ base::Result<void> Succession::commit(const std::vector<ListenerPlan>& listeners
     step = receive_state();
   }
   if (step) {
+    step = context_.durable.open_prepared();
+  }
+  if (step) {
     context_.options.on_step_for_test("end");
     step = context_.is_interrupted()
                ? base::Error(base::ErrorCode::Refused, "the new process was told to shut down")

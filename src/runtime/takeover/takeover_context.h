@@ -10,6 +10,7 @@
 #include "front/redis/client_registry.h"
 #include "runtime/config_source.h"
 #include "runtime/control_context.h"
+#include "runtime/durable/durable_stores.h"
 #include "runtime/shared_store.h"
 #include "runtime/worker_set.h"
 #include "takeover/successor_process.h"
@@ -37,13 +38,14 @@ struct TakeoverContext {
   const ControlContext& control;
   WorkerSet& workers;
   SharedStore& store;
+  DurableStores& durable;
   front::ClientRegistry& clients;
 
   const config::ProcessOptions& process() const { return running.model.process; }
-  /// Returns true if requests can reach the embedded store. A script always can.
+  /// Returns true if requests can reach the embedded or a durable store. A script always can.
   bool uses_store() const {
     return process().lua || std::ranges::any_of(running.model.pools, [](const auto& pool) {
-             return pool.protocol == config::PoolProtocol::Store;
+             return pool.protocol == config::PoolProtocol::Store || pool.durable.is_on();
            });
   }
 };

@@ -14,15 +14,16 @@
 #include "call/target.h"
 #include "pool/memcache/pool.h"
 #include "pool/redis/redis_pool.h"
+#include "runtime/durable/worker_durable.h"
 #include "runtime/worker/worker_pools.h"
 
 namespace kvferry::runtime {
 
 class PoolHandles {
  public:
-  /// Both sets of pools must outlive this object.
+  /// All three sets must outlive this object.
   PoolHandles(const WorkerPools<pool::Pool>& memcache_pools,
-              const WorkerPools<pool::RedisPool>& redis_pools);
+              const WorkerPools<pool::RedisPool>& redis_pools, const WorkerDurable& durable);
   ~PoolHandles();
 
   call::Target& find(const std::string& name);
@@ -34,6 +35,7 @@ class PoolHandles {
 
   const WorkerPools<pool::Pool>& memcache_pools_;
   const WorkerPools<pool::RedisPool>& redis_pools_;
+  const WorkerDurable& durable_;
   std::map<std::string, std::unique_ptr<Handle>> handles_;
 };
 

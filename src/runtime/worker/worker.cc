@@ -12,6 +12,8 @@
 #include "base/check.h"
 #include "observe/sampler.h"
 #include "pool/redis/redis_pool.h"
+#include "runtime/durable/listener_commands.h"
+#include "runtime/durable/worker_durable.h"
 #include "runtime/worker/client_spreader.h"
 #include "runtime/worker/pool_handles.h"
 #include "runtime/worker/worker_node.h"
@@ -73,8 +75,8 @@ struct Worker::Room {
                                    .writes = *worker.setup_.writes,
                                    .near_stores = *worker.setup_.near_stores,
                                    .worker = worker.setup_.index}),
-        pool_handles(pools, redis_pools),
-        redis_host(*worker.setup_.redis, redis_pools),
+        pool_handles(pools, redis_pools, durable),
+        redis_host(*worker.setup_.redis, redis_pools, durable),
         node(*loop, *worker.setup_.log, *worker.setup_.host, *worker.setup_.clients,
              worker.setup_.index == 0),
         house_timer(net::Timer::Callback::to<&Worker::keep_house>(&worker)),
@@ -82,6 +84,9 @@ struct Worker::Room {
 
   /// Returns the pool of either protocol with this name, or null.
   call::Target* find_pool(const std::string& name) const {
+    if (call::Target* const database = durable.find(name)) {
+      return database;
+    }
     call::Target* const pool = pools.find(name);
     return pool != nullptr ? pool : redis_pools.find(name);
   }
@@ -101,6 +106,7 @@ struct Worker::Room {
   observe::WorkerObserver observer;
   base::SlabPool sessions;
   WorkerStore store;
+  WorkerDurable durable;
   WorkerPools<pool::Pool> pools;
   WorkerPools<pool::RedisPool> redis_pools;
   WorkerRoutes routes;
@@ -267,6 +273,7 @@ void Worker::take_over_pools(const Plan& plan) {
       .loop = *loop_, .calls = room_->calls, .budget = *setup_.budget, .events = *this};
   room_->pools.apply(context, plan.pools, backend::Protocol::Memcached);
   room_->redis_pools.apply(context, plan.pools, backend::Protocol::Redis);
+  room_->durable.apply(plan.databases, *loop_, *setup_.budget, &room_->store.hub());
   room_->pool_handles.rebind();
   for (const pool::Pool* const pool : room_->pools.changed()) {
     announce_backends(pool->options(), pool->backends());
@@ -304,17 +311,18 @@ void Worker::join_pools() {
 }
 
 void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
+  ServiceSlot slot;
+  slot.commands = std::make_shared<ListenerCommands>(static_cast<front::LocalCommands&>(*this));
   const front::ServiceContext context{.loop = *loop_,
                                       .calls = room_->calls,
                                       .sessions = room_->sessions,
                                       .budget = *setup_.budget,
-                                      .commands = *this,
+                                      .commands = *slot.commands,
                                       .watch = setup_.watch,
                                       .clients = setup_.clients,
                                       .users = setup_.users,
                                       .console = &setup_.redis->console(),
                                       .redis_host = &room_->redis_host};
-  ServiceSlot slot;
   slot.address = listener.address;
   slot.pool = listener.pool;
   slot.routes = listener.routes;
@@ -368,6 +376,8 @@ call::Target& Worker::target_of(const ServiceSlot& slot) {
 void Worker::set_target(ServiceSlot& slot, const front::ServiceOptions& options) {
   call::Target& target = target_of(slot);
   slot.service->configure(options, target);
+  const durable::DurableTarget* const store = room_->durable.find(slot.pool);
+  slot.commands->set_database(store != nullptr ? store->database() : nullptr);
   std::string name = slot.pool.empty() ? slot.routes : slot.pool;
   const bool is_store = name.empty() && !slot.has_scripts;
   if (name.empty()) {
@@ -454,6 +464,7 @@ void Worker::retire_rest() {
   if (room_->retired_services.empty() && !room_->routes.has_retired()) {
     room_->pools.sweep();
     room_->redis_pools.sweep();
+    room_->durable.sweep();
   }
 }
 
@@ -480,6 +491,7 @@ void Worker::keep_house() {
   if (room_->scripts != nullptr) {
     room_->scripts->keep_house();
   }
+  room_->durable.trim();
   room_->calls.trim();
   room_->sessions.trim();
   room_->store.memcache_server().trim();
@@ -522,6 +534,7 @@ void Worker::shut_pools() {
     room_->store.shut();
     room_->pools.shut();
     room_->redis_pools.shut();
+    room_->durable.shut();
     if (room_->scripts != nullptr) {
       room_->scripts->shut();
     }

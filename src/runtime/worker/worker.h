@@ -51,6 +51,7 @@ struct PeerPlace;
 namespace kvferry::runtime {
 
 class ClientSpreader;
+class ListenerCommands;
 class RedisManagement;
 class WorkerNode;
 class WorkerStore;
@@ -119,6 +120,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     std::string routes;        // The entry of `routes`; empty: none.
     bool has_scripts = false;  // They decide on its requests.
     std::string tag;           // Which hooks of theirs are for it.
+    std::shared_ptr<ListenerCommands> commands;
     std::unique_ptr<front::Service> service;
     std::shared_ptr<ClientSpreader> spreader;  // Null unless the workers share one socket.
     std::unique_ptr<net::Listener> listener;   // Null while draining.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "durable/reports.h"
 #include "placement/key_hash.h"
 
 namespace kvferry::runtime {
@@ -10,8 +11,12 @@ namespace kvferry::runtime {
 void WorkerRedis::info(const front::RespOptions& asker, Args names, std::string& out) {
   static const std::vector<backend::LatencyMonitor> kNoMonitors;
   const pool::RedisPool* const pool = pools_.find(asker.pool);
+  const std::size_t begin = out.size();
   management_.info(asker, pool == nullptr ? kNoMonitors : pool->options().redis.latency_monitors,
                    names, out);
+  if (const durable::DurableTarget* const store = durable_.find(asker.pool)) {
+    durable::add_to_info(*store->database(), begin, out);
+  }
 }
 
 /// Of several servers with the same label the one of the asker's own pool is meant.

@@ -13,6 +13,7 @@
 
 #include "front/redis/redis_host.h"
 #include "pool/redis/redis_pool.h"
+#include "runtime/durable/worker_durable.h"
 #include "runtime/management/redis_management.h"
 #include "runtime/worker/worker_pools.h"
 
@@ -20,9 +21,10 @@ namespace kvferry::runtime {
 
 class WorkerRedis final : public front::RedisHost {
  public:
-  /// Both outlive it.
-  WorkerRedis(RedisManagement& management, const WorkerPools<pool::RedisPool>& pools) noexcept
-      : management_(management), pools_(pools) {}
+  /// All three outlive it.
+  WorkerRedis(RedisManagement& management, const WorkerPools<pool::RedisPool>& pools,
+              const WorkerDurable& durable) noexcept
+      : management_(management), pools_(pools), durable_(durable) {}
 
   void info(const front::RespOptions& asker, Args names, std::string& out) override;
   Settings settings(const front::RespOptions& asker) override {
@@ -56,6 +58,7 @@ class WorkerRedis final : public front::RedisHost {
  private:
   RedisManagement& management_;
   const WorkerPools<pool::RedisPool>& pools_;
+  const WorkerDurable& durable_;
   front::OwnAnswer* own_answer_ = nullptr;
 };
 

@@ -50,6 +50,7 @@ class WorkerStore {
   base::Result<void> open_flash(bool tries_page_cache);
   call::Target& target();
   local::StoreTarget& memcache_server() { return store_.memcache_server(); }
+  local::StoreHub& hub() { return hub_; }
   /// Returns the receiver of the keys whose values a listener has refused as too large.
   base::Delegate<void(std::string_view)> on_value_too_large();
 

@@ -179,12 +179,14 @@ TEST(RoundTrip, KeysOfAPool) {
                             {"sentinel_auth", "s"}};
   const Entries groups = {
       {"protocol", "redis"}, {"listen", "h:1"}, {"groups", "[{name: g, servers: [h:2]}]"}};
+  const Entries durable = {{"protocol", "store"}, {"listen", "h:1"}, {"durable", "/d"}};
   check_table(pool_keys(), {{"a: ", dependent},
                             {"a: ", redis},
                             {"a: ", memcache},
                             {"a: ", cluster},
                             {"a: ", sentinel},
-                            {"a: ", groups}});
+                            {"a: ", groups},
+                            {"a: ", durable}});
 }
 
 TEST(RoundTrip, RestartWaitOfAPoolWithoutAListener) {

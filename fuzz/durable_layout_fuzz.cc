@@ -1,0 +1,32 @@
+// The stored formats of a durable store: bytes that a parser accepts are encoded the same again.
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "durable/layout.h"
+#include "fuzz/fuzz_support.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  namespace durable = kvferry::durable;
+  using kvferry::fuzz::require;
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  std::string again;
+  if (const auto item = durable::parse_item(bytes)) {
+    durable::encode_item(*item, again);
+    require(again == bytes);
+  }
+  if (const auto state = durable::parse_state(bytes)) {
+    require(durable::encode_state(*state) == bytes);
+  }
+  for (const durable::Space space : {durable::Space::Items, durable::Space::Expiries}) {
+    if (const auto parts = durable::parse_key(space, bytes)) {
+      durable::encode_key(space, 0, *parts, again);
+      require(again.substr(durable::kSpacePrefixBytes) == bytes.substr(durable::kSpacePrefixBytes));
+    }
+  }
+  if (const auto version = durable::parse_marker(bytes)) {
+    require(durable::parse_marker(durable::encode_marker(*version)) == version);
+  }
+  return 0;
+}

@@ -1,0 +1,248 @@
+"""A durable store under crashes, failing disks and damaged files.
+
+KVFERRY_DURABLE_KILLS is the number of times that the crash test kills the server.
+"""
+
+import os
+import random
+import resource
+import shutil
+import signal
+import threading
+from pathlib import Path
+
+import pytest
+
+from support.admin_port import AdminPort
+from support.durable import PATIENCE_SECONDS, connect, durable_pool, info, pipeline
+from support.kvferry import Kvferry, run
+from support.process import wait_for
+from support.redis import ReplyError, request
+from support.wire import Wire, storage
+
+KILLS = int(os.environ.get("KVFERRY_DURABLE_KILLS", "4"))
+WRITERS = 3
+
+
+@pytest.fixture(name="start")
+def fixture_start(tmp_path, io, cleanup):
+    """start() runs a server on tmp_path/data. The test may kill it."""
+    servers = []
+
+    def start(more="", prefix=(), **keys):
+        folder = tmp_path / ("server%d" % len(servers))
+        folder.mkdir()
+        config = durable_pool(tmp_path / "data", durable_memory="8mb", **keys) + "kvferry:\n  workers: 2\n" + more
+        server = Kvferry(folder, config, io, prefix=prefix)
+        servers.append(server)
+        cleanup.add(lambda: server.stop() if server.process.is_alive() else server.check_log())
+        return server
+    return start
+
+
+def start_error(folder: Path) -> str:
+    (folder / "refused.yml").write_text(durable_pool(folder / "data"))
+    result = run("-c", folder / "refused.yml", seconds=PATIENCE_SECONDS)
+    assert result.returncode == 1, result.stderr
+    return result.stderr
+
+
+def value_for(writer: int, number: int) -> bytes:
+    return b"%d:%d:" % (writer, number) * (1 + number % 40)
+
+
+class Writer(threading.Thread):
+    """Writes numbered keys in transactions that also count them, until the server dies."""
+
+    def __init__(self, client, index: int, first: int):
+        super().__init__()
+        self.client, self.index, self.acknowledged, self.wrong = client, index, first, None
+
+    def run(self):
+        try:
+            while True:
+                numbers = range(self.acknowledged, self.acknowledged + 8)
+                self.client.send(b"".join(
+                    request("MULTI") + request("SET", "%d:%d" % (self.index, number), value_for(self.index, number))
+                    + request("INCR", "count:%d" % self.index) + request("EXEC") for number in numbers))
+                for number in numbers:
+                    reply = [self.client.receive_reply() for _ in range(4)][-1]
+                    if reply != b"*2\r\n+OK\r\n:%d\r\n" % (number + 1):
+                        self.wrong = reply
+                        return
+                    self.acknowledged = number + 1
+        except (OSError, AssertionError):
+            self.client.close()
+
+
+def verified_counts(client, acknowledged, verified) -> list:
+    """Checks the keys from `verified` on, and that no transaction is there in part."""
+    counts = [int(client.value("GET", "count:%d" % index) or 0) for index in range(WRITERS)]
+    for index, count in enumerate(counts):
+        assert count >= acknowledged[index]
+        for first in range(verified[index], count, 500):
+            numbers = range(first, min(count, first + 500))
+            assert client.value("MGET", *("%d:%d" % (index, each) for each in numbers)) == [value_for(index, each) for each in numbers]
+    assert client.value("DBSIZE") == sum(counts) + sum(count > 0 for count in counts)
+    return counts
+
+
+def test_every_acknowledged_write_survives_kill_9(start):
+    chosen = random.Random(1)
+    acknowledged = counts = [0] * WRITERS
+    for kill in range(KILLS):
+        server = start(durable_fsync="no" if kill % 4 == 3 else "always")
+        with connect(server) as client:
+            counts = verified_counts(client, acknowledged, counts)
+        writers = [Writer(connect(server), index, count) for index, count in enumerate(counts)]
+        for writer in writers:
+            writer.start()
+        goal = sum(counts) + chosen.randrange(1, 400)
+        wait_for(lambda: sum(each.acknowledged for each in writers) >= goal, PATIENCE_SECONDS, "the writers make progress")
+        server.process.kill()
+        for writer in writers:
+            writer.join()
+            assert writer.wrong is None
+        acknowledged = [writer.acknowledged for writer in writers]
+    with connect(start()) as client:
+        verified_counts(client, acknowledged, [0] * WRITERS)
+
+
+def test_cas_values_and_expiry_times_outlast_the_process(start):
+    seen = set()
+    for end in ("stop", "kill", "stop"):
+        server = start()
+        with Wire(server.port(), seconds=PATIENCE_SECONDS) as text, connect(server) as client:
+            assert client.value("PEXPIRETIME", "timed") == (4_000_000_000_123 if seen else -2)
+            assert client.value("SET", "timed", "v", "PXAT", 4_000_000_000_123) == b"OK"
+            for _ in range(3):
+                cas = text.ask_line(b"ms key 1 c\r\nv\r\n")
+                assert cas.startswith(b"HD c") and cas not in seen
+                seen.add(cas)
+                text.ask(b"delete key\r\n", b"DELETED\r\n")
+        (server.stop if end == "stop" else server.process.kill)()
+
+
+def fill_until_refused(client) -> dict:
+    """Returns what the store must hold. Reads in the same pipeline never see a value that is refused."""
+    held, chosen = {}, random.Random(1)
+    for _ in range(2000):
+        pairs = [("key:%d" % chosen.randrange(10 ** 4), chosen.randbytes(5000)) for _ in range(10)]
+        replies = pipeline(client, [words for key, value in pairs for words in (("SET", key, value), ("GET", key))])
+        for (key, value), written, read in zip(pairs, replies[::2], replies[1::2]):
+            if written == b"OK":
+                held[key] = value
+            else:
+                held.setdefault(key, None)
+                assert "durable store" in str(written)
+            assert read == held[key]
+        if isinstance(replies[-2], ReplyError):
+            return held
+    raise AssertionError("the disk never filled up")
+
+
+def assert_holds(client, held: dict):
+    assert client.value("MGET", *held) == list(held.values())
+    assert client.value("DBSIZE") == sum(value is not None for value in held.values())
+
+
+def check_outage(server, admin, cause: str, repair) -> dict:
+    with connect(server) as client, Wire(server.port(), seconds=PATIENCE_SECONDS) as text:
+        held = fill_until_refused(client)
+        assert "refuses writes until its disk works again (%s)" % cause in str(client.value("FLUSHALL"))
+        assert text.ask_line(storage("set", "key", b"v")).startswith(b"SERVER_ERROR kvferry: the durable store refuses writes")
+        assert_holds(client, held)
+        assert 'kvferry_durable_writable{pool="data"} 0' in admin.request("metrics")[2]
+        assert admin.request("backup?pool=data", "POST")[0] == 409
+        server.wait_log("cannot write, and serves only reads.*" + cause, PATIENCE_SECONDS)
+        repair()
+        wait_for(lambda: client.value("SET", "after", "v") == b"OK", PATIENCE_SECONDS, "the store accepts writes again")
+        held["after"] = b"v"
+        assert_holds(client, held)
+        assert info(client)["aof_last_write_status"] == "ok"
+    return held
+
+
+def test_a_failing_disk_refuses_writes_and_serves_reads_until_it_works_again(start):
+    admin = AdminPort()
+    server = start(admin.settings)
+
+    def limit_files(size):
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+    limit_files(300_000)
+    held = check_outage(server, admin, "File too large", lambda: limit_files(resource.RLIM_INFINITY))
+    server.process.kill()
+    with connect(start()) as client:
+        assert_holds(client, held)
+
+
+def test_a_full_disk_refuses_writes_and_serves_reads_until_it_has_room(start, tmp_path):
+    (tmp_path / "data").mkdir()
+    prefix = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=16m none "$0" && exec "$@"', tmp_path / "data"]
+    if os.spawnvp(os.P_WAIT, "unshare", [*map(str, prefix), "true"]) != 0:
+        pytest.skip("no private tmpfs can be mounted here")
+    admin = AdminPort()
+    server = start(admin.settings, prefix=prefix)
+    ballast = Path("/proc/%d/root%s/data/ballast" % (server.process.pid, tmp_path))
+    ballast.write_bytes(bytes(shutil.disk_usage(ballast.parent).free - (2 << 20)))
+    check_outage(server, admin, "No space left on device", ballast.unlink)
+
+
+def flip_bit(file: Path, marker: bytes):
+    content = bytearray(file.read_bytes())
+    content[content.index(marker)] ^= 1
+    file.write_bytes(content)
+
+
+def test_a_flipped_bit_in_a_table_is_an_error_for_its_keys_only(start, tmp_path):
+    values = {"key:%d" % number: random.Random(number).randbytes(5000) for number in range(50)}
+    server = start()
+    with connect(server) as client:
+        assert client.value("MSET", *(word for pair in values.items() for word in pair)) == b"OK"
+    server.stop()
+    table, = (file for file in (tmp_path / "data/data").glob("*.sst") if values["key:7"][50:70] in file.read_bytes())
+    flip_bit(table, values["key:7"][50:70])
+    server = start()
+    with connect(server) as client:
+        replies = dict(zip(values, pipeline(client, [("GET", key) for key in values])))
+        unreadable = {key for key, reply in replies.items() if "cannot read this data" in str(reply)}
+        assert "key:7" in unreadable and len(unreadable) < 5
+        assert all(replies[key] == values[key] for key in values.keys() - unreadable)
+        assert isinstance(client.value("KEYS", "*"), ReplyError)
+        assert isinstance(pipeline(client, [("MULTI",), ("SET", "new", "v"), ("GET", "key:7"), ("EXEC",)])[-1], ReplyError)
+        assert pipeline(client, [("GET", "new"), ("SET", "new", "v")]) == [None, b"OK"]
+    server.wait_log("cannot read stored data.*checksum mismatch", PATIENCE_SECONDS)
+
+
+@pytest.mark.parametrize("damage, message", [
+    (lambda log: flip_bit(log, b"second"), "restore the directory from a backup"),
+    (lambda log: os.truncate(log, log.stat().st_size - 5), "has lost acknowledged writes"),
+    (lambda log: shutil.rmtree(log.parent), "restore the directory from a backup")], ids=["flipped", "truncated", "deleted"])
+def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
+    server = start()
+    with connect(server) as client:
+        assert [client.value("SET", key, "v") for key in ("first", "second", "third")] == [b"OK"] * 3
+    server.process.kill()
+    damage(max((tmp_path / "data/data").glob("*.log")))
+    assert message in start_error(tmp_path)
+
+
+@pytest.mark.parametrize("name, content, message", [
+    ("00000000.ndb", "", "holds a Noxu database, whose files kvferry cannot read"),
+    ("notes.txt", "", "holds other files such as 'notes.txt'"),
+    ("KVFERRY", "kvferry durable store, layout 2\n", "has layout version 2"),
+    ("KVFERRY", "", "its file KVFERRY is damaged")])
+def test_a_foreign_directory_fails_the_start_and_stays_untouched(tmp_path, name, content, message):
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data" / name).write_text(content)
+    assert message in start_error(tmp_path)
+    assert os.listdir(tmp_path / "data") == [name]
+
+
+def test_a_directory_in_use_fails_the_start_and_its_threads_take_no_signals(start, tmp_path):
+    server = start()
+    assert "is in use by another process" in start_error(tmp_path)
+    threads = [dict(line.split(":\t", 1) for line in file.read_text().splitlines() if ":\t" in line)
+               for file in Path("/proc/%d/task" % server.process.pid).glob("*/status")]
+    masks = [int(thread["SigBlk"], 16) for thread in threads if thread["Name"].startswith(("rocksdb", "kvf-durable", "kvf-commit"))]
+    assert len(masks) > 2 and all(mask >> (each - 1) & 1 for mask in masks for each in (signal.SIGTERM, signal.SIGALRM, signal.SIGXFSZ))
