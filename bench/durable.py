@@ -63,7 +63,8 @@ def main() -> int:
     for program in (options.kvferry, options.redis, "redis-benchmark"):
         if shutil.which(program) is None:
             parser.error("there is no program %s" % program)
-    print("%10s %12s %12s %7s %12s %15s %13s" % ("keys", "kvferry/s", "redis/s", "ratio", "spread", "kvferry CPU us", "redis CPU us"))
+    print("%10s %12s %12s %7s %12s %15s %13s"
+          % ("keys", "kvferry/s", "redis/s", "ratio", "spread", "kvferry CPU us", "redis CPU us"))
     is_as_fast = True
     for keys in options.keys:
         runs = [(*measure("kvferry", keys, options), *measure("redis", keys, options)) for _ in range(options.reps)]

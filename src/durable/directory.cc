@@ -29,6 +29,8 @@ constexpr const char* kLastCommitName = "LAST_COMMIT";
 constexpr const char* kProbeName = "PROBE";
 constexpr std::string_view kDataName = "data";
 constexpr std::size_t kMarkerBytesMax = 4096;
+/// Each backup keeps files alive that compaction would delete, so their number is limited.
+constexpr std::size_t kBackupsMax = 4;
 constexpr std::size_t kCommitDigits = 20;
 constexpr mode_t kPrivateDirectoryMode = 0700;
 constexpr mode_t kPrivateFileMode = 0600;
@@ -230,6 +232,16 @@ std::uint64_t Directory::data_bytes() const {
 base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms) const {
   const fs::path parent = fs::path(path_) / "backups";
   std::error_code error;
+  std::size_t count = 0;
+  for (fs::directory_iterator entry(parent, error); !error && entry != fs::directory_iterator();
+       entry.increment(error)) {
+    ++count;
+  }
+  if (count >= kBackupsMax) {
+    return base::Error(
+        base::ErrorCode::Exhausted,
+        fmt::format("{} holds {} backups; move or delete some", parent.string(), count));
+  }
   fs::path copy = parent / backup_name(now_ms);
   while (fs::exists(copy, error)) {
     copy = parent / backup_name(++now_ms);

@@ -51,7 +51,7 @@ class DurableTarget::Core final : private call::BodySink {
   local::StoreHub* hub() const noexcept { return context_.hub; }
 
   void send(call::Call& call, const memcache::Request& request) {
-    Exchange exchange{.call = &call};
+    Exchange exchange{.call = &call, .reply_bytes_max = reply_bytes_max()};
     const bool has_value = memcache::has_value(request.command);
     if (has_value && request.value_bytes > database()->item_bytes_max()) {
       refuse_as_too_large(exchange);
@@ -139,15 +139,19 @@ class DurableTarget::Core final : private call::BodySink {
     return context_.hub != nullptr && (command.flags & redis::kPubSub) != 0;
   }
 
+  std::size_t reply_bytes_max() const {
+    const std::size_t limit = context_.budget->limit_bytes();
+    return limit == 0 ? local::kStoreReplyBytesMax
+                      : std::min(local::kStoreReplyBytesMax, limit / 4);
+  }
+
   Exchange redis_exchange(call::Call& call, Exchange::Kind kind, resp::Version version,
                           std::string_view bytes) const {
-    const std::size_t limit = context_.budget->limit_bytes();
     return {.call = &call,
             .kind = kind,
             .version = version,
             .request = std::string(bytes),
-            .reply_bytes_max = limit == 0 ? local::kStoreReplyBytesMax
-                                          : std::min(local::kStoreReplyBytesMax, limit / 4)};
+            .reply_bytes_max = reply_bytes_max()};
   }
 
   void submit(Exchange&& exchange) {

@@ -70,7 +70,8 @@ void run_exchange(Exchange& exchange, Workspace& workspace) {
   switch (exchange.kind) {
     case Exchange::Kind::Memcached:
       exchange.next_cursor = exchange.cursor;
-      exchange.code = workspace.run_request(exchange.request, exchange.next_cursor, exchange.reply);
+      exchange.code = workspace.run_request(exchange.request, exchange.next_cursor,
+                                            exchange.reply_bytes_max, exchange.reply);
       break;
     case Exchange::Kind::Watch:
       run_watch(exchange, workspace);

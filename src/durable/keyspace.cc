@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/instant.h"
 #include "store/key.h"
 #include "store/record.h"
 
 namespace kvferry::durable {
 namespace {
 
+/// A sweep ends when it has rewritten this much.
+constexpr std::size_t kSweepBytesMax = std::size_t{4} << 20;
 constexpr std::size_t kValueBufferBytesKept = std::size_t{2} << 20;
 
 bool is_valid_key(std::string_view key) {
@@ -34,10 +37,10 @@ void Keyspace::reset(const State& state) {
 void Keyspace::begin_job(std::int64_t now_ms) {
   now_ms_ = now_ms;
   state_before_ = state_;
+  overlay_.set_save_point();
   growth_before_bytes_ = overlay_.growth_bytes();
   effect_ = {};
   change_hook_.reset();
-  overlay_.set_save_point();
 }
 
 Keyspace::JobEffect Keyspace::end_job() {
@@ -164,6 +167,9 @@ bool Keyspace::put_item(std::string_view key, const Item& item) {
   plain_value_.assign(item.value);
   Item stored = item;
   stored.value = plain_value_;
+  // Commands must see the same time as the layout holds.
+  stored.expiry_ms =
+      item.expiry_ms == 0 ? 0 : store::Instant::from_millis(item.expiry_ms).total_millis();
   stored.cas = item.cas != 0 ? item.cas : ++state_.last_cas;
   replace(plain_key_, has_expired(stored) ? nullptr : &stored);
   note_change(plain_key_);
@@ -260,29 +266,50 @@ Keyspace::Sweep Keyspace::remove_expired(std::size_t count) {
   range.begin = std::max(range.begin, sweep_from_);
   encode_key(Space::Expiries, state_.item_epoch,
              {.position = static_cast<std::uint64_t>(now_ms_) + 1}, range.end);
+  count = std::min(count, std::exchange(sound_sweep_keys_, count));
   std::vector<std::string> due;
   scan(range, [&](std::string_view key, std::string_view /*value*/) {
     due.emplace_back(key);
     return due.size() < count;
   });
   Sweep sweep{.has_more = due.size() == count};
-  // The sweep also moves on after a fault, so that one damaged block does not stop it for good.
-  sweep_from_ = sweep.has_more ? due.back() + '\0' : std::max(range.begin, range.end);
-  for (const std::string& index_key : due) {
-    const std::optional<KeyParts> parts = parse_key(Space::Expiries, index_key);
-    std::optional<StoredItem> stored = parts ? load(parts->key) : std::nullopt;
-    if (!parts || !stored) {
-      fail(Fault::Unreadable, "the expiry index names an item that does not exist");
-    } else if (has_expired(stored->item)) {
-      replace(parts->key, nullptr);
-      ++sweep.removed;
-    } else {
-      plain_value_.assign(stored->item.value);
-      stored->item.value = plain_value_;
-      replace(parts->key, &stored->item);  // Its expiry was postponed, so it gets a new index key.
+  if (!sweep.has_more) {
+    sweep_from_ = std::max(range.begin, range.end);
+  }
+  for (std::size_t i = 0; i < due.size() && !has_fault(); ++i) {
+    sweep.removed += sweep_key(due[i]) ? 1U : 0U;
+    if (has_fault() && i > 0) {
+      // The job is rolled back. The next sweep repeats the keys before this one, and the one after
+      // that skips it.
+      sound_sweep_keys_ = i;
+      sweep_from_ = due.front();
+      return {.removed = 0, .has_more = true};
+    }
+    const bool is_full = overlay_.growth_bytes() - growth_before_bytes_ > kSweepBytesMax;
+    if (has_fault() || is_full || (sweep.has_more && i + 1 == due.size())) {
+      sweep_from_ = due[i] + '\0';
+      return {.removed = sweep.removed, .has_more = true};
     }
   }
   return sweep;
+}
+
+/// Returns whether the item has been removed.
+bool Keyspace::sweep_key(std::string_view index_key) {
+  const std::optional<KeyParts> parts = parse_key(Space::Expiries, index_key);
+  std::optional<StoredItem> stored = parts ? load(parts->key) : std::nullopt;
+  if (!parts || !stored) {
+    fail(Fault::Unreadable, "the expiry index names an item that does not exist");
+    return false;
+  }
+  if (has_expired(stored->item)) {
+    replace(parts->key, nullptr);
+    return true;
+  }
+  plain_value_.assign(stored->item.value);
+  stored->item.value = plain_value_;
+  replace(parts->key, &stored->item);  // Its expiry was postponed, so it gets a new index key.
+  return false;
 }
 
 WatchedKey Keyspace::watch(std::string_view key) {

@@ -109,6 +109,7 @@ class Keyspace : public Transaction {
   std::optional<StoredItem> load(std::string_view key);
   void replace(std::string_view key, const Item* item);
   void set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value);
+  bool sweep_key(std::string_view index_key);
   void note_change(std::string_view key);
   void report_change(std::string_view key);
   const std::string& record_key(std::string_view key);
@@ -118,7 +119,8 @@ class Keyspace : public Transaction {
   State state_;
   bool is_writable_ = false;
   std::uint64_t stored_items_ = 0;
-  std::string sweep_from_;  // No key of the expiry index lies below it.
+  std::string sweep_from_;                   // No key of the expiry index lies below it.
+  std::size_t sound_sweep_keys_ = SIZE_MAX;  // The next sweep looks at no more keys.
   std::map<std::string, std::weak_ptr<std::uint64_t>, std::less<>> watched_;
 
   // These belong to the running job.

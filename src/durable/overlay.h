@@ -42,8 +42,10 @@ class Overlay {
   void roll_back();
 
   bool has_changes() const noexcept { return !dirty_.empty(); }
-  /// Returns the memory that the cache has gained since the last seal().
-  std::size_t growth_bytes() const noexcept { return young_.used_bytes() - sealed_bytes_; }
+  /// Returns the memory that the cache has gained since the last seal(), and that of the undo log.
+  std::size_t growth_bytes() const noexcept {
+    return young_.used_bytes() - sealed_bytes_ + undo_values_.size();
+  }
   /// Adds the changes since the last seal() to `batch`.
   void write_changes(Batch& batch);
   /// Starts a new group of changes. The group before the one that ends must be in the engine.

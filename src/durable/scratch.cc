@@ -107,6 +107,8 @@ void Scratch::save() {
       if (loaded.item) {
         keyspace_.remove_item(loaded.key.bytes);
       }
+    } else if (need_ == Need::Attributes && loaded.item && found_->cas == loaded.item->cas) {
+      continue;  // The empty value that stands in for the real one must never be saved.
     } else if (found_ != loaded.item ||
                (need_ == Need::ComparedValues && store::hash_of(value_) != loaded.value_hash)) {
       found_->value = value_;

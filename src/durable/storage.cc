@@ -125,8 +125,18 @@ base::Result<void> Storage::reopen() {
   base::Result<void> opened = open_engine(Engine::Mode::ReadWrite);
   if (!opened) {
     [[maybe_unused]] const base::Result<void> reads = open_engine(Engine::Mode::ReadOnly);
+    return opened;
   }
-  return opened;
+  auto state = read_state();
+  if (!state) {
+    return std::move(state).error();
+  }
+  // The disk may have dropped commits that were not synchronised, which the overlay still shows.
+  if (state->commit_number < committed_.commit_number) {
+    return base::Error(base::ErrorCode::System,
+                       "the disk has lost acknowledged writes; check it, and restart kvferry");
+  }
+  return {};
 }
 
 base::Result<void> Storage::finish() {

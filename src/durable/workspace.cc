@@ -126,7 +126,8 @@ std::vector<WatchedKey> Workspace::watch_keys(std::string_view command) {
 }
 
 ReplyCode Workspace::run_request(std::string_view bytes, std::uint64_t& cursor,
-                                 std::string& reply) {
+                                 std::size_t reply_bytes_max, std::string& reply) {
+  reply_end_ = reply.size() + reply_bytes_max;
   memcache::RequestParser parser({.stream_bytes_min = memcache::kValueBytesMax});
   const auto parsed = parser.parse(bytes);
   if (!parsed.is_done()) {
@@ -190,7 +191,6 @@ ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::strin
     return ReplyCode::ServerError;
   }
   reply_ = &reply;
-  reply_end_ = reply.size() + kJobBytesMax;
   call::Call call;
   call.sink = this;
   memcached_.set_now(now);
@@ -217,7 +217,7 @@ call::Flow Workspace::on_reply(call::Call& /*call*/, const call::ReplyPart& part
 void Workspace::run_memcached(std::string_view request, std::string& reply) {
   std::uint64_t cursor = 0;
   do {
-    run_request(request, cursor, reply);
+    run_request(request, cursor, kJobBytesMax, reply);
   } while (cursor != 0);
 }
 

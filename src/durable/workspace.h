@@ -41,9 +41,10 @@ class Workspace final : public Keyspace, private call::ReplySink {
   /// Starts to watch the keys of a WATCH command.
   std::vector<WatchedKey> watch_keys(std::string_view command);
   /// Runs a memcached request, and returns the code of its reply. A dump appends only the page at
-  /// `cursor`, and leaves `cursor` at the next page, or at 0 after the last.
+  /// `cursor`, and leaves `cursor` at the next page, or at 0 after the last. A reply that
+  /// exceeds `reply_bytes_max` by more than one item makes the job fail.
   memcache::ReplyCode run_request(std::string_view bytes, std::uint64_t& cursor,
-                                  std::string& reply);
+                                  std::size_t reply_bytes_max, std::string& reply);
 
   // Transaction
   void run_redis(std::string_view command, std::string& reply) override;

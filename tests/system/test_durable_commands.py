@@ -93,7 +93,8 @@ def test_random_commands_are_answered_as_by_memcached(server, client, tmp_path, 
     theirs = Memcached(tmp_path, "-m", "1024")
     cleanup.add(theirs.stop)
     generator = differential.Generator(1)
-    comparison = ComparisonWithoutAccesses(differential.Side("memcached", theirs.port), differential.Side("kvferry", server.port("data")))
+    sides = differential.Side("memcached", theirs.port), differential.Side("kvferry", server.port("data"))
+    comparison = ComparisonWithoutAccesses(*sides)
     while comparison.count < 8000:
         comparison.step(generator.batch(100))
     assert client.value("DBSIZE") > 0
@@ -110,7 +111,8 @@ def test_the_cache_is_another_key_space(server, client, text):
         assert stats_of(text, b"stats settings")["evictions"] == "off"
         text.ask(b"flush_all\r\nget key\r\n", b"OK\r\nEND\r\n")
         assert pipeline(cache, [("GET", "key"), ("DBSIZE",)]) == [b"cached", 2]
-        assert (client.value("SET", "key", "kept"), cache.value("FLUSHALL"), client.value("GET", "key")) == (b"OK", b"OK", b"kept")
+        assert client.value("SET", "key", "kept") == cache.value("FLUSHALL") == b"OK"
+        assert client.value("GET", "key") == b"kept"
 
 
 def test_scans_and_dumps_list_every_key_once(client, text):
@@ -136,13 +138,33 @@ def test_expired_items_are_removed_without_being_read(client):
     assert client.value("GET", "postponed") == b"v"
 
 
+def test_a_command_that_needs_no_value_keeps_it(client, text):
+    text.ask(storage("set", "k", b"hello", ttl=10) + b"mg k R30 T0\r\n", b"STORED\r\nHD W\r\n")
+    assert pipeline(client, [("EXISTS", "k"), ("TTL", "k"), ("GET", "k")]) == [1, -1, b"hello"]
+    text.ask(b"mg k\r\n", b"HD Z\r\n")
+
+
+def test_the_memory_of_one_request_is_limited(client, text):
+    assert client.value("SET", "big", BIG) == b"OK"
+    assert b"name fewer keys" in text.ask_line(b"get" + b" big" * 400 + b"\r\n")
+    assert "name fewer keys" in str(pipeline(client, [("MULTI",), *[("SETRANGE", "big", 0, "x")] * 400, ("EXEC",)])[-1])
+    assert client.value("GET", "big") == BIG
+
+
+def test_expiry_goes_on_after_large_items_whose_time_was_postponed(client):
+    postponed = [words for key in range(8) for words in (("SET", key, BIG, "PX", 50), ("PEXPIRE", key, 10 ** 7))]
+    pipeline(client, [("MULTI",), *postponed, ("SET", "short", "v", "PX", 51), ("EXEC",)])
+    wait_for(lambda: client.value("DBSIZE") == 8, PATIENCE_SECONDS, "the expired item is removed")
+
+
 def test_leases_are_kept_between_commands(text):
     text.ask(b"mg lease N0\r\nmg lease\r\n", b"HD W\r\nHD Z\r\n")
     text.ask(b"ms lease 1\r\nv\r\nmd lease I\r\nmg lease v\r\nmg lease v\r\n", b"HD\r\nHD\r\nVA 1 X W\r\nv\r\nVA 1 Z X\r\nv\r\n")
     text.ask(b"ms same 1 E7\r\na\r\nms same 1 E7\r\nb\r\nmg same v c\r\n", b"HD\r\nHD\r\nVA 1 c7\r\nb\r\n")
 
 
-@pytest.mark.parametrize("change", [[("SET", "k", "1")], [("DEL", "k")], [("FLUSHALL",)], [("EXPIRE", "k", 1000), ("PERSIST", "k")],
+@pytest.mark.parametrize("change", [[("SET", "k", "1")], [("DEL", "k")], [("FLUSHALL",)],
+                                    [("EXPIRE", "k", 1000), ("PERSIST", "k")],
                                     [("SET", "absent", "1"), ("DEL", "absent")], []])
 def test_a_transaction_runs_only_if_its_watched_keys_are_unchanged(server, client, change):
     assert pipeline(client, [("SET", "k", "1"), ("WATCH", "k"), ("WATCH", "absent")]) == [b"OK"] * 3
@@ -155,7 +177,8 @@ def test_messages_are_published_with_their_transaction(server, client):
     with connect(server, "data") as subscriber:
         assert subscriber.value("SUBSCRIBE", "news") == [b"subscribe", b"news", 1]
         assert client.value("PUBLISH", "news", "one") == 1
-        assert pipeline(client, [("MULTI",), ("INCR", "n"), ("PUBLISH", "news", "two"), ("INCR", "n"), ("EXEC",)])[-1] == [1, 1, 2]
+        block = [("MULTI",), ("INCR", "n"), ("PUBLISH", "news", "two"), ("INCR", "n"), ("EXEC",)]
+        assert pipeline(client, block)[-1] == [1, 1, 2]
         subscriber.expect(request("message", "news", "one") + request("message", "news", "two"))
 
 

@@ -82,7 +82,8 @@ def verified_counts(client, acknowledged, verified) -> list:
         assert count >= acknowledged[index]
         for first in range(verified[index], count, 500):
             numbers = range(first, min(count, first + 500))
-            assert client.value("MGET", *("%d:%d" % (index, each) for each in numbers)) == [value_for(index, each) for each in numbers]
+            values = client.value("MGET", *("%d:%d" % (index, each) for each in numbers))
+            assert values == [value_for(index, each) for each in numbers]
     assert client.value("DBSIZE") == sum(counts) + sum(count > 0 for count in counts)
     return counts
 
@@ -244,5 +245,7 @@ def test_a_directory_in_use_fails_the_start_and_its_threads_take_no_signals(star
     assert "is in use by another process" in start_error(tmp_path)
     threads = [dict(line.split(":\t", 1) for line in file.read_text().splitlines() if ":\t" in line)
                for file in Path("/proc/%d/task" % server.process.pid).glob("*/status")]
-    masks = [int(thread["SigBlk"], 16) for thread in threads if thread["Name"].startswith(("rocksdb", "kvf-durable", "kvf-commit"))]
-    assert len(masks) > 2 and all(mask >> (each - 1) & 1 for mask in masks for each in (signal.SIGTERM, signal.SIGALRM, signal.SIGXFSZ))
+    masks = [int(thread["SigBlk"], 16)
+             for thread in threads if thread["Name"].startswith(("rocksdb", "kvf-durable", "kvf-commit"))]
+    assert len(masks) > 2
+    assert all(mask >> (each - 1) & 1 for mask in masks for each in (signal.SIGTERM, signal.SIGALRM, signal.SIGXFSZ))

@@ -60,7 +60,8 @@ def test_a_store_of_layout_1_can_be_read(kvferry, tmp_path):
     server = kvferry(durable_pool(tmp_path / "data"))
     with connect(server) as client, Wire(server.port(), **PATIENT) as text:
         assert client.value("KEYS", "*") == [b"flagged", b"in the log", b"plain", b"stale", b"timed"]
-        assert pipeline(client, [("GET", "plain"), ("GET", "in the log"), ("PEXPIRETIME", "timed")]) == [b"value", b"recent", 4_000_000_000_123]
+        assert client.value("MGET", "plain", "in the log") == [b"value", b"recent"]
+        assert client.value("PEXPIRETIME", "timed") == 4_000_000_000_123
         text.ask(b"mg flagged v f c\r\nmg stale\r\n", b"VA 2 f7 c99\r\nhi\r\nHD X W\r\n")
         assert info(client)["db0"].startswith("keys=5,expires=1")
 
@@ -112,6 +113,7 @@ def test_a_backup_under_writes_is_consistent(kvferry, tmp_path):
         traffic.wait_progress()
     assert status == 200 and Path(path.strip()).parent == tmp_path / "data/backups"
     assert [admin.request(query, "POST")[0] for query in ("backup", "backup?pool=none")] == [400, 404]
+    assert [admin.request("backup?pool=data", "POST")[0] for _ in range(4)] == [200, 200, 200, 409]
     shutil.copytree(path.strip(), tmp_path / "restored")
     with connect(kvferry(durable_pool(tmp_path / "restored"))) as restored:
         a, b = restored.value("MGET", "a", "b")
