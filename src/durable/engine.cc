@@ -28,7 +28,6 @@ std::string options_text(const Engine::Options& options) {
       "create_if_missing={};paranoid_checks=true;wal_recovery_mode=kTolerateCorruptedTailRecords;"
       "max_open_files={};table_cache_numshardbits=2;max_file_opening_threads=1;"
       "max_background_jobs=2;max_bgerror_resume_count=0;bytes_per_sync=1048576;"
-      "info_log_level=WARN_LEVEL;keep_log_file_num=2;max_log_file_size=4194304;"
       "stats_dump_period_sec=0;stats_persist_period_sec=0;max_manifest_file_size=67108864;"
       "manifest_preallocation_size=65536;"
       "allow_concurrent_memtable_write=false;write_buffer_size={};max_write_buffer_number={};"
@@ -81,6 +80,7 @@ base::Result<std::unique_ptr<Engine>> Engine::open(const Options& options) {
   char* message = nullptr;
   api.get_options_from_string(defaults.get(), options_text(options).c_str(), chosen.get(),
                               &message);
+  api.options_set_info_log(chosen.get(), api.null_logger);
   rocksdb_t* handle = nullptr;
   if (message == nullptr) {
     handle = options.mode == Mode::ReadOnly

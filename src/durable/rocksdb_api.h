@@ -18,6 +18,7 @@
   X(get_options_from_string) X(get_pinned)                                                        \
   X(iter_destroy) X(iter_get_error) X(iter_key) X(iter_next) X(iter_seek) X(iter_valid)           \
   X(iter_value) X(open) X(open_for_read_only) X(options_create) X(options_destroy)                \
+  X(options_set_info_log)                                                                         \
   X(pinnableslice_destroy) X(pinnableslice_value)                                                 \
   X(readoptions_create) X(readoptions_destroy) X(readoptions_set_fill_cache)                      \
   X(readoptions_set_iterate_upper_bound) X(suggest_compact_range) X(write)                        \
@@ -33,6 +34,9 @@ struct RocksApi {
 #define KVF_ROCKSDB_MEMBER(name) decltype(&rocksdb_##name) name = nullptr;
   KVF_ROCKSDB_FUNCTIONS(KVF_ROCKSDB_MEMBER)
 #undef KVF_ROCKSDB_MEMBER
+  /// Discards RocksDB's diagnostics. Its own log file must not be used, because Debian's build
+  /// aborts at the second line that cannot be written to a full disk.
+  rocksdb_logger_t* null_logger = nullptr;
 };
 
 /// Loads the library unless it is loaded. The pointer is never null.

@@ -189,6 +189,19 @@ def test_a_full_disk_refuses_writes_and_serves_reads_until_it_has_room(start, tm
     check_outage(server, admin, "No space left on device", ballast.unlink)
 
 
+def test_a_store_starts_for_reading_on_a_disk_that_takes_no_writes(start):
+    server = start()
+    with connect(server) as client:
+        assert client.value("SET", "key", "x" * 5000) == b"OK"
+    server.process.kill()
+    server = start(prefix=["prlimit", "--fsize=4000:unlimited"])
+    with connect(server) as client:
+        assert client.value("STRLEN", "key") == 5000
+        assert "refuses writes" in str(client.value("DEL", "key"))
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
+        wait_for(lambda: client.value("DEL", "key") == 1, PATIENCE_SECONDS, "the store accepts writes again")
+
+
 def flip_bit(file: Path, marker: bytes):
     content = bytearray(file.read_bytes())
     content[content.index(marker)] ^= 1
