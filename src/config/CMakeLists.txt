@@ -44,6 +44,7 @@ kvferry_library(config
     ring/peer_reader.cc
     ring/seed_reader.cc
     ring/server_loader.cc
+    ring/noxu_keys.cc
     topology/topology_keys.cc
     topology/topology_rules.cc
     topology/topology_values.cc
@@ -81,12 +82,14 @@ kvferry_library(config
     yaml_text.h
     yaml_tree.h
     environment/variables.h
+    keys/durable_keys.h
     keys/flash_keys.h
     keys/key_table.h
     keys/observation_keys.h
     ring/convergence_rules.h
     ring/dynomite_reader.h
     ring/dynomite_writer.h
+    ring/noxu_keys.h
     ring/peer_reader.h
     ring/seed_reader.h
     ring/server_loader.h
@@ -123,4 +126,5 @@ kvferry_library(config
     ring/dynomite_writer_test.cc
     ring/seed_reader_test.cc
     ring/server_loader_test.cc
+    ring/noxu_keys_test.cc
     topology/topology_rules_test.cc)

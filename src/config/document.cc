@@ -146,6 +146,7 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W24 | ring key that other settings make ineffective |
 | W25 | `ordering_datacenter: local` with a datacenter named `local` |
 | W26 | the store's own clients can select `version_db` |
+| W27 | `data_store: noxu` in a ring whose file does not mention `convergence` |
 | W40 | secret in a file that others can read |
 | W41 | certificate invalid, or expiring within 14 days |
 | W42 | users exist, but anonymous clients may do everything |

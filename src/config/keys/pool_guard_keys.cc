@@ -2,6 +2,7 @@
 #include "config/access_reader.h"
 #include "config/choices.h"
 #include "config/field.h"
+#include "config/keys/durable_keys.h"
 #include "config/keys/key_table.h"
 #include "config/pool_draft.h"
 
@@ -90,19 +91,10 @@ constexpr Key<Pool> kGuardKeys[] = {
       .doc = "Directory in which a `protocol: store` pool keeps its own items on disk, and never "
              "evicts them."},
      kPoolField<&PoolConfig::durable, &DurableOptions::path>},
-    {{.name = "durable_fsync",
-      .type = ValueType::Enum,
-      .default_text = "always",
-      .doc = "When writes are forced to disk: before their reply, once a second, or never.",
-      .choices = kFsyncWords},
+    {kDurableFsyncKey,
      {read_field<Pool, &PoolConfig::durable, &DurableOptions::fsync>,
       write_if_durable<&DurableOptions::fsync>}},
-    {{.name = "durable_memory",
-      .type = ValueType::Bytes,
-      .least = 8 * kMegabyte,
-      .most = 256 * kGigabyte,
-      .default_text = "128mb",
-      .doc = "Memory for the caches and write buffers of the durable store."},
+    {kDurableMemoryKey,
      {read_field<Pool, &PoolConfig::durable, &DurableOptions::memory_bytes>,
       write_if_durable<&DurableOptions::memory_bytes>}},
 };

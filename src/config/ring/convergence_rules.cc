@@ -173,7 +173,12 @@ std::vector<IdleKey> idle_convergence_keys(const ring::NodeConfig& node, const P
     keys.push_back({name, "does not apply to the versioned requests of 'convergence: on'",
                     "remove the key; repair_rate limits background copying"});
   }
-  if (has_redis_servers(store)) {
+  if (store.durable.is_on()) {
+    for (const std::string_view name : {"version_db", "version_memory_limit"}) {
+      keys.push_back({name, "has no effect with a durable store, which keeps the versions on disk",
+                      "remove the key"});
+    }
+  } else if (has_redis_servers(store)) {
     keys.push_back({"version_memory_limit",
                     "has no effect with Redis servers, which keep the versions themselves",
                     "remove the key; the servers' maxmemory includes the versions"});

@@ -11,6 +11,7 @@
 #include "config/reader.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/ring/dynomite_writer.h"
+#include "config/ring/noxu_keys.h"
 #include "config/ring/seed_reader.h"
 
 namespace kvferry::config {
@@ -28,10 +29,11 @@ constexpr std::array<std::string_view, 14> kNodeHashWords = {
 constexpr std::array<std::string_view, 6> kNodeDistributionWords = {
     "vnode", "random_slicing", "random-slicing", "ketama", "modula", "random"};
 constexpr std::size_t kFirstLegacyWord = 3;
-constexpr std::array<std::string_view, 6> kDataStoreWords = {"0", "redis",    "valkey",
-                                                             "1", "memcache", "memcached"};
+constexpr std::array<std::string_view, 8> kDataStoreWords = {
+    "0", "redis", "valkey", "1", "memcache", "memcached", "2", "noxu"};
 constexpr std::size_t kFirstMemcacheWord = 3;
-constexpr std::array<std::string_view, 3> kLaterDataStoreWords = {"2", "noxu", "dyniak"};
+constexpr std::size_t kFirstNoxuWord = 6;
+constexpr std::array<std::string_view, 1> kLaterDataStoreWords = {"dyniak"};
 // In the order of ring::SeedProvider.
 constexpr std::array<std::string_view, 5> kSeedProviderWords = {
     "simple_provider", "florida_provider", "dns_provider", "file_provider", "etcd_provider"};
@@ -144,7 +146,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "servers",
       .type = ValueType::Servers,
       .doc = "The node's store, as one `host:port:weight [name]` or `/path:weight [name]`; the "
-             "weight is ignored. Required unless `store` is set."},
+             "weight is ignored. Required unless `store` or `data_store: noxu` is set."},
      {[](NodeDraft& draft, const Value& value, Reader& reader) {
         read_store(value, reader, draft);
       },
@@ -156,14 +158,20 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "data_store",
       .type = ValueType::Enum,
       .default_text = "0",
-      .doc = "Protocol of the store and the clients: 0 or `redis`, 1 or `memcache`.",
+      .doc = "Protocol of the store and the clients: 0 or `redis`, 1 or `memcache`. 2 or `noxu` is "
+             "a durable store in the node, for Redis clients.",
       .choices = kDataStoreWords,
       .later_choices = kLaterDataStoreWords},
      {[](NodeDraft& draft, const Value& value, Reader&) {
-        config(draft).protocol = value.choice < kFirstMemcacheWord ? ring::StoreProtocol::Redis
-                                                                   : ring::StoreProtocol::Memcache;
+        draft.is_noxu = value.choice >= kFirstNoxuWord;
+        config(draft).protocol = value.choice < kFirstMemcacheWord || draft.is_noxu
+                                     ? ring::StoreProtocol::Redis
+                                     : ring::StoreProtocol::Memcache;
       },
       [](const RingNodeFile& file, const Writer&) {
+        if (file.durable.is_on()) {
+          return yaml_plain("noxu");
+        }
         return yaml_plain(file.node.protocol == ring::StoreProtocol::Redis ? "redis" : "memcache");
       }}},
     {{.name = "redis_requirepass",
@@ -552,11 +560,6 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       [](const RingNodeFile& file, const Writer& writer) {
         return write_tracing(file.tracing, writer);
       }}},
-    {{.name = "noxu_path",
-      .type = ValueType::Text,
-      .most = kPathBytesMax,
-      .doc = "No effect: kvferry has no Noxu store."},
-     kIgnored},
     {{.name = "riak",
       .type = ValueType::Mapping,
       .doc = "An empty mapping only, because kvferry lacks the Riak protocol."},
@@ -574,6 +577,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
 std::span<const Key<NodeDraft>> node_keys() {
   static const std::vector<Key<NodeDraft>> kAll = [] {
     std::vector<Key<NodeDraft>> keys(std::begin(kNodeKeys), std::end(kNodeKeys));
+    keys.insert(keys.end(), noxu_keys().begin(), noxu_keys().end());
     keys.insert(keys.end(), convergence_keys().begin(), convergence_keys().end());
     return keys;
   }();

@@ -13,6 +13,7 @@
 #include "config/keys/key_table.h"
 #include "config/pool_reader.h"
 #include "config/ring/convergence_rules.h"
+#include "config/ring/noxu_keys.h"
 #include "config/ring/peer_reader.h"
 #include "config/ring/seed_reader.h"
 #include "config/scalar.h"
@@ -96,7 +97,12 @@ void check_pair(const ring::PeerTls& tls, const Node& node, std::string_view key
 }
 
 /// The store is one server, with keys of the node for it, or a pool, which has its own.
-void check_node_store(const NodeDraft& draft, Reader& reader) {
+void check_node_store(NodeDraft& draft, Reader& reader) {
+  if (draft.is_noxu) {
+    check_noxu_store(draft, reader);
+    return;
+  }
+  ignore_noxu_keys(draft, reader);
   const std::string& pool = draft.file.node.store_pool;
   const bool has_servers = draft.node->find("servers") != nullptr;
   if (pool.empty()) {
@@ -119,7 +125,7 @@ void check_node_store(const NodeDraft& draft, Reader& reader) {
   }
 }
 
-void check_required(const NodeDraft& draft, Reader& reader) {
+void check_required(NodeDraft& draft, Reader& reader) {
   if (draft.node->find("listen") == nullptr) {
     reader.fail(*draft.name_node, "E-missing", "listen", "'listen' is missing",
                 "add the address for clients, such as listen: 127.0.0.1:8102");

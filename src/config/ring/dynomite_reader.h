@@ -32,6 +32,7 @@ inline constexpr std::size_t kNodeSeedsMax = 4096;
 struct RingNodeFile {
   ring::NodeConfig node{};
   Secret store_password{};
+  DurableOptions durable{};  // On only with `data_store: noxu`.
   bool logs_json = false;
   TracingOptions tracing{};
   Position where{};
@@ -46,6 +47,7 @@ struct NodeDraft {
   const Node* node = nullptr;             // The mapping of the pool.
   std::vector<const Node*> seed_nodes{};  // One for each seed.
   bool has_tokens = false;
+  bool is_noxu = false;
 
   RingNodeFile& settled() noexcept { return file; }
 };

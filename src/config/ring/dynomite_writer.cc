@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "config/ring/convergence_rules.h"
+#include "config/ring/noxu_keys.h"
 #include "config/show.h"
 
 namespace kvferry::config {
@@ -41,7 +42,13 @@ void remove_idle_defaults(const RingNodeFile& file, const Model& model,
 
 std::string node_to_yaml(const RingNodeFile& file, Model model, YamlForm form, Secrets secrets) {
   std::vector<Key<NodeDraft>> keys(node_keys().begin(), node_keys().end());
-  if (!file.node.store_pool.empty()) {
+  if (!file.durable.is_on()) {
+    std::erase_if(keys, [](const Key<NodeDraft>& key) {
+      return std::ranges::any_of(
+          noxu_keys(), [&](const Key<NodeDraft>& noxu) { return noxu.info.name == key.info.name; });
+    });
+  }
+  if (!file.node.store.is_set()) {
     std::erase_if(keys, [](const Key<NodeDraft>& key) {
       return std::ranges::count(kStoreServerKeys, key.info.name) != 0;
     });

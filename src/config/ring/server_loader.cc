@@ -55,7 +55,7 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
   }
 }
 
-/// A node as a pool: its listeners, and the server that is its store, if the node names one.
+/// A node as a pool: its listeners, and the server or the database that it names as its store.
 PoolConfig ring_pool(const RingNodeFile& file) {
   const NodeConfig& node = file.node;
   PoolConfig pool;
@@ -65,7 +65,7 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   pool.client_idle_timeout = node.client_idle_timeout;
   const bool is_redis = node.protocol == ring::StoreProtocol::Redis;
   pool.protocol = is_redis ? PoolProtocol::Redis : PoolProtocol::Memcache;
-  if (is_redis && node.store_pool.empty()) {
+  if (is_redis && node.store.is_set()) {
     pool.redis_auth = file.store_password;
   }
   pool.listeners.push_back(ListenerOptions{.endpoint = {.host = node.listen.host,
@@ -79,7 +79,8 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   options.name = node.name;
   options.protocol = is_redis ? backend::Protocol::Redis : backend::Protocol::Memcached;
   options.redis.databases = 1;
-  if (!node.store_pool.empty()) {
+  pool.durable = file.durable;
+  if (!node.store.is_set()) {
     return pool;
   }
   placement::ServerOptions& server = options.servers.emplace_back();

@@ -330,8 +330,7 @@ std::string compose_ring_info(const NodeConfig& config, const admin::MetricsMode
       model.process.usage.resident_bytes / 1024);
   text += in_quotes(config.name) + ":{";
   text += fields_text(kPoolFields, pool_values(model));
-  text += "," +
-          in_quotes(config.store_pool.empty() ? config.store.to_string() : config.store_pool) +
+  text += "," + in_quotes(config.store.is_set() ? config.store.to_string() : config.store_name()) +
           ":{";
   text += fields_text(kServerFields, server_values(model));
   return text + "}}}\n";

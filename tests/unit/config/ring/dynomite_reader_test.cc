@@ -154,7 +154,7 @@ TEST(DynomiteReader, SaysWhatIsWrongAndWhere) {
   EXPECT_EQ(problems(with("  hash_tag: '{'\n")), "E-tag:7");
   EXPECT_EQ(problems(with("  distribution: single\n")), "E-enum:7");
   EXPECT_EQ(problems(with("  distribution: random_slicing\n")), "E-range:7");
-  EXPECT_EQ(problems(with("  data_store: 2\n")), "E-unsupported:7");
+  EXPECT_EQ(problems(with("  data_store: dyniak\n")), "E-unsupported:7");
   EXPECT_EQ(problems(with("  mbuf_size: 1000\n")), "E-range:7");
   EXPECT_EQ(problems(with("  preconnect: yes\n")), "E-bool:7");
   EXPECT_EQ(problems(with("  read_consistency: dc_foo\n")), "E-enum:7");

@@ -143,9 +143,10 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
-  // `observability` is written only where it is set.
-  const std::set<std::string_view> others = {"store", "transport", "membership", "riak",
-                                             "observability"};
+  // `observability` is written only where it is set, and the last three with `data_store: noxu`.
+  const std::set<std::string_view> others = {"store",         "transport",     "membership",
+                                             "riak",          "observability", "noxu_path",
+                                             "durable_fsync", "durable_memory"};
   const std::string shown = show(kFullNode);
   for (const Key<NodeDraft>& key : node_keys()) {
     const bool is_expected =
