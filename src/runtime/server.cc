@@ -346,7 +346,7 @@ base::Result<void> Server::apply(Configuration next) {
   if (!listeners) {
     return std::move(listeners).error();
   }
-  if (auto opened = durable_.prepare(next.model, succession_.is_under_way()); !opened) {
+  if (auto opened = durable_.prepare(next, succession_.is_under_way()); !opened) {
     return opened;
   }
   if (auto opened = admin_.configure(next.model.process.admin, listeners->shares_ports());
@@ -375,7 +375,7 @@ base::Result<void> Server::apply(Configuration next) {
   }
   running_ = std::move(next);
   const config::ProcessOptions& process = config().process;
-  durable_.commit(config());
+  durable_.commit(running_);
   pools_.commit(std::move(pools).value(), config());
   plans_.commit(std::move(listeners).value());
   stats_.on_certificates_loaded();

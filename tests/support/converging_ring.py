@@ -1,4 +1,4 @@
-"""A ring with `convergence: on`, over Redis servers, memcached servers or embedded stores."""
+"""A ring with `convergence: on`, over Redis servers, memcached servers, embedded stores or durable ones."""
 
 import contextlib
 import itertools
@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from support.memcached import Memcached
-from support.pooled_ring import EmbeddedStore
+from support.pooled_ring import DurableStore, EmbeddedStore
 from support.process import wait_for
 from support.redis import RedisServer, RedisWire, ReplyError
 from support.ring import WORKERS, Ring
@@ -24,7 +24,8 @@ READ_PAUSE_SECONDS = 0.005
 DEFAULT_KEYS = {"convergence": "on", "repair_interval": "200ms", "timeout": 20000,
                 "read_consistency": "DC_QUORUM", "write_consistency": "DC_QUORUM"}
 STORES = {"redis": (RedisServer, 0), "memcached": (Memcached, 1),
-          "embedded-redis": (EmbeddedStore, 0), "embedded-memcached": (EmbeddedStore, 1)}
+          "embedded-redis": (EmbeddedStore, 0), "embedded-memcached": (EmbeddedStore, 1),
+          "durable-redis": (DurableStore, 0), "durable-memcached": (DurableStore, 1)}
 
 CONTENTS_SCRIPT = """
 local reads = {string = {'GET'}, list = {'LRANGE', 0, -1}, set = {'SMEMBERS'}, hash = {'HGETALL'},

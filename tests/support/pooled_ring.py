@@ -18,6 +18,18 @@ class EmbeddedStore:
         """It ends with its node."""
 
 
+class DurableStore(EmbeddedStore):
+    """The same with a database in the directory `path`."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.path = folder / ("data%d" % self.port)
+        self.configure()
+
+    def configure(self, fsync="always"):
+        self.pool = "{protocol: store, listen: '%s', durable: %s, durable_fsync: %s}" % (self.address, self.path, fsync)
+
+
 class PooledRing(Ring):
     """The store of each node is what `node.store.pool` declares. `process` are lines below `kvferry:` for the first node."""
 

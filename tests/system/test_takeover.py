@@ -430,8 +430,9 @@ class UpgradableRing(ConvergingRing):
 
 
 @pytest.mark.parametrize("kind, keys", [
-    ("redis", {"convergence": "off", "repair_interval": None}), ("redis", {}), ("embedded-redis", {})],
-    ids=["plain", "converging", "embedded"])
+    ("redis", {"convergence": "off", "repair_interval": None}), ("redis", {}), ("embedded-redis", {}),
+    ("durable-redis", {"convergence": "off", "repair_interval": None}), ("durable-redis", {})],
+    ids=["plain", "converging", "embedded", "durable-plain", "durable"])
 def test_a_ring_is_upgraded_node_by_node(tmp_path, io, kind, keys):
     with UpgradableRing(tmp_path, io, kind=kind, **keys) as ring, contextlib.ExitStack() as clients:
         def wait_ready():
@@ -453,6 +454,7 @@ def test_a_ring_is_upgraded_node_by_node(tmp_path, io, kind, keys):
                 ring.upgrade(node)
                 traffic.wait_progress()
             wait_ready()
+            assert "may have lost data" not in node.server.log() or kind == "embedded-redis"
         ring.wait_stored(values)
 
 

@@ -22,10 +22,19 @@ kvferry_library(convergence_stores
     table_store.cc
     values.cc
     version_table.cc
+    durable/disk_replica.cc
+    durable/disk_state.cc
+    durable/durable_store.cc
+    durable/record_format.cc
+    durable/replica_jobs.cc
   HEADERS
     callback_order.h
     channel.h
     dialect.h
+    durable/disk_replica.h
+    durable/disk_state.h
+    durable/record_format.h
+    durable/replica_jobs.h
     embedded_channel.h
     key_layout.h
     memcached_dump.h
@@ -45,7 +54,7 @@ kvferry_library(convergence_stores
     table_store.h
     values.h
     version_table.h
-  DEPS base net memcache resp redis_commands call placement backend pool convergence_model
+  DEPS base net memcache resp redis_commands call placement backend pool durable convergence_model
   TESTS
     callback_order_test.cc
     node_store_test.cc
@@ -53,4 +62,5 @@ kvferry_library(convergence_stores
     table_store_test.cc
     values_test.cc
     version_table_test.cc
+    durable/durable_store_test.cc
   TEST_DEPS local store)

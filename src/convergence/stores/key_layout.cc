@@ -47,10 +47,10 @@ void encode_placement(Encoder& out, const backend::PoolOptions& pool) {
 }  // namespace
 
 KeyLayout::KeyLayout(const NodeStoreOptions& options, const StorePlace& place)
-    : is_redis_(options.is_redis), embedded_(place.embedded) {
+    : is_redis_(options.is_redis), embedded_(place.embedded), durable_(place.durable.get()) {
   if (place.pool == nullptr) {
-    server_count_ = embedded_ == nullptr ? 0 : 1;
-    problem_ = embedded_ == nullptr ? "the node has no store; configure one" : "";
+    server_count_ = embedded_ == nullptr && durable_ == nullptr ? 0 : 1;
+    problem_ = server_count_ == 0 ? "the node has no store; configure one" : "";
     return;
   }
   const backend::PoolOptions& pool = place.pool->options;

@@ -28,12 +28,14 @@ class KeyLayout {
 
   /// Whether both put every key into the same database of the server with the same index.
   bool is_same_as(const KeyLayout& other) const noexcept {
-    return rules_ == other.rules_ && embedded_ == other.embedded_ && problem_ == other.problem_;
+    return rules_ == other.rules_ && embedded_ == other.embedded_ && durable_ == other.durable_ &&
+           problem_ == other.problem_;
   }
 
  private:
   bool is_redis_;
   const call::Target* embedded_;
+  const durable::Database* durable_;
   std::string problem_;
   std::size_t server_count_ = 0;
   std::string rules_;

@@ -1,4 +1,4 @@
-// NodeStore: the Store of a ring node, over a pool of servers or over the embedded store.
+// NodeStore: the Store of a ring node, over a pool of servers, the embedded store or a durable one.
 //
 // Threads: the worker that runs the engine.
 #pragma once
@@ -13,14 +13,19 @@
 #include "net/loop.h"
 #include "pool/snapshot.h"
 
+namespace kvferry::durable {
+class Database;
+}  // namespace kvferry::durable
+
 namespace kvferry::convergence {
 
-/// Where a node's data is. Exactly one of `pool` and `embedded` is set.
+/// Where a node's data is. Exactly one of `pool`, `embedded` and `durable` is set.
 struct StorePlace {
   std::shared_ptr<const pool::PoolSnapshot> pool{};
   /// Speaks both protocols, whichever the ring uses. It outlives the store.
   call::Target* embedded = nullptr;
   std::uint64_t embedded_bytes_max = 0;  // The embedded store's memory limit.
+  std::shared_ptr<durable::Database> durable{};
 };
 
 struct NodeStoreOptions {

@@ -15,7 +15,9 @@ static_assert(StoreOutcome::Done < StoreOutcome::Rejected &&
 ServerGroup::ServerGroup(const StoreContext& context, const StorePlace& place)
     : layout_(context.options, place), order_(layout_.server_count()) {
   for (std::size_t i = 0; i < layout_.server_count(); ++i) {
-    if (place.pool == nullptr) {
+    if (place.durable != nullptr) {
+      servers_.push_back(make_durable_store(context, place));
+    } else if (place.pool == nullptr) {
       servers_.push_back(make_embedded_store(context, place));
     } else if (context.options.is_redis) {
       servers_.push_back(make_redis_store(context, *place.pool, i));

@@ -62,5 +62,7 @@ std::unique_ptr<ServerStore> make_memcached_store(const StoreContext& context,
                                                   std::size_t index);
 std::unique_ptr<ServerStore> make_embedded_store(const StoreContext& context,
                                                  const StorePlace& place);
+std::unique_ptr<ServerStore> make_durable_store(const StoreContext& context,
+                                                const StorePlace& place);
 
 }  // namespace kvferry::convergence

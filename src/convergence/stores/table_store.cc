@@ -20,12 +20,6 @@ std::uint32_t expiry_seconds_of(Expiry expiry) noexcept {
       std::clamp<std::int64_t>(expiry / 1000, 0, std::numeric_limits<std::uint32_t>::max()));
 }
 
-/// Every replica computes the same value. It is above kInitialCas, and fits a signed integer.
-std::uint64_t cas_after(const Version& version, std::size_t command_index) noexcept {
-  const std::array<char, kVersionBytes> packed = pack_version(version);
-  return std::max(hash_bytes({packed.data(), packed.size()}, command_index) >> 1U, kInitialCas + 1);
-}
-
 }  // namespace
 
 TableStore::PendingPtr TableStore::acquire(std::span<const std::string> keys) {

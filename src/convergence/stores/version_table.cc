@@ -1,5 +1,7 @@
 #include "convergence/stores/version_table.h"
 
+#include <algorithm>
+#include <array>
 #include <cstring>
 #include <limits>
 
@@ -48,6 +50,11 @@ void grow_by(std::vector<T>& buffer, std::size_t count) {
 }
 
 }  // namespace
+
+std::uint64_t cas_after(const Version& version, std::size_t command_index) noexcept {
+  const std::array<char, kVersionBytes> packed = pack_version(version);
+  return std::max(hash_bytes({packed.data(), packed.size()}, command_index) >> 1U, kInitialCas + 1);
+}
 
 std::string_view VersionTable::Segment::key_at(const Slot& slot) const noexcept {
   const char* const key = entries.data() + slot.offset + kEntryHeadBytes;

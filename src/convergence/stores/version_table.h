@@ -19,6 +19,10 @@ inline constexpr std::size_t kTableKeyBytesMax = 255;
 /// The CAS value of an item that no versioned write has changed.
 inline constexpr std::uint64_t kInitialCas = 1;
 
+/// Returns the CAS value of an item that a write's command has changed. Every replica computes the
+/// same value. It is above kInitialCas, and fits a signed integer.
+std::uint64_t cas_after(const Version& version, std::size_t command_index) noexcept;
+
 struct TableEntry {
   Version version{};
   std::uint64_t cas = kInitialCas;

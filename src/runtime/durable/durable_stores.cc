@@ -2,10 +2,12 @@
 
 #include <chrono>
 #include <filesystem>
+#include <optional>
 #include <system_error>
 #include <thread>
 #include <utility>
 
+#include "convergence/stores/durable/disk_state.h"
 #include "durable/database.h"
 
 namespace kvferry::runtime {
@@ -22,19 +24,24 @@ std::string canonical_directory(const std::string& path) {
   return error ? path : (canonical / "").string();
 }
 
-durable::Policy policy_of(const config::PoolConfig& pool, const config::StoreOptions& store) {
+durable::Policy policy_of(const config::PoolConfig& pool, const Configuration& configuration) {
   static_assert(static_cast<int>(config::FsyncPolicy::EverySecond) ==
                     static_cast<int>(durable::Fsync::EverySecond) &&
                 static_cast<int>(config::FsyncPolicy::Never) ==
                     static_cast<int>(durable::Fsync::Never));
+  const config::StoreOptions& store = configuration.model.process.store;
+  const std::optional<ring::NodeConfig>& node = configuration.node;
+  const bool has_versions = node && node->convergence.is_on && node->store_name() == pool.name;
   return {.fsync = static_cast<durable::Fsync>(pool.durable.fsync),
           .allows_flush = store.allows_flush,
-          .allows_dump = store.allows_dump};
+          .allows_dump = store.allows_dump,
+          .on_command_change = has_versions ? convergence::forget_disk_version : nullptr};
 }
 
 }  // namespace
 
-base::Result<void> DurableStores::prepare(const config::Model& model, bool has_predecessor) {
+base::Result<void> DurableStores::prepare(const Configuration& wanted, bool has_predecessor) {
+  const config::Model& model = wanted.model;
   prepared_.clear();
   std::map<std::string, std::string> users;
   for (const config::PoolConfig& pool : model.pools) {
@@ -55,7 +62,7 @@ base::Result<void> DurableStores::prepare(const config::Model& model, bool has_p
           durable::DatabaseOptions{.path = pool.durable.path,
                                    .memory_bytes = pool.durable.memory_bytes,
                                    .item_bytes_max = model.process.store.item_bytes_max,
-                                   .policy = policy_of(pool, model.process.store),
+                                   .policy = policy_of(pool, wanted),
                                    .now_ms =
                                        [&store = store_] {
                                          return store.clock().now_ms() +
@@ -101,12 +108,12 @@ base::Result<void> DurableStores::open(durable::Database& database) {
   return opened;
 }
 
-void DurableStores::commit(const config::Model& model) {
+void DurableStores::commit(const Configuration& running) {
   running_ = std::exchange(prepared_, {});
   has_committed_ = true;
-  for (const config::PoolConfig& pool : model.pools) {
+  for (const config::PoolConfig& pool : running.model.pools) {
     if (const auto found = running_.find(pool.name); found != running_.end()) {
-      found->second->set_policy(policy_of(pool, model.process.store));
+      found->second->set_policy(policy_of(pool, running));
     }
   }
 }

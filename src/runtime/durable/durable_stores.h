@@ -10,7 +10,7 @@
 
 #include "base/log.h"
 #include "base/result.h"
-#include "config/model.h"
+#include "runtime/config_source.h"
 #include "runtime/plan.h"
 #include "runtime/shared_store.h"
 
@@ -24,13 +24,13 @@ class DurableStores {
   DurableStores(const DurableStores&) = delete;
   DurableStores& operator=(const DurableStores&) = delete;
 
-  /// Chooses the databases of `model`. It opens the new ones, unless a predecessor still has them.
+  /// Chooses the databases of `wanted`. It opens the new ones, unless a predecessor still has them.
   /// The running databases are not affected.
-  base::Result<void> prepare(const config::Model& model, bool has_predecessor);
+  base::Result<void> prepare(const Configuration& wanted, bool has_predecessor);
   /// Opens the databases that prepare() has chosen.
   base::Result<void> open_prepared();
   /// Makes the prepared databases the running ones.
-  void commit(const config::Model& model);
+  void commit(const Configuration& running);
   const DurablePlans& by_pool() const { return running_; }
 
   /// Unlocks all directories for a successor. Requests wait until maintain() or close().

@@ -289,11 +289,14 @@ void Worker::take_over_pools(const Plan& plan) {
     call::Target& store = room_->pool_or_store(node->store_name());
     const auto pool = std::ranges::find_if(
         plan.pools, [&](const auto& one) { return one->options.name == node->store_name(); });
-    const convergence::StorePlace place =
-        pool != plan.pools.end()
-            ? convergence::StorePlace{.pool = *pool}
-            : convergence::StorePlace{.embedded = &store,
-                                      .embedded_bytes_max = setup_.store->limit_bytes()};
+    convergence::StorePlace place;
+    if (const durable::DurableTarget* const disk = room_->durable.find(node->store_name())) {
+      place = {.durable = disk->database()};
+    } else if (pool != plan.pools.end()) {
+      place = {.pool = *pool};
+    } else {
+      place = {.embedded = &store, .embedded_bytes_max = setup_.store->limit_bytes()};
+    }
     room_->node.apply(context, {.target = store, .protocol = node->protocol}, place);
   }
 }

@@ -25,7 +25,8 @@ constexpr StoreOutcome kFailed = StoreOutcome::Failed;
 using Contract = rig::StoreTest;
 INSTANTIATE_TEST_SUITE_P(Stores, Contract,
                          testing::Values(rig::kRedis, rig::kMemcached, rig::kEmbeddedRedis,
-                                         rig::kEmbeddedMemcached, rig::kRedisPool,
+                                         rig::kEmbeddedMemcached, rig::kDurableRedis,
+                                         rig::kDurableMemcached, rig::kRedisPool,
                                          rig::kMemcachedPool),
                          rig::kind_name);
 
@@ -39,7 +40,8 @@ TEST_P(Contract, OpensEmptyAndFailsOperationsUntilThen) {
   EXPECT_FALSE(node.opening.is_intact);
   EXPECT_FALSE(node.opening.has_records);
   EXPECT_FALSE(node.opening.has_data);
-  EXPECT_EQ(node.opening.evicts, !GetParam().is_redis || GetParam().server_count == 0);
+  EXPECT_EQ(node.opening.evicts,
+            !GetParam().is_durable && (!GetParam().is_redis || GetParam().server_count == 0));
 }
 
 TEST_P(Contract, AnOverwriteSetsValueAndVersionAndADeleteLeavesATombstone) {

@@ -1,4 +1,5 @@
-// A node's store over real servers or the embedded store, with operations that wait for the result.
+// A node's store over real servers, the embedded store or a database, with operations that wait for
+// the result.
 #pragma once
 
 #include <memory>
@@ -10,10 +11,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "convergence/stores/durable/disk_state.h"
 #include "convergence/stores/node_store.h"
+#include "durable/database.h"
 #include "local/embedded_store.h"
 #include "placement/server_label.h"
 #include "tests/support/loop_rig.h"
+#include "tests/support/temp_folder.h"
 #include "tests/unit/convergence/stores/server_process.h"
 
 namespace kvferry::convergence::rig {
@@ -21,7 +25,8 @@ namespace kvferry::convergence::rig {
 struct Kind {
   const char* name;
   bool is_redis;
-  std::size_t server_count;  // 0 for the embedded store.
+  std::size_t server_count;  // 0 for the embedded and the durable store.
+  bool is_durable = false;
 
   const char* program() const { return is_redis ? "redis-server" : "memcached"; }
 };
@@ -32,6 +37,8 @@ inline constexpr Kind kRedis{"Redis", true, 1};
 inline constexpr Kind kMemcached{"Memcached", false, 1};
 inline constexpr Kind kEmbeddedRedis{"EmbeddedRedis", true, 0};
 inline constexpr Kind kEmbeddedMemcached{"EmbeddedMemcached", false, 0};
+inline constexpr Kind kDurableRedis{"DurableRedis", true, 0, true};
+inline constexpr Kind kDurableMemcached{"DurableMemcached", false, 0, true};
 inline constexpr Kind kRedisPool{"RedisPool", true, 2};
 inline constexpr Kind kMemcachedPool{"MemcachedPool", false, 2};
 
@@ -85,10 +92,32 @@ class StoreRig : public StoreListener, public test::LoopRig {
     }
     embedded.memcache_server().set_now(
         store::Instant{static_cast<std::uint32_t>(seconds_ahead(0) / 1000)});
+    if (kind.is_durable) {
+      open_database();
+    }
   }
   virtual ~StoreRig() = default;
 
+  /// Closes the database, if one is open, and opens the one in `directory` of the test's folder.
+  void open_database(const std::string& directory = "data",
+                     durable::Fsync fsync = durable::Fsync::Always) {
+    store.reset();
+    if (database != nullptr) {
+      database->close();
+    }
+    database = std::make_shared<durable::Database>(
+        durable::DatabaseOptions{
+            .path = folder.file(directory),
+            .policy = {.fsync = fsync, .on_command_change = forget_disk_version}},
+        *log);
+    const base::Result<void> opened = database->open();
+    EXPECT_TRUE(opened) << opened.error().text();
+  }
+
   StorePlace place() {
+    if (kind.is_durable) {
+      return {.durable = database};
+    }
     if (kind.server_count == 0) {
       return {.embedded = &embedded, .embedded_bytes_max = store::kLimitBytesDefault};
     }
@@ -237,6 +266,8 @@ class StoreRig : public StoreListener, public test::LoopRig {
   call::CallPool calls{budget};
   store::Store items{store::StoreConfig{}};
   local::EmbeddedStore embedded{items, budget, {}, nullptr};
+  test::TempFolder folder;
+  std::shared_ptr<durable::Database> database;
   std::unique_ptr<NodeStore> store;
 
   bool is_open = false;

@@ -96,7 +96,9 @@ TEST_P(Dump, IsRejectedWithAWarningIfTheServerForbidsIt) {
 }
 
 using Cas = rig::StoreTest;
-INSTANTIATE_TEST_SUITE_P(Stores, Cas, testing::Values(rig::kMemcached, rig::kEmbeddedMemcached),
+INSTANTIATE_TEST_SUITE_P(Stores, Cas,
+                         testing::Values(rig::kMemcached, rig::kEmbeddedMemcached,
+                                         rig::kDurableMemcached),
                          rig::kind_name);
 
 std::string cas_of(StoreRig& node) {

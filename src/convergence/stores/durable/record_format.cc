@@ -1,0 +1,43 @@
+#include "convergence/stores/durable/record_format.h"
+
+#include <array>
+
+#include "convergence/model/codec.h"
+
+namespace kvferry::convergence {
+
+static_assert(kSegmentBits == 16, "a record's key has two bytes for its segment");
+
+std::string segment_prefix(std::uint32_t segment) {
+  std::string prefix(kVersionRecordPrefix);
+  prefix += static_cast<char>(segment >> 8U);
+  prefix += static_cast<char>(segment & 0xffU);
+  return prefix;
+}
+
+std::string version_record_key(std::string_view item_key) {
+  return segment_prefix(segment_of(item_key)).append(item_key);
+}
+
+std::string pack_version_record(const TableEntry& entry) {
+  const std::array<char, kVersionBytes> version = pack_version(entry.version);
+  std::string bytes(version.data(), version.size());
+  if (entry.cas != kInitialCas) {
+    Encoder(bytes).put(entry.cas);
+  }
+  return bytes;
+}
+
+std::optional<TableEntry> unpack_version_record(std::string_view bytes) {
+  const std::optional<Version> version = unpack_version(bytes.substr(0, kVersionBytes));
+  if (!version) {
+    return std::nullopt;
+  }
+  TableEntry entry{.version = *version};
+  if (bytes.size() > kVersionBytes && !decode(bytes.substr(kVersionBytes), entry.cas)) {
+    return std::nullopt;
+  }
+  return entry;
+}
+
+}  // namespace kvferry::convergence
