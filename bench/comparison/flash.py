@@ -46,9 +46,10 @@ class FlashRun:
         options = field.options
         self.field, self.file = field, file
         self.count: int = (options.data_megabytes << 20) // options.value_bytes
-        self.large = {"keys": self.count, "value-bytes": options.value_bytes, "stall": 60}
+        self.large = {"keys": self.count, "value-bytes": options.value_bytes}
         port = free_port()
-        program = [options.memcached] if name == REFERENCE else [options.binary, "memcached", "-o", "io=" + name.partition("-")[2]]
+        own = [options.binary, "memcached", "-o", "io=" + name.partition("-")[2]]
+        program = [options.memcached] if name == REFERENCE else own
         user = ["-u", "root"] if os.geteuid() == 0 else []
         argv = [*program, "-l", "127.0.0.1", "-p", port, "-U", 0, "-t", 1, "-m", options.megabytes, *user,
                 "-o", f"ext_path={file}:{2 * options.data_megabytes}m,ext_page_size=16"]
@@ -68,7 +69,7 @@ class FlashRun:
     def measure_writes(self) -> Row:
         """The kernel counts the bytes that the process has sent to the disk, whichever system call wrote them."""
         before = self.server.cpu_seconds()
-        self.load(op="fill", connections=1, depth=1, **self.large)
+        self.load(op="fill", connections=1, depth=1, stall=60, **self.large)
         time.sleep(SETTLE_SECONDS)
         used = self.server.cpu_seconds() - before
         written = re.search(r"^write_bytes: (\d+)", Path(f"/proc/{self.server.child.pid}/io").read_text(encoding="ascii"), re.M)
@@ -87,8 +88,11 @@ class FlashRun:
         options, port = self.field.options, self.server.port
         self.load(op="fill", connections=1, depth=16, **HOT_KEYS)
         self.drop_page_cache()
-        busy = {"connections": 4, "rate": options.write_rate, "seconds": options.seconds + 30, **self.large}
-        with start_load(self.field, port, op="set", **busy), start_load(self.field, port, op="get", seed=2, **busy):
+        busy = {"connections": 4, "rate": options.write_rate, "seconds": options.seconds + 30, "marks": True, **self.large}
+        with (start_load(self.field, port, op="set", **busy) as sets,
+              start_load(self.field, port, op="get", seed=2, **busy) as gets):
+            sets.wait_mark()
+            gets.wait_mark()
             return float(self.load(op="get", connections=4, rate=5000, warmup=0.5, seconds=options.seconds, **HOT_KEYS)["p99_us"])
 
     def measure(self) -> Row:
@@ -115,6 +119,8 @@ def compare_flash(options: argparse.Namespace) -> int:
     for figure, title in FIGURES.items():
         for name in names:
             ratios = [own[figure] / other[figure] for own, other in zip(rows[name], rows[REFERENCE]) if other[figure]]
-            shown = f"{statistics.median(ratios):.2f} | {min(ratios):.2f}-{max(ratios):.2f}" if ratios and name != REFERENCE else " | "
+            shown = " | "
+            if ratios and name != REFERENCE:
+                shown = f"{statistics.median(ratios):.2f} | {min(ratios):.2f}-{max(ratios):.2f}"
             print(f"| {title} | {name} | {statistics.median(row[figure] for row in rows[name]):.3f} | {shown} |")
     return 0

@@ -12,12 +12,14 @@ FROM_DISK = {"KVFERRY_TEST_HOOKS": "1"}
 
 def suboptions(path, size: str = "64m", more: str = "") -> str:
     """The argument of -o for a flash tier to which values move at once, and from which none returns."""
-    return "ext_path=%s:%s,ext_page_size=2,ext_wbuf_size=1,ext_item_age=0,ext_recache_rate=0,ext_max_sleep=20000%s" % (path, size, more)
+    tuning = "ext_page_size=2,ext_wbuf_size=1,ext_item_age=0,ext_recache_rate=0,ext_max_sleep=20000"
+    return "ext_path=%s:%s,%s%s" % (path, size, tuning, more)
 
 
 def mapping(path, **keys) -> str:
     """The same as the value of the key `flash`."""
-    keys = {"path": path, "size": "32mb", "page_size": "2mb", "write_buffer_size": "1mb", "item_age": "0s", "recache_rate": 0, **keys}
+    keys = {"path": path, "size": "32mb", "page_size": "2mb", "write_buffer_size": "1mb", "item_age": "0s",
+            "recache_rate": 0, **keys}
     return "{%s}" % ", ".join("%s: %s" % pair for pair in keys.items())
 
 

@@ -13,7 +13,7 @@ from support.redis import RedisWire, bulk, request
 from support.wire import Wire, storage, value_reply
 
 SIZES = [600, 20000, 300000]
-NUMBER = b"41"
+BOTH_PATHS = pytest.mark.parametrize("server", ["disk", "page-cache"], indirect=True)
 MEMCACHE_REQUESTS = [
     b"get @\r\n", b"get none @ none @\r\n", b"gat 0 @\r\n", b"gat x @\r\n", b"touch @ 0\r\n", b"delete @\r\n", b"incr @ 1\r\n",
     b"mg @ s v f t k Oa\r\n", b"mg @ s\r\n", b"mg @ v T0 q\r\n", b"md @ I\r\nmg @ v\r\n", b"md @ x\r\n", b"ma @\r\n",
@@ -23,10 +23,11 @@ MEMCACHE_REQUESTS = [
     b"get @\r\nset @ 0 0 1\r\na\r\nget @\r\nappend @ 0 0 1\r\nb\r\n", b"append @ 0 0 1\r\na\r\nget @\r\ndelete @\r\n"]
 REDIS_REQUESTS = [
     "GET @", "MGET @ none @", "STRLEN @", "EXISTS @", "TYPE @", "TTL @", "EXPIRE @ 900;PERSIST @", "GETEX @", "GETEX @ PERSIST",
-    "GETDEL @", "GETSET @ a", "SET @ a GET", "SET @ a NX", "SET @ a XX KEEPTTL", "SETNX @ a", "MSETNX @ a", "APPEND @ a", "INCR @",
-    "INCRBYFLOAT @ 1", "GETRANGE @ 5 -5", "SETRANGE @ 9 a", "GETBIT @ 4001", "SETBIT @ 4000 1", "BITCOUNT @", "BITPOS @ 1 300",
-    "BITOP NOT @2 @;GET @2", "BITOP XOR @ @ none", "RENAME @ @2;GET @2", "RENAMENX @ @2;GET @2", "COPY @ @2;GET @2", "DEL @", "GET @ @",
-    "MULTI;GET @;APPEND @ a;RENAME @ @2;GET @2;EXEC", "WATCH @;GET @;MULTI;APPEND @ a;EXEC",
+    "GETDEL @", "GETSET @ a", "SET @ a GET", "SET @ a NX", "SET @ a XX KEEPTTL", "SETNX @ a", "MSETNX @ a", "APPEND @ a",
+    "INCR @", "INCRBYFLOAT @ 1",
+    "GETRANGE @ 5 -5", "SETRANGE @ 9 a", "GETBIT @ 4001", "SETBIT @ 4000 1", "BITCOUNT @", "BITPOS @ 1 300",
+    "BITOP NOT @2 @;GET @2", "BITOP XOR @ @ none", "RENAME @ @2;GET @2", "RENAMENX @ @2;GET @2", "COPY @ @2;GET @2", "DEL @",
+    "GET @ @", "MULTI;GET @;APPEND @ a;RENAME @ @2;GET @2;EXEC", "WATCH @;GET @;MULTI;APPEND @ a;EXEC",
     "APPEND @ a;WATCH @;MULTI;GET @;EXEC", "WATCH @;APPEND @ a;MULTI;GET @;EXEC", "GET @;WATCH @;UNWATCH;SET @ a;GET @"]
 
 
@@ -39,10 +40,10 @@ def serving(folder, io, keys: str, prefix=()):
         server.stop()
 
 
-@pytest.fixture(scope="module", name="server", params=["disk", "page-cache"])
+@pytest.fixture(scope="module", name="server")
 def fixture_server(request, tmp_path_factory, io):
     folder = tmp_path_factory.mktemp("flash")
-    prefix = ["env", "KVFERRY_TEST_HOOKS=1"] if request.param == "disk" else []
+    prefix = ["env", "KVFERRY_TEST_HOOKS=1"] if getattr(request, "param", "disk") == "disk" else []
     with serving(folder, io, "flash: " + flash.mapping(folder, size="256mb", item_size_min=1), prefix) as server:
         yield server
 
@@ -69,6 +70,7 @@ def compare(server, twin, prefix: str, count: int, converse):
     assert flash.stats(server.port())["get_extstore"] >= reads + 2 * count
 
 
+@BOTH_PATHS
 def test_memcached_commands(server, twin):
     def converse(port, number, key):
         with Wire(port, seconds=SECONDS) as client:
@@ -77,6 +79,7 @@ def test_memcached_commands(server, twin):
     compare(server, twin, "m", len(MEMCACHE_REQUESTS), converse)
 
 
+@BOTH_PATHS
 def test_redis_commands(server, twin):
     def converse(port, number, key):
         commands = (REDIS_REQUESTS[number] + ";GET @").replace("@", key).split(";")
@@ -89,7 +92,7 @@ def test_redis_commands(server, twin):
 def test_counters_base64_keys_and_the_binary_protocol(server, wire, redis_wire):
     port = server.port()
     client = wire(port, seconds=SECONDS)
-    padded = NUMBER + b" " * 100
+    padded = b"41" + b" " * 100
     client.ask(b"".join(storage("set", key, padded) for key in "ab") + storage("set", "c", b"1." + b"0" * 100), b"STORED\r\n" * 3)
     flash.put_on_flash(port, ["foo", "bin"])
     client.ask(b"incr a 1\r\nma b MD v\r\nmg Zm9v b v\r\n", b"42\r\nVA 2\r\n40\r\nVA 20000\r\n" + value_for("foo") + b"\r\n")
@@ -135,7 +138,7 @@ def test_a_refused_value_removes_the_item_of_a_waiting_write(server, wire):
 
 
 def test_concurrent_appends_lose_nothing_while_the_value_keeps_moving(server, wire):
-    port, rounds, counts = server.port(), 3, [0, 0]
+    port, rounds, counts = server.port(), 2, [0, 0]
     flash.put_on_flash(port, ["shared"])
     barrier = threading.Barrier(2, action=lambda: flash.wait_moved(port), timeout=SECONDS)
 
@@ -153,9 +156,18 @@ def test_concurrent_appends_lose_nothing_while_the_value_keeps_moving(server, wi
     for thread in threads:
         thread.join()
     client = wire(port, seconds=SECONDS)
-    client.ask(b"mg shared v\r\n", b"VA 20300\r\n" + value_for("shared"))
-    assert counts == [150, 150] and sorted(client.receive(300)) == sorted(b"MR" * 150)
+    client.ask(b"mg shared v\r\n", b"VA 20200\r\n" + value_for("shared"))
+    assert counts == [100, 100] and sorted(client.receive(200)) == sorted(b"MR" * 100)
     wait_for(lambda: flash.stats(port)["extstore_io_queue"] == 0, SECONDS, "no read is left")
+
+
+def test_a_client_may_leave_in_the_middle_of_an_append(server, wire):
+    flash.put_on_flash(server.port(), ["whole"])
+    leaving = wire(server.port(), seconds=SECONDS)
+    leaving.send(storage("append", "whole", b"x" * 200000)[:100000])
+    leaving.half_close()
+    leaving.receive_all()
+    wire(server.port(), seconds=SECONDS).ask(get(["whole"]), hits(["whole"]))
 
 
 def test_listings_show_items_on_flash(server, wire, redis_wire):

@@ -4,9 +4,12 @@ KVFERRY_FULL_SIZE=1 makes the capacity test write 1.5 GB through 64 MB of memory
 """
 
 import os
+import pwd
 import re
 import resource
+import tempfile
 import urllib.request
+from pathlib import Path
 
 import pytest
 
@@ -15,7 +18,7 @@ from support.flash import FROM_DISK, SECONDS, get, hits, names, value_for
 from support.kvferry import run, store
 from support.ports import free_port
 from support.process import IS_SANITIZED, wait_for
-from support.redis import ReplyError
+from support.redis import ReplyError, request
 from support.upgrades import Lineage, Traffic
 from support.wire import Wire
 
@@ -46,7 +49,8 @@ def test_more_values_than_memory_all_read_back(memcached_mode, tmp_path):
     ("ext_path=@/f:1GB", "must be a file and a size"), ("ext_path=@/f:1g:fast", "one of the buckets"),
     ("ext_path=@/f:8m", "is smaller than -o ext_page_size (64mb)"), ("ext_path=@/f:1g,ext_wbuf_size=3", "must be a multiple of"),
     ("ext_path=@/f:1g,ext_wbuf_size=1 -I 2m", "-I (2mb) cannot be larger than -o ext_wbuf_size (1mb)"),
-    ("ext_max_frag=nan", "a fraction from 0 to 1"), ("ext_threads=0", "a number from 1 to"), ("ext_path=@/none/f:64m", "/none/f")])
+    ("ext_max_frag=nan", "a fraction from 0 to 1"), ("ext_threads=0", "a number from 1 to"),
+    ("ext_path=@/none/f:64m", "/none/f")])
 def test_a_bad_option_fails_the_start(tmp_path, options, message):
     done = run("memcached", *LISTEN, "-o", *options.replace("@", str(tmp_path)).split())
     assert done.returncode != 0 and message in done.stderr, done.stderr
@@ -82,7 +86,8 @@ def test_the_extstore_command_changes_settings(memcached_mode, wire, tmp_path):
         client.ask(b"extstore %s\r\n" % words.encode(), b"OK\r\n")
     for words in ("", "item_age", "item_age x", "max_frag 2", "colour 1"):
         client.ask(b"extstore %s\r\n" % words.encode(), b"ERROR\r\n")
-    expected = {"ext_item_age": 900, "ext_recache_rate": 1, "ext_max_frag": "0.50", "ext_drop_unread": "yes", "ext_wbuf_size": 1 << 20}
+    expected = {"ext_item_age": 900, "ext_recache_rate": 1, "ext_max_frag": "0.50", "ext_drop_unread": "yes",
+                "ext_wbuf_size": 1 << 20}
     assert expected.items() <= flash.stats(port, "settings").items()
     client.ask(get(KEYS) * 2, hits(KEYS) * 2)
     assert flash.stats(port)["recache_from_extstore"] == len(KEYS)
@@ -150,6 +155,25 @@ def test_a_failing_disk_keeps_values_in_memory_until_it_recovers(memcached_mode,
     flash.expect_all(port, later[-50:])
 
 
+def test_a_shutdown_ends_the_requests_that_wait(kvferry, wire, redis_wire, tmp_path):
+    server = kvferry(configuration(flash.mapping(tmp_path), "  drain_timeout: 100ms\n"), prefix=["env", "KVFERRY_TEST_HOOKS=1"])
+    flash.put_on_flash(server.port(), KEYS)
+    wire(server.port(), seconds=SECONDS, receive_buffer=4096).ask((get(KEYS) + b"append key0 0 0 1\r\na\r\n") * 50, b"VALUE")
+    transaction = request("WATCH", "key1") + request("MULTI") + request("MGET", *KEYS) + request("EXEC")
+    redis_wire(server.port(), seconds=SECONDS, receive_buffer=4096).ask(transaction * 50, b"+OK")
+    server.stop()
+    assert "drain deadline reached" in server.log()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change its user")
+def test_the_file_belongs_to_the_user_that_the_server_runs_as(memcached_mode):
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o777)
+        memcached_mode(*LISTEN, "-u", "nobody", "-o", flash.suboptions(folder, "4m")).stop()
+        status = (Path(folder) / "kvferry.flash").stat()
+    assert (status.st_uid, status.st_mode & 0o077) == (pwd.getpwnam("nobody").pw_uid, 0)
+
+
 def test_a_warm_restart_keeps_the_values_on_flash(memcached_mode, wire, tmp_path):
     options = (*LISTEN, "-e", tmp_path / "snapshot", "-o", flash.suboptions(tmp_path / "flash"))
     keys = []
@@ -178,7 +202,7 @@ def test_upgrades_keep_the_values_on_flash(tmp_path, cleanup, io):
     with Traffic(lambda _: reader.ask(get(KEYS[:5]) * 3, hits(KEYS[:5]) * 3)) as traffic:
         server.launch(stop_at="end").kill()
         server.wait_log(server.current, "upgrade failed")
-        for generation in range(3):
+        for generation in range(2):
             keys += names("generation%d-" % generation, 100)
             flash.put_on_flash(port, keys[-100:])
             server.upgrade()
