@@ -449,6 +449,9 @@ void Reader::note_unused_options() {
       made_.warnings.push_back(name + " has no effect without -o ext_path");
     }
   }
+  if (std::string idle = config::find_idle_flash_settings(made_.flash, true); !idle.empty()) {
+    made_.warnings.push_back(std::move(idle));
+  }
   if (made_.lua_files.empty() && (made_.proxy_arg || made_.traces_lua_memory)) {
     made_.warnings.emplace_back(
         "-o proxy_arg and -o proxy_memprofile have no effect without -o proxy_config");

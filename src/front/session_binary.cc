@@ -132,6 +132,10 @@ std::size_t Session::consume_packet(std::string_view bytes) {
 }
 
 std::size_t Session::on_packet_failure(const memcache_binary::ParseFailure& failure) {
+  if (failure.error == RequestError::TooLarge && service_.forget_ && !queue_.empty()) {
+    hold(kBarrier);  // The removal of the item must not overtake requests that wait for flash.
+    return 0;
+  }
   service_.stats_->parse_errors.add(1);
   if (failure.error == RequestError::NoRequest) {
     has_lost_framing_ = true;

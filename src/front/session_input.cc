@@ -274,6 +274,10 @@ void Session::give_up_unfinished(std::string_view line) {
 std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
                                       std::string_view bytes) {
   using memcache::RequestError;
+  if (failure.error == RequestError::TooLarge && service_.forget_ && !queue_.empty()) {
+    hold(kBarrier);  // The removal of the item must not overtake requests that wait for flash.
+    return 0;
+  }
   skip_left_ = failure.skip_bytes;
   if (failure.error == RequestError::None) {
     return failure.size_bytes;  // The rest of a line that was refused before.

@@ -51,6 +51,7 @@ kvferry_library(local
     flash/flash_request.h
     flash/flash_values.h
     flash/request_keys.h
+    flash/write_barrier.h
     redis/expiry.h
     redis/scan_options.h
     redis/store_commands.h

@@ -79,12 +79,6 @@ class NearCopies {
   void forget_all() { store_->flush(store::kNever, clock_.now()); }
   /// Returns null without a flash tier.
   NearFlash* flash() noexcept { return flash_.get(); }
-  /// Call this before a request that must not overtake its client's earlier reads.
-  void end_waits(int client_fd) {
-    if (flash_ != nullptr) [[unlikely]] {
-      flash_->end_waits(client_fd);
-    }
-  }
 
  private:
   struct Visit;

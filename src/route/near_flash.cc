@@ -1,9 +1,7 @@
 #include "route/near_flash.h"
 
-#include <algorithm>
 #include <utility>
 
-#include "base/check.h"
 #include "store/loan.h"
 
 namespace kvferry::route {
@@ -34,20 +32,10 @@ bool NearFlash::wait(int client_fd, base::Callback<void()> restart) {
   }
   Wait& made = spare_.front();
   made.place = spare_.begin();
-  made.client_fd = client_fd;
+  made.values.make_optional(client_fd);
   made.restart = std::move(restart);
   waits_.splice(waits_.end(), spare_);
   return true;
-}
-
-void NearFlash::end_waits(int client_fd) {
-  for (;;) {
-    const auto found = std::ranges::find(waits_, client_fd, &Wait::client_fd);
-    if (found == waits_.end()) {
-      return;
-    }
-    restart(*found);
-  }
 }
 
 void NearFlash::restart(Wait& wait) {

@@ -1,7 +1,8 @@
 // NearFlash: the reads of one near cache that wait for their copy to arrive from flash.
 //
 // A waiting read starts again when its copy has arrived. If it starts again earlier, it misses and
-// goes to the backend, which is how it stays ahead of its client's next write.
+// goes to the backend, which is how it stays ahead of its client's next write
+// (local/flash/write_barrier.h).
 //
 // Lifetime: The FlashReads and the store outlive it. No read may wait when it is destroyed.
 // Threads:  One worker.
@@ -27,8 +28,6 @@ class NearFlash {
   /// Makes `restart` run when the copy of the last read() has arrived. It must call read() first.
   /// Returns false if that read has waited before, and so has to miss.
   bool wait(int client_fd, base::Callback<void()> restart);
-  /// Restarts the waiting reads of a client now.
-  void end_waits(int client_fd);
 
  private:
   struct Wait {
@@ -38,7 +37,6 @@ class NearFlash {
     NearFlash& owner;
     local::FlashValues values;
     std::list<Wait>::iterator place{};
-    int client_fd = 0;
     base::Callback<void()> restart{};
   };
 

@@ -77,7 +77,6 @@ void NearRoute::start(RouteRun& run) {
     case request::KeyEffect::Looks:
       break;
     case request::KeyEffect::Changes: {
-      copies_.end_waits(run.context().client_fd());
       request::KeyBuffer buffer;
       copies_.forget(request::plain_key(request, buffer));
       break;

@@ -1,5 +1,6 @@
 #include "runtime/flash_tier.h"
 
+#include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <string>
@@ -7,11 +8,15 @@
 #include <system_error>
 #include <thread>
 
+#include "config/keys/flash_keys.h"
+#include "flash/page_table.h"
 #include "local/snapshot_file.h"
 #include "takeover/channel.h"
 
 namespace kvferry::runtime {
 namespace {
+
+static_assert(config::kFlashCompactedPagesMin == flash::kCompactedPagesMin);
 
 constexpr std::string_view kFlashFileName = "kvferry.flash";
 /// A warm restart waits so long for the previous process, and longer while that writes a snapshot.
@@ -75,11 +80,17 @@ flash::Tuning flash_tuning_of(const config::FlashOptions& options) {
 }
 
 base::Result<std::unique_ptr<flash::Log>> open_flash_tier(
-    const config::ProcessOptions& process, base::Log& log,
-    const std::function<bool()>& is_interrupted) {
+    const config::Model& model, base::Log& log, const std::function<bool()>& is_interrupted) {
+  const config::ProcessOptions& process = model.process;
   const config::StoreOptions& store = process.store;
   if (!store.flash.is_on()) {
     return std::unique_ptr<flash::Log>();
+  }
+  if (!process.lua && process.routes.empty() &&
+      std::ranges::count(model.pools, config::PoolProtocol::Store, &config::PoolConfig::protocol) ==
+          0) {
+    log.write(base::LogLevel::Warning, "flash",
+              "'flash' has no effect without a near cache or a pool with protocol: store");
   }
   const flash::LogOptions options = flash_log_options_of(process, log);
   const base::SteadyTime begin = std::chrono::steady_clock::now();

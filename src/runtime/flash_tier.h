@@ -13,10 +13,9 @@
 
 namespace kvferry::runtime {
 
-/// Returns a paused log, or null if `process` has no flash tier. The log reports to `log`.
+/// Returns a paused log, or null if `model` has no flash tier. The log reports to `log`.
 base::Result<std::unique_ptr<flash::Log>> open_flash_tier(
-    const config::ProcessOptions& process, base::Log& log,
-    const std::function<bool()>& is_interrupted);
+    const config::Model& model, base::Log& log, const std::function<bool()>& is_interrupted);
 
 /// Returns the settings that a reload may change.
 flash::Tuning flash_tuning_of(const config::FlashOptions& options);

@@ -43,7 +43,7 @@ base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
     return std::move(control).error();
   }
   log_warnings(first->warnings, *control->log);
-  auto flash = open_flash_tier(process, *control->log, options.is_interrupted);
+  auto flash = open_flash_tier(first->model, *control->log, options.is_interrupted);
   if (!flash) {
     return std::move(flash).error();
   }

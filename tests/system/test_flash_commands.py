@@ -130,11 +130,20 @@ def test_slow_readers_hold_little_memory_and_delay_no_other_client(server, wire,
     resp.expect(b"*4\r\n" + b"".join(bulk(value_for(key, 500000)) for key in keys[:5]))
 
 
-def test_a_refused_value_removes_the_item_of_a_waiting_write(server, wire):
-    flash.put_on_flash(server.port(), ["first"])
+@pytest.mark.parametrize("size", [2000000, (1 << 20) - 1], ids=["by-the-parser", "by-the-store"])
+def test_a_refused_value_removes_its_item_in_order(server, wire, size):
+    flash.put_on_flash(server.port(), ["k"])
     wire(server.port(), seconds=SECONDS).ask(
-        get(["first"]) + storage("set", "k", b"old") + storage("set", "k", b"x" * 2000000) + get(["k"]),
-        hits(["first"]) + b"STORED\r\nSERVER_ERROR object too large for cache\r\nEND\r\n")
+        get(["k"]) + storage("set", "k", b"old") + storage("set", "k", b"x" * size) + get(["k"]),
+        hits(["k"]) + b"STORED\r\nSERVER_ERROR object too large for cache\r\nEND\r\n")
+
+
+def test_a_replaced_destination_is_not_read(server, redis_wire):
+    flash.put_on_flash(server.port(), ["source", "target"])
+    client, reads = redis_wire(server.port(), seconds=SECONDS), flash.stats(server.port())["get_extstore"]
+    assert client.value("RENAME", "source", "target") == b"OK"
+    assert flash.stats(server.port())["get_extstore"] == reads + 1
+    assert client.value("GET", "target") == value_for("source")
 
 
 def test_concurrent_appends_lose_nothing_while_the_value_keeps_moving(server, wire):

@@ -15,7 +15,7 @@ import pytest
 
 from support import flash
 from support.flash import FROM_DISK, SECONDS, get, hits, names, value_for
-from support.kvferry import run, store
+from support.kvferry import pool, run, store
 from support.ports import free_port
 from support.process import IS_SANITIZED, wait_for
 from support.redis import ReplyError, request
@@ -59,11 +59,18 @@ def test_a_bad_option_fails_the_start(tmp_path, options, message):
 @pytest.mark.parametrize("tier, message", [
     ("{path: f}", "'flash' needs 'path' and 'size'"), ("{path: f, size: 1mb}", "is smaller than 'page_size'"),
     ("{path: f, size: 1gb}, item_size_max: 8mb", "cannot be larger than 'write_buffer_size'"),
+    ("{path: f, size: 64mb, low_ttl: 1m}", "have no effect on a flash tier of fewer than 8 pages"),
+    ("{path: f, size: 1gb, drop_under: 2}", "'drop_under' has no effect without 'drop_unread'"),
     ("{path: /none/f, size: 1gb}", "there is no directory '/none'")])
 def test_check_names_a_bad_key(tmp_path, tier, message):
     (tmp_path / "kvferry.yml").write_text(configuration(tier))
     done = run("check", tmp_path / "kvferry.yml")
     assert message in done.stdout + done.stderr
+
+
+def test_a_flash_tier_that_nothing_uses_gets_a_warning(kvferry, tmp_path):
+    server = kvferry(pool("a", [free_port()]) + "kvferry:\n  store: {flash: %s}\n" % flash.mapping(tmp_path))
+    server.wait_log("'flash' has no effect")
 
 
 def test_files_are_exclusive_and_several_add_up(memcached_mode, tmp_path):

@@ -42,6 +42,21 @@ def test_a_near_cache_serves_memcached_clients_from_flash(kvferry, memcached, wi
                hits(["key0"]) + b"STORED\r\n" + value_reply("key0", b"new") + b"END\r\n")
 
 
+def test_a_write_that_bypasses_the_near_cache_stays_behind_a_read_that_misses(scripted, memcached, wire, tmp_path):
+    backend = memcached()
+    flash.put(backend.port, ["key0"])
+    server = scripted("""
+pools { a = { backends = { "%s" } } }
+routes { cmap = { [mcp.CMD_SET] = route_direct { child = "a" } }, default = route_nearcache { child = "a", ttl = 3600 } }
+""" % backend.address, "-o", flash.suboptions(tmp_path / "flash", "8m"), library=True, env=flash.FROM_DISK)
+    client = wire(server.port(), seconds=SECONDS)
+    client.ask(get(["key0"]), hits(["key0"]))
+    wait_on_flash(server.port(), 1)
+    # The copy lacks the CAS value, so this read has to go to the backend.
+    client.ask(b"gets key0\r\n" + storage("set", "key0", b"new"),
+               b"VALUE key0 0 20000 {n}\r\n" + value_for("key0") + b"\r\nEND\r\nSTORED\r\n")
+
+
 def test_a_near_cache_serves_redis_clients_from_flash(kvferry, redis_server, redis_wire, tmp_path):
     backend = redis_server()
     direct = redis_wire(backend.port, seconds=SECONDS)

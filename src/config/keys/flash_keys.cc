@@ -3,6 +3,7 @@
 #include <charconv>
 #include <fmt/format.h>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "config/field.h"
@@ -158,6 +159,32 @@ std::string find_flash_conflict(const StoreOptions& store, bool is_memcached) {
       return fmt::format("the flash file '{}' ({}) is smaller than {}; enlarge it",
                          printable(file.path, 200), bytes_text(file.bytes), page);
     }
+  }
+  return {};
+}
+
+std::string find_idle_flash_settings(const FlashOptions& flash, bool is_memcached) {
+  if (!flash.is_on()) {
+    return {};
+  }
+  std::uint64_t pages = flash.bytes / flash.page_bytes;
+  for (const FlashFile& file : flash.more_files) {
+    pages += file.bytes / flash.page_bytes;
+  }
+  const auto tuning_of = [](const FlashOptions& options) {
+    return std::tie(options.low_ttl, options.max_fragmentation, options.compact_under,
+                    options.drop_under, options.drops_unread);
+  };
+  const FlashOptions defaults;
+  if (pages < kFlashCompactedPagesMin && tuning_of(flash) != tuning_of(defaults)) {
+    return fmt::format(
+        "the settings for compaction and for low TTLs have no effect on a flash tier of fewer "
+        "than {} pages; lower {}",
+        kFlashCompactedPagesMin, is_memcached ? "-o ext_page_size" : "'page_size'");
+  }
+  if (flash.drop_under != 0 && !flash.drops_unread) {
+    return is_memcached ? "-o ext_drop_under has no effect without -o ext_drop_unread"
+                        : "'drop_under' has no effect without 'drop_unread'";
   }
   return {};
 }

@@ -89,6 +89,9 @@ void set_store(Process& process, const Value& value, Reader& reader) {
   }
   if (std::string conflict = find_flash_conflict(process.store, false); !conflict.empty()) {
     reader.fail(*value.key_node, "E-range", "flash", std::move(conflict));
+  } else if (std::string idle = find_idle_flash_settings(process.store.flash, false);
+             !idle.empty() && value.node->find("flash") != nullptr) {
+    reader.note(Severity::Notice, *value.key_node, "N04", "flash", std::move(idle));
   }
 }
 

@@ -56,7 +56,8 @@ FlashGate::~FlashGate() {
 void FlashGate::send(call::Call& call, const memcache::Request& request) {
   if (!request.has_complete_value &&
       context_.store.memcache_server().store().is_too_large(0, request.value_bytes)) {
-    context_.store.send(call, request);  // The store refuses it without taking the body.
+    context_.store.send(call,
+                        request);  // It is refused at once, and has no earlier request to pass.
     return;
   }
   RequestPtr made = take_request();
@@ -105,17 +106,6 @@ void FlashGate::admit(const call::Origin& origin, RequestPtr request) {
     put_back(std::move(request));
   } else {
     queues_.try_emplace(id, *this, id).first->second.push_front(std::move(request), wait);
-  }
-}
-
-void FlashGate::on_value_too_large(std::string_view key) {
-  context_.store.memcache_server().on_value_too_large(key);
-  for (auto& [id, queue] : queues_) {
-    if (queue.stores(key)) {
-      RequestPtr removal = take_request();
-      removal->begin_removal(key);
-      queue.push_back(std::move(removal), false);
-    }
   }
 }
 
@@ -170,11 +160,6 @@ void FlashGate::Queue::push_back(RequestPtr request, bool is_late) {
   if (!is_advancing_ && (is_late || requests_.size() <= kReadAheadRequestsMax)) {
     note(wait_);
   }
-}
-
-bool FlashGate::Queue::stores(std::string_view key) const {
-  return std::ranges::any_of(requests_,
-                             [key](const RequestPtr& request) { return request->stores(key); });
 }
 
 void FlashGate::Queue::advance() {

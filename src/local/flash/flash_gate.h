@@ -47,8 +47,6 @@ class FlashGate final : public call::Target {
     return context_.store.hub(channel);
   }
 
-  /// Works like StoreTarget::on_value_too_large(), and also undoes the queued writes of `key`.
-  void on_value_too_large(std::string_view key);
   /// Makes queued writes fail from now on, because a successor has copied the store.
   void refuse_queued_writes() { context_.refuses_queued_writes = true; }
   /// Fails all requests that wait.
@@ -72,7 +70,6 @@ class FlashGate final : public call::Target {
     void push_front(RequestPtr request, FlashRequest::Wait wait);
     /// `is_late` means that the request left its client in an earlier event-loop iteration.
     void push_back(RequestPtr request, bool is_late);
-    bool stores(std::string_view key) const;
 
     // These may destroy the queue.
     void advance();

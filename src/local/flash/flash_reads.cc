@@ -41,8 +41,25 @@ void FlashReads::on_readable(unsigned /*events*/) {
   }
 }
 
+void FlashReads::end_optional_waits(int client_fd) {
+  base::List<FlashValues, FlashValuesTag> ended;
+  for (FlashValues* values = optional_.front(); values != nullptr;) {
+    FlashValues& current = *std::exchange(values, optional_.next(*values));
+    if (current.client_fd_ == client_fd) {
+      current.unlink();
+      ended.push_back(current);
+    }
+  }
+  end_waits(ended);
+}
+
 void FlashReads::shut() {
-  while (FlashValues* const values = waiting_.front()) {
+  end_waits(waiting_);
+  end_waits(optional_);
+}
+
+void FlashReads::end_waits(base::List<FlashValues, FlashValuesTag>& list) {
+  while (FlashValues* const values = list.front()) {
     values->clear();
     values->on_ready_();
   }

@@ -35,6 +35,10 @@ class FlashReads {
   /// Sets what runs after notify_on_room(). It may also run at other times.
   void set_room_callback(base::Delegate<void()> callback) { on_room_ = callback; }
   void notify_on_room() { reader_->notify_on_room(); }
+  bool has_optional_waits() const noexcept { return !optional_.empty(); }
+  /// Cancels the reads that FlashValues::make_optional() has marked with `client_fd`, and wakes the
+  /// objects that wait for them.
+  void end_optional_waits(int client_fd);
   /// Cancels all reads, and wakes the objects that wait for them.
   void shut();
 
@@ -42,6 +46,7 @@ class FlashReads {
   friend class FlashValues;
 
   void on_readable(unsigned events);
+  static void end_waits(base::List<FlashValues, FlashValuesTag>& list);
 
   std::unique_ptr<flash::Reader> reader_;
   base::MemoryBudget& budget_;
@@ -49,6 +54,7 @@ class FlashReads {
   std::unique_ptr<net::FdWatch> watch_;
   base::Delegate<void()> on_room_;
   base::List<FlashValues, FlashValuesTag> waiting_;
+  base::List<FlashValues, FlashValuesTag> optional_;
 };
 
 }  // namespace kvferry::local

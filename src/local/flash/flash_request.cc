@@ -56,10 +56,6 @@ void FlashRequest::begin(call::Call& call, const request::RedisAsk& ask, SharedP
   pin_ = std::move(pin);
 }
 
-void FlashRequest::begin_removal(std::string_view key) {
-  request_.key = key;
-}
-
 void FlashRequest::reset() {
   values_.clear();
   call_ = nullptr;
@@ -114,11 +110,6 @@ void FlashRequest::account() {
   charged_bytes_ = bytes;
 }
 
-bool FlashRequest::stores(std::string_view key) const {
-  request::KeyBuffer buffer;
-  return memcache::has_value(request_.command) && request::plain_key(request_, buffer) == key;
-}
-
 bool FlashRequest::is_write() const {
   return is_redis() ? request::may_write(command_.command())
                     : !memcache::is_retrieval(request_.command) &&
@@ -126,10 +117,6 @@ bool FlashRequest::is_write() const {
 }
 
 FlashRequest::Wait FlashRequest::advance(std::size_t& sent_bytes) {
-  if (call_ == nullptr) {
-    context_.store.memcache_server().forget(request_.key);
-    return Wait::Nothing;
-  }
   if (progress_.is_collecting || progress_.is_paused) {
     return progress_.is_collecting ? Wait::Body : Wait::Sink;
   }
@@ -297,7 +284,7 @@ void FlashRequest::send_redis(call::Call& call) {
 }
 
 void FlashRequest::read_ahead(std::size_t bytes_max) {
-  if (!std::exchange(progress_.has_read_ahead, true) && call_ != nullptr && !progress_.has_run) {
+  if (!std::exchange(progress_.has_read_ahead, true) && !progress_.has_run) {
     read_keys_ahead(bytes_max);
   }
 }
@@ -389,9 +376,6 @@ void FlashRequest::discard(call::Call& call) {
 
 void FlashRequest::abort() {
   values_.clear();
-  if (call_ == nullptr) {
-    return;
-  }
   if (progress_.has_run) {
     send_part(reply_, true);
     return;

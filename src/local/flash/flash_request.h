@@ -72,8 +72,6 @@ class FlashRequest final : private call::ReplySink,
   void begin(call::Call& call, const memcache::Request& request);
   /// A `pin` that is not null takes the store's place.
   void begin(call::Call& call, const request::RedisAsk& ask, SharedPin pin);
-  /// Makes this a removal of `key` that has no call and no reply.
-  void begin_removal(std::string_view key);
 
   /// Copies the request. `on_ready` runs when advance() may get further, and may destroy this.
   void keep(base::Delegate<void()> on_ready);
@@ -88,8 +86,6 @@ class FlashRequest final : private call::ReplySink,
 
   /// Tells the sink of the paused reply that other calls wait behind it.
   void report_blocking() { call_->sink->on_blocked(*call_); }
-  /// Returns whether this is a memcached request that stores a value under `key`.
-  bool stores(std::string_view key) const;
   std::size_t value_bytes() const noexcept { return values_.bytes(); }
 
  private:

@@ -94,6 +94,13 @@ void FlashValues::finish(Value& value, const flash::Fetched& fetched) {
   }
 }
 
+void FlashValues::make_optional(int client_fd) {
+  KVF_CHECK(pending_ != 0);
+  client_fd_ = client_fd;
+  unlink();
+  reads_.optional_.push_back(*this);
+}
+
 void FlashValues::clear() {
   borrowed_.reset();
   if (values_.empty()) {

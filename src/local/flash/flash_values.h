@@ -39,6 +39,9 @@ class FlashValues final : public store::Lender, public base::ListHook<FlashValue
   /// page cache is not copied, so the request must run before the worker reads anything else.
   /// REQUIRES: No read is pending.
   void replace(store::Loan& loan, std::string_view key);
+  /// Lets the next write of a client end the wait early; see write_barrier.h.
+  /// REQUIRES: A read is pending.
+  void make_optional(int client_fd);
   /// Drops the values, and cancels the pending reads.
   void clear();
 
@@ -77,6 +80,7 @@ class FlashValues final : public store::Lender, public base::ListHook<FlashValue
   std::optional<flash::Fetched> borrowed_;
   std::size_t pending_ = 0;
   std::size_t bytes_ = 0;
+  int client_fd_ = 0;
 };
 
 }  // namespace kvferry::local

@@ -7,6 +7,7 @@
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/key_spec.h"
 
 namespace kvferry::local {
 namespace {
@@ -58,15 +59,15 @@ bool needs_values(const memcache::Request& request) {
 }
 
 std::span<const std::string_view> RedisKeyFinder::with_needed_values(const request::RedisAsk& ask) {
-  return find(ask, needs_redis_values);
+  return find(ask, needs_redis_values, false);
 }
 
 std::span<const std::string_view> RedisKeyFinder::growing(const request::RedisAsk& ask) {
-  return find(ask, may_grow);
+  return find(ask, may_grow, true);
 }
 
-std::span<const std::string_view> RedisKeyFinder::find(const request::RedisAsk& ask,
-                                                       Filter filter) {
+std::span<const std::string_view> RedisKeyFinder::find(const request::RedisAsk& ask, Filter filter,
+                                                       bool has_replaced_keys) {
   if (keys_.capacity() > redis::kKeysKept) {
     std::vector<std::string_view>().swap(keys_);
   }
@@ -77,7 +78,11 @@ std::span<const std::string_view> RedisKeyFinder::find(const request::RedisAsk& 
     }
     redis::find_keys(request.command, request.args, places_);
     for (const redis::KeyPlace& place : places_.all()) {
-      keys_.push_back(request.args[place.index]);
+      const bool is_replaced =
+          (place.access & (redis::kAccessOw | redis::kAccessAccess)) == redis::kAccessOw;
+      if (has_replaced_keys || !is_replaced) {
+        keys_.push_back(request.args[place.index]);
+      }
     }
     return true;
   };

@@ -27,7 +27,8 @@ class RedisKeyFinder {
 
  private:
   using Filter = bool (*)(const redis::Request&);
-  std::span<const std::string_view> find(const request::RedisAsk& ask, Filter filter);
+  std::span<const std::string_view> find(const request::RedisAsk& ask, Filter filter,
+                                         bool has_replaced_keys);
 
   redis::KeyPlaces places_;
   std::vector<std::string_view> keys_;

@@ -57,14 +57,12 @@ RedisNearRoute::~RedisNearRoute() {
 
 call::RedisPinPtr RedisNearRoute::pin(call::Call& call, const redis::Request& request,
                                       call::PinUse use) {
-  entries_->copies().end_waits(call.origin.client_fd);
   call::RedisPinPtr pin = WaitingRoute::pin(call, request, use);
   return pin == nullptr ? nullptr : make_near_pin(entries_, std::move(pin));
 }
 
 void RedisNearRoute::serve(call::Call& call, const request::RedisAsk& ask) {
   if (request::may_write(ask.command())) {
-    entries_->copies().end_waits(call.origin.client_fd);
     WaitingRoute::serve(call, ask);
   } else if (call.origin.is_tracked || !is_cacheable(ask)) {
     pass(call, ask, children().front());

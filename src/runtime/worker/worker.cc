@@ -356,7 +356,9 @@ void Worker::take_over_listener(const ListenerPlan& listener, int socket) {
 void Worker::introduce(ServiceSlot& slot) {
   using Forget = base::Delegate<void(std::string_view)>;
   const bool is_store = slot.pool.empty() && slot.routes.empty();
-  slot.service->set_forget(is_store ? room_->store.on_value_too_large() : Forget());
+  slot.service->set_forget(is_store ? Forget::to<&local::StoreTarget::on_value_too_large>(
+                                          &room_->store.memcache_server())
+                                    : Forget());
   slot.service->set_prefetch(&target_of(slot) == &room_->store.target()
                                  ? front::KeyPrefetch::to<&store::Store::prefetch>(setup_.store)
                                  : front::KeyPrefetch());
@@ -378,7 +380,8 @@ call::Target& Worker::target_of(const ServiceSlot& slot) {
 
 void Worker::set_target(ServiceSlot& slot, const front::ServiceOptions& options) {
   call::Target& target = target_of(slot);
-  slot.service->configure(options, target);
+  const bool is_routed = slot.has_scripts || !slot.routes.empty();
+  slot.service->configure(options, is_routed ? room_->store.guard(target, slot.barrier) : target);
   const durable::DurableTarget* const store = room_->durable.find(slot.pool);
   slot.commands->set_database(store != nullptr ? store->database() : nullptr);
   std::string name = slot.pool.empty() ? slot.routes : slot.pool;

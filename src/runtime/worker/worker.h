@@ -38,6 +38,10 @@ namespace kvferry::store {
 class Store;
 }
 
+namespace kvferry::local {
+class WriteBarrier;
+}
+
 namespace kvferry::pool {
 class RedisPool;
 }
@@ -121,6 +125,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     bool has_scripts = false;  // They decide on its requests.
     std::string tag;           // Which hooks of theirs are for it.
     std::shared_ptr<ListenerCommands> commands;
+    std::shared_ptr<local::WriteBarrier> barrier;  // See WorkerStore::guard().
     std::unique_ptr<front::Service> service;
     std::shared_ptr<ClientSpreader> spreader;  // Null unless the workers share one socket.
     std::unique_ptr<net::Listener> listener;   // Null while draining.

@@ -5,6 +5,7 @@
 
 #include "local/flash/flash_gate.h"
 #include "local/flash/flash_reads.h"
+#include "local/flash/write_barrier.h"
 
 namespace kvferry::runtime {
 
@@ -45,11 +46,16 @@ call::Target& WorkerStore::target() {
   return flash_gate_ != nullptr ? static_cast<call::Target&>(*flash_gate_) : store_;
 }
 
-base::Delegate<void(std::string_view)> WorkerStore::on_value_too_large() {
-  using Forget = base::Delegate<void(std::string_view)>;
-  return flash_gate_ != nullptr
-             ? Forget::to<&local::FlashGate::on_value_too_large>(flash_gate_.get())
-             : Forget::to<&local::StoreTarget::on_value_too_large>(&memcache_server());
+call::Target& WorkerStore::guard(call::Target& routes,
+                                 std::shared_ptr<local::WriteBarrier>& barrier) {
+  if (flash_reads_ == nullptr) {
+    return routes;
+  }
+  if (barrier == nullptr) {
+    barrier = std::make_shared<local::WriteBarrier>(*flash_reads_, routes);
+  }
+  barrier->set_next(routes);
+  return *barrier;
 }
 
 void WorkerStore::refuse_queued_writes() {

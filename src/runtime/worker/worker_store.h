@@ -6,9 +6,7 @@
 
 #include <cstddef>
 #include <memory>
-#include <string_view>
 
-#include "base/delegate.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
 #include "call/target.h"
@@ -24,6 +22,7 @@
 
 namespace kvferry::local {
 class FlashGate;
+class WriteBarrier;
 }  // namespace kvferry::local
 
 namespace kvferry::runtime {
@@ -51,8 +50,9 @@ class WorkerStore {
   call::Target& target();
   local::StoreTarget& memcache_server() { return store_.memcache_server(); }
   local::StoreHub& hub() { return hub_; }
-  /// Returns the receiver of the keys whose values a listener has refused as too large.
-  base::Delegate<void(std::string_view)> on_value_too_large();
+  /// Returns the target for a listener whose routes or scripts, `routes`, may have near caches.
+  /// With a flash tier that is `barrier`, which this makes or updates.
+  call::Target& guard(call::Target& routes, std::shared_ptr<local::WriteBarrier>& barrier);
 
   void read_clock() { memcache_server().set_now(clock_.now()); }
   /// Makes the writes that wait for the flash tier fail, because a successor has copied the store.
