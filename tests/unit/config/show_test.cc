@@ -118,7 +118,8 @@ TEST(Show, LeavesOutNoKey) {
       "    allow_nodes: [a], read: zone, zone: z, max_lag: 1s}\n"
       "d: {protocol: redis_sentinel, listen: h:3, sentinels: [h:1], masters: [m],\n"
       "    sentinel_user: u, sentinel_auth: x}\n"
-      "e: {protocol: redis, listen: h:4, groups: [{name: g, servers: [h:1]}]}\n");
+      "e: {protocol: redis, listen: h:4, groups: [{name: g, servers: [h:1]}]}\n"
+      "f: {protocol: store, durable: /data}\n");
   ASSERT_TRUE(loaded.model) << loaded.text();
   const std::string shown = to_yaml(*loaded.model, YamlForm::Everything);
   for (const Key<PoolDraft>& key : pool_keys()) {

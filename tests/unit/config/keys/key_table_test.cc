@@ -16,10 +16,16 @@ std::string pool_text(std::string_view dialect, std::string_view extra) {
          "\n  listen: 127.0.0.1:1\n  servers:\n    - 10.0.0.1:11211:1\n" + std::string(extra);
 }
 
-/// Before the line of a key: all keys may stand in a Redis pool, those aside that say what the pool
-/// is.
-std::string redis_before(std::string_view key) {
-  return key == "redis" || key == "protocol" ? "" : "  redis: true\n";
+/// Returns a pool to which a line with `key` may be added.
+std::string pool_for(std::string_view key, std::string_view dialect) {
+  if (key.starts_with("durable")) {
+    return "a:\n  dialect: " + std::string(dialect) + "\n  protocol: store\n  durable: /data\n";
+  }
+  return pool_text(dialect, key == "redis" || key == "protocol" ? "" : "  redis: true\n");
+}
+
+std::string line_of(std::string_view key, std::string_view value) {
+  return "  " + std::string(key) + ": " + std::string(value) + "\n";
 }
 
 /// The other keys need a pool with a topology; topology_rules_test.cc covers them.
@@ -40,15 +46,12 @@ TEST(KeyTable, DefaultsOfPoolsAreWhatTheTableSays) {
     if (info.default_text.empty() || !suits_fixed_pool(info)) {
       continue;
     }
-    const Model ours = model_of(pool_text("kvferry", redis_before(info.name)));
-    const Model nutcracker = model_of(pool_text("nutcracker", redis_before(info.name)));
-    const std::string line = redis_before(info.name) + "  " + std::string(info.name) + ": ";
-    EXPECT_EQ(model_of(pool_text("kvferry", line + std::string(info.default_text) + "\n")), ours)
-        << info.name;
+    const std::string ours = pool_for(info.name, "kvferry");
+    EXPECT_EQ(model_of(ours + line_of(info.name, info.default_text)), model_of(ours)) << info.name;
+    const std::string nutcracker = pool_for(info.name, "nutcracker");
     const std::string_view other =
         info.nutcracker_default_text.empty() ? info.default_text : info.nutcracker_default_text;
-    EXPECT_EQ(model_of(pool_text("nutcracker", line + std::string(other) + "\n")), nutcracker)
-        << info.name;
+    EXPECT_EQ(model_of(nutcracker + line_of(info.name, other)), model_of(nutcracker)) << info.name;
   }
 }
 
@@ -79,10 +82,8 @@ TEST(KeyTable, RangesOfNumbersHoldAtBothEnds) {
       continue;
     }
     const auto code = [&key](std::int64_t value) {
-      const Loaded loaded =
-          load_text("t.yml", pool_text("kvferry", redis_before(key.info.name) + "  " +
-                                                      std::string(key.info.name) + ": " +
-                                                      std::to_string(value) + "\n"));
+      const Loaded loaded = load_text("t.yml", pool_for(key.info.name, "kvferry") +
+                                                   line_of(key.info.name, std::to_string(value)));
       return loaded.model ? "" : loaded.problems.at(0).code;
     };
     EXPECT_EQ(code(key.info.least), "") << key.info.name;
@@ -99,9 +100,8 @@ TEST(KeyTable, EveryChoiceIsAccepted) {
           choice == "store" || choice == "pool" || choice == "redis_sentinel") {
         continue;  // These change which other keys must be there.
       }
-      const std::string text = "a:\n  listen: 127.0.0.1:1\n  servers:\n    - 10.0.0.1:11211:1\n" +
-                               redis_before(key.info.name) + "  " + std::string(key.info.name) +
-                               ": " + std::string(choice) + "\n";
+      const std::string text =
+          pool_for(key.info.name, "nutcracker") + line_of(key.info.name, choice);
       EXPECT_TRUE(load_text("t.yml", text).model) << text;
     }
   }
