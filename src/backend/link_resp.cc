@@ -69,6 +69,18 @@ bool refuses_connection(GreetingRefusal refusal, const call::Call& call,
                          redis::command(call.redis_command).key_rule != redis::KeyRule::Script);
 }
 
+/// Returns whether `chunk` ends a reply that further replies to the same call follow. Such a chunk
+/// is not the call's last, and the sink sees by the count which reply has ended.
+bool count_off_reply(call::Call& call, memcache::ReplyChunk& chunk) {
+  if (!chunk.is_last || call.reply_count == 1) [[likely]] {
+    return false;
+  }
+  chunk.is_last = false;
+  --call.reply_count;
+  call.repeats = kNeverAgain;  // All of its requests would run again, for fewer replies.
+  return true;
+}
+
 }  // namespace
 
 using call::Call;
@@ -123,13 +135,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
       is_passed_on_ = false;
     }
     count_lookups(call->redis_command, chunk, reader.scanner(), stats_.redis_lookups);
-    const bool is_end_of_one = chunk.is_last && call->reply_count != 1;
-    if (is_end_of_one) [[unlikely]] {
-      // More replies to the same call follow; its sink sees by the count which one has ended.
-      handed.is_last = false;
-      --call->reply_count;
-      call->repeats = kNeverAgain;  // All of its requests would run again, for fewer replies.
-    }
+    const bool is_end_of_one = count_off_reply(*call, handed);
     if (handed.is_last) [[likely]] {
       prefetch_merges_behind(*call, rest);
     }

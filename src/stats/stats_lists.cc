@@ -170,8 +170,8 @@ void append_settings(const StatsSources& sources, std::string& out) {
   const config::ProcessOptions& process = sources.settings.process;
   const bool is_memcached = process.memcached.has_value();
   const config::MemcachedCompat options = process.memcached.value_or(config::MemcachedCompat{});
-  const config::PoolConfig pool =
-      is_memcached ? sources.settings.pools.at(0) : config::PoolConfig{};
+  const config::PoolConfig no_pool;
+  const config::PoolConfig& pool = is_memcached ? sources.settings.pools.at(0) : no_pool;
   const store::StoreConfig& store = sources.store.config();
   stat_line(out, "maxbytes", sources.store.limit_bytes());
   stat_line(out, "maxconns", sources.clients.max());
