@@ -21,9 +21,15 @@ base::Result<void> result_of(const RocksApi& api, char* message) {
   return error;
 }
 
+/// By default RocksDB counts every key comparison in thread-local storage, which nothing reads.
+void disable_thread_counters(const RocksApi& api) {
+  api.set_perf_level(rocksdb_disable);
+}
+
 std::string options_text(const Engine::Options& options) {
   // Recovery accepts a log whose last record is incomplete, and no other damage. Indexes and
-  // filters are partitioned and cached, so that memory does not grow with the data.
+  // filters are partitioned and cached, so that memory does not grow with the data. Insertion hints
+  // must stay off, because RocksDB 7 loses keys when it combines them with range deletions.
   return fmt::format(
       "create_if_missing={};paranoid_checks=true;wal_recovery_mode=kTolerateCorruptedTailRecords;"
       "max_open_files={};table_cache_numshardbits=2;max_file_opening_threads=1;"
@@ -102,6 +108,7 @@ Engine::~Engine() {
 }
 
 base::Result<bool> Engine::get(std::string_view key, std::string& value) const {
+  disable_thread_counters(api_);
   char* message = nullptr;
   const RocksPtr<rocksdb_pinnableslice_t> found(
       api_.get_pinned(handle_, read_options_, key.data(), key.size(), &message),
@@ -144,6 +151,7 @@ base::Result<void> Engine::write(const Batch& batch, bool calls_fsync) {
   const RocksPtr<rocksdb_writeoptions_t> options(api_.writeoptions_create(),
                                                  api_.writeoptions_destroy);
   api_.writeoptions_set_sync(options.get(), calls_fsync ? 1 : 0);
+  disable_thread_counters(api_);
   char* message = nullptr;
   api_.write(handle_, options.get(), batch.handle_, &message);
   return result_of(api_, message);

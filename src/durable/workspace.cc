@@ -22,6 +22,9 @@ constexpr resp::ParserLimits kWholeRedisCommands{
     .bulk_bytes_max = std::numeric_limits<std::uint32_t>::max(),
     .stream_bytes_min = std::numeric_limits<std::uint64_t>::max()};
 
+/// The job's outcome gives the reason.
+constexpr std::string_view kNotRunError = "ERR kvferry: the command was not run";
+
 Scratch::Need need_of(std::string_view name, std::size_t arg_count) {
   constexpr std::array<std::string_view, 10> kBlind = {"del",   "unlink", "mset", "setex", "psetex",
                                                        "touch", "exists", "type", "ttl",   "pttl"};
@@ -86,8 +89,17 @@ bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyW
   if (keys_.empty() && run_keyspace_command(*this, name, args, reply)) {
     return true;
   }
+  // A SET without options needs no scratch store, unless that has to refuse the value.
+  if (name == "set" && args.size() == 3 && put_item(args[1], {.value = args[2]})) {
+    if (has_fault()) {
+      reply.error(kNotRunError);
+    } else {
+      reply.simple("OK");
+    }
+    return !has_fault();
+  }
   if (!scratch_.load(keys_, need_of(name, args.size()), store::Instant::from_millis(now_ms()))) {
-    reply.error("ERR kvferry: the command was not run");  // The job's outcome gives the reason.
+    reply.error(kNotRunError);
     return false;
   }
   const std::size_t reply_at = text.size();
