@@ -77,7 +77,7 @@ bool count_off_reply(call::Call& call, memcache::ReplyChunk& chunk) {
   }
   chunk.is_last = false;
   --call.reply_count;
-  call.repeats = kNeverAgain;  // All of its requests would run again, for fewer replies.
+  call.repeats = Link::kNeverAgain;  // All of its requests would run again, for fewer replies.
   return true;
 }
 

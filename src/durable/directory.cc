@@ -1,5 +1,6 @@
 #include "durable/directory.h"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <charconv>
@@ -204,7 +205,10 @@ base::Result<void> Directory::check_last_commit(std::uint64_t commit_number) con
 
 void Directory::note_commit(std::uint64_t commit_number) const noexcept {
   std::array<char, kCommitDigits + 1> line{};
-  fmt::format_to_n(line.data(), line.size(), "{:0{}}\n", commit_number, kCommitDigits);
+  const fmt::format_int digits(commit_number);
+  line.fill('0');
+  line.back() = '\n';
+  std::copy_n(digits.data(), digits.size(), line.data() + kCommitDigits - digits.size());
   [[maybe_unused]] const ssize_t written =
       ::pwrite(last_commit_.get(), line.data(), line.size(), 0);
 }

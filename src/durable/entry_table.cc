@@ -62,11 +62,11 @@ char* EntryTable::allocate(std::size_t bytes) {
   bytes = (bytes + alignof(Entry) - 1) / alignof(Entry) * alignof(Entry);
   used_bytes_ += bytes;
   if (bytes >= kLargeEntryBytesMin) {
-    return large_blocks_.emplace_back(new char[bytes]).get();
+    return large_blocks_.emplace_back(std::make_unique_for_overwrite<char[]>(bytes)).get();
   }
   if (bytes > free_bytes_) {
     if (used_blocks_ == blocks_.size()) {
-      blocks_.emplace_back(new char[kEntryBlockBytes]);
+      blocks_.push_back(std::make_unique_for_overwrite<char[]>(kEntryBlockBytes));
     }
     ++used_blocks_;
     free_bytes_ = kEntryBlockBytes;

@@ -30,7 +30,7 @@ std::shared_ptr<const std::string> shared_text(std::string text) {
 std::string cause_of(const base::Error& error) {
   const std::string& text = error.text();
   const std::size_t colon = text.rfind(": ");
-  std::string cause = colon == std::string::npos ? text : text.substr(colon + 2);
+  const std::string cause = colon == std::string::npos ? text : text.substr(colon + 2);
   const bool is_plain =
       text.starts_with("IO error") && cause.find_first_of("/\r\n") == std::string::npos;
   return is_plain ? cause : "see the server's log";

@@ -21,7 +21,7 @@ constexpr int kCommitTriesMax = 4;
 struct FlashMover::Collector {
   flash::Batch& batch;
   std::vector<Offered>& offered;
-  std::int64_t low_ttl_end_ms;
+  std::int64_t low_ttl_end_ms = 0;
   char* pieces_to = nullptr;  // Not null if an item was added.
 
   void on_item(const ItemView& item) {

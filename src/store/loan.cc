@@ -46,15 +46,12 @@ std::optional<flash::Entry> Loan::locate(const Key& key, Instant now) {
 }
 
 std::optional<std::string_view> Loan::borrow(const flash::Entry& entry) noexcept {
-  for (const Loan* loan = innermost_loan(); loan != nullptr; loan = loan->outer_) {
-    const std::optional<std::string_view> value =
-        loan->lender_ != nullptr ? loan->lender_->find(entry) : std::nullopt;
-    if (value.has_value()) {
-      KVF_CHECK(value->size() == entry.value_bytes);
-      return value;
-    }
+  std::optional<std::string_view> value;
+  for (const Loan* loan = innermost_loan(); loan != nullptr && !value; loan = loan->outer_) {
+    value = loan->lender_ != nullptr ? loan->lender_->find(entry) : std::nullopt;
   }
-  return std::nullopt;
+  KVF_CHECK(!value || value->size() == entry.value_bytes);
+  return value;
 }
 
 }  // namespace kvferry::store

@@ -4,6 +4,15 @@
 #include "store/new_record.h"
 
 namespace kvferry::store {
+namespace {
+
+bool needs_recache(const ItemView& view, const ReadOptions& options) {
+  const Instant compared = options.recache_sees_exptime ? view.exptime : view.exptime_before;
+  return options.recache_below.has_value() && compared != kNever &&
+         compared < *options.recache_below;
+}
+
+}  // namespace
 
 Shard::Shard(FramePool& frames, const ShardOptions& options)
     : space_(frames, options.frames_max, options.is_evicting),
@@ -117,9 +126,7 @@ ReadResult Shard::read(const Key& key, const ReadOptions& options, Instant now, 
   view.exptime_before = exptime_before;
   view.is_new = result.status == ReadStatus::Created;
   if (options.is_leasing) {
-    const Instant compared = options.recache_sees_exptime ? view.exptime : exptime_before;
-    const bool is_due = options.recache_below.has_value() && compared != kNever &&
-                        compared < *options.recache_below && result.status == ReadStatus::Hit;
+    const bool is_due = result.status == ReadStatus::Hit && needs_recache(view, options);
     view.has_won = has_won || (!view.was_won && (is_due || view.is_stale));
     if (view.has_won) {
       record.set(kWon);
