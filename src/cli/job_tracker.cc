@@ -155,6 +155,8 @@ JobTracker::Finding JobTracker::examine_recovery(const Report& report) const {
     case Condition::Leaving:
     case Condition::Left:
       return {is_forced ? Activity::Done : Activity::Idle, state};
+    case Condition::Waiting:
+      return {is_forced ? Activity::Done : Activity::Working, state};
     default:
       return {Activity::Working, state};
   }

@@ -52,6 +52,10 @@ void Engine::execute(Operation operation, OperationHandler done) {
     }
     done(std::move(result));
   };
+  if (node.state.get().phase < Phase::Switched) {
+    counted({.outcome = OperationResult::Outcome::NotExecuted});
+    return;
+  }
   switch (operation.kind) {
     case Operation::Kind::Read:
       ++node.counters.reads;

@@ -30,6 +30,8 @@ NodeId id_of(const ring::RingNode& node);
 /// What the workers need to know to route requests.
 struct Routing {
   Phase phase = Phase::Starting;
+  /// In phase Starting, whether requests go to the engine, which fails them, instead of waiting.
+  bool refuses_requests = false;
   /// Members whose stores must not answer unversioned reads, because they lack or no longer own
   /// some of their keys.
   std::vector<NodeId> incomplete{};
@@ -86,7 +88,7 @@ class Engine {
   /// Handles a request of a peer. `respond` runs exactly once, possibly before this returns.
   void on_request(MessageType type, std::string_view payload, Responder respond);
 
-  /// `done` runs exactly once, possibly before this returns. The phase must be Switched or later.
+  /// `done` runs exactly once, possibly before this returns. It fails before phase Switched.
   void execute(Operation operation, OperationHandler done);
 
   /// The error explains to the operator why the command was refused.

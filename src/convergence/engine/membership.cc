@@ -270,9 +270,33 @@ void Membership::step() {
   const bool has_no_hope =
       !is_ring_known_ || has_link_in(LinkState::Down) || has_link_in(LinkState::Incapable);
   const bool is_settled = !node_.state.is_unknown() && !node_.peers.is_settling();
-  if (is_overdue || (is_settled && has_no_hope)) {
-    enter(Phase::Waiting);
+  if (node_.state.get().phase != Phase::Starting || !(is_overdue || (is_settled && has_no_hope))) {
+    return;
   }
+  if (may_serve_without_versions()) {
+    enter(Phase::Waiting);
+  } else if (!std::exchange(was_undecided_, true)) {
+    node_.log(base::LogLevel::Notice,
+              "the node has no stored data, and refuses requests until it has reached a serving "
+              "member or all members",
+              {{"reason", obstacle()}});
+  }
+}
+
+/// A volatile store is empty at every start, so a ring of caches could not restart without one of
+/// its members. The other cases are signs of a ring that has no versions yet.
+bool Membership::may_serve_without_versions() const {
+  const auto is_waiting = [this](NodeId id) {
+    const Status* const status = node_.peers.status(id);
+    return status != nullptr && status->state.phase == Phase::Waiting;
+  };
+  const StoreOpening& opening = node_.state.opening();
+  return opening.is_volatile || opening.has_data || has_link_in(LinkState::Incapable) ||
+         std::ranges::any_of(node_.roster.others(), is_waiting);
+}
+
+bool Membership::is_undecided() const {
+  return was_undecided_ && node_.state.get().phase == Phase::Starting;
 }
 
 /// A node that stopped before the others knew would stay their member, and hold back every purge.

@@ -14,7 +14,7 @@
 
 namespace kvferry::convergence {
 
-/// A node that has not learned the ring's phase after this time takes the unversioned path.
+/// A node that has not learned the ring's phase after this time no longer holds requests back.
 inline constexpr base::Millis kStartingTimeMax{2'000};
 
 class Membership {
@@ -43,6 +43,11 @@ class Membership {
   bool is_departure_known() const noexcept { return is_departure_known_; }
   /// Whether this node has ever passed requests to its store without versions.
   bool has_waited() const noexcept { return has_waited_; }
+  /// Whether the node refuses requests because it cannot tell a new ring from one that has lost
+  /// stores. In the second case, its recovery would discard the writes that it had acknowledged.
+  bool is_undecided() const;
+  /// Makes an undecided node serve without versions, which its undecided peers then do too.
+  void assume_new_ring() { enter(Phase::Waiting); }
   /// Explains why the ring does not use versions yet, or is empty.
   std::string obstacle() const;
 
@@ -58,6 +63,7 @@ class Membership {
   void step_phase();
   bool are_all_peers_in(Phase phase) const;
   bool has_link_in(LinkState link) const;
+  bool may_serve_without_versions() const;
   void enter(Phase phase);
 
   Node& node_;
@@ -65,6 +71,7 @@ class Membership {
   std::shared_ptr<const Layout> followed_;  // The layout that the other parts were last told of.
   bool is_ring_known_ = true;
   bool has_waited_ = false;
+  bool was_undecided_ = false;
   bool has_announced_switch_ = false;
   bool has_checked_clock_ = false;
   bool is_stopping_ = false;

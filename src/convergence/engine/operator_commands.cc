@@ -96,6 +96,10 @@ base::Result<void> run_command(Node& node, const OperatorCommand& command) {
     node.hint_sender.set_read_repair(command.kind == Kind::EnableReadRepair);
     return {};
   }
+  if (command.kind == Kind::Force && node.membership.is_undecided()) {
+    node.membership.assume_new_ring();
+    return {};
+  }
   // Removing a dead member is the way out for a ring that it left halfway through switching.
   if (node.state.get().phase < (command.kind == Kind::Remove ? Phase::Switched : Phase::Enforced)) {
     const std::string obstacle = node.membership.obstacle();

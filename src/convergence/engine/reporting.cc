@@ -70,6 +70,10 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (condition == Condition::StoreDown) {
     return "the store cannot be used: " + node.state.closed_reason();
   }
+  if (node.membership.is_undecided()) {
+    return node.membership.obstacle() +
+           "; requests fail meanwhile, unless you declare the ring new with `force`";
+  }
   if (node.state.get().phase < Phase::Enforced) {
     return node.membership.obstacle();
   }
@@ -97,7 +101,8 @@ Condition condition_of(const Node& node) {
   if (node.state.is_closed()) {
     return Condition::StoreDown;
   }
-  if (state.phase == Phase::Starting || node.state.is_unknown()) {
+  const bool is_starting = state.phase == Phase::Starting && !node.membership.is_undecided();
+  if (is_starting || node.state.is_unknown()) {
     return Condition::Starting;
   }
   if (state.phase < Phase::Enforced) {
@@ -118,6 +123,7 @@ Routing routing_of(const Node& node) {
   constexpr std::int64_t kCorrectionStepMs = 100;
   Routing routing{
       .phase = node.state.get().phase,
+      .refuses_requests = node.membership.is_undecided(),
       .clock_correction_ms = node.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
   for (const auto& [id, member] : node.roster.all()) {
     const Status* const status = node.peers.in_step(id);

@@ -29,7 +29,9 @@ class EnginePath final : public ring::VersionedPath {
  private:
   class EachKey;
 
-  bool is_versioned() const noexcept { return routing_.phase >= Phase::Switched; }
+  bool is_versioned() const noexcept {
+    return routing_.phase >= Phase::Switched || routing_.refuses_requests;
+  }
   bool needs_engine(const ring::Quorum::Terms& terms,
                     std::span<const ring::Replica> replicas) const;
   void execute(call::Call& call, const redis::Request& request, const ring::Quorum::Terms& terms,

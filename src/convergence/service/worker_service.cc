@@ -36,7 +36,7 @@ void WorkerService::start_engine(ring::PeerStats& stats, const EngineSetup& setu
 
 void WorkerService::on_routing(Routing routing) {
   routing_ = std::move(routing);
-  if (routing_.phase != Phase::Starting) {
+  if (routing_.phase != Phase::Starting || routing_.refuses_requests) {
     order_.open();
   }
 }
@@ -65,9 +65,7 @@ void WorkerService::shut() {
   }
   runner_.reset();
   // Requests that are still held must fail, and not take the unversioned path.
-  if (routing_.phase == Phase::Starting) {
-    routing_.phase = Phase::Switched;
-  }
+  routing_.refuses_requests = routing_.phase == Phase::Starting;
   port_.shut();
   order_.open();
   hub_->on_worker_stopped();

@@ -114,6 +114,12 @@ TEST_F(JobTrackerTest, AForceEndsWithTheRecovery) {
   EXPECT_EQ(state_after(tracker), State::Finished);
 }
 
+TEST_F(JobTrackerTest, AForceOfAWaitingNodeEndsAtOnce) {
+  report_.condition = Condition::Waiting;
+  JobTracker tracker = start(Kind::Force);
+  EXPECT_EQ(state_after(tracker), State::Finished);
+}
+
 TEST_F(JobTrackerTest, ARemovalWaitsForTheNodesThatGainRanges) {
   JobTracker tracker = start(Kind::Remove, "10.0.0.2:8101");
   report_.members.pop_back();
