@@ -1,6 +1,7 @@
 #include "config/rules.h"
 
 #include <algorithm>
+#include <array>
 #include <fmt/format.h>
 #include <utility>
 
@@ -109,6 +110,13 @@ void check_tls(const PoolDraft& pool, Reader& reader) {
   }
 }
 
+/// `durable: true` reads like a switch, but would create a directory of that name.
+bool may_name_directory(std::string_view path) {
+  constexpr std::array<std::string_view, 7> kWords = {"",   "true", "false", "yes",
+                                                      "no", "on",   "off"};
+  return std::ranges::find(kWords, path) == kWords.end();
+}
+
 void check_durable(const PoolDraft& pool, Reader& reader, TakenNames& taken) {
   if (pool.node->find("durable") == nullptr) {
     for (const std::string_view key : {"durable_fsync", "durable_memory"}) {
@@ -123,7 +131,7 @@ void check_durable(const PoolDraft& pool, Reader& reader, TakenNames& taken) {
   if (pool.config.protocol != PoolProtocol::Store) {
     reader.fail(key_or_name(pool, "durable"), "E-missing", "durable",
                 "'durable' needs 'protocol: store', which is missing");
-  } else if (!pool.config.durable.is_on()) {
+  } else if (!may_name_directory(pool.config.durable.path)) {
     reader.fail(value_or_name(pool, "durable"), "E-range", "durable",
                 "'durable' must name a directory", "write a path such as /var/lib/kvferry/data");
   } else if (const auto [first, is_new] =

@@ -11,9 +11,11 @@ namespace kvferry::durable {
 
 void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   const base::SteadyTime begin = std::chrono::steady_clock::now();
-  base::Result<void> written = commit.batch != nullptr
-                                   ? commit.engine->write(*commit.batch, commit.calls_fsync)
-                                   : commit.engine->sync();
+  base::Result<void> written = directory.check_present();
+  if (written) {
+    written = commit.batch != nullptr ? commit.engine->write(*commit.batch, commit.calls_fsync)
+                                      : commit.engine->sync();
+  }
   const auto taken =
       std::chrono::duration_cast<base::Micros>(std::chrono::steady_clock::now() - begin);
   if (!written) {

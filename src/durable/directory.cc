@@ -48,22 +48,20 @@ base::Result<void> sync_directory(const fs::path& path) {
   return {};
 }
 
-/// Creates the missing directories of an absolute path, so that they survive a power failure.
-base::Result<void> make_directories(const fs::path& path) {
-  fs::path made;
-  for (const fs::path& name : path) {
-    made /= name;
-    if (::access(made.c_str(), F_OK) == 0) {
-      continue;
-    }
-    if (::mkdir(made.c_str(), kPrivateDirectoryMode) != 0 && errno != EEXIST) {
-      return base::Error::from_errno("cannot create " + made.string(), errno);
-    }
-    if (auto synced = sync_directory(made.parent_path()); !synced) {
-      return synced;
-    }
+/// Creates `path` if it is missing, so that it survives a power failure. A missing parent is an
+/// error, because it is more likely a typing mistake or an absent volume.
+base::Result<void> make_directory(const fs::path& path) {
+  if (::access(path.c_str(), F_OK) == 0) {
+    return {};
   }
-  return {};
+  if (::mkdir(path.c_str(), kPrivateDirectoryMode) == 0 || errno == EEXIST) {
+    return sync_directory(path / "..");
+  }
+  if (errno == ENOENT) {
+    return directory_refusal(
+        "its parent directory does not exist; check the path and the mounts, or create it");
+  }
+  return base::Error::from_errno("cannot create " + path.string(), errno);
 }
 
 base::Result<void> write_marker(const fs::path& path) {
@@ -96,7 +94,7 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
   if (error) {
     return base::Error::from_errno("cannot resolve the path", error.value());
   }
-  if (auto made = make_directories(absolute); !made) {
+  if (auto made = make_directory(absolute); !made) {
     return std::move(made).error();
   }
   net::Fd lock(::open(absolute.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -203,6 +201,13 @@ base::Result<void> Directory::check_last_commit(std::uint64_t commit_number) con
                   commit_number, known, kLastCommitName));
 }
 
+base::Result<void> Directory::check_present() const {
+  if (!is_new_ && ::faccessat(lock_.get(), kMarkerName, F_OK, 0) != 0 && errno == ENOENT) {
+    return base::Error(base::ErrorCode::System, "the store's files have been deleted");
+  }
+  return {};
+}
+
 void Directory::note_commit(std::uint64_t commit_number) const noexcept {
   std::array<char, kCommitDigits + 1> line{};
   const fmt::format_int digits(commit_number);
@@ -251,7 +256,10 @@ base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms
     copy = parent / backup_name(++now_ms);
   }
   // The marker comes last, so an incomplete copy is not taken for a store.
-  base::Result<void> step = make_directories(copy);
+  base::Result<void> step = make_directory(parent);
+  if (step) {
+    step = make_directory(copy);
+  }
   if (step) {
     step = engine.checkpoint((copy / kDataName).string());
   }

@@ -5,7 +5,7 @@
 //   data/         RocksDB's files
 //   backups/      copies, each of which is such a directory itself
 //
-// Threads: one at a time, except that another thread may call note_commit().
+// Threads: one at a time, except that another thread may call check_present() and note_commit().
 #pragma once
 
 #include <cstddef>
@@ -33,6 +33,8 @@ class Directory {
 
   /// Fails if a commit after `commit_number` is known to have been on disk.
   base::Result<void> check_last_commit(std::uint64_t commit_number) const;
+  /// Fails if the directory has been deleted, which writes to its open files do not reveal.
+  base::Result<void> check_present() const;
   /// Records that the commit is on disk. The record itself is not synchronised, and may lag.
   void note_commit(std::uint64_t commit_number) const noexcept;
 

@@ -89,6 +89,8 @@ base::Result<void> Storage::start() {
     if (!writable) {
       return writable;
     }
+    shared_.log.write(base::LogLevel::Notice, "durable", "created a new, empty store",
+                      {{"path", shared_.options.path}});
   }
   if (!writable) {
     start_error_ = writable.error();
@@ -98,7 +100,8 @@ base::Result<void> Storage::start() {
 
 Commit Storage::prepare(Overlay* overlay, State& state) const {
   ++state.commit_number;
-  Commit commit{.engine = engine_.get(), .batch = engine_->make_batch(), .state = state};
+  Commit commit{.engine = engine_.get(), .state = state};
+  commit.batch = engine_->make_batch();
   if (overlay != nullptr) {
     overlay->write_changes(*commit.batch);
   }

@@ -253,6 +253,24 @@ def test_a_foreign_directory_fails_the_start_and_stays_untouched(tmp_path, name,
     assert os.listdir(tmp_path / "data") == [name]
 
 
+def test_a_missing_parent_directory_fails_the_start(tmp_path):
+    (tmp_path / "refused.yml").write_text(durable_pool(tmp_path / "absent/data"))
+    result = run("-c", tmp_path / "refused.yml", seconds=PATIENCE_SECONDS)
+    assert result.returncode == 1 and "parent directory does not exist" in result.stderr
+    assert not (tmp_path / "absent").exists()
+
+
+def test_a_store_whose_directory_was_deleted_acknowledges_no_write(start, tmp_path):
+    server = start()
+    server.wait_log("created a new, empty store")
+    with connect(server) as client:
+        assert client.value("SET", "key", "old") == b"OK"
+        shutil.rmtree(tmp_path / "data")
+        assert isinstance(client.value("SET", "key", "new"), ReplyError)
+        assert client.value("GET", "key") == b"old"
+    server.wait_log("files have been deleted")
+
+
 def test_a_directory_in_use_fails_the_start_and_its_threads_take_no_signals(start, tmp_path):
     server = start()
     assert "is in use by another process" in start_error(tmp_path)

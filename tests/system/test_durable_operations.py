@@ -40,6 +40,7 @@ def test_check_creates_nothing(tmp_path):
 @pytest.mark.parametrize("config, message", [
     ("a: {listen: '127.0.0.1:1', servers: ['127.0.0.1:2:1'], durable: /d}", "'durable' needs 'protocol: store'"),
     (store() + "  durable_fsync: always\n", "'durable_fsync' needs 'durable'"),
+    (durable_pool("true"), "'durable' must name a directory"),
     (durable_pool("/d", "a") + durable_pool("/d", "b"), "pool 'a' uses this directory already")])
 def test_keys_without_effect_are_errors(tmp_path, config, message):
     result = check(tmp_path, config)
@@ -78,13 +79,14 @@ def test_reloads_add_change_and_remove_stores(kvferry, tmp_path):
         with connect(server, "second") as other:
             assert pipeline(other, [("GET", "key"), ("SET", "key", "second"), ("WATCH", "key")]) == [None, b"OK", b"OK"]
             assert not reload(server, first + "  durable_memory: 16mb\n" + second)
-            assert "'durable_memory' of pool 'first' cannot change" in server.log()
+            server.wait_log("'durable_memory' of pool 'first' cannot change")
             assert not reload(server, first + durable_pool(tmp_path, "foreign"))
             assert reload(server, first.replace("first:", "renamed:", 1))
         assert client.value("GET", "key") == b"first"
     maps = Path("/proc/%d/fd" % server.process.pid)
     wait_for(lambda: not any(os.path.realpath(file) == str(tmp_path / "second") for file in maps.iterdir()), PATIENCE_SECONDS,
              "the removed store is closed")
+    server.wait_log("no longer serves the data")
     with connect(kvferry(durable_pool(tmp_path / "second"))) as client:
         assert client.value("GET", "key") == b"second"
 

@@ -109,6 +109,14 @@ base::Result<void> DurableStores::open(durable::Database& database) {
 }
 
 void DurableStores::commit(const Configuration& running) {
+  for (const auto& [pool, database] : running_) {
+    const auto next = prepared_.find(pool);
+    if (next == prepared_.end() || next->second != database) {
+      log_.write(base::LogLevel::Warning, "durable",
+                 "the pool no longer serves the data in this directory, which stays on disk",
+                 {{"pool", pool}, {"path", database->path()}});
+    }
+  }
   running_ = std::exchange(prepared_, {});
   has_committed_ = true;
   for (const config::PoolConfig& pool : running.model.pools) {
