@@ -14,6 +14,8 @@ constexpr std::uint64_t kCasMax = std::uint64_t{1} << 62;
 
 /// Every exptime is below it.
 constexpr Instant kLatest{std::numeric_limits<std::uint32_t>::max()};
+/// Only an item that expires can be won, so restore_marks() gives a won item its real exptime.
+constexpr Instant kExptimeUntilWon{std::numeric_limits<std::uint32_t>::max() - 1};
 
 }  // namespace
 
@@ -73,7 +75,7 @@ void SnapshotLoader::on_item_end() {
   const StoreOptions options{.mode = StoreMode::Set,
                              .is_base64_key = item_.has(kSnapshotBase64Key),
                              .client_flags = item_.client_flags,
-                             .exptime = item_.exptime,
+                             .exptime = item_.has(kSnapshotWon) ? kExptimeUntilWon : item_.exptime,
                              .new_cas = item_.cas};
   const Key key(item_.key);
   const StoreStatus status = way_ == Way::Whole ? store_.store(key, options, value_, now_).status
@@ -119,9 +121,9 @@ void SnapshotLoader::restore_marks(const Key& key) {
     store_.remove(key, DeleteOptions{.is_invalidation = true, .new_cas = item_.cas}, now_);
   }
   if (item_.has(kSnapshotWon)) {
-    // Somebody has won it already: that was us, whatever exptime it has.
-    store_.read(key, ReadOptions{.is_use = false, .is_leasing = true, .recache_below = kLatest},
-                now_, ItemVisitor{});
+    const ReadOptions win{
+        .is_use = false, .is_leasing = true, .exptime = item_.exptime, .recache_below = kLatest};
+    store_.read(key, win, now_, ItemVisitor{});
   }
   if (item_.has(kSnapshotFetched)) {
     store_.read(key, ReadOptions{}, now_, ItemVisitor{});

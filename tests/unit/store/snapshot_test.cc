@@ -102,6 +102,20 @@ TEST(SnapshotOfAStore, KeepsAllThatAnItemHas) {
   EXPECT_FALSE(seen.view.has_won);
 }
 
+TEST(SnapshotOfAStore, KeepsTheLeaseAndTheExpiryOfAPlaceholder) {
+  for (const Instant exptime : {kNever, Instant{1'000'200}}) {
+    Store before(StoreConfig{});
+    Seen seen;
+    look(before, "key", seen, {.is_leasing = true, .vivify = exptime}, kStart);
+    ASSERT_TRUE(seen.view.has_won);
+    Store after(StoreConfig{});
+    EXPECT_EQ(load(after, save(before)), (SnapshotCounts{.stored = 1}));
+    ASSERT_TRUE(look(after, "key", seen));
+    EXPECT_TRUE(seen.view.was_won);
+    EXPECT_EQ(seen.view.exptime, exptime);
+  }
+}
+
 TEST(SnapshotOfAStore, KeepsValuesOfEveryLength) {
   Store before(StoreConfig{});
   const std::size_t sizes[] = {0,
