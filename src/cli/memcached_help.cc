@@ -1,10 +1,10 @@
 #include "cli/memcached_help.h"
 
 namespace kvferry::cli {
+namespace {
 
-std::string_view memcached_help() noexcept {
-  // One option a line, with its long form: scripts look for names in it.
-  return R"(kvferry in place of memcached 1.6
+// Each option has a line with its long form, because scripts look for the names.
+constexpr std::string_view kMemcachedHelp = R"(kvferry in place of memcached 1.6
 
 -p, --port=<num>          TCP port (default: 11211; 0: no TCP)
 -U, --udp-port=<num>      UDP is not served; without -p, this sets the TCP port
@@ -76,6 +76,11 @@ Without effect, as kvferry needs no such tuning: -k -L -r -f -n -N and, of -o, t
 with hash, lru_, slab_, hot_, warm_, and ext_io_depth, maxconns_fast, track_sizes, modern and the
 like; each may have no_ in front. The log names those that were given.
 )";
+
+}  // namespace
+
+std::string_view memcached_help() noexcept {
+  return kMemcachedHelp;
 }
 
 }  // namespace kvferry::cli

@@ -119,7 +119,7 @@ TEST(Show, LeavesOutNoKey) {
       "d: {protocol: redis_sentinel, listen: h:3, sentinels: [h:1], masters: [m],\n"
       "    sentinel_user: u, sentinel_auth: x}\n"
       "e: {protocol: redis, listen: h:4, groups: [{name: g, servers: [h:1]}]}\n"
-      "f: {protocol: store, durable: /data}\n");
+      "f: {protocol: store, listen: h:5, durable: /data}\n");
   ASSERT_TRUE(loaded.model) << loaded.text();
   const std::string shown = to_yaml(*loaded.model, YamlForm::Everything);
   for (const Key<PoolDraft>& key : pool_keys()) {

@@ -55,8 +55,7 @@ Pairs records_of(Transaction& transaction, std::string_view prefix, std::string_
   return found;
 }
 
-class DatabaseTest : public testing::Test {
- protected:
+struct DatabaseTest : testing::Test {
   void SetUp() override { ASSERT_TRUE(database->open()); }
   void TearDown() override { database->close(); }
 

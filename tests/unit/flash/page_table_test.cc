@@ -62,7 +62,7 @@ TEST(PageTable, ATableOfOnePageServesAllStreams) {
 TEST(PageTable, TheEmptiestPageIsCompactedOnlyWhenPagesAreScarce) {
   PageTable table(8, kPageBytes, kEntryBytes);
   const std::vector<Entry> entries = fill(table, 50);
-  for (const std::size_t i : {0, 1, 2, 20, 21, 22, 23}) {
+  for (const std::size_t i : {0U, 1U, 2U, 20U, 21U, 22U, 23U}) {
     table.release(entries[i]);
   }
   EXPECT_FALSE(table.select_compaction({}).has_value());

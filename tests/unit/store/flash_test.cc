@@ -18,7 +18,7 @@ using flash::patterned;
 
 class StoreOnFlash : public testing::Test {
  protected:
-  void tune(void (*change)(flash::Tuning&)) {
+  void tune(void (*change)(flash::Tuning&)) const {
     flash::Tuning tuning = rig_.log->tuning();
     change(tuning);
     rig_.log->set_tuning(tuning);
@@ -57,7 +57,7 @@ TEST_F(StoreOnFlash, WithoutALoanOperationsThatNeedTheValueChangeNothing) {
   Seen seen;
   EXPECT_TRUE(read(store_, "k", seen, kNow, {.exptime = later(9)}).is_on_flash);
   EXPECT_TRUE(store_.add_delta(Key("k"), {}, kNow).is_on_flash);
-  for (const std::size_t bytes : {1, 8000, 20'000}) {
+  for (const std::size_t bytes : {1U, 8000U, 20'000U}) {
     const std::string part(bytes, 'x');
     EXPECT_TRUE(store_.store(Key("k"), {.mode = StoreMode::Append}, part, kNow).is_on_flash);
   }
@@ -97,7 +97,7 @@ TEST_F(StoreOnFlash, ACopyOfAStubNoticesANewValueOfTheSameSize) {
 
 TEST_F(StoreOnFlash, MovingAndRecachingKeepTheCasAndTriggerNoWatch) {
   tune([](flash::Tuning& tuning) { tuning.recache_rate = 2; });
-  for (const std::size_t bytes : {1000, 20'000}) {
+  for (const std::size_t bytes : {1000U, 20'000U}) {
     const std::uint64_t cas = store_.store(Key("k"), {}, patterned(1, bytes), kNow).cas;
     KeyWatch watch("k");
     store_.watch(watch, kNow);
@@ -149,7 +149,7 @@ struct Overwriter final : flash::Owner {
 };
 
 TEST_F(StoreOnFlash, AValueThatChangesDuringItsWriteStaysInMemory) {
-  for (const std::size_t bytes : {1000, 20'000}) {
+  for (const std::size_t bytes : {1000U, 20'000U}) {
     Overwriter overwriter(store_, bytes);
     rig_.log->attach(overwriter);
     int rounds_on_flash = 0;

@@ -19,7 +19,8 @@ std::string pool_text(std::string_view dialect, std::string_view extra) {
 /// Returns a pool to which a line with `key` may be added.
 std::string pool_for(std::string_view key, std::string_view dialect) {
   if (key.starts_with("durable")) {
-    return "a:\n  dialect: " + std::string(dialect) + "\n  protocol: store\n  durable: /data\n";
+    return "a:\n  dialect: " + std::string(dialect) +
+           "\n  listen: 127.0.0.1:1\n  protocol: store\n  durable: /data\n";
   }
   return pool_text(dialect, key == "redis" || key == "protocol" ? "" : "  redis: true\n");
 }
