@@ -12,6 +12,7 @@ kvferry_library(call
     redis_logins.h
     redis_pin.h
     relay.h
+    reordering.h
     subscriptions.h
     target.h
     tracer.h

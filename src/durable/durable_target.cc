@@ -41,7 +41,7 @@ class DurableTarget::Core final : private call::BodySink {
  public:
   Core(net::Loop& loop, std::shared_ptr<Database> database, base::MemoryBudget& budget,
        local::StoreHub* hub)
-      : context_{.client = &client_, .budget = &budget, .hub = hub},
+      : context_{.loop = &loop, .client = &client_, .budget = &budget, .hub = hub},
         client_(loop, std::move(database)) {}
   ~Core() { context_.budget->release(charged_bytes_); }
   Core(const Core&) = delete;

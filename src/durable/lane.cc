@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "call/reordering.h"
 #include "call/target.h"
 #include "durable/workspace.h"
 #include "protocol/resp/request_parser.h"
@@ -127,10 +128,13 @@ void Lane::count_reply(std::size_t bytes, bool is_held) {
 
 void Lane::send(Exchange&& exchange) {
   count_request(exchange, true);
+  has_reordered_request_ = (has_reordered_request_ && !is_idle()) ||
+                           call::may_be_reordered(*exchange.call, context_.loop->now());
   if ((skipped_.empty() && held_.empty()) || exchange.cursor != 0) {
     submit(std::move(exchange));
   } else {
     held_.push_back(std::move(exchange));
+    submit_skipped();
   }
 }
 
@@ -160,13 +164,29 @@ void Lane::on_finished(Exchange& exchange, bool was_skipped, const JobOutcome& o
 }
 
 void Lane::submit_skipped() {
-  if (!submitted_.empty() || !window_->is_skipping || window_->reply_bytes > kLaneReplyBytesMax) {
+  if (!submitted_.empty() || !window_->is_skipping) {
     return;
   }
+  // The session buffers the replies behind a paused one, so `reply_bytes` no longer counts them.
+  if (!deliveries_.empty()) {
+    if (has_reordered_request_ && !blocking_timer_.is_armed()) {
+      context_.loop->timers().arm(blocking_timer_, context_.loop->now() + call::kReorderedWait);
+    }
+    return;
+  }
+  blocking_timer_.cancel();
   window_->is_skipping = false;
   for (Exchange& exchange : take_unsubmitted()) {
     submit(std::move(exchange));
   }
+}
+
+void Lane::report_blocking() {
+  if (!deliveries_.empty()) {
+    call::Call& call = *deliveries_.front().exchange.call;
+    call.sink->on_blocked(call);
+  }
+  submit_skipped();
 }
 
 std::vector<Exchange> Lane::take_unsubmitted() {
@@ -237,6 +257,7 @@ Lane::DeliveryPlace Lane::find_delivery(const call::Call& call) {
 }
 
 void Lane::resume(call::Call& call) {
+  blocking_timer_.cancel();
   deliver(find_delivery(call));
   submit_skipped();
 }

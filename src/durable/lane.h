@@ -2,7 +2,8 @@
 //
 // A reply is built whole, and its size is unknown beforehand. The database's thread therefore skips
 // a lane's requests while the client has not taken kLaneReplyBytesMax of earlier replies. The lane
-// submits the skipped requests again, in order, when the client has caught up. Other lanes go on.
+// submits the skipped requests again, in order, when no reply is paused any more. Other lanes go
+// on.
 //
 // Threads: one worker.
 #pragma once
@@ -19,6 +20,7 @@
 #include "durable/client.h"
 #include "durable/exchange.h"
 #include "local/store_hub.h"
+#include "net/loop.h"
 
 namespace kvferry::durable {
 
@@ -26,6 +28,7 @@ inline constexpr std::size_t kLaneReplyBytesMax = std::size_t{4} << 20;
 
 /// What the lanes of one target share. It must outlive them, and its client must not.
 struct LaneContext {
+  net::Loop* loop = nullptr;
   Client* client = nullptr;
   base::MemoryBudget* budget = nullptr;
   local::StoreHub* hub = nullptr;
@@ -61,6 +64,7 @@ class Lane final : private call::ReplySource {
   void answer(Exchange& exchange);
   void deliver(DeliveryPlace place);
   void submit_skipped();
+  void report_blocking();
   std::vector<Exchange> take_unsubmitted();
   DeliveryPlace find_delivery(const call::Call& call);
   void count_request(const Exchange& exchange, bool is_queued);
@@ -76,6 +80,8 @@ class Lane final : private call::ReplySource {
   std::vector<Exchange> skipped_;
   std::vector<Exchange> held_;  // These arrived while `skipped_` was not empty.
   std::list<Delivery> deliveries_;
+  bool has_reordered_request_ = false;  // Since the lane was last idle.
+  net::Timer blocking_timer_{net::Timer::Callback::to<&Lane::report_blocking>(this)};
 };
 
 }  // namespace kvferry::durable

@@ -206,7 +206,8 @@ def test_a_client_that_does_not_read_holds_back_only_itself(server, client, text
     count = 150
     text.send(b"get big\r\n" * count + storage("set", "big", b"last") + b"lru_crawler mgdump all\r\n")
     text.expect(value_reply("big", BIG) + b"END\r\n")
-    assert [client.value("STRLEN", "big") for _ in range(20)] == [len(BIG)] * 20
+    # Each round trip would let the store run a further window of gets, and there are about 25 of those.
+    assert {client.value("STRLEN", "big") for _ in range(200)} == {len(BIG)}
     for _ in range(count - 1):
         text.expect(value_reply("big", BIG) + b"END\r\n")
     text.expect(b"STORED\r\nOK\r\nmg big\r\nEN\r\n")

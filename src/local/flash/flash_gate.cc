@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "call/reordering.h"
 #include "flash/log.h"
 
 namespace kvferry::local {
@@ -12,9 +13,6 @@ constexpr std::size_t kFreeFlashRequestsMax = 16;
 constexpr std::size_t kReadAheadRequestsMax = flash::kReadsMax;
 /// A write that has waited this long for memory takes the disk for stalled, and evicts items.
 constexpr base::Millis kRoomWaitMax{2000};
-/// A route may send a client's earlier request after a later one, whose reply is then paused until
-/// the earlier one is answered. After this time the sink is asked to buffer the paused reply.
-constexpr base::Millis kBlockedQueueWait{200};
 
 }  // namespace
 
@@ -62,7 +60,7 @@ void FlashGate::send(call::Call& call, const memcache::Request& request) {
   }
   RequestPtr made = take_request();
   made->begin(call, request);
-  admit(call.origin, std::move(made));
+  admit(call, std::move(made));
 }
 
 void FlashGate::send(call::Call& call, const redis::Request& request) {
@@ -80,7 +78,7 @@ void FlashGate::send_redis(call::Call& call, const request::RedisAsk& ask, Share
   }
   RequestPtr made = take_request();
   made->begin(call, ask, std::move(pin));
-  admit(call.origin, std::move(made));
+  admit(call, std::move(made));
 }
 
 call::RedisPinPtr FlashGate::pin(call::Call& call, const redis::Request& request,
@@ -94,10 +92,10 @@ call::RedisPinPtr FlashGate::pin(call::Call& call, const redis::Request& request
   return call::RedisPinPtr(inner == nullptr ? nullptr : new Pin(*this, std::move(inner)));
 }
 
-void FlashGate::admit(const call::Origin& origin, RequestPtr request) {
-  const ClientId id(origin.lane, origin.client_fd);
+void FlashGate::admit(const call::Call& call, RequestPtr request) {
+  const ClientId id(call.origin.lane, call.origin.client_fd);
   if (const auto found = queues_.find(id); found != queues_.end()) {
-    found->second.push_back(std::move(request), origin.started < loop_.now());
+    found->second.push_back(std::move(request), call::may_be_reordered(call, loop_.now()));
     return;
   }
   std::size_t sent_bytes = 0;
@@ -202,8 +200,8 @@ void FlashGate::Queue::note(FlashRequest::Wait wait) {
   }
   if (!timer_.is_armed() &&
       (is_for_room || (wait == FlashRequest::Wait::Sink && has_late_request_))) {
-    gate_.loop_.timers().arm(timer_,
-                             gate_.loop_.now() + (is_for_room ? kRoomWaitMax : kBlockedQueueWait));
+    gate_.loop_.timers().arm(
+        timer_, gate_.loop_.now() + (is_for_room ? kRoomWaitMax : call::kReorderedWait));
   }
   if (wait == FlashRequest::Wait::Disk) {
     read_ahead();

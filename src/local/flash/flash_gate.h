@@ -91,7 +91,7 @@ class FlashGate final : public call::Target {
   };
 
   void send_redis(call::Call& call, const request::RedisAsk& ask, SharedPin pin);
-  void admit(const call::Origin& origin, RequestPtr request);
+  void admit(const call::Call& call, RequestPtr request);
   RequestPtr take_request();
   void put_back(RequestPtr request);
   void on_room();
