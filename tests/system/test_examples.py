@@ -77,8 +77,11 @@ def test_the_embedding_example_builds_against_a_moved_installation_and_runs(tmp_
     prefix = (tmp_path / "first").rename(tmp_path / "moved")
     assert not (prefix / "bin").exists()
     compiler = re.search(r'CMAKE_CXX_COMPILER "(.*)"', next(build.glob("CMakeFiles/*/CMakeCXXCompiler.cmake")).read_text())[1]
+    # The library shares the example's copies of standard templates, so a sanitizer must see their atomic operations too.
+    sanitizers = re.search(r"^KVFERRY_SANITIZE:STRING=(.*)", (build / "CMakeCache.txt").read_text(), re.MULTILINE)[1]
+    flags = [f"-DCMAKE_CXX_FLAGS=-fsanitize={sanitizers}"] if sanitizers else []
     call("cmake", "-S", EXAMPLES / "embed", "-B", tmp_path / "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}",
-         f"-DCMAKE_CXX_COMPILER={compiler}")
+         f"-DCMAKE_CXX_COMPILER={compiler}", *flags)
     call("cmake", "--build", tmp_path / "build")
     done = call(tmp_path / "build/greeter")
     assert (done.stdout, done.stderr) == (b"$12\r\nHello, world\r\n", b"")
