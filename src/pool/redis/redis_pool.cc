@@ -14,6 +14,7 @@
 #include "pool/redis/redis_upload.h"
 #include "pool/redis/redis_wait.h"
 #include "protocol/redis_commands/command_names.h"
+#include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::pool {
 
