@@ -181,6 +181,8 @@ struct Origin {
   bool needs_primary : 1 = false;
   /// The server must report when the keys that this request reads change (CLIENT TRACKING).
   bool is_tracked : 1 = false;
+  /// A route has sent the call or one of its ancestors, so the client's order may have changed.
+  bool is_routed : 1 = false;
   /// Not 0: the request is traced, and this is its number on the worker. See tracer.h.
   std::uint16_t trace = 0;
 };

@@ -14,9 +14,9 @@ namespace kvferry::call {
 /// How long a reply may stay paused before a request that may be out of order.
 inline constexpr base::Millis kReorderedWait{200};
 
-/// A route resets the start time of its sub-requests, so all of those count.
+/// Returns whether a route, or a queue in front of the target, may have delayed `call`.
 inline bool may_be_reordered(const Call& call, base::SteadyTime now) noexcept {
-  return call.shared_request != nullptr || call.origin.started < now;
+  return call.origin.is_routed || call.origin.started < now;
 }
 
 }  // namespace kvferry::call

@@ -109,6 +109,7 @@ Call& Context::make_call(std::uint32_t index) {
   const Handle& handle = at(index);
   Call& call = calls_.acquire_child(origin_, *this);
   call.origin.started = handle.sent_at;  // The backend's latency is measured from here.
+  call.origin.is_routed = true;
   call.owner_index = index;
   call.shared_request = handle.request;
   return call;
