@@ -1,14 +1,11 @@
 #include "durable/scratch.h"
 
 #include <algorithm>
-#include <limits>
 
 namespace kvferry::durable {
 namespace {
 
 constexpr std::size_t kScratchValueBytesKept = std::size_t{2} << 20;
-constexpr store::Instant kAfterEveryExpiry{std::numeric_limits<std::uint32_t>::max()};
-constexpr store::Instant kFarExpiry{std::numeric_limits<std::uint32_t>::max() - 1};
 
 }  // namespace
 
@@ -22,27 +19,13 @@ Scratch::Scratch(Keyspace& keyspace, std::size_t item_bytes_max)
 bool Scratch::put(const store::Key& key, const Item& item) {
   const store::Instant exptime =
       item.expiry_ms == 0 ? store::kNever : store::Instant::from_millis(item.expiry_ms);
-  // Only an item that expires can be won, so such an item gets its real time afterwards.
   const store::StoreOptions options{.is_base64_key = item.is_base64_key,
                                     .client_flags = item.client_flags,
-                                    .exptime = item.was_won ? kFarExpiry : exptime,
-                                    .new_cas = item.cas};
-  if (store_.store(key, options, item.value, now_).status != store::StoreStatus::Stored) {
-    return false;
-  }
-  // The store sets these marks only through the operations that cause them.
-  if (item.is_stale) {
-    store_.remove(key, {.is_invalidation = true, .new_cas = item.cas}, now_);
-  }
-  if (item.was_won) {
-    store_.read(key,
-                {.is_use = false,
-                 .is_leasing = true,
-                 .exptime = exptime,
-                 .recache_below = kAfterEveryExpiry},
-                now_, {});
-  }
-  return true;
+                                    .exptime = exptime,
+                                    .new_cas = item.cas,
+                                    .is_stale = item.is_stale,
+                                    .was_won = item.was_won};
+  return store_.store(key, options, item.value, now_).status == store::StoreStatus::Stored;
 }
 
 bool Scratch::load(std::span<const std::string_view> keys, Need need, store::Instant now) {

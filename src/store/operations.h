@@ -82,6 +82,9 @@ struct StoreOptions {
   std::uint64_t compare_cas = 0;
   std::uint64_t new_cas = 0;        // 0: the next one.
   std::optional<Instant> vivify{};  // Append and Prepend on a miss: create with this exptime.
+  // These restore the lease state of a saved item, as ItemView reported it.
+  bool is_stale = false;
+  bool was_won = false;
 };
 
 enum class StoreStatus : std::uint8_t { Stored, NotStored, Exists, NotFound, TooLarge, NoMemory };

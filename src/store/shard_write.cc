@@ -124,7 +124,9 @@ Shard::NewRecord Shard::new_record(const Record* old, const StoreOptions& option
                                    const Decision& decision) {
   NewRecord item{.client_flags = options.client_flags,
                  .exptime = options.exptime,
-                 .marks = options.is_base64_key ? std::uint8_t{kBase64Key} : std::uint8_t{0}};
+                 .marks = static_cast<std::uint8_t>((options.is_base64_key ? kBase64Key : 0) |
+                                                    (options.is_stale ? kStale : 0) |
+                                                    (options.was_won ? kWon : 0))};
   if (old != nullptr && decision.verdict == Verdict::Join) {
     item.client_flags = old->client_flags();
     item.exptime = old->exptime();

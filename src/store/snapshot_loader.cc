@@ -1,7 +1,6 @@
 #include "store/snapshot_loader.h"
 
 #include <algorithm>
-#include <limits>
 
 #include "flash/log.h"
 
@@ -11,11 +10,6 @@ namespace {
 
 /// Beyond this a CAS unique of a snapshot would leave no room to count on from.
 constexpr std::uint64_t kCasMax = std::uint64_t{1} << 62;
-
-/// Every exptime is below it.
-constexpr Instant kLatest{std::numeric_limits<std::uint32_t>::max()};
-/// Only an item that expires can be won, so restore_marks() gives a won item its real exptime.
-constexpr Instant kExptimeUntilWon{std::numeric_limits<std::uint32_t>::max() - 1};
 
 }  // namespace
 
@@ -75,14 +69,16 @@ void SnapshotLoader::on_item_end() {
   const StoreOptions options{.mode = StoreMode::Set,
                              .is_base64_key = item_.has(kSnapshotBase64Key),
                              .client_flags = item_.client_flags,
-                             .exptime = item_.has(kSnapshotWon) ? kExptimeUntilWon : item_.exptime,
-                             .new_cas = item_.cas};
+                             .exptime = item_.exptime,
+                             .new_cas = item_.cas,
+                             .is_stale = item_.has(kSnapshotStale),
+                             .was_won = item_.has(kSnapshotWon)};
   const Key key(item_.key);
   const StoreStatus status = way_ == Way::Whole ? store_.store(key, options, value_, now_).status
                                                 : store_.store(key, options, pending_, now_).status;
   count(status);
-  if (status == StoreStatus::Stored) {
-    restore_marks(key);
+  if (status == StoreStatus::Stored && item_.has(kSnapshotFetched)) {
+    store_.read(key, ReadOptions{}, now_, ItemVisitor{});
   }
 }
 
@@ -113,20 +109,6 @@ void SnapshotLoader::count(StoreStatus status) {
     ++counts_.too_large;
   } else {
     ++counts_.no_memory;
-  }
-}
-
-void SnapshotLoader::restore_marks(const Key& key) {
-  if (item_.has(kSnapshotStale)) {
-    store_.remove(key, DeleteOptions{.is_invalidation = true, .new_cas = item_.cas}, now_);
-  }
-  if (item_.has(kSnapshotWon)) {
-    const ReadOptions win{
-        .is_use = false, .is_leasing = true, .exptime = item_.exptime, .recache_below = kLatest};
-    store_.read(key, win, now_, ItemVisitor{});
-  }
-  if (item_.has(kSnapshotFetched)) {
-    store_.read(key, ReadOptions{}, now_, ItemVisitor{});
   }
 }
 

@@ -45,7 +45,6 @@ class SnapshotLoader final : public SnapshotHandler {
 
   void count(StoreStatus status);
   void adopt_stub();
-  void restore_marks(const Key& key);
 
   Store& store_;
   Instant now_;
