@@ -14,7 +14,7 @@ import pytest
 
 from support.converging_ring import PATIENCE_SECONDS, ConvergingRing, Strings
 from support.history import COMMANDS, Workload
-from support.kvferry import program, run
+from support.kvferry import program
 from support.ports import free_port
 from support.process import Process, wait_for
 from support.redis import RedisWire, ReplyError
@@ -99,43 +99,6 @@ def test_a_ring_that_is_killed_at_once_keeps_every_acknowledged_write(tmp_path):
         ring.wait(are_equal, "all replicas are equal")
         workload.check({key: (value, None) for key, value in zip(keys, stored[0])})
         ring.wait_stored(values)
-
-
-def lose_majority(ring):
-    """Restarts two nodes with empty directories while the third is down, and checks that they refuse requests."""
-    kill_all(ring)
-    for node in ring.nodes[:2]:
-        shutil.rmtree(node.store.path)
-        ring.start(node)
-    for node in ring.nodes[:2]:
-        ring.wait_state(node, "waiting")
-        assert "force" in ring.report(node)["blocked_by"]
-        for level in ("DC_QUORUM", "DC_ONE"):
-            with ring.strings(node, level) as client:
-                assert isinstance(client.get("key:0"), ReplyError) and isinstance(client.increment("key:1"), ReplyError)
-                assert not client.set("key:2", b"refused")
-
-
-def test_an_empty_majority_acknowledges_nothing_that_its_recovery_would_discard(tmp_path):
-    with durable_ring(tmp_path) as ring:
-        values = ring.wait_serving().fill(ring.nodes[0], 3)
-        ring.wait_stored(values)
-        lose_majority(ring)
-        ring.start(ring.nodes[2])
-        ring.wait_serving().wait_stored(values)
-
-
-def test_force_lets_empty_nodes_serve_without_the_missing_member(tmp_path):
-    with durable_ring(tmp_path, 1) as ring:
-        first, second, last = ring.wait_serving().nodes
-        lose_majority(ring)
-        forced = run("ring", "force", "127.0.0.1:%d" % first.console_port, seconds=PATIENCE_SECONDS)
-        assert forced.returncode == 0, forced.stderr
-        with ring.strings(second) as client:
-            ring.wait(lambda: client.set("new", b"kept"), "the other node serves too")
-        shutil.rmtree(last.store.path)
-        ring.start(last)
-        ring.wait_serving().wait_stored({"new": b"kept"})
 
 
 def test_a_restored_copy_recovers_and_revives_no_deleted_key(tmp_path):

@@ -21,6 +21,12 @@ bool is_well_formed(const Status& status) {
          state.outgoing.is_well_formed() && is_well_formed(state.roster);
 }
 
+bool has_volatile_store(NodeId id, const Status& status) {
+  return std::ranges::any_of(status.incarnations, [id](const Incarnation& incarnation) {
+    return incarnation.node == id && incarnation.is_volatile;
+  });
+}
+
 }  // namespace
 
 Membership::Membership(Node& node) : node_(node), started_at_(node.environment.now()) {}
@@ -276,23 +282,30 @@ void Membership::step() {
   if (may_serve_without_versions()) {
     enter(Phase::Waiting);
   } else if (!std::exchange(was_undecided_, true)) {
+    const std::string cause =
+        node_.state.is_ready() ? "has no stored data" : "cannot read its store";
     node_.log(base::LogLevel::Notice,
-              "the node has no stored data, and refuses requests until it has reached a serving "
-              "member or all members",
+              "the node " + cause +
+                  ", and refuses requests until it has reached a serving member or all members",
               {{"reason", obstacle()}});
   }
 }
 
 /// A volatile store is empty at every start, so a ring of caches could not restart without one of
-/// its members. The other cases are signs of a ring that has no versions yet.
+/// its members. The other cases are signs of a ring that has no versions yet. A store that cannot
+/// be read is no such sign, and neither is a cache that waits.
 bool Membership::may_serve_without_versions() const {
-  const auto is_waiting = [this](NodeId id) {
-    const Status* const status = node_.peers.status(id);
-    return status != nullptr && status->state.phase == Phase::Waiting;
-  };
+  const bool knows_store = node_.state.is_ready();
   const StoreOpening& opening = node_.state.opening();
-  return opening.is_volatile || opening.has_data || has_link_in(LinkState::Incapable) ||
-         std::ranges::any_of(node_.roster.others(), is_waiting);
+  if (has_link_in(LinkState::Incapable) ||
+      (knows_store && (opening.is_volatile || opening.has_data))) {
+    return true;
+  }
+  return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
+    const Status* const status = node_.peers.status(id);
+    return status != nullptr && status->state.phase == Phase::Waiting &&
+           !(knows_store && has_volatile_store(id, *status));
+  });
 }
 
 bool Membership::is_undecided() const {

@@ -12,11 +12,17 @@
 namespace kvferry::convergence {
 namespace {
 
-void refuse_plain_write(call::Call& call, bool is_redis) {
+bool refuses_plain_writes(const Routing& routing) {
+  return routing.phase == Phase::Enforced || routing.refuses_requests;
+}
+
+void refuse_plain_write(call::Call& call, const Routing& routing, bool is_redis) {
   ring::fail_call(
       call,
-      "Peer: this ring versions its writes; set convergence: on in the file of the node "
-      "that was asked",
+      routing.refuses_requests
+          ? "Peer: a replica is waiting for the other members; see kvferry ring status"
+          : "Peer: this ring versions its writes; set convergence: on in the file of the node "
+            "that was asked",
       call::not_sent(call::FailureKind::Rejected), is_redis);
 }
 
@@ -33,11 +39,11 @@ void PeerGate::send(call::Call& call, const redis::Request& request) {
     return;
   }
   note_scripts(request, hub_.scripts());
-  if (routing_.phase == Phase::Enforced && redis::changes_data(request) &&
+  if (refuses_plain_writes(routing_) && redis::changes_data(request) &&
       (is_flush(request) ||
        std::ranges::any_of(distinct_keys(request, places_),
                            [this](const std::string& key) { return is_versioned(key); }))) {
-    refuse_plain_write(call, true);
+    refuse_plain_write(call, routing_, true);
     return;
   }
   target_.send(call, request);
@@ -46,10 +52,9 @@ void PeerGate::send(call::Call& call, const redis::Request& request) {
 void PeerGate::send(call::Call& call, const memcache::Request& request) {
   if (request.line == kMemcacheHello) {
     call::answer(call, kMemcacheWelcome, memcache::ReplyCode::Number);
-  } else if (routing_.phase == Phase::Enforced &&
-             memcache::effect_of(request) != base::Effect::Read &&
+  } else if (refuses_plain_writes(routing_) && memcache::effect_of(request) != base::Effect::Read &&
              is_versioned(plain_key(request))) {
-    refuse_plain_write(call, false);
+    refuse_plain_write(call, routing_, false);
   } else {
     target_.send(call, request);
   }

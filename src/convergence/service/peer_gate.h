@@ -1,5 +1,6 @@
 // PeerGate: stands before a target of the peers' plain requests. It answers the greeting, and
-// refuses writes without a version once every member has switched to versions.
+// refuses writes without a version once every member has switched to versions, and while the node
+// refuses its own clients.
 //
 // Threads: one worker.
 #pragma once
