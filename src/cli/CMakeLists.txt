@@ -69,7 +69,7 @@ kvferry_library(cli
     flash/flash_suboptions.h
     upgrade/takeover_hooks.h
     upgrade/upgrade_command.h
-  DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node convergence_model config stats runtime embed
+  DEPS base net takeover placement ring_topology ring_membership ring_discovery ring_node convergence_model durable config stats runtime embed
   TESTS
     command_line_test.cc
     job_tracker_test.cc

@@ -13,6 +13,7 @@
 #include "base/memory_budget.h"
 #include "base/result.h"
 #include "config/secret.h"
+#include "durable/directory.h"
 #include "lua/routelib.h"
 #include "net/listen_address.h"
 #include "net/loop.h"
@@ -67,6 +68,9 @@ class StartCheck {
     const config::ProcessOptions& process = model_.process;
     for (const config::PoolConfig& pool : model_.pools) {
       check_listeners(pool.listeners, pool.name);
+      if (pool.durable.is_on()) {
+        check_durable(pool);
+      }
     }
     for (const config::RouteConfig& entry : process.routes) {
       check_listeners(entry.listeners, {});
@@ -143,6 +147,17 @@ class StartCheck {
                        const std::string& pool) {
     for (const config::ListenerOptions& listener : listeners) {
       check_address(listener.endpoint, {"listen", listener.where, pool});
+    }
+  }
+
+  void check_durable(const config::PoolConfig& pool) {
+    const KeyPlace place{pool.is_ring() ? "noxu_path" : "durable", pool.where, pool.name};
+    const std::filesystem::path path(pool.durable.path);
+    check_directory_of((path.has_filename() ? path : path.parent_path()).string(), place);
+    if (const base::Result<void> checked = durable::Directory::check(path); !checked) {
+      expect_here<void>(
+          base::Error(checked.error().code(), pool.durable.path + ": " + checked.error().text()),
+          place);
     }
   }
 

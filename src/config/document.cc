@@ -153,9 +153,9 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | W43 | users exist, but a listener serves memcached clients |
 | W44 | restricted users may run scripts, which bypass their rules |
 | W45 | secret from a file or variable with whitespace at either end, or the password `***` |
-| W46 | missing directory for a log, snapshot, flash file or Unix socket (`check` only) |
+| W46 | missing directory for a log, snapshot, flash file, durable store or Unix socket (`check` only) |
 | W47 | warning about a script's settings (`check` only) |
-| W48 | missing secret, key or script file, or unresolved listener name (`check` only; an error with `--strict`) |
+| W48 | missing secret, key or script file, unresolved listener name, or foreign files in a durable store's directory (`check` only; an error with `--strict`) |
 | W49 | `memory_limit` raised to fit the workers' buffers (`check` only; the server logs it) |
 | W60 | ineffective `commands` entry for a known command |
 | W70 | `${NAME}` without `expand_env` |

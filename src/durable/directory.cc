@@ -77,6 +77,62 @@ base::Result<void> write_marker(const fs::path& path) {
   return sync_directory(path.parent_path());
 }
 
+base::Result<void> check_marker(const fs::path& path) {
+  auto text = base::read_text_file(path.string(), kMarkerBytesMax);
+  if (!text) {
+    return std::move(text).error();
+  }
+  const std::optional<std::uint32_t> version = parse_marker(*text);
+  if (!version) {
+    return directory_refusal(
+        fmt::format("its file {} is damaged; restore the directory from a backup", kMarkerName));
+  }
+  if (*version > kLayoutVersion) {
+    return directory_refusal(fmt::format(
+        "has layout version {}, and this kvferry reads only up to version {}; use a newer kvferry",
+        *version, kLayoutVersion));
+  }
+  return {};
+}
+
+base::Result<void> check_empty(const fs::path& path) {
+  std::string foreign;
+  std::error_code error;
+  for (fs::directory_iterator entry(path, error); !error && entry != fs::directory_iterator();
+       entry.increment(error)) {
+    const fs::path name = entry->path().filename();
+    if (name.extension() == ".ndb" || name.stem() == "noxu") {
+      return directory_refusal(
+          "holds a Noxu database, whose files kvferry cannot read; choose an empty directory, and "
+          "copy the data through a client or let the ring repair this node");
+    }
+    if (name != "lost+found") {
+      foreign = name.string();
+    }
+  }
+  if (error) {
+    return base::Error::from_errno("cannot list the directory", error.value());
+  }
+  if (!foreign.empty()) {
+    return directory_refusal(fmt::format(
+        "is not a durable store, and holds other files such as '{}'; choose an empty directory",
+        foreign));
+  }
+  return {};
+}
+
+/// Returns false if a store can be created in the directory, which an interrupted creation allows.
+base::Result<bool> holds_store(const fs::path& path) {
+  const bool is_store = ::access((path / kMarkerName).c_str(), F_OK) == 0;
+  if (!is_store && ::access((path / kNewMarkerName).c_str(), F_OK) == 0) {
+    return false;
+  }
+  if (auto checked = is_store ? check_marker(path / kMarkerName) : check_empty(path); !checked) {
+    return std::move(checked).error();
+  }
+  return is_store;
+}
+
 std::string backup_name(std::int64_t now_ms) {
   constexpr std::int64_t kMillis = 1000;
   const std::time_t seconds = now_ms / kMillis;
@@ -108,10 +164,16 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
                      "is in use by another process or pool; stop that one, or choose another path")
                : base::Error::from_errno("cannot lock the directory", errno);
   }
-  std::unique_ptr<Directory> directory(new Directory(absolute.string(), std::move(lock)));
-  if (auto identified = directory->identify(); !identified) {
-    return std::move(identified).error();
+  auto is_store = holds_store(absolute);
+  if (!is_store) {
+    return std::move(is_store).error();
   }
+  if (auto marked = *is_store ? base::Result<void>() : write_marker(absolute / kNewMarkerName);
+      !marked) {
+    return std::move(marked).error();
+  }
+  std::unique_ptr<Directory> directory(new Directory(absolute.string(), std::move(lock)));
+  directory->is_new_ = !*is_store;
   directory->last_commit_ = net::Fd(::openat(directory->lock_.get(), kLastCommitName,
                                              O_RDWR | O_CREAT | O_CLOEXEC, kPrivateFileMode));
   if (!directory->last_commit_.is_set()) {
@@ -120,55 +182,13 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
   return directory;
 }
 
-base::Result<void> Directory::identify() {
-  if (::faccessat(lock_.get(), kMarkerName, F_OK, 0) != 0) {
-    return begin_creation();
-  }
-  auto text = base::read_text_file(path_ + "/" + kMarkerName, kMarkerBytesMax);
-  if (!text) {
-    return std::move(text).error();
-  }
-  const std::optional<std::uint32_t> version = parse_marker(*text);
-  if (!version) {
-    return directory_refusal(
-        fmt::format("its file {} is damaged; restore the directory from a backup", kMarkerName));
-  }
-  if (*version > kLayoutVersion) {
-    return directory_refusal(fmt::format(
-        "has layout version {}, and this kvferry reads only up to version {}; use a newer kvferry",
-        *version, kLayoutVersion));
-  }
-  return {};
-}
-
-base::Result<void> Directory::begin_creation() {
-  is_new_ = true;
-  if (::faccessat(lock_.get(), kNewMarkerName, F_OK, 0) == 0) {
-    return write_marker(fs::path(path_) / kNewMarkerName);  // An earlier creation was interrupted.
-  }
-  std::string foreign;
+base::Result<void> Directory::check(const std::string& path) {
   std::error_code error;
-  for (fs::directory_iterator entry(path_, error); !error && entry != fs::directory_iterator();
-       entry.increment(error)) {
-    const fs::path name = entry->path().filename();
-    if (name.extension() == ".ndb" || name.stem() == "noxu") {
-      return directory_refusal(
-          "holds a Noxu database, whose files kvferry cannot read; choose an empty directory, and "
-          "copy the data through a client or let the ring repair this node");
-    }
-    if (name != "lost+found") {
-      foreign = name.string();
-    }
+  if (!fs::exists(path, error)) {
+    return {};
   }
-  if (error) {
-    return base::Error::from_errno("cannot list the directory", error.value());
-  }
-  if (!foreign.empty()) {
-    return directory_refusal(fmt::format(
-        "is not a durable store, and holds other files such as '{}'; choose an empty directory",
-        foreign));
-  }
-  return write_marker(fs::path(path_) / kNewMarkerName);
+  auto is_store = holds_store(path);
+  return is_store ? base::Result<void>() : std::move(is_store).error();
 }
 
 base::Result<void> Directory::finish_creation() {

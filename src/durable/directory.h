@@ -25,6 +25,8 @@ class Directory {
   /// Creates `path` if it is missing, and locks it until the object is destroyed. Errors do not
   /// repeat the path.
   static base::Result<std::unique_ptr<Directory>> open(const std::string& path);
+  /// Fails if open() would refuse what is at `path`. It changes and locks nothing.
+  static base::Result<void> check(const std::string& path);
 
   /// Returns true until finish_creation() has succeeded once for this directory.
   bool is_new() const noexcept { return is_new_; }
@@ -46,9 +48,6 @@ class Directory {
 
  private:
   Directory(std::string path, net::Fd lock) : path_(std::move(path)), lock_(std::move(lock)) {}
-
-  base::Result<void> identify();
-  base::Result<void> begin_creation();
 
   std::string path_;
   net::Fd lock_;  // The directory itself.

@@ -47,6 +47,13 @@ def start_error(folder: Path) -> str:
     return result.stderr
 
 
+def check_error(folder: Path) -> str:
+    """Checks the file that a start has refused."""
+    result = run("check", "--strict", folder / "refused.yml")
+    assert result.returncode != 0
+    return result.stdout + result.stderr
+
+
 def value_for(writer: int, number: int) -> bytes:
     return b"%d:%d:" % (writer, number) * (1 + number % 40)
 
@@ -249,14 +256,22 @@ def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
 def test_a_foreign_directory_fails_the_start_and_stays_untouched(tmp_path, name, content, message):
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / name).write_text(content)
-    assert message in start_error(tmp_path)
+    assert message in start_error(tmp_path) and message in check_error(tmp_path)
     assert os.listdir(tmp_path / "data") == [name]
+
+
+def test_a_file_in_place_of_the_directory_fails_the_start(tmp_path):
+    (tmp_path / "data").write_text("notes")
+    assert "Not a directory" in start_error(tmp_path) and "Not a directory" in check_error(tmp_path)
+    assert (tmp_path / "data").read_text() == "notes"
 
 
 def test_a_missing_parent_directory_fails_the_start(tmp_path):
     (tmp_path / "refused.yml").write_text(durable_pool(tmp_path / "absent/data"))
     result = run("-c", tmp_path / "refused.yml", seconds=PATIENCE_SECONDS)
     assert result.returncode == 1 and "parent directory does not exist" in result.stderr
+    checked = run("check", tmp_path / "refused.yml")
+    assert "there is no directory" in checked.stdout + checked.stderr
     assert not (tmp_path / "absent").exists()
 
 

@@ -61,6 +61,7 @@ def test_a_bad_option_fails_the_start(tmp_path, options, message):
     ("{path: f, size: 1gb}, item_size_max: 8mb", "cannot be larger than 'write_buffer_size'"),
     ("{path: f, size: 64mb, low_ttl: 1m}", "have no effect on a flash tier of fewer than 8 pages"),
     ("{path: f, size: 1gb, drop_under: 2}", "'drop_under' has no effect without 'drop_unread'"),
+    ("{path: f, size: 1gb}, snapshot: f", "the flash file and the snapshot are both 'f'"),
     ("{path: /none/f, size: 1gb}", "there is no directory '/none'")])
 def test_check_names_a_bad_key(tmp_path, tier, message):
     (tmp_path / "kvferry.yml").write_text(configuration(tier))

@@ -155,6 +155,11 @@ std::string find_flash_conflict(const StoreOptions& store, bool is_memcached) {
   std::vector<FlashFile> files = flash.more_files;
   files.push_back({.path = flash.path, .bytes = flash.bytes});
   for (const FlashFile& file : files) {
+    if (file.path == store.snapshot) {
+      return fmt::format(
+          "the flash file and the snapshot are both '{}'; give each a path of its own",
+          printable(file.path, 200));
+    }
     if (file.bytes < flash.page_bytes) {
       return fmt::format("the flash file '{}' ({}) is smaller than {}; enlarge it",
                          printable(file.path, 200), bytes_text(file.bytes), page);
