@@ -2,6 +2,7 @@ kvferry_library(runtime
   SOURCES
     auth_file.cc
     auto_reload.cc
+    cache_use.cc
     config_source.cc
     config_watch.cc
     control_context.cc
@@ -64,6 +65,7 @@ kvferry_library(runtime
   HEADERS
     auth_file.h
     auto_reload.h
+    cache_use.h
     config_source.h
     config_watch.h
     control_context.h

@@ -1,6 +1,5 @@
 #include "runtime/flash_tier.h"
 
-#include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <string>
@@ -85,12 +84,6 @@ base::Result<std::unique_ptr<flash::Log>> open_flash_tier(
   const config::StoreOptions& store = process.store;
   if (!store.flash.is_on()) {
     return std::unique_ptr<flash::Log>();
-  }
-  if (!process.lua && process.routes.empty() &&
-      std::ranges::count(model.pools, config::PoolProtocol::Store, &config::PoolConfig::protocol) ==
-          0) {
-    log.write(base::LogLevel::Warning, "flash",
-              "'flash' has no effect without a near cache or a pool with protocol: store");
   }
   const flash::LogOptions options = flash_log_options_of(process, log);
   const base::SteadyTime begin = std::chrono::steady_clock::now();

@@ -13,6 +13,7 @@
 #include "net/listen_address.h"
 #include "net/listener_registry.h"
 #include "pool/mcp/mcp_failure.h"
+#include "runtime/cache_use.h"
 #include "runtime/worker/client_spreader.h"
 
 namespace kvferry::runtime {
@@ -39,11 +40,6 @@ constexpr std::string_view kScriptsName = "lua";
 constexpr std::uint64_t kStoreRequestItems = 16;
 /// ... and so much beside them.
 constexpr std::uint64_t kStoreRequestBytesMin = std::uint64_t{1} << 20;
-
-/// Returns whether the embedded store in memory serves `pool`.
-bool is_cache(const config::PoolConfig& pool) {
-  return pool.protocol == config::PoolProtocol::Store && !pool.durable.is_on();
-}
 
 front::TransactionOptions transaction_options(const config::PoolConfig& pool) {
   using config::Transactions;

@@ -8,6 +8,7 @@
 
 #include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
+#include "runtime/cache_use.h"
 #include "runtime/descriptor_plan.h"
 #include "runtime/durable/durable_reports.h"
 #include "runtime/flash_tier.h"
@@ -43,6 +44,7 @@ base::Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
     return std::move(control).error();
   }
   log_warnings(first->warnings, *control->log);
+  warn_of_unused_cache(first->model, *control->log);
   auto flash = open_flash_tier(first->model, *control->log, options.is_interrupted);
   if (!flash) {
     return std::move(flash).error();

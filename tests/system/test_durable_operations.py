@@ -47,6 +47,13 @@ def test_keys_without_effect_are_errors(tmp_path, config, message):
     assert result.returncode != 0 and message in result.stdout + result.stderr
 
 
+def test_settings_of_the_cache_are_reported_when_only_durable_stores_exist(kvferry, tmp_path):
+    settings = "kvferry:\n  store: {memory: 128mb, snapshot: %s/snapshot, flash: {path: %s/flash, size: 64mb}}\n"
+    server = kvferry(durable_pool(tmp_path / "data") + settings % (tmp_path, tmp_path))
+    for key in ("flash", "memory", "snapshot"):
+        server.wait_log("'%s' has no effect.*'durable_memory'" % key)
+
+
 def test_a_server_without_a_durable_store_does_not_load_rocksdb(kvferry, tmp_path):
     server = kvferry(store())
     maps = Path("/proc/%d/maps" % server.process.pid)

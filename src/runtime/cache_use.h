@@ -1,0 +1,18 @@
+// Which pools use the embedded cache, and the warning about its settings when none does.
+//
+// Threads: control.
+#pragma once
+
+#include "base/log.h"
+#include "config/model.h"
+
+namespace kvferry::runtime {
+
+/// Returns whether the embedded store in memory serves `pool`.
+inline bool is_cache(const config::PoolConfig& pool) noexcept {
+  return pool.protocol == config::PoolProtocol::Store && !pool.durable.is_on();
+}
+
+void warn_of_unused_cache(const config::Model& model, base::Log& log);
+
+}  // namespace kvferry::runtime
