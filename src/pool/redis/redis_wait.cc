@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <fmt/format.h>
 #include <span>
 #include <utility>
 
@@ -46,7 +47,7 @@ std::string marker_key(const placement::Placement& placement, std::size_t shard,
       break;
     }
   }
-  return std::string(kMarkerName) + ":{" + number + "}";
+  return fmt::format("{}:{{{}}}", kMarkerName, number);
 }
 
 /// Whether `reply` to WAIT or WAITAOF counts nothing, and therefore cannot be too high.
