@@ -1,6 +1,7 @@
 """kvferry's flash tier beside memcached's extstore, with the same options."""
 
 import argparse
+import itertools
 import os
 import re
 import shutil
@@ -26,6 +27,8 @@ FIGURES = {
     "rss": "peak resident memory, MiB",
 }
 
+Samples = dict[tuple[str, str], list[float]]  # By figure and system.
+
 
 def add_flash_options(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(run=compare_flash)
@@ -34,8 +37,9 @@ def add_flash_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--megabytes", type=int, default=64, help="-m")
     parser.add_argument("--data-megabytes", type=int, default=512, help="the file is twice as large")
     parser.add_argument("--value-bytes", type=int, default=20000)
-    parser.add_argument("--write-rate", type=int, default=5000, help="sets per second beside the hits in memory")
-    parser.add_argument("--seconds", type=float, default=3.0, help="measured time of the hits in memory")
+    parser.add_argument("--write-rate", type=int, default=1500, help="sets, and as many gets, per second beside the hits")
+    parser.add_argument("--seconds", type=float, default=0.5, help="length of one window of hits in memory")
+    parser.add_argument("--windows", type=int, default=10, help="windows of each server in one repetition")
     parser.add_argument("--reps", type=int, default=3, help="repetitions; medians are taken over them")
 
 
@@ -47,6 +51,7 @@ class FlashRun:
         self.field, self.file = field, file
         self.count: int = (options.data_megabytes << 20) // options.value_bytes
         self.large = {"keys": self.count, "value-bytes": options.value_bytes}
+        self.seeds = itertools.count(2)
         port = free_port()
         own = [options.binary, "memcached", "-o", "io=" + name.partition("-")[2]]
         program = [options.memcached] if name == REFERENCE else own
@@ -85,15 +90,21 @@ class FlashRun:
         return (self.server.cpu_seconds() - before) / max(self.stat("get_extstore") - reads, 1) * 1e6, result
 
     def measure_hits(self) -> float:
+        """Returns the p99 of one window."""
         options, port = self.field.options, self.server.port
         self.load(op="fill", connections=1, depth=16, **HOT_KEYS)
         self.drop_page_cache()
-        busy = {"connections": 4, "rate": options.write_rate, "seconds": options.seconds + 30, "marks": True, **self.large}
-        with (start_load(self.field, port, op="set", **busy) as sets,
-              start_load(self.field, port, op="get", seed=2, **busy) as gets):
+        before = {name: self.stat(name) for name in ("get_extstore", "extstore_objects_written")}
+        busy = {"connections": 4, "rate": options.write_rate, "seconds": options.seconds + 30, "warmup": 0.05,
+                "marks": True, **self.large}
+        with (start_load(self.field, port, op="set", seed=next(self.seeds), **busy) as sets,
+              start_load(self.field, port, op="get", seed=next(self.seeds), **busy) as gets):
             sets.wait_mark()
             gets.wait_mark()
-            return float(self.load(op="get", connections=4, rate=5000, warmup=0.5, seconds=options.seconds, **HOT_KEYS)["p99_us"])
+            hits = self.load(op="get", connections=4, rate=5000, warmup=0.05, seconds=options.seconds, **HOT_KEYS)
+        if any(self.stat(name) == count for name, count in before.items()):
+            raise RuntimeError(f"{self.server.name} has not both read and written flash; raise --seconds or --write-rate")
+        return float(hits["p99_us"])
 
     def measure(self) -> Row:
         row = self.measure_writes()
@@ -101,26 +112,37 @@ class FlashRun:
         row["lost"] = 100 * result["misses"] / result["ops"]
         self.drop_page_cache()
         row["disk_read"], _ = self.measure_reads(self.count // 4)  # Few keys come twice.
-        row["p99"] = self.measure_hits()
-        row["rss"] = self.server.peak_rss_kb() / 1024
         return row
+
+
+def measure_together(options: argparse.Namespace, names: list[str], samples: Samples) -> None:
+    """The servers take turns in short windows of hits, so that a disturbance of the machine affects all of them."""
+    with tempfile.TemporaryDirectory(dir=options.folder) as folder, Field(options) as field:
+        runs = {name: FlashRun(field, name, Path(folder) / name) for name in names}
+        for name, run in runs.items():
+            for figure, value in run.measure().items():
+                samples[figure, name].append(value)
+        for window in range(options.windows):
+            for name in names[::-1] if window % 2 else names:
+                samples["p99", name].append(runs[name].measure_hits())
+        for name, run in runs.items():
+            samples["rss", name].append(run.server.peak_rss_kb() / 1024)
 
 
 def compare_flash(options: argparse.Namespace) -> int:
     if shutil.which(options.memcached) is None:
         raise SystemExit(f"there is no program {options.memcached}; name one with --memcached")
     names = [REFERENCE] + ["kvferry-" + engine for engine in options.io.split(",")]
-    rows: dict[str, list[Row]] = {name: [] for name in names}
+    samples: Samples = {(figure, name): [] for figure in FIGURES for name in names}
     for repetition in range(options.reps):
-        for name in names[::-1] if repetition % 2 else names:
-            with tempfile.TemporaryDirectory(dir=options.folder) as folder, Field(options) as field:
-                rows[name].append(FlashRun(field, name, Path(folder) / "flash").measure())
-    print("| figure | system | median | times memcached | range of that |\n|---|---|--:|--:|---|")
+        measure_together(options, names[::-1] if repetition % 2 else names, samples)
+    print("| figure | system | median | times memcached | quartiles of that |\n|---|---|--:|--:|---|")
     for figure, title in FIGURES.items():
         for name in names:
-            ratios = [own[figure] / other[figure] for own, other in zip(rows[name], rows[REFERENCE]) if other[figure]]
+            ratios = [own / other for own, other in zip(samples[figure, name], samples[figure, REFERENCE]) if other]
             shown = " | "
             if ratios and name != REFERENCE:
-                shown = f"{statistics.median(ratios):.2f} | {min(ratios):.2f}-{max(ratios):.2f}"
-            print(f"| {title} | {name} | {statistics.median(row[figure] for row in rows[name]):.3f} | {shown} |")
+                low, middle, high = statistics.quantiles(ratios, method="inclusive") if len(ratios) > 1 else ratios * 3
+                shown = f"{middle:.2f} | {low:.2f}-{high:.2f}"
+            print(f"| {title} | {name} | {statistics.median(samples[figure, name]):.3f} | {shown} |")
     return 0

@@ -111,7 +111,8 @@ RequestMaker::RequestMaker(const Options& options, const Dataset& dataset)
       keys_per_get_(options.keys_per_get),
       value_bytes_(options.value_bytes),
       dataset_(dataset),
-      state_((options.seed + 1) * 0x9E3779B97F4A7C15ULL) {}
+      // With the step of random() as the factor, all seeds would give one sequence, shifted.
+      state_((options.seed + 1) * 0xD1342543DE82EF95ULL) {}
 
 // splitmix64: good enough spread, a few instructions.
 std::uint32_t RequestMaker::random() {

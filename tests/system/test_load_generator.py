@@ -166,3 +166,14 @@ def test_a_silent_server_ends_the_run():
     with pytest.raises(AssertionError, match="ended with 4"):
         running.finish()
     backend.stop()
+
+
+def keys_asked(**options) -> list:
+    asked = []
+    run_against(lambda keys, _: asked.extend(keys) or honest(keys), connections=1, **options)
+    return asked
+
+
+def test_different_seeds_ask_for_different_keys():
+    first, again, second = (keys_asked(keys=1_000_000, seed=seed) for seed in (1, 1, 2))
+    assert first == again and len(set(first) & set(second)) < 5
