@@ -1,4 +1,4 @@
-"""Empty nodes cannot tell a new ring from one that has lost data. They must acknowledge no write that a recovery would discard."""
+"""Empty nodes cannot tell a new ring from one that has lost data. They must acknowledge no write that recovery discards."""
 
 import shutil
 
