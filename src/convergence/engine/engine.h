@@ -36,8 +36,9 @@ struct Routing {
   /// some of their keys.
   std::vector<NodeId> incomplete{};
   std::vector<NodeId> departed{};  // Nodes that have left or were removed.
-  /// Whether the engine has members that the configured ring lacks.
-  bool has_unlisted_members = false;
+  /// The sum of the ids of all nodes that have not departed. A worker learns its ring
+  /// separately, and `incomplete` says nothing about a ring with other members.
+  std::uint64_t members_sum = 0;
   std::int64_t clock_correction_ms = 0;  // To add to the wall clock for expiry times.
 
   friend bool operator==(const Routing&, const Routing&) = default;

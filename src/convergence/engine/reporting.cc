@@ -135,8 +135,8 @@ Routing routing_of(const Node& node) {
     }
     if (member.entry.standing == Standing::Left) {
       routing.departed.push_back(id);
-    } else if (member.address.empty()) {
-      routing.has_unlisted_members = true;
+    } else {
+      routing.members_sum += id;
     }
   }
   return routing;

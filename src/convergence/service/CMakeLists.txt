@@ -31,6 +31,7 @@ kvferry_library(convergence_service
   DEPS base net memcache resp redis_commands dnode call backend request fanout pool ring_topology ring_replication ring_peer
     convergence_model convergence_hints convergence_engine convergence_stores
   TESTS
+    engine_path_test.cc
     memcache_operation_test.cc
     message_link_test.cc
     redis_operation_test.cc

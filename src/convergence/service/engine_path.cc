@@ -31,7 +31,7 @@ EnginePath::EnginePath(Hub& hub, EnginePort& port, call::CallPool& calls, const 
                        const ring::Ring& ring)
     : hub_(hub), port_(port), calls_(calls), routing_(routing) {
   for (const ring::RingNode& node : ring.nodes()) {
-    ids_.push_back(id_of(node));
+    members_sum_ += ids_.emplace_back(id_of(node));
   }
 }
 
@@ -40,7 +40,8 @@ bool EnginePath::needs_engine(const ring::Quorum::Terms& terms,
   if (!is_versioned() || terms.is_cursor) {
     return false;
   }
-  if (terms.is_write || terms.level != ring::Consistency::DcOne || routing_.has_unlisted_members) {
+  if (terms.is_write || terms.level != ring::Consistency::DcOne ||
+      routing_.members_sum != members_sum_) {
     return true;
   }
   if (routing_.incomplete.empty()) {

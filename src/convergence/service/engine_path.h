@@ -43,6 +43,7 @@ class EnginePath final : public ring::VersionedPath {
   call::CallPool& calls_;
   const Routing& routing_;
   std::vector<NodeId> ids_;  // By number in the ring.
+  std::uint64_t members_sum_ = 0;
   redis::KeyPlaces places_;
 };
 
