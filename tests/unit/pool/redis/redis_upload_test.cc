@@ -66,6 +66,8 @@ TEST_P(RedisUploadTest, MoreThanThereAreConnectionsWaitForThem) {
   std::vector<Outcome*> sets;
   for (std::size_t i = 0; i < backend::kUploadLinksMax + 2; ++i) {
     sets.push_back(&send({"SET", "k", large}));
+    // An upload starts at the end of its turn. Without a turn, a slow test makes it look stalled.
+    rig_.loop->run_turn(false);
   }
   const std::string request = resp({"SET", "k", large});
   ASSERT_TRUE(run_until([&] {
@@ -77,7 +79,10 @@ TEST_P(RedisUploadTest, MoreThanThereAreConnectionsWaitForThem) {
     }
     return sink_.answered() == static_cast<int>(sets.size());
   }));
-  EXPECT_LE(fakes_[0]->peers.size(), backend::kUploadLinksMax);
+  EXPECT_EQ(fakes_[0]->peers.size(), backend::kUploadLinksMax);
+  for (const Outcome* const set : sets) {
+    EXPECT_EQ(set->bytes, "+OK\r\n");
+  }
 }
 
 TEST_P(RedisUploadTest, AServerThatDiesMeanwhileIsAnError) {
