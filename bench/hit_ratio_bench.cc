@@ -30,7 +30,7 @@ class StorePolicy final : public Policy {
       : store_(store::StoreConfig{.limit_bytes = capacity_bytes}), value_(64 * 1024, 'v') {}
   std::string_view name() const noexcept override { return "kvferry"; }
   bool access(const Access& access) override {
-    const store::Instant now{kFirstSecond + access.second};
+    const base::Instant now{kFirstSecond + access.second};
     if (access.second != maintained_second_) {
       maintained_second_ = access.second;
       for (int i = 0; i < 10; ++i) {
@@ -43,8 +43,8 @@ class StorePolicy final : public Policy {
     if (store_.read(key, {}, now, {}).status == store::ReadStatus::Hit) {
       return true;
     }
-    const store::Instant exptime =
-        access.ttl_seconds == 0 ? store::kNever : store::Instant{now.get() + access.ttl_seconds};
+    const base::Instant exptime =
+        access.ttl_seconds == 0 ? base::kNever : base::Instant{now.get() + access.ttl_seconds};
     store_.store(key, store::StoreOptions{.exptime = exptime},
                  std::string_view(value_).substr(0, access.value_bytes), now);
     return false;

@@ -8,7 +8,7 @@
 
 namespace {
 
-using kvferry::store::Instant;
+using kvferry::base::Instant;
 using kvferry::store::ItemView;
 using kvferry::store::ItemVisitor;
 using kvferry::store::Key;

@@ -1,8 +1,9 @@
-# kvferry_library(<module> SOURCES ... HEADERS ... DEPS ... LIBS ... TESTS ... TEST_DEPS ...)
+# kvferry_library(<module> GENERATED ... EXCLUDE ... DEPS ... LIBS ... TEST_DEPS ...)
 #
-# Defines the library kvf_<module> for one module of src/ and, when tests are built, the program <module>_test from the
-# same path below tests/unit/. DEPS are other modules (docs/style.md says which are allowed), LIBS are external libraries
-# that only this module's sources need, and TEST_DEPS are modules that only its tests need.
+# Defines the library kvf_<module> from every source in the current folder and its subfolders, plus the GENERATED sources and
+# minus those in EXCLUDE. When tests are built, the sources at the same path below tests/unit/ become the program <module>_test.
+# DEPS are other modules (docs/style.md says which are allowed), LIBS are external libraries that only this module's sources
+# need, and TEST_DEPS are modules that only its tests need.
 include(GoogleTest)
 
 if(KVFERRY_TESTS)
@@ -23,12 +24,18 @@ function(kvferry_batched target)
 endfunction()
 
 function(kvferry_library module)
-  cmake_parse_arguments(arg "" "" "SOURCES;HEADERS;DEPS;LIBS;TESTS;TEST_DEPS" ${ARGN})
+  cmake_parse_arguments(arg "" "" "GENERATED;EXCLUDE;DEPS;LIBS;TEST_DEPS" ${ARGN})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" *.cc)
+  list(REMOVE_ITEM sources ${arg_EXCLUDE})
+  list(APPEND sources ${arg_GENERATED})
+  file(GLOB_RECURSE headers CONFIGURE_DEPENDS *.h)
+  file(RELATIVE_PATH module_path "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
+  file(GLOB_RECURSE tests CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/unit/${module_path}/*.cc")
   set(target kvf_${module})
   set(deps ${arg_DEPS})
   list(TRANSFORM deps PREPEND kvf_)
-  if(arg_SOURCES)
-    add_library(${target} STATIC ${arg_SOURCES})
+  if(sources)
+    add_library(${target} STATIC ${sources})
     target_link_libraries(${target} PUBLIC kvf_flags ${deps} PRIVATE ${arg_LIBS})
     if(module IN_LIST KVFERRY_REQUEST_PATH_MODULES)
       target_compile_options(${target} PRIVATE ${KVFERRY_REQUEST_PATH_OPTIONS})
@@ -44,16 +51,13 @@ function(kvferry_library module)
     target_link_libraries(${target} INTERFACE kvf_flags ${deps} ${arg_LIBS})
     set(scope INTERFACE)
   endif()
-  if(arg_HEADERS)
+  if(headers)
     # Header sets are what the build preset "headers" compiles one by one.
-    target_sources(${target} ${scope} FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/src" FILES ${arg_HEADERS})
+    target_sources(${target} ${scope} FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/src" FILES ${headers})
   endif()
-  if(KVFERRY_TESTS AND arg_TESTS)
-    file(RELATIVE_PATH module_path "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
-    set(test_dir "${PROJECT_SOURCE_DIR}/tests/unit/${module_path}")
-    list(TRANSFORM arg_TESTS PREPEND "${test_dir}/")
+  if(KVFERRY_TESTS AND tests)
     list(TRANSFORM arg_TEST_DEPS PREPEND kvf_)
-    add_executable(${module}_test ${arg_TESTS})
+    add_executable(${module}_test ${tests})
     target_include_directories(${module}_test PRIVATE "${PROJECT_SOURCE_DIR}")
     target_link_libraries(${module}_test PRIVATE ${target} ${arg_TEST_DEPS} kvf_tests_folder GTest::gtest GTest::gmock GTest::gtest_main Threads::Threads)
     target_compile_options(${module}_test PRIVATE ${KVFERRY_TEST_OPTIONS})

@@ -39,7 +39,7 @@ list(TRANSFORM simulated_ring PREPEND "${PROJECT_SOURCE_DIR}/tests/sim/convergen
 kvferry_fuzz_target(convergence_requests SOURCES convergence_requests_fuzz.cc ${simulated_ring} DEPS convergence_engine)
 kvferry_batched(convergence_requests_fuzz)
 # The reader needs nothing else of the runtime module.
-kvferry_fuzz_target(cpu_quota SOURCES cpu_quota_fuzz.cc "${PROJECT_SOURCE_DIR}/src/runtime/cpu_quota.cc" DEPS base)
+kvferry_fuzz_target(cpu_quota SOURCES cpu_quota_fuzz.cc "${PROJECT_SOURCE_DIR}/src/runtime/worker/cpu_quota.cc" DEPS base)
 kvferry_fuzz_target(dnode_frames SOURCES dnode_frames_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(dnode_gossip SOURCES dnode_gossip_fuzz.cc DEPS dnode)
 kvferry_fuzz_target(flash_file SOURCES flash_file_fuzz.cc DEPS flash)

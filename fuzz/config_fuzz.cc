@@ -7,7 +7,7 @@
 
 #include "config/loader.h"
 #include "config/show.h"
-#include "config/yaml_tree.h"
+#include "config/syntax/yaml_tree.h"
 
 namespace {
 

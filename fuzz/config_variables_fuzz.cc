@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "config/environment/variables.h"
+#include "config/syntax/variables.h"
 #include "fuzz/fuzz_support.h"
 
 namespace {

@@ -7,7 +7,7 @@
 #include "cli/exit_status.h"
 #include "cli/start_check.h"
 #include "config/problem.h"
-#include "config/ring/server_loader.h"
+#include "config/server_loader.h"
 
 namespace kvferry::cli {
 namespace {

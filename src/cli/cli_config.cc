@@ -7,7 +7,7 @@
 #include "config/document.h"
 #include "config/loader.h"
 #include "config/ring/dynomite_writer.h"
-#include "config/ring/server_loader.h"
+#include "config/server_loader.h"
 #include "config/show.h"
 
 namespace kvferry::cli {

@@ -10,8 +10,8 @@
 
 #include "admin/nutcracker_stats.h"
 #include "base/result.h"
-#include "config/address_text.h"
-#include "config/scalar.h"
+#include "config/syntax/address_text.h"
+#include "config/syntax/scalar.h"
 #include "stats/version.h"
 
 namespace kvferry::cli {

@@ -13,7 +13,7 @@
 #include "cli/program_name.h"
 #include "cli/serve.h"
 #include "config/model.h"
-#include "runtime/config_source.h"
+#include "runtime/reload/config_source.h"
 
 namespace kvferry::cli {
 

@@ -10,11 +10,11 @@
 #include "cli/cli_config.h"
 #include "cli/command_line.h"
 #include "cli/explain/cli_explain.h"
-#include "cli/memcached_mode.h"
+#include "cli/memcached/memcached_mode.h"
 #include "cli/program_name.h"
-#include "cli/ring_command.h"
+#include "cli/ring/ring_command.h"
 #include "cli/serve.h"
-#include "cli/upgrade/upgrade_command.h"
+#include "cli/upgrade_command.h"
 #include "takeover/successor_process.h"
 
 namespace {

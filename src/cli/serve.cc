@@ -7,15 +7,15 @@
 #include <string_view>
 #include <utility>
 
-#include "cli/change_user.h"
-#include "cli/daemon.h"
-#include "cli/pid_file.h"
-#include "cli/resource_limits.h"
-#include "cli/service_manager.h"
-#include "cli/signals.h"
-#include "cli/standard_error.h"
-#include "cli/upgrade/takeover_hooks.h"
-#include "cli/watchdog.h"
+#include "cli/process/change_user.h"
+#include "cli/process/daemon.h"
+#include "cli/process/pid_file.h"
+#include "cli/process/resource_limits.h"
+#include "cli/process/service_manager.h"
+#include "cli/process/signals.h"
+#include "cli/process/standard_error.h"
+#include "cli/process/takeover_hooks.h"
+#include "cli/process/watchdog.h"
 #include "embed/program_hooks.h"
 
 namespace kvferry::cli {

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
-#include "config/secret.h"
+#include "config/syntax/secret.h"
 #include "durable/directory.h"
 #include "lua/routelib.h"
 #include "net/listen_address.h"
@@ -20,8 +20,8 @@
 #include "protocol/dnode/session_key.h"
 #include "ring/discovery/provider.h"
 #include "ring/node/peer_tls.h"
-#include "runtime/script_trial.h"
-#include "runtime/worker_set.h"
+#include "runtime/scripts/script_trial.h"
+#include "runtime/worker/worker_set.h"
 
 namespace kvferry::cli {
 namespace {

@@ -9,8 +9,8 @@
 #include "acl/rule_words.h"
 #include "base/text_file.h"
 #include "config/reader.h"
-#include "config/secret.h"
-#include "config/suggest.h"
+#include "config/syntax/secret.h"
+#include "config/syntax/suggest.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 

@@ -8,12 +8,12 @@
 #include "config/keys/flash_keys.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
-#include "config/lua_reader.h"
+#include "config/pools/redis_command_reader.h"
 #include "config/reader.h"
-#include "config/redis_command_reader.h"
 #include "config/ring/dynomite_reader.h"
-#include "config/route_reader.h"
-#include "config/scalar.h"
+#include "config/routes/lua_reader.h"
+#include "config/routes/route_reader.h"
+#include "config/syntax/scalar.h"
 
 namespace kvferry::config {
 namespace {

@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "config/keys/key_table.h"
-#include "config/pool_draft.h"
+#include "config/pools/pool_draft.h"
 #include "config/writer.h"
 
 namespace kvferry::config {

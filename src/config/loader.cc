@@ -12,15 +12,15 @@
 #include "base/text_file.h"
 #include "config/access_reader.h"
 #include "config/keys/key_table.h"
-#include "config/lua_reader.h"
-#include "config/pool_reader.h"
-#include "config/ring/text_loader.h"
-#include "config/route_reader.h"
+#include "config/pools/pool_reader.h"
+#include "config/routes/lua_reader.h"
+#include "config/routes/route_reader.h"
 #include "config/rules.h"
-#include "config/secret.h"
-#include "config/source.h"
-#include "config/suggest.h"
-#include "config/yaml_tree.h"
+#include "config/syntax/secret.h"
+#include "config/syntax/source.h"
+#include "config/syntax/suggest.h"
+#include "config/syntax/yaml_tree.h"
+#include "config/text_loader.h"
 
 namespace kvferry::config {
 namespace {

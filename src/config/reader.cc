@@ -4,11 +4,11 @@
 #include <fmt/format.h>
 #include <utility>
 
-#include "config/address_text.h"
-#include "config/environment/variables.h"
-#include "config/scalar.h"
-#include "config/secret.h"
-#include "config/suggest.h"
+#include "config/syntax/address_text.h"
+#include "config/syntax/scalar.h"
+#include "config/syntax/secret.h"
+#include "config/syntax/suggest.h"
+#include "config/syntax/variables.h"
 
 namespace kvferry::config {
 namespace {

@@ -18,9 +18,9 @@
 #include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/problem.h"
-#include "config/source.h"
+#include "config/syntax/source.h"
+#include "config/syntax/yaml_tree.h"
 #include "config/tls_reader.h"
-#include "config/yaml_tree.h"
 
 namespace kvferry::config {
 

@@ -5,10 +5,10 @@
 #include <fmt/format.h>
 #include <utility>
 
-#include "config/address_text.h"
 #include "config/choices.h"
 #include "config/keys/key_table.h"
-#include "config/topology/topology_rules.h"
+#include "config/pools/topology_rules.h"
+#include "config/syntax/address_text.h"
 #include "placement/server_label.h"
 
 namespace kvferry::config {

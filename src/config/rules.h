@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "config/pool_draft.h"
+#include "config/pools/pool_draft.h"
+#include "config/pools/spread_check.h"
 #include "config/reader.h"
-#include "config/spread_check.h"
 
 namespace kvferry::config {
 

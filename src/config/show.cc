@@ -3,7 +3,7 @@
 #include <string_view>
 
 #include "config/keys/key_table.h"
-#include "config/pool_writer.h"
+#include "config/pools/pool_writer.h"
 #include "config/writer.h"
 
 namespace kvferry::config {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "config/model.h"
-#include "config/yaml_text.h"
+#include "config/syntax/yaml_text.h"
 
 namespace kvferry::config {
 

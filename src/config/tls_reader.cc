@@ -9,7 +9,7 @@
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/reader.h"
-#include "config/secret.h"
+#include "config/syntax/secret.h"
 #include "net/tls_context.h"
 
 namespace kvferry::config {

@@ -4,8 +4,8 @@
 
 #include "acl/rule_words.h"
 #include "base/check.h"
-#include "config/scalar.h"
-#include "config/secret.h"
+#include "config/syntax/scalar.h"
+#include "config/syntax/secret.h"
 
 namespace kvferry::config {
 

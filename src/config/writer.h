@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "config/keys/key_table.h"
 #include "config/model.h"
-#include "config/yaml_text.h"
+#include "config/syntax/yaml_text.h"
 
 namespace kvferry::config {
 

@@ -29,10 +29,5 @@ set_source_files_properties("${embedded_source}" PROPERTIES
   COMPILE_OPTIONS -Wno-overlength-strings SKIP_PRECOMPILE_HEADERS ON)
 
 kvferry_library(dashboard
-  SOURCES
-    static_files.cc
-    ${embedded_source}
-  HEADERS
-    embedded_files.h
-    static_files.h
+  GENERATED ${embedded_source}
   DEPS http)

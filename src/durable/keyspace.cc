@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "store/instant.h"
+#include "base/instant.h"
 #include "store/key.h"
 #include "store/record.h"
 
@@ -169,7 +169,7 @@ bool Keyspace::put_item(std::string_view key, const Item& item) {
   stored.value = plain_value_;
   // Commands must see the same time as the layout holds.
   stored.expiry_ms =
-      item.expiry_ms == 0 ? 0 : store::Instant::from_millis(item.expiry_ms).total_millis();
+      item.expiry_ms == 0 ? 0 : base::Instant::from_millis(item.expiry_ms).total_millis();
   stored.cas = item.cas != 0 ? item.cas : ++state_.last_cas;
   replace(plain_key_, has_expired(stored) ? nullptr : &stored);
   note_change(plain_key_);

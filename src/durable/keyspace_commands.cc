@@ -7,6 +7,7 @@
 #include <random>
 #include <vector>
 
+#include "base/instant.h"
 #include "local/redis/scan_options.h"
 #include "local/redis/store_commands.h"
 #include "local/store_events.h"
@@ -14,7 +15,6 @@
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
 #include "protocol/resp/glob.h"
-#include "store/instant.h"
 #include "store/key.h"
 #include "watch/streams.h"
 
@@ -121,11 +121,11 @@ void append_key_line(std::string_view key, const Item& item, std::string& out) {
 void append_meta_line(std::string_view key, const Item& item, std::int64_t now_ms,
                       std::string& out) {
   const std::int64_t expiry =
-      item.expiry_ms == 0 ? -1 : std::int64_t{store::Instant::from_millis(item.expiry_ms).get()};
+      item.expiry_ms == 0 ? -1 : std::int64_t{base::Instant::from_millis(item.expiry_ms).get()};
   out.append("key=");
   watch::append_uri(out, key);
   fmt::format_to(std::back_inserter(out), " exp={} la={} cas={} fetch=no cls={} size={}\n", expiry,
-                 now_ms / store::kMillisPerSecond, item.cas, local::kOnlyClass,
+                 now_ms / base::kMillisPerSecond, item.cas, local::kOnlyClass,
                  key.size() + item.value.size());
 }
 
@@ -155,8 +155,8 @@ std::string_view run_flush_all(Keyspace& keyspace, const memcache::Request& requ
   if (!word.empty() && word != "noreply" && !memcache::read_number(word, delay)) {
     return "CLIENT_ERROR invalid exptime argument\r\n";
   }
-  const store::Instant now(store::Instant::from_millis(keyspace.now_ms()).seconds_part());
-  keyspace.clear_items_at(store::instant_of_exptime(delay, now).total_millis());
+  const base::Instant now(base::Instant::from_millis(keyspace.now_ms()).seconds_part());
+  keyspace.clear_items_at(base::instant_of_exptime(delay, now).total_millis());
   return "OK\r\n";
 }
 

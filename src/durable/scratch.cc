@@ -17,8 +17,8 @@ Scratch::Scratch(Keyspace& keyspace, std::size_t item_bytes_max)
               .shard_count = 1}) {}
 
 bool Scratch::put(const store::Key& key, const Item& item) {
-  const store::Instant exptime =
-      item.expiry_ms == 0 ? store::kNever : store::Instant::from_millis(item.expiry_ms);
+  const base::Instant exptime =
+      item.expiry_ms == 0 ? base::kNever : base::Instant::from_millis(item.expiry_ms);
   const store::StoreOptions options{.is_base64_key = item.is_base64_key,
                                     .client_flags = item.client_flags,
                                     .exptime = exptime,
@@ -28,7 +28,7 @@ bool Scratch::put(const store::Key& key, const Item& item) {
   return store_.store(key, options, item.value, now_).status == store::StoreStatus::Stored;
 }
 
-bool Scratch::load(std::span<const std::string_view> keys, Need need, store::Instant now) {
+bool Scratch::load(std::span<const std::string_view> keys, Need need, base::Instant now) {
   now_ = now;
   need_ = need;
   store_.raise_cas(keyspace_.state().last_cas);
@@ -63,7 +63,7 @@ bool Scratch::load(std::span<const std::string_view> keys, Need need, store::Ins
 
 void Scratch::on_item(const store::ItemView& view) {
   found_ = Item{.cas = view.cas,
-                .expiry_ms = view.exptime == store::kNever ? 0 : view.exptime.total_millis(),
+                .expiry_ms = view.exptime == base::kNever ? 0 : view.exptime.total_millis(),
                 .client_flags = view.client_flags,
                 .is_base64_key = view.is_base64_key,
                 .is_stale = view.is_stale,

@@ -33,7 +33,7 @@ class Scratch {
 
   store::Store& store() noexcept { return store_; }
   /// `keys` must stay valid until save() or discard(). Returns false if the job has a fault.
-  bool load(std::span<const std::string_view> keys, Need need, store::Instant now);
+  bool load(std::span<const std::string_view> keys, Need need, base::Instant now);
   /// Writes the items that have changed to the key space.
   void save();
   void discard();
@@ -50,7 +50,7 @@ class Scratch {
 
   Keyspace& keyspace_;
   store::Store store_;
-  store::Instant now_;
+  base::Instant now_;
   Need need_ = Need::Values;
   std::vector<Loaded> loaded_;
   std::optional<Item> found_;  // on_item() sets it, with `value_` as its value.

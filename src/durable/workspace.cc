@@ -98,7 +98,7 @@ bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyW
     }
     return !has_fault();
   }
-  if (!scratch_.load(keys_, need_of(name, args.size()), store::Instant::from_millis(now_ms()))) {
+  if (!scratch_.load(keys_, need_of(name, args.size()), base::Instant::from_millis(now_ms()))) {
     reply.error(kNotRunError);
     return false;
   }
@@ -197,7 +197,7 @@ ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::strin
     keys_.push_back(key);
   }
   // memcached's requests see the time in whole seconds.
-  const store::Instant now(store::Instant::from_millis(now_ms()).seconds_part());
+  const base::Instant now(base::Instant::from_millis(now_ms()).seconds_part());
   if (!scratch_.load(keys_, need_of(request.command), now)) {
     reply.append("SERVER_ERROR kvferry: the command was not run\r\n");
     return ReplyCode::ServerError;

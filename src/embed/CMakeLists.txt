@@ -1,36 +1,4 @@
-kvferry_library(embed
-  SOURCES
-    callback_thread.cc
-    dispatcher_port.cc
-    dispatcher_set.cc
-    event_hub.cc
-    health_watch.cc
-    hosted_server.cc
-    local_client.cc
-    local_sessions.cc
-    seed_poller.cc
-    signal_mask.cc
-    wire.cc
-  HEADERS
-    callback_thread.h
-    completion.h
-    dispatcher_port.h
-    dispatcher_set.h
-    errors.h
-    event_hub.h
-    health_watch.h
-    local_client.h
-    local_sessions.h
-    program_hooks.h
-    seed_poller.h
-    signal_mask.h
-    wire.h
-  DEPS base net memcache resp config admin ring_discovery runtime
-  TESTS
-    client_test.cc
-    dispatcher_test.cc
-    ring_test.cc
-    server_test.cc)
+kvferry_library(embed DEPS base net memcache resp config admin ring_discovery runtime)
 
 set(public_headers client.h dispatcher.h events.h request.h result.h seed_provider.h server.h)
 list(TRANSFORM public_headers PREPEND "${PROJECT_SOURCE_DIR}/include/kvferry/")

@@ -12,7 +12,7 @@
 #include "config/model.h"
 #include "embed/callback_thread.h"
 #include "embed/dispatcher_port.h"
-#include "runtime/config_source.h"
+#include "runtime/reload/config_source.h"
 
 namespace kvferry::embed {
 

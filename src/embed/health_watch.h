@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "embed/event_hub.h"
-#include "runtime/pool_set.h"
+#include "runtime/pools/pool_set.h"
 
 namespace kvferry::embed {
 

@@ -1,37 +1,3 @@
 kvferry_library(flash
-  SOURCES
-    batch.cc
-    compactor.cc
-    disk.cc
-    file_set.cc
-    format.cc
-    log.cc
-    page_table.cc
-    read_ring.cc
-    read_threads.cc
-    reader.cc
-    threads.cc
-    writer.cc
-  HEADERS
-    batch.h
-    compactor.h
-    disk.h
-    entry.h
-    file_set.h
-    format.h
-    log.h
-    log_parts.h
-    options.h
-    owner.h
-    page_table.h
-    read_engine.h
-    reader.h
-    threads.h
-    writer.h
-  LIBS PkgConfig::uring PkgConfig::xxhash Threads::Threads
   DEPS base
-  TESTS
-    format_test.cc
-    log_test.cc
-    page_table_test.cc
-    writer_test.cc)
+  LIBS PkgConfig::uring PkgConfig::xxhash Threads::Threads)

@@ -19,13 +19,13 @@ std::map<NearSpace, NearStore> NearStores::all() {
   return stores_;
 }
 
-void NearStores::flush(store::Instant when, store::Instant now) {
+void NearStores::flush(base::Instant when, base::Instant now) {
   for (const auto& [space, store] : all()) {
     store->flush(when, now);
   }
 }
 
-void NearStores::maintain(store::Instant now) {
+void NearStores::maintain(base::Instant now) {
   std::vector<NearStore> unused;  // They end without the lock.
   {
     const std::scoped_lock lock(mutex_);

@@ -39,9 +39,9 @@ class NearStores {
   /// The store of `space`; made, with `limit_bytes`, when nobody has it.
   NearStore of(NearSpace space, std::size_t limit_bytes);
   /// As store::Store::flush(), for all.
-  void flush(store::Instant when, store::Instant now);
+  void flush(base::Instant when, base::Instant now);
   /// Frees what has expired, and the stores that nobody has any more.
-  void maintain(store::Instant now);
+  void maintain(base::Instant now);
 
   /// Sums over all of them.
   struct Figures {

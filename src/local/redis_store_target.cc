@@ -120,7 +120,7 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
     const store::StoreHold hold(store_, shards);
     const std::int64_t now = clock_.now_ms();
     const bool has_changed = std::ranges::any_of(watches, [&](const store::KeyWatch& watch) {
-      return store_.has_changed(watch, store::Instant::from_millis(now));
+      return store_.has_changed(watch, base::Instant::from_millis(now));
     });
     if (has_changed) {
       reply.null_array();
@@ -145,7 +145,7 @@ call::RedisPinPtr RedisStoreTarget::pin(call::Call& call, const redis::Request& 
 }
 
 void RedisStoreTarget::watch(const redis::Request& request, Watches& watches) {
-  const store::Instant now = store::Instant::from_millis(clock_.now_ms());
+  const base::Instant now = base::Instant::from_millis(clock_.now_ms());
   for (const std::string_view key : request.args.subspan(1)) {
     // The store has no other keys, so nothing becomes of them.
     if (!key.empty() && key.size() <= store::kKeyBytesMax) {

@@ -137,7 +137,7 @@ int open_new(const std::string& path) {
 }
 
 base::Result<SnapshotWritten> fill(const std::string& snapshot, File& file, store::Store& store,
-                                   store::Instant now, const AskSnapshotStop& ask) {
+                                   base::Instant now, const AskSnapshotStop& ask) {
   const std::string path = snapshot + ".new";
   FileSink sink(snapshot, file.descriptor());
   store::SnapshotSaver saver(store, sink, now);
@@ -206,7 +206,7 @@ base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, con
 }  // namespace
 
 base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
-                                                        store::Store& store, store::Instant now,
+                                                        store::Store& store, base::Instant now,
                                                         const AskSnapshotStop& ask) {
   // Without O_NONBLOCK a pipe of this name would be waited for.
   const File file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
@@ -252,7 +252,7 @@ bool is_snapshot_being_written(const std::string& path) {
 }
 
 base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Store& store,
-                                             store::Instant now, const AskSnapshotStop& ask) {
+                                             base::Instant now, const AskSnapshotStop& ask) {
   const std::string fresh = path + ".new";
   const WithoutSizeSignal guard;
   File file(open_new(fresh));

@@ -33,7 +33,7 @@ using AskSnapshotStop = std::function<SnapshotStop()>;
 
 struct SnapshotRead {
   store::SnapshotCounts counts;
-  store::Instant written_at{};
+  base::Instant written_at{};
   std::uint64_t bytes = 0;
   bool is_whole = true;  // False: the time was over; what was read stays.
 };
@@ -41,7 +41,7 @@ struct SnapshotRead {
 /// Reads the file into `store`, and leaves the file as it is. Nothing: there is no file. After an
 /// error some items may be in the store.
 base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
-                                                        store::Store& store, store::Instant now,
+                                                        store::Store& store, base::Instant now,
                                                         const AskSnapshotStop& ask);
 
 /// Renames the file to PATH.read or PATH.unread. Call this once the start is certain, and before a
@@ -61,7 +61,7 @@ struct SnapshotWritten {
 /// Writes all items that live in `store`. After an error there is no
 /// PATH.new, and PATH is as it was.
 base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Store& store,
-                                             store::Instant now, const AskSnapshotStop& ask);
+                                             base::Instant now, const AskSnapshotStop& ask);
 
 /// Whether a file could be made there at the end, as far as that can be told now. The
 /// caller must hold the SnapshotLock, because this removes PATH.new.

@@ -46,14 +46,14 @@ std::int64_t StoreClock::running_ms() const noexcept {
 std::int64_t StoreClock::now_ms() const noexcept {
   const std::int64_t paused_at_ms = paused_at_ms_.load(std::memory_order_relaxed);
   return (paused_at_ms == kRunning ? running_ms() : paused_at_ms) +
-         shift_seconds_.load(std::memory_order_relaxed) * store::kMillisPerSecond;
+         shift_seconds_.load(std::memory_order_relaxed) * base::kMillisPerSecond;
 }
 
-store::Instant StoreClock::now() const noexcept {
-  return store::Instant(static_cast<std::uint32_t>(now_ms() / store::kMillisPerSecond));
+base::Instant StoreClock::now() const noexcept {
+  return base::Instant(static_cast<std::uint32_t>(now_ms() / base::kMillisPerSecond));
 }
 
-store::WallOffset StoreClock::wall_offset() noexcept {
+base::WallOffset StoreClock::wall_offset() noexcept {
   const auto ahead = std::chrono::round<base::Millis>(measure_boot_time() - boot_time_);
   if (std::chrono::abs(ahead - wall_ahead_) >= kWallStepMin) {
     wall_ahead_ = ahead;
@@ -68,7 +68,7 @@ void StoreClock::shift(std::int64_t seconds) noexcept {
 /// The clock stops at a whole second, so that workers keep reading it once per second.
 void StoreClock::pause() noexcept {
   const std::int64_t at_ms = running_ms();
-  paused_at_ms_.store(at_ms - at_ms % store::kMillisPerSecond, std::memory_order_relaxed);
+  paused_at_ms_.store(at_ms - at_ms % base::kMillisPerSecond, std::memory_order_relaxed);
 }
 
 void StoreClock::resume() noexcept {

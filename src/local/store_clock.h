@@ -10,7 +10,7 @@
 #include <cstdint>
 
 #include "base/clock.h"
-#include "store/instant.h"
+#include "base/instant.h"
 
 namespace kvferry::local {
 
@@ -31,9 +31,9 @@ class StoreClock {
 
   std::int64_t now_ms() const noexcept;
   /// Returns the start of the current second.
-  store::Instant now() const noexcept;
+  base::Instant now() const noexcept;
   /// Compares the clocks, and returns how far the wall clock has been stepped since the start.
-  store::WallOffset wall_offset() noexcept;
+  base::WallOffset wall_offset() noexcept;
 
   // For tests (`debugtime`).
   void shift(std::int64_t seconds) noexcept;

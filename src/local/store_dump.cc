@@ -26,12 +26,12 @@ void StoreDump::on_item(const store::ItemView& item) {
     }
     return;
   }
-  const store::WallOffset offset = store_.wall_offset();
+  const base::WallOffset offset = store_.wall_offset();
   lines_ += "key=";
   watch::append_uri(lines_, item.key);
   lines_ += " exp=";
   lines_ +=
-      item.exptime == store::kNever ? "-1" : std::to_string(offset.to_wall(item.exptime).get());
+      item.exptime == base::kNever ? "-1" : std::to_string(offset.to_wall(item.exptime).get());
   lines_ += " la=" + std::to_string(offset.to_wall(now_).seconds_part() - item.idle_seconds);
   lines_ += " cas=" + std::to_string(item.cas);
   lines_ += item.was_fetched ? " fetch=yes" : " fetch=no";

@@ -22,7 +22,7 @@ class StoreDump final : public call::ReplySource {
   using Finished = base::Delegate<void(StoreDump&)>;
 
   /// `finished` is called when the last part is about to be delivered; the dump may go then.
-  StoreDump(store::Store& store, Form form, store::Instant now, Finished finished) noexcept
+  StoreDump(store::Store& store, Form form, base::Instant now, Finished finished) noexcept
       : store_(store), form_(form), now_(now), finished_(finished) {}
 
   /// Sends until the sink has enough.
@@ -38,7 +38,7 @@ class StoreDump final : public call::ReplySource {
 
   store::Store& store_;
   const Form form_;
-  const store::Instant now_;
+  const base::Instant now_;
   const Finished finished_;
   store::WalkPlace place_;
   std::string lines_ = "OK\r\n";

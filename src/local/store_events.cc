@@ -70,7 +70,7 @@ std::string_view name_of(store::StoreMode mode) {
   return "cas";
 }
 
-std::int64_t seconds_left(store::Instant exptime, store::Instant now) {
+std::int64_t seconds_left(base::Instant exptime, base::Instant now) {
   return std::int64_t{exptime.get()} - std::int64_t{now.get()};
 }
 
@@ -87,11 +87,11 @@ void StoreEvents::write_fetch(std::string_view key, const store::ReadResult& res
   hub_->write(watch::Stream::Fetchers, fields);
 }
 
-void StoreEvents::write_store(const Stored& stored, store::Instant now, int client_fd) const {
+void StoreEvents::write_store(const Stored& stored, base::Instant now, int client_fd) const {
   std::string fields = begin("item_store", stored.key);
   add(fields, "status", name_of(stored.status));
   add(fields, "cmd", name_of(stored.mode));
-  add(fields, "ttl", stored.exptime == store::kNever ? 0 : seconds_left(stored.exptime, now));
+  add(fields, "ttl", stored.exptime == base::kNever ? 0 : seconds_left(stored.exptime, now));
   add(fields, "clsid", kOnlyClass);
   add(fields, "cfd", client_fd);
   add(fields, "size", static_cast<std::int64_t>(stored.value_bytes));
@@ -107,10 +107,10 @@ void StoreEvents::write_delete(std::string_view key, std::string_view command,
   hub_->write(watch::Stream::Deletions, fields);
 }
 
-void EvictionReport::on_evicted(const store::EvictedItem& item, store::Instant now) noexcept {
+void EvictionReport::on_evicted(const store::EvictedItem& item, base::Instant now) noexcept {
   std::string fields = begin("eviction", item.key);
   add(fields, "fetch", item.was_fetched ? "yes" : "no");
-  add(fields, "ttl", item.exptime == store::kNever ? -1 : seconds_left(item.exptime, now));
+  add(fields, "ttl", item.exptime == base::kNever ? -1 : seconds_left(item.exptime, now));
   add(fields, "la", item.idle_seconds);
   add(fields, "clsid", kOnlyClass);
   add(fields, "size", item.value_bytes);

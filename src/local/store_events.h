@@ -31,12 +31,12 @@ class StoreEvents {
   struct Stored {
     std::string_view key;
     store::StoreMode mode{};
-    store::Instant exptime{};
+    base::Instant exptime{};
     store::StoreStatus status{};
     std::uint64_t value_bytes = 0;
   };
   /// Mutations.
-  void write_store(const Stored& stored, store::Instant now, int client_fd) const;
+  void write_store(const Stored& stored, base::Instant now, int client_fd) const;
   /// Deletions; `command` is "delete" or "md".
   void write_delete(std::string_view key, std::string_view command,
                     std::uint32_t value_bytes) const;
@@ -50,7 +50,7 @@ class EvictionReport final : public store::EvictionObserver {
  public:
   explicit EvictionReport(watch::Hub& hub) noexcept : hub_(hub) {}
   bool wants() const noexcept override { return hub_.wants(watch::Stream::Evictions); }
-  void on_evicted(const store::EvictedItem& item, store::Instant now) noexcept override;
+  void on_evicted(const store::EvictedItem& item, base::Instant now) noexcept override;
 
  private:
   watch::Hub& hub_;

@@ -71,8 +71,8 @@ void StoreTarget::on_meta(call::Call& call, const memcache::Request& request) {
   }
 }
 
-void StoreTarget::add_exptime(store::Instant exptime) {
-  if (exptime == store::kNever) {
+void StoreTarget::add_exptime(base::Instant exptime) {
+  if (exptime == base::kNever) {
     text_.add(" t-1");
     return;
   }
@@ -447,7 +447,7 @@ struct StoreTarget::DebugVisit {
     text.add("ME ");
     target.add_key(item.key, item.is_base64_key);
     text.add(" exp=");
-    if (item.exptime == store::kNever) {
+    if (item.exptime == base::kNever) {
       text.add("-1");
     } else {
       text.add_number(item.exptime.get() - target.now_.get());

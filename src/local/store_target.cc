@@ -483,7 +483,7 @@ void StoreTarget::on_flush_all(call::Call& call, const memcache::Request& reques
     return;
   }
   stats_.count(StoreCount::CmdFlush);
-  const store::Instant when = instant_of(delay);
+  const base::Instant when = instant_of(delay);
   store_.flush(when, now_);
   if (options_.near_stores != nullptr) {
     options_.near_stores->flush(when, now_);

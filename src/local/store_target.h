@@ -50,8 +50,8 @@ class StoreTarget final : public call::Target {
   ~StoreTarget() override;
 
   /// The time that requests are served at; call when the worker's clock moves on by a second.
-  void set_now(store::Instant now) noexcept { now_ = now; }
-  store::Instant now() const noexcept { return now_; }
+  void set_now(base::Instant now) noexcept { now_ = now; }
+  base::Instant now() const noexcept { return now_; }
 
   void send(call::Call& call, const memcache::Request& request) override;
 
@@ -110,10 +110,10 @@ class StoreTarget final : public call::Target {
                      const memcache::MetaFlags& flags);
   void on_meta_debug(call::Call& call, std::string_view key);
   void add_item_flags(const store::ItemView& item, const memcache::MetaFlags& flags);
-  store::Instant instant_of(std::int64_t exptime) const noexcept {
-    return store::instant_of_exptime(exptime, now_, store_.wall_offset());
+  base::Instant instant_of(std::int64_t exptime) const noexcept {
+    return base::instant_of_exptime(exptime, now_, store_.wall_offset());
   }
-  void add_exptime(store::Instant exptime);
+  void add_exptime(base::Instant exptime);
   void add_key(std::string_view key, bool is_base64);
   void add_echoes(const memcache::MetaFlags& flags, char letter, std::string_view key,
                   bool is_base64);
@@ -152,7 +152,7 @@ class StoreTarget final : public call::Target {
   FlashReads* flash_reads_ = nullptr;
   StoreEvents events_;
   std::vector<std::unique_ptr<StoreDump>> dumps_;  // On their way.
-  store::Instant now_{1};
+  base::Instant now_{1};
   StoreCommandStats stats_;
   base::SlabPool deliveries_;
   base::SlabPool uploads_;

@@ -32,7 +32,7 @@ struct Retrieval {
   bool is_meta = false;                          // One value, no END.
   bool has_cas = false;
   bool is_touch = false;
-  store::Instant exptime{};
+  base::Instant exptime{};
   bool has_hit = false;
   bool has_begun = false;  // A part of the reply is out.
 };

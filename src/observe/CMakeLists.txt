@@ -1,31 +1,3 @@
 kvferry_library(observe
-  SOURCES
-    big_key_list.cc
-    hub.cc
-    key_sketch.cc
-    key_tracker.cc
-    otlp_json.cc
-    sampler.cc
-    span_recorder.cc
-    traceparent.cc
-  HEADERS
-    big_key_list.h
-    hub.h
-    key_sketch.h
-    key_tracker.h
-    otlp_json.h
-    random.h
-    sampler.h
-    settings.h
-    span.h
-    span_queue.h
-    span_recorder.h
-    tap.h
-    traceparent.h
   DEPS base memcache redis_commands call
-  LIBS PkgConfig::xxhash
-  TESTS
-    key_tracker_test.cc
-    otlp_json_test.cc
-    sampler_test.cc
-    traceparent_test.cc)
+  LIBS PkgConfig::xxhash)

@@ -1,32 +1,3 @@
 kvferry_library(request
-  SOURCES
-    key_effect.cc
-    redis_answers.cc
-    redis_ask.cc
-    redis_reply.cc
-    redis_type.cc
-    remote_failure.cc
-    route_command.cc
-    route_reply.cc
-    route_request.cc
-  HEADERS
-    key_effect.h
-    meta_exptime.h
-    null_answer.h
-    redis_answers.h
-    redis_ask.h
-    redis_type.h
-    remote_failure.h
-    route_command.h
-    route_reply.h
-    route_request.h
   DEPS base memcache resp redis_commands call store
-  TESTS
-    key_effect_test.cc
-    redis_answers_test.cc
-    redis_reply_test.cc
-    remote_failure_test.cc
-    route_command_test.cc
-    route_reply_test.cc
-    route_request_test.cc
   TEST_DEPS net route)

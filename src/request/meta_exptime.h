@@ -7,8 +7,8 @@
 
 #include <algorithm>
 
+#include "base/instant.h"
 #include "protocol/memcache/meta_flags.h"
-#include "store/instant.h"
 
 namespace kvferry::request {
 
@@ -20,38 +20,38 @@ inline bool is_before(const memcache::MetaFlags& flags, char letter, char other)
 }
 
 /// The exptime of an item that flag N makes: flags count in their order, so T may follow.
-inline store::Instant exptime_of_new(const memcache::MetaFlags& flags, store::Instant now,
-                                     store::WallOffset offset) {
+inline base::Instant exptime_of_new(const memcache::MetaFlags& flags, base::Instant now,
+                                    base::WallOffset offset) {
   const bool is_touched = flags.has('T') && is_before(flags, 'N', 'T');
-  return store::instant_of_exptime(is_touched ? flags.exptime : flags.vivify_exptime, now, offset);
+  return base::instant_of_exptime(is_touched ? flags.exptime : flags.vivify_exptime, now, offset);
 }
 
 /// The exptime that flag t shows in its place of the request.
 class ShownExptime {
  public:
   /// `before`: of an item that was there; a new one begins without.
-  ShownExptime(const memcache::MetaFlags& flags, store::Instant now, store::WallOffset offset,
-               store::Instant before, bool is_new)
+  ShownExptime(const memcache::MetaFlags& flags, base::Instant now, base::WallOffset offset,
+               base::Instant before, bool is_new)
       : flags_(flags),
         now_(now),
         offset_(offset),
-        exptime_(is_new ? store::kNever : before),
+        exptime_(is_new ? base::kNever : before),
         is_new_(is_new) {}
 
   void pass(char letter) {
     if (letter == 'T') {
-      exptime_ = store::instant_of_exptime(flags_.exptime, now_, offset_);
+      exptime_ = base::instant_of_exptime(flags_.exptime, now_, offset_);
     } else if (letter == 'N' && is_new_) {
-      exptime_ = store::instant_of_exptime(flags_.vivify_exptime, now_, offset_);
+      exptime_ = base::instant_of_exptime(flags_.vivify_exptime, now_, offset_);
     }
   }
-  store::Instant get() const { return exptime_; }
+  base::Instant get() const { return exptime_; }
 
  private:
   const memcache::MetaFlags& flags_;
-  store::Instant now_;
-  store::WallOffset offset_;
-  store::Instant exptime_;
+  base::Instant now_;
+  base::WallOffset offset_;
+  base::Instant exptime_;
   bool is_new_;
 };
 

@@ -88,8 +88,8 @@ NearCopies::Found NearCopies::look_up(std::string_view key, base::SteadyTime now
   found_.clear();
   const base::SteadyTime cutoff = now - options_.ttl;
   Visit visit{.bytes = found_, .rest = rest_, .cutoff = cutoff};
-  const store::Instant store_now = clock_.now();
-  const store::ReadOptions options{.vivify = store::Instant{store_now.get() + kReservationSeconds}};
+  const base::Instant store_now = clock_.now();
+  const store::ReadOptions options{.vivify = base::Instant{store_now.get() + kReservationSeconds}};
   const auto visitor = store::ItemVisitor::to<&Visit::on_item>(&visit);
   if (flash_ == nullptr) [[likely]] {
     store_->read(store::Key(key), options, store_now, visitor);
@@ -125,13 +125,13 @@ void NearCopies::fill(std::string_view key, Token token, const NearItem& item,
   std::memcpy(head_bytes.data(), &head, sizeof(head));
   written_.assign(head_bytes.data(), head_bytes.size());
   written_.append(item.value);
-  const store::Instant now = clock_.now();
+  const base::Instant now = clock_.now();
   const auto seconds = std::chrono::ceil<base::Seconds>(options_.ttl).count();
   // The store counts seconds, and its clock is not ours: one second more, and the head decides.
   const store::StoreOptions options{
       .mode = store::StoreMode::Cas,
       .has_compare_cas = true,
-      .exptime = store::Instant{now.get() + static_cast<std::uint32_t>(seconds) + 1},
+      .exptime = base::Instant{now.get() + static_cast<std::uint32_t>(seconds) + 1},
       .compare_cas = token};
   store_->store(store::Key(key), options, written_, now);
   trim(written_);

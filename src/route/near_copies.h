@@ -76,7 +76,7 @@ class NearCopies {
   /// The item changes: there is no copy now, and none comes of what was read before.
   void forget(std::string_view key);
   /// The same for all keys.
-  void forget_all() { store_->flush(store::kNever, clock_.now()); }
+  void forget_all() { store_->flush(base::kNever, clock_.now()); }
   /// Returns null without a flash tier.
   NearFlash* flash() noexcept { return flash_.get(); }
 

@@ -11,7 +11,7 @@ NearFlash::Wait::Wait(NearFlash& flash)
       values(flash.reads_, flash.store_, base::Delegate<void()>::to<&Wait::on_ready>(this)) {}
 
 store::ReadResult NearFlash::read(std::string_view key, const store::ReadOptions& options,
-                                  store::Instant now, store::ItemVisitor visit) {
+                                  base::Instant now, store::ItemVisitor visit) {
   may_wait_ = restarted_ == nullptr;
   if (may_wait_ && spare_.empty()) {
     spare_.emplace_back(*this);

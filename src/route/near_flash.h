@@ -23,8 +23,8 @@ class NearFlash {
   NearFlash(local::FlashReads& reads, store::Store& store) : reads_(reads), store_(store) {}
 
   /// Works like Store::read(). If the result has `is_on_flash`, wait() may follow.
-  store::ReadResult read(std::string_view key, const store::ReadOptions& options,
-                         store::Instant now, store::ItemVisitor visit);
+  store::ReadResult read(std::string_view key, const store::ReadOptions& options, base::Instant now,
+                         store::ItemVisitor visit);
   /// Makes `restart` run when the copy of the last read() has arrived. It must call read() first.
   /// Returns false if that read has waited before, and so has to miss.
   bool wait(int client_fd, base::Callback<void()> restart);

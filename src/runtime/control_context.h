@@ -13,7 +13,7 @@
 #include "config/model.h"
 #include "net/loop.h"
 #include "net/resolver.h"
-#include "runtime/tls_watch.h"
+#include "runtime/listeners/tls_watch.h"
 
 namespace kvferry::runtime {
 

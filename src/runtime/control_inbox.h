@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "net/loop.h"
+#include "runtime/listeners/user_accounts.h"
 #include "runtime/management/stats_command.h"
-#include "runtime/pool_set.h"
+#include "runtime/pools/pool_set.h"
 #include "runtime/ring_service.h"
-#include "runtime/user_accounts.h"
 #include "runtime/worker/worker.h"
-#include "runtime/worker_set.h"
+#include "runtime/worker/worker_set.h"
 #include "stats/administration.h"
 
 namespace kvferry::runtime {

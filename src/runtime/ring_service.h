@@ -20,7 +20,7 @@
 #include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"
 #include "runtime/control_context.h"
-#include "runtime/worker_set.h"
+#include "runtime/worker/worker_set.h"
 
 namespace kvferry::runtime {
 

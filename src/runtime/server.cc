@@ -8,12 +8,12 @@
 
 #include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
-#include "runtime/cache_use.h"
-#include "runtime/descriptor_plan.h"
-#include "runtime/durable/durable_reports.h"
-#include "runtime/flash_tier.h"
+#include "runtime/listeners/descriptor_plan.h"
 #include "runtime/management/topology_routes.h"
 #include "runtime/management/traffic_routes.h"
+#include "runtime/stores/cache_use.h"
+#include "runtime/stores/durable_reports.h"
+#include "runtime/stores/flash_tier.h"
 
 namespace kvferry::runtime {
 namespace {

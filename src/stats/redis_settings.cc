@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 
-#include "config/scalar.h"
+#include "config/syntax/scalar.h"
 #include "front/redis/server_settings.h"
 
 namespace kvferry::stats {

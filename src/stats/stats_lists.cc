@@ -69,7 +69,7 @@ std::vector<int> open_descriptors() {
 struct ItemList {
   std::string& out;
   std::size_t left = 0;
-  store::WallOffset offset;
+  base::WallOffset offset;
 
   void on_item(const store::ItemView& item) {
     if (left == 0) {

@@ -25,7 +25,7 @@ struct StatsSources {
   const config::Model& settings;  // A copy that no reload changes.
   local::PrefixStats& prefixes;
   watch::Hub& watch;
-  store::Instant now;
+  base::Instant now;
 };
 
 /// Appends STAT lines and the last line. `words` is what follows `stats`: nothing, or the name of a

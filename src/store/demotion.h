@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <optional>
 
-#include "store/instant.h"
+#include "base/instant.h"
 
 namespace kvferry::store {
 
 struct DemotionScan {
-  Instant now{};
+  base::Instant now{};
   std::optional<std::uint32_t> age_seconds{};  // Values that were idle for so long move anyway.
   std::size_t room_bytes = 0;                  // What the next key and value together may have.
   std::size_t wanted_bytes = 0;                // The memory that is still to be freed.

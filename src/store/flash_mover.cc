@@ -25,7 +25,8 @@ struct FlashMover::Collector {
   char* pieces_to = nullptr;  // Not null if an item was added.
 
   void on_item(const ItemView& item) {
-    const bool is_low = item.exptime != kNever && item.exptime.total_millis() < low_ttl_end_ms;
+    const bool is_low =
+        item.exptime != base::kNever && item.exptime.total_millis() < low_ttl_end_ms;
     pieces_to = batch.add(item.key, item.value_bytes,
                           is_low ? flash::Stream::LowTtl : flash::Stream::Default);
     item.value.copy(pieces_to + item.value_bytes - item.value.size(), item.value.size());
@@ -75,7 +76,7 @@ void FlashMover::offer(flash::Batch& batch, const flash::Tuning& tuning) {
 
 void FlashMover::offer_shard(Shard& shard, flash::Batch& batch, const flash::Tuning& tuning) {
   DemotionScan scan{.now = time()};
-  if (tuning.item_age.has_value() && scan.now != kLongAgo) {
+  if (tuning.item_age.has_value() && scan.now != base::kLongAgo) {
     scan.age_seconds = static_cast<std::uint32_t>(
         std::clamp<std::int64_t>(tuning.item_age->count(), 0, INT32_MAX));
   }

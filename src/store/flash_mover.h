@@ -31,7 +31,7 @@ class FlashMover final : public flash::Owner {
   FlashMover& operator=(const FlashMover&) = delete;
   ~FlashMover();
 
-  void set_time(Instant now) noexcept { now_.store(now, std::memory_order_relaxed); }
+  void set_time(base::Instant now) noexcept { now_.store(now, std::memory_order_relaxed); }
   LoanCounts& loans() noexcept { return loans_; }
   /// Counts a hit on flash, and returns whether its value should return to memory.
   bool is_recache_due() noexcept;
@@ -52,14 +52,15 @@ class FlashMover final : public flash::Owner {
   };
   struct Collector;
 
-  Instant time() const noexcept { return now_.load(std::memory_order_relaxed); }
+  base::Instant time() const noexcept { return now_.load(std::memory_order_relaxed); }
   Shard& shard_of(const Key& key) const noexcept;
   void apply(const flash::Tuning& tuning);
   void offer_shard(Shard& shard, flash::Batch& batch, const flash::Tuning& tuning);
 
   flash::Log& log_;
   const std::span<const std::unique_ptr<Shard>> shards_;
-  std::atomic<Instant> now_{kLongAgo};  // It is kLongAgo until the first Store::maintain().
+  std::atomic<base::Instant> now_{
+      base::kLongAgo};  // It is base::kLongAgo until the first Store::maintain().
   std::atomic<std::uint32_t> recache_rate_{0};
   std::atomic<std::uint64_t> hits_{0};
   LoanCounts loans_;

@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "store/instant.h"
+#include "base/instant.h"
 #include "store/item_ref.h"
 #include "store/record.h"
 
@@ -28,7 +28,7 @@ struct ItemCopy {
   /// set_exptime().
   bool is_on_flash = false;
   std::uint32_t client_flags = 0;
-  Instant exptime = kNever;
+  base::Instant exptime = base::kNever;
   std::uint64_t value_bytes = 0;
   std::uint64_t flash_checksum = 0;  // Identifies a value on flash.
   std::string_view lent_value{};
@@ -48,7 +48,7 @@ struct ItemCopy {
 /// What is stored in the place of a copied item, besides the value.
 struct EditOptions {
   std::uint32_t client_flags = 0;
-  Instant exptime = kNever;
+  base::Instant exptime = base::kNever;
 };
 
 enum class EditStatus : std::uint8_t {

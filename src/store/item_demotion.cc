@@ -95,7 +95,7 @@ bool ItemSpace::should_wait(std::uint64_t value_bytes) noexcept {
          can_expect_demotion();
 }
 
-bool ItemSpace::compact_before_demotion(Instant now) noexcept {
+bool ItemSpace::compact_before_demotion(base::Instant now) noexcept {
   return bytes_to_demote() > 0 && compact(now);
 }
 
@@ -180,7 +180,7 @@ bool ItemSpace::relocate_without_reserve(const Slot& slot, QueueName name, unsig
          relocate(slot, name, uses);
 }
 
-bool ItemSpace::make_room_for_stub(Instant now) noexcept {
+bool ItemSpace::make_room_for_stub(base::Instant now) noexcept {
   constexpr std::size_t kStubRecordBytesMax =
       Record::total_bytes_of({kKeyBytesMax, Record::kStubBytes, true, true, true, true});
   if (has_open_room(QueueName::Main, kStubRecordBytesMax)) {

@@ -61,7 +61,7 @@ void* ItemSpace::try_acquire_frame(Purpose purpose) noexcept {
   return frame;
 }
 
-void* ItemSpace::acquire_frame(Instant now) noexcept {
+void* ItemSpace::acquire_frame(base::Instant now) noexcept {
   Walk walk;
   for (;;) {
     if (void* frame = try_acquire_frame(Purpose::Growth); frame != nullptr) {
@@ -73,7 +73,7 @@ void* ItemSpace::acquire_frame(Instant now) noexcept {
   }
 }
 
-Piece* ItemSpace::acquire_piece(Instant now) noexcept {
+Piece* ItemSpace::acquire_piece(base::Instant now) noexcept {
   Walk walk;
   for (;;) {
     if (Piece* piece = pieces_.try_acquire(); piece != nullptr) {
@@ -87,7 +87,7 @@ Piece* ItemSpace::acquire_piece(Instant now) noexcept {
   }
 }
 
-bool ItemSpace::reclaim(Walk& walk, Instant now) noexcept {
+bool ItemSpace::reclaim(Walk& walk, base::Instant now) noexcept {
   if (compact(now)) {
     return true;
   }
@@ -112,7 +112,7 @@ SegmentQueue* ItemSpace::queue_to_evict() noexcept {
   return main.segments.empty() || small.footprint_bytes() > small_max ? &small : &main;
 }
 
-bool ItemSpace::walk_next(SegmentQueue& from, Walk& walk, Instant now) noexcept {
+bool ItemSpace::walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noexcept {
   Segment* const segment = from.segments.front();
   if (segment == nullptr) {
     return false;
@@ -140,7 +140,7 @@ bool ItemSpace::walk_next(SegmentQueue& from, Walk& walk, Instant now) noexcept 
   return true;
 }
 
-void ItemSpace::judge(Record& record, bool is_forced, Instant now) noexcept {
+void ItemSpace::judge(Record& record, bool is_forced, base::Instant now) noexcept {
   const Key key(record.key());
   const Slot slot = index_.find_record(key, record);
   if (remove_if_gone(key, slot, now)) {
@@ -174,7 +174,7 @@ void ItemSpace::judge(Record& record, bool is_forced, Instant now) noexcept {
   remove(key, slot);
 }
 
-bool ItemSpace::compact(Instant now) noexcept {
+bool ItemSpace::compact(base::Instant now) noexcept {
   if (frames_available() == 0) {
     return false;
   }
@@ -182,7 +182,7 @@ bool ItemSpace::compact(Instant now) noexcept {
   return segment != nullptr && compact_segment(*segment, now);
 }
 
-bool ItemSpace::compact_segment(Segment& segment, Instant now) noexcept {
+bool ItemSpace::compact_segment(Segment& segment, base::Instant now) noexcept {
   const QueueName name = segment.queue;
   std::size_t at = Segment::kSegmentHeadBytes;
   // The segment is gone once its last record has moved, so what is left is counted here.
@@ -204,14 +204,14 @@ bool ItemSpace::compact_segment(Segment& segment, Instant now) noexcept {
   return true;
 }
 
-void ItemSpace::maintain(Instant now) noexcept {
+void ItemSpace::maintain(base::Instant now) noexcept {
   maintained_at_ = now.seconds_part();
   demand_frames_ -= (demand_frames_ + kDemandDecayDivisor - 1) / kDemandDecayDivisor;
   crawl(now);
   shrink(now);
 }
 
-void ItemSpace::crawl(Instant now) noexcept {
+void ItemSpace::crawl(base::Instant now) noexcept {
   const std::uint32_t drops = flash_items_ > 0 ? log_->drop_count() : 0;
   std::size_t walked = 0;
   for (std::size_t heads = 0; heads < kCrawlHeadsMax && walked < kCrawlSegmentsMax; ++heads) {
@@ -236,7 +236,7 @@ void ItemSpace::crawl(Instant now) noexcept {
   }
 }
 
-void ItemSpace::crawl_segment(Segment& segment, Instant now) noexcept {
+void ItemSpace::crawl_segment(Segment& segment, base::Instant now) noexcept {
   std::uint32_t exptime_min = kNoExptime;
   std::size_t at = Segment::kSegmentHeadBytes;
   for (std::size_t left = segment.live_bytes; left > 0;) {
@@ -252,7 +252,7 @@ void ItemSpace::crawl_segment(Segment& segment, Instant now) noexcept {
       ++counts_.crawler_reclaimed;
       const Key key(record.key());
       remove_if_gone(key, index_.find_record(key, record), now);
-    } else if (const Instant exptime = record.exptime(); exptime != kNever) {
+    } else if (const base::Instant exptime = record.exptime(); exptime != base::kNever) {
       exptime_min = std::min(exptime_min, exptime.get());
     }
   }
@@ -262,7 +262,7 @@ void ItemSpace::crawl_segment(Segment& segment, Instant now) noexcept {
   }
 }
 
-void ItemSpace::shrink(Instant now) noexcept {
+void ItemSpace::shrink(base::Instant now) noexcept {
   Walk walk;
   std::size_t returned = 0;
   while (frames_held_ > frames_max_ && returned < kShrinkFramesMax) {
@@ -296,7 +296,7 @@ bool ItemSpace::return_free_frame() noexcept {
 void ItemSpace::remove_all() noexcept {
   for (SegmentQueue& each : queues_) {
     Walk walk;
-    while (walk_next(each, walk, kLongAgo)) {
+    while (walk_next(each, walk, base::kLongAgo)) {
     }
   }
 }

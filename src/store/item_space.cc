@@ -31,12 +31,12 @@ ItemSpace::~ItemSpace() {
   }
 }
 
-Slot ItemSpace::find(const Key& key, Instant now) noexcept {
+Slot ItemSpace::find(const Key& key, base::Instant now) noexcept {
   const Slot slot = index_.find(key);
   return slot && !remove_if_gone(key, slot, now) ? slot : Slot{};
 }
 
-bool ItemSpace::remove_if_gone(const Key& key, const Slot& slot, Instant now) noexcept {
+bool ItemSpace::remove_if_gone(const Key& key, const Slot& slot, base::Instant now) noexcept {
   const Record& record = slot.record();
   const bool is_out = is_expired(record, now);
   if (!is_out && !is_flushed(record) && !is_lost(record)) {
@@ -58,7 +58,7 @@ bool ItemSpace::has_open_room(QueueName name, std::size_t bytes) const noexcept 
   return open != nullptr && open->room_bytes() >= bytes;
 }
 
-bool ItemSpace::make_room(QueueName name, std::size_t bytes, Instant now) noexcept {
+bool ItemSpace::make_room(QueueName name, std::size_t bytes, base::Instant now) noexcept {
   while (index_.wants_frame()) {
     void* frame = acquire_frame(now);
     if (frame == nullptr) {
@@ -92,7 +92,7 @@ Record& ItemSpace::append(QueueName name, const RecordShape& shape) noexcept {
 }
 
 Slot ItemSpace::add(const Key& key, Record& record) noexcept {
-  count_exptime_change(kNever, record.exptime());
+  count_exptime_change(base::kNever, record.exptime());
   note_exptime(record);
   return index_.insert(key, record);
 }
@@ -112,7 +112,7 @@ void ItemSpace::remove(const Key& key, const Slot& slot) noexcept {
   if (is_flushed(record)) {
     --hidden_items_;
   } else {
-    count_exptime_change(record.exptime(), kNever);
+    count_exptime_change(record.exptime(), base::kNever);
   }
   index_.erase(key, slot);
   release_value(record);
@@ -137,7 +137,8 @@ Record& ItemSpace::append_successor(Slot& slot, QueueName name, std::size_t valu
   return record;
 }
 
-Slot ItemSpace::reshape(const Key& key, Slot slot, const RecordShape& shape, Instant now) noexcept {
+Slot ItemSpace::reshape(const Key& key, Slot slot, const RecordShape& shape,
+                        base::Instant now) noexcept {
   const QueueName name = Segment::of(slot.record()).queue;
   const std::size_t bytes = Record::total_bytes_of(shape);
   if (!has_room(name, bytes)) {

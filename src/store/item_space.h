@@ -44,11 +44,11 @@ class ItemSpace {
   ~ItemSpace();
 
   /// Finds an item that is neither dead, expired nor flushed; one that is leaves now.
-  Slot find(const Key& key, Instant now) noexcept;
+  Slot find(const Key& key, base::Instant now) noexcept;
   /// Removes the item of `slot` when it has expired or was flushed; returns whether it had.
-  bool remove_if_gone(const Key& key, const Slot& slot, Instant now) noexcept;
-  bool is_expired(const Record& record, Instant now) const noexcept {
-    return record.has(kHasExptime) && has_passed(record.exptime(), now);
+  bool remove_if_gone(const Key& key, const Slot& slot, base::Instant now) noexcept;
+  bool is_expired(const Record& record, base::Instant now) const noexcept {
+    return record.has(kHasExptime) && base::has_passed(record.exptime(), now);
   }
   bool is_flushed(const Record& record) const noexcept {
     return flushed_segments_ > 0 && Segment::of(record).generation != generation_;
@@ -75,7 +75,7 @@ class ItemSpace {
   bool has_room(QueueName queue, std::size_t bytes) const noexcept;
   /// Makes has_room() true by whatever it takes; every slot and record found before may have moved
   /// or gone. False: there is no memory.
-  bool make_room(QueueName queue, std::size_t bytes, Instant now) noexcept;
+  bool make_room(QueueName queue, std::size_t bytes, base::Instant now) noexcept;
   /// Appends an empty record with the lengths of `shape`; needs has_room(). The caller fills in the
   /// rest, then calls add() or replace().
   Record& append(QueueName queue, const RecordShape& shape) noexcept;
@@ -85,27 +85,27 @@ class ItemSpace {
   void remove(const Key& key, const Slot& slot) noexcept;
   /// Moves the item of `slot` to a record of `shape`, which has more fields. Returns its slot, an
   /// empty one when there is no memory or the item went to make some.
-  Slot reshape(const Key& key, Slot slot, const RecordShape& shape, Instant now) noexcept;
+  Slot reshape(const Key& key, Slot slot, const RecordShape& shape, base::Instant now) noexcept;
   /// Moves the item of `slot` to a record for a value of `value_bytes`, which the caller fills in,
   /// and releases its old value. REQUIRES: `queue` has room.
   Record& append_successor(Slot& slot, QueueName queue, std::size_t value_bytes) noexcept;
   /// Changes the exptime in place. `record` must have the field.
-  void set_exptime(Record& record, Instant exptime) noexcept {
-    const Instant before = record.exptime();
+  void set_exptime(Record& record, base::Instant exptime) noexcept {
+    const base::Instant before = record.exptime();
     record.set_exptime(exptime);
     count_exptime_change(before, exptime);
     note_exptime(record);
   }
   /// Call after `record`, whose exptime was `before`, was overwritten by an item of the same
   /// length.
-  void note_overwritten(Record& record, Instant before) noexcept {
+  void note_overwritten(Record& record, base::Instant before) noexcept {
     count_exptime_change(before, record.exptime());
     note_exptime(record);
     ++counts_.total_items;
   }
 
   /// A piece, or null when there is no memory for it.
-  Piece* acquire_piece(Instant now) noexcept;
+  Piece* acquire_piece(base::Instant now) noexcept;
   void release_chain(Piece* first) noexcept;
   /// Releases the chain when its item is gone and `first` has no reader any more.
   void drop_reader(Piece* first) noexcept;
@@ -113,7 +113,7 @@ class ItemSpace {
   /// Hides everything stored so far.
   void flush() noexcept;
   /// Frees what is dead, within a bound; gives frames above the limit back.
-  void maintain(Instant now) noexcept;
+  void maintain(base::Instant now) noexcept;
   void set_frames_max(std::size_t frames_max);
   std::size_t frames_max() const noexcept { return frames_max_; }
 
@@ -126,14 +126,14 @@ class ItemSpace {
   /// See Store::should_wait().
   bool should_wait(std::uint64_t value_bytes) noexcept;
   /// Compacts one segment if memory is short. Returns whether it did.
-  bool compact_before_demotion(Instant now) noexcept;
+  bool compact_before_demotion(base::Instant now) noexcept;
   /// Starts a search at the oldest movable value. Only one search may run at a time.
   void begin_demotion(DemotionScan& scan) noexcept;
   /// Looks at the next value, and returns its record if it should move. The lock may be released
   /// between two calls.
   const Record* select_for_demotion(DemotionScan& scan) noexcept;
   /// Works like make_room() for any stub in Main, but may use a reserved frame.
-  bool make_room_for_stub(Instant now) noexcept;
+  bool make_room_for_stub(base::Instant now) noexcept;
   /// Completes a new record as a stub, which takes over `entry`.
   void make_stub(Record& record, const flash::Entry& entry) noexcept;
 
@@ -161,9 +161,9 @@ class ItemSpace {
     Segment::of(record).note_exptime(record.exptime());
   }
   /// An item that does not exist counts as kNever.
-  void count_exptime_change(Instant before, Instant after) noexcept {
-    expiring_items_ += after != kNever ? 1 : 0;
-    expiring_items_ -= before != kNever ? 1 : 0;
+  void count_exptime_change(base::Instant before, base::Instant after) noexcept {
+    expiring_items_ += after != base::kNever ? 1 : 0;
+    expiring_items_ -= before != base::kNever ? 1 : 0;
   }
 
   // Frames.
@@ -174,10 +174,10 @@ class ItemSpace {
   std::size_t frames_reserved() const noexcept;
   std::size_t frames_available() const noexcept;
   void* try_acquire_frame(Purpose purpose) noexcept;
-  void* acquire_frame(Instant now) noexcept;
+  void* acquire_frame(base::Instant now) noexcept;
   void keep_frame(void* frame) noexcept;
   bool return_free_frame() noexcept;
-  bool reclaim(Walk& walk, Instant now) noexcept;
+  bool reclaim(Walk& walk, base::Instant now) noexcept;
 
   // The log.
   bool has_open_room(QueueName name, std::size_t bytes) const noexcept;
@@ -208,13 +208,13 @@ class ItemSpace {
 
   // Who has to go.
   SegmentQueue* queue_to_evict() noexcept;
-  bool walk_next(SegmentQueue& from, Walk& walk, Instant now) noexcept;
-  void judge(Record& record, bool is_forced, Instant now) noexcept;
-  bool compact(Instant now) noexcept;
-  bool compact_segment(Segment& segment, Instant now) noexcept;
-  void crawl(Instant now) noexcept;
-  void crawl_segment(Segment& segment, Instant now) noexcept;
-  void shrink(Instant now) noexcept;
+  bool walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noexcept;
+  void judge(Record& record, bool is_forced, base::Instant now) noexcept;
+  bool compact(base::Instant now) noexcept;
+  bool compact_segment(Segment& segment, base::Instant now) noexcept;
+  void crawl(base::Instant now) noexcept;
+  void crawl_segment(Segment& segment, base::Instant now) noexcept;
+  void shrink(base::Instant now) noexcept;
   void remove_all() noexcept;
 
   FramePool& frames_;

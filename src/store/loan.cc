@@ -35,7 +35,7 @@ Loan::~Loan() {
   }
 }
 
-std::optional<flash::Entry> Loan::locate(const Key& key, Instant now) {
+std::optional<flash::Entry> Loan::locate(const Key& key, base::Instant now) {
   const std::size_t slot = LoanCounts::slot_of(key);
   const std::uint64_t bit = std::uint64_t{1} << slot % kWordBits;
   if ((counted_[slot / kWordBits] & bit) == 0) {

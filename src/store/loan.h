@@ -20,8 +20,8 @@
 #include <optional>
 #include <string_view>
 
+#include "base/instant.h"
 #include "flash/entry.h"
-#include "store/instant.h"
 #include "store/key.h"
 
 namespace kvferry::store {
@@ -55,7 +55,7 @@ class Loan {
   ~Loan();
 
   /// Works like Store::locate(), and keeps a value of `key` that is in memory there.
-  std::optional<flash::Entry> locate(const Key& key, Instant now);
+  std::optional<flash::Entry> locate(const Key& key, base::Instant now);
 
   /// Asks the lenders of this thread's loans, the innermost first.
   static std::optional<std::string_view> borrow(const flash::Entry& entry) noexcept;

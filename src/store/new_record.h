@@ -11,7 +11,7 @@ namespace kvferry::store {
 
 struct Shard::NewRecord {
   std::uint32_t client_flags = 0;
-  Instant exptime = kNever;
+  base::Instant exptime = base::kNever;
   std::uint64_t cas = 0;
   std::uint8_t marks = 0;  // Of kItemMarks.
   std::uint64_t value_bytes = 0;
@@ -20,7 +20,7 @@ struct Shard::NewRecord {
 
   RecordShape shape(const Key& key) const noexcept {
     return {key.bytes.size(),   static_cast<std::size_t>(value_bytes),
-            client_flags != 0,  exptime != kNever,
+            client_flags != 0,  exptime != base::kNever,
             cas >= kWideCasMin, exptime.millis_part() != 0};
   }
 };

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "base/delegate.h"
+#include "base/instant.h"
 #include "flash/entry.h"
-#include "store/instant.h"
 #include "store/item_ref.h"
 
 namespace kvferry::store {
@@ -27,8 +27,8 @@ struct ItemView {
   std::uint32_t value_bytes = 0;  // Pieces included.
   std::uint32_t client_flags = 0;
   std::uint32_t idle_seconds = 0;  // Since the access before this one.
-  Instant exptime{};               // After this read; exptime_before: before it.
-  Instant exptime_before{};
+  base::Instant exptime{};         // After this read; exptime_before: before it.
+  base::Instant exptime_before{};
   bool is_large = false;
   bool is_new = false;       // This read has made it.
   bool was_fetched = false;  // Before this read.
@@ -57,11 +57,11 @@ struct ReadOptions {
   bool is_leasing = false;                 // Takes part in stale and win; plain reads do not.
   bool recache_sees_exptime = false;       // recache_below compares with the new exptime.
   bool needs_value = true;                 // If false, an item on flash is a hit too.
-  std::optional<Instant> exptime{};        // Set it.
-  std::optional<Instant> vivify{};         // On a miss: create an empty item with this exptime.
-  std::optional<Instant> recache_below{};  // Win when the item would be gone before.
-  std::uint64_t vivify_cas = 0;            // 0: the next one.
-  bool is_base64_key = false;              // Of an item made by vivify.
+  std::optional<base::Instant> exptime{};  // Set it.
+  std::optional<base::Instant> vivify{};   // On a miss: create an empty item with this exptime.
+  std::optional<base::Instant> recache_below{};  // Win when the item would be gone before.
+  std::uint64_t vivify_cas = 0;                  // 0: the next one.
+  bool is_base64_key = false;                    // Of an item made by vivify.
 };
 
 enum class ReadStatus : std::uint8_t { Hit, Created, Miss, NoMemory };
@@ -78,10 +78,10 @@ struct StoreOptions {
   bool may_invalidate = false;   // Cas with a lower number stores, and marks as stale.
   bool is_base64_key = false;
   std::uint32_t client_flags = 0;
-  Instant exptime = kNever;
+  base::Instant exptime = base::kNever;
   std::uint64_t compare_cas = 0;
-  std::uint64_t new_cas = 0;        // 0: the next one.
-  std::optional<Instant> vivify{};  // Append and Prepend on a miss: create with this exptime.
+  std::uint64_t new_cas = 0;              // 0: the next one.
+  std::optional<base::Instant> vivify{};  // Append and Prepend on a miss: create with this exptime.
   // These restore the lease state of a saved item, as ItemView reported it.
   bool is_stale = false;
   bool was_won = false;
@@ -101,9 +101,9 @@ struct DeleteOptions {
   bool is_invalidation = false;  // Mark as stale instead of deleting.
   bool is_clearing = false;      // Empty the value instead of deleting.
   std::uint64_t compare_cas = 0;
-  std::uint64_t new_cas = 0;         // 0: the next one (invalidation), or the old one (clearing).
-  std::optional<Instant> exptime{};  // With invalidation or clearing.
-  std::uint32_t client_flags = 0;    // With clearing.
+  std::uint64_t new_cas = 0;  // 0: the next one (invalidation), or the old one (clearing).
+  std::optional<base::Instant> exptime{};  // With invalidation or clearing.
+  std::uint32_t client_flags = 0;          // With clearing.
 };
 enum class DeleteStatus : std::uint8_t { Done, NotFound, Exists, NoMemory };
 struct DeleteResult {
@@ -119,9 +119,9 @@ struct ArithOptions {
   std::uint64_t delta = 1;
   std::uint64_t initial = 0;
   std::uint64_t compare_cas = 0;
-  std::uint64_t new_cas = 0;         // 0: the next one.
-  std::optional<Instant> exptime{};  // Set it, on a hit.
-  std::optional<Instant> vivify{};   // On a miss: create with `initial` and this exptime.
+  std::uint64_t new_cas = 0;               // 0: the next one.
+  std::optional<base::Instant> exptime{};  // Set it, on a hit.
+  std::optional<base::Instant> vivify{};   // On a miss: create with `initial` and this exptime.
 };
 enum class ArithStatus : std::uint8_t { Done, Created, NotFound, Exists, NonNumeric, NoMemory };
 struct ArithResult {
@@ -130,8 +130,8 @@ struct ArithResult {
   bool is_on_flash = false;  // With NonNumeric: the value is on flash and was not lent.
   std::uint64_t number = 0;
   std::uint64_t cas = 0;
-  Instant exptime{};
-  Instant exptime_before{};
+  base::Instant exptime{};
+  base::Instant exptime_before{};
 };
 
 enum class TouchStatus : std::uint8_t { Done, NotFound, NoMemory };
@@ -147,7 +147,7 @@ struct EvictedItem {
   std::string_view key;
   std::uint32_t value_bytes = 0;
   std::uint32_t idle_seconds = 0;
-  Instant exptime{};
+  base::Instant exptime{};
   bool was_fetched = false;
 };
 
@@ -156,7 +156,7 @@ class EvictionObserver {
  public:
   virtual bool wants() const noexcept = 0;
   /// `now` is that of the operation that needed the memory.
-  virtual void on_evicted(const EvictedItem& item, Instant now) noexcept = 0;
+  virtual void on_evicted(const EvictedItem& item, base::Instant now) noexcept = 0;
 
  protected:
   ~EvictionObserver() = default;

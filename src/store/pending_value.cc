@@ -16,7 +16,7 @@ void PendingValue::begin(Shard& shard, std::uint64_t value_bytes) noexcept {
   pieces_missing_ = (value_bytes + kPieceBytes - 1) / kPieceBytes;
 }
 
-bool PendingValue::append(std::string_view bytes, Instant now) {
+bool PendingValue::append(std::string_view bytes, base::Instant now) {
   KVF_CHECK(bytes.size() <= missing_bytes());
   while (!bytes.empty()) {
     if ((last_ == nullptr || last_bytes_ == kPieceBytes) && !add_piece(now)) {
@@ -31,7 +31,7 @@ bool PendingValue::append(std::string_view bytes, Instant now) {
   return true;
 }
 
-bool PendingValue::add_piece(Instant now) {
+bool PendingValue::add_piece(base::Instant now) {
   if (spare_ == nullptr) {
     const auto count = static_cast<std::size_t>(std::min<std::uint64_t>(kBatch, pieces_missing_));
     spare_ = shard_->acquire_pieces(count, now);

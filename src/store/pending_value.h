@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "store/instant.h"
+#include "base/instant.h"
 #include "store/piece_set.h"
 
 namespace kvferry::store {
@@ -34,7 +34,7 @@ class PendingValue {
   void begin(Shard& shard, std::uint64_t value_bytes) noexcept;
   /// Takes the next bytes, at most missing_bytes(). False: no memory; what was taken is kept until
   /// drop().
-  bool append(std::string_view bytes, Instant now);
+  bool append(std::string_view bytes, base::Instant now);
   void drop() noexcept;
 
   std::uint64_t value_bytes() const noexcept { return value_bytes_; }
@@ -56,7 +56,7 @@ class PendingValue {
 
   bool has_rest() const noexcept { return value_bytes_ % kPieceBytes != 0; }
   void swap(PendingValue& other) noexcept;
-  bool add_piece(Instant now);
+  bool add_piece(base::Instant now);
 
   Shard* shard_ = nullptr;
   Piece* first_ = nullptr;

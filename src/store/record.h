@@ -28,8 +28,8 @@
 #include <cstring>
 #include <string_view>
 
+#include "base/instant.h"
 #include "flash/entry.h"
-#include "store/instant.h"
 #include "store/key.h"
 #include "store/piece_set.h"
 
@@ -127,14 +127,14 @@ class Record {
   }
 
   /// Seconds since the last access. 0 also when the clock has been set back, by up to a day.
-  std::uint32_t idle_seconds(Instant now) const noexcept {
+  std::uint32_t idle_seconds(base::Instant now) const noexcept {
     constexpr std::uint32_t kBackMax = 86'400;
     const std::uint32_t used_at =
         used_at_[0] | std::uint32_t{used_at_[1]} << 8 | std::uint32_t{used_at_[2]} << 16;
     const std::uint32_t idle = (now.seconds_part() - used_at) & kUsedAtMask;
     return idle <= kUsedAtMask - kBackMax ? idle : 0;
   }
-  void set_used_at(Instant now) noexcept {
+  void set_used_at(base::Instant now) noexcept {
     const std::uint32_t seconds = now.seconds_part();
     used_at_ = {static_cast<std::uint8_t>(seconds), static_cast<std::uint8_t>(seconds >> 8),
                 static_cast<std::uint8_t>(seconds >> 16)};
@@ -174,9 +174,9 @@ class Record {
   std::size_t footprint_bytes() const noexcept { return total_bytes() + pieces_bytes(); }
 
   std::uint32_t client_flags() const noexcept { return has(kHasFlags) ? word_at(flags_at()) : 0; }
-  Instant exptime() const noexcept {
+  base::Instant exptime() const noexcept {
     if (!has(kHasExptime)) {
-      return kNever;
+      return base::kNever;
     }
     std::uint16_t millis = 0;
     if (has_millis()) {
@@ -186,7 +186,7 @@ class Record {
   }
   /// The record must have the field.
   void set_client_flags(std::uint32_t flags) noexcept { set_word_at(flags_at(), flags); }
-  void set_exptime(Instant exptime) noexcept {
+  void set_exptime(base::Instant exptime) noexcept {
     set_word_at(exptime_at(), exptime.seconds_part());
     if (has_millis()) {
       const std::uint16_t millis = exptime.millis_part();
@@ -194,7 +194,7 @@ class Record {
     }
   }
   /// Whether the record has the fields that set_exptime() needs for `exptime`.
-  bool fits_exptime(Instant exptime) const noexcept {
+  bool fits_exptime(base::Instant exptime) const noexcept {
     return has(kHasExptime) && (has_millis() || exptime.millis_part() == 0);
   }
 

@@ -44,8 +44,8 @@ struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
   }
   std::size_t room_bytes() const noexcept { return kFrameBytes - end_bytes; }
   /// Keeps the bound when a record gets an exptime.
-  void note_exptime(Instant exptime) noexcept {
-    if (exptime != kNever && exptime.get() < exptime_min) {
+  void note_exptime(base::Instant exptime) noexcept {
+    if (exptime != base::kNever && exptime.get() < exptime_min) {
       exptime_min = exptime.get();
     }
   }

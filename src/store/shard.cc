@@ -7,8 +7,8 @@ namespace kvferry::store {
 namespace {
 
 bool needs_recache(const ItemView& view, const ReadOptions& options) {
-  const Instant compared = options.recache_sees_exptime ? view.exptime : view.exptime_before;
-  return options.recache_below.has_value() && compared != kNever &&
+  const base::Instant compared = options.recache_sees_exptime ? view.exptime : view.exptime_before;
+  return options.recache_below.has_value() && compared != base::kNever &&
          compared < *options.recache_below;
 }
 
@@ -19,14 +19,14 @@ Shard::Shard(FramePool& frames, const ShardOptions& options)
       cas_next_(options.cas_first),
       cas_step_(options.cas_step) {}
 
-void Shard::on_time(Instant now) {
-  if (flush_at_ != kNever && flush_at_ <= now) [[unlikely]] {
-    flush_at_ = kNever;
+void Shard::on_time(base::Instant now) {
+  if (flush_at_ != base::kNever && flush_at_ <= now) [[unlikely]] {
+    flush_at_ = base::kNever;
     space_.flush();
   }
 }
 
-Slot Shard::find(const Key& key, Instant now, Miss& miss) {
+Slot Shard::find(const Key& key, base::Instant now, Miss& miss) {
   const Slot slot = space_.index().find(key);
   if (!slot) {
     miss = Miss::Absent;
@@ -56,13 +56,13 @@ std::uint64_t Shard::cas_or_next(std::uint64_t wanted) {
   return cas;
 }
 
-void Shard::use(Slot& slot, Instant now) {
+void Shard::use(Slot& slot, base::Instant now) {
   slot.add_use();
   slot.record().set_used_at(now);
 }
 
-ItemView Shard::view_of(const Record& record, Instant now) {
-  const Instant exptime = record.exptime();
+ItemView Shard::view_of(const Record& record, base::Instant now) {
+  const base::Instant exptime = record.exptime();
   ItemView view{
       .key = record.key(),
       .value = record.inline_value(),
@@ -89,7 +89,8 @@ ItemView Shard::view_of(const Record& record, Instant now) {
   return view;
 }
 
-ReadResult Shard::read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit) {
+ReadResult Shard::read(const Key& key, const ReadOptions& options, base::Instant now,
+                       ItemVisitor visit) {
   const ShardGuard guard(lock_);
   on_time(now);
   ReadResult result;
@@ -114,7 +115,8 @@ ReadResult Shard::read(const Key& key, const ReadOptions& options, Instant now, 
     return result;
   }
 
-  const Instant exptime_before = slot.record().has(kHasExptime) ? slot.record().exptime() : kNever;
+  const base::Instant exptime_before =
+      slot.record().has(kHasExptime) ? slot.record().exptime() : base::kNever;
   if (options.exptime.has_value() && result.status == ReadStatus::Hit) {
     slot = give_exptime(key, slot, *options.exptime, now);
     if (!slot) {
@@ -151,7 +153,7 @@ bool Shard::prefetch(const Key& key, unsigned step) {
   return has_next_step;
 }
 
-TouchStatus Shard::touch(const Key& key, Instant exptime, Instant now) {
+TouchStatus Shard::touch(const Key& key, base::Instant exptime, base::Instant now) {
   const ReadResult result = read(key, ReadOptions{.exptime = exptime}, now, ItemVisitor{});
   switch (result.status) {
     case ReadStatus::Miss:
@@ -165,8 +167,8 @@ TouchStatus Shard::touch(const Key& key, Instant exptime, Instant now) {
   return TouchStatus::Done;
 }
 
-Slot Shard::give_exptime(const Key& key, Slot slot, Instant exptime, Instant now) {
-  if (!slot.record().has(kHasExptime) && exptime == kNever) {
+Slot Shard::give_exptime(const Key& key, Slot slot, base::Instant exptime, base::Instant now) {
+  if (!slot.record().has(kHasExptime) && exptime == base::kNever) {
     return slot;
   }
   space_.watches().note_change(key);
@@ -181,14 +183,14 @@ Slot Shard::give_exptime(const Key& key, Slot slot, Instant exptime, Instant now
       if (!slot) {
         return slot;
       }
-      exptime = Instant{exptime.get()};
+      exptime = base::Instant{exptime.get()};
     }
   }
   space_.set_exptime(slot.record(), exptime);
   return slot;
 }
 
-Slot Shard::give_cas(const Key& key, Slot slot, std::uint64_t cas, Instant now) {
+Slot Shard::give_cas(const Key& key, Slot slot, std::uint64_t cas, base::Instant now) {
   space_.watches().note_change(key);
   if (!slot.record().fits_cas(cas)) {
     RecordShape shape = slot.record().shape();
@@ -201,7 +203,7 @@ Slot Shard::give_cas(const Key& key, Slot slot, std::uint64_t cas, Instant now) 
   return slot;
 }
 
-DeleteResult Shard::remove(const Key& key, const DeleteOptions& options, Instant now) {
+DeleteResult Shard::remove(const Key& key, const DeleteOptions& options, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
@@ -226,7 +228,7 @@ DeleteResult Shard::remove(const Key& key, const DeleteOptions& options, Instant
     const bool keeps_cas = options.new_cas == 0;
     slot = put(key, slot,
                NewRecord{.client_flags = options.client_flags,
-                         .exptime = options.exptime.value_or(kNever),
+                         .exptime = options.exptime.value_or(base::kNever),
                          .cas = keeps_cas ? old.cas() : cas_or_next(options.new_cas),
                          .marks = static_cast<std::uint8_t>(old.item_marks() & kBase64Key)},
                now);
@@ -246,7 +248,7 @@ DeleteResult Shard::remove(const Key& key, const DeleteOptions& options, Instant
   return DeleteResult{.status = DeleteStatus::Done, .is_base64_key = is_base64_key};
 }
 
-Piece* Shard::acquire_pieces(std::size_t count, Instant now) {
+Piece* Shard::acquire_pieces(std::size_t count, base::Instant now) {
   const ShardGuard guard(lock_);
   Piece* chain = nullptr;
   for (std::size_t i = 0; i < count; ++i) {
@@ -289,7 +291,7 @@ void ItemRef::release() noexcept {
   }
 }
 
-bool Shard::visit_bucket(std::size_t number, Instant now, ItemVisitor visit) {
+bool Shard::visit_bucket(std::size_t number, base::Instant now, ItemVisitor visit) {
   const ShardGuard guard(lock_);
   on_time(now);
   Index& index = space_.index();
@@ -309,7 +311,7 @@ std::size_t Shard::bucket_count() {
   return space_.index().bucket_count();
 }
 
-void Shard::watch(KeyWatch& watch, Instant now) {
+void Shard::watch(KeyWatch& watch, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   space_.find(watch.key(), now);  // An item whose time has come already leaves before.
@@ -321,7 +323,7 @@ void Shard::unwatch(KeyWatch& watch) {
   space_.watches().remove(watch);
 }
 
-bool Shard::has_changed(const KeyWatch& watch, Instant now) {
+bool Shard::has_changed(const KeyWatch& watch, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   space_.find(watch.key(), now);
@@ -333,20 +335,20 @@ void Shard::set_observer(EvictionObserver* observer) {
   space_.set_observer(observer);
 }
 
-void Shard::flush(Instant when, Instant now) {
+void Shard::flush(base::Instant when, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
-  flush_at_ = when == kNever ? kLongAgo : when;
+  flush_at_ = when == base::kNever ? base::kLongAgo : when;
   on_time(now);
 }
 
-Instant Shard::pending_flush(Instant now) {
+base::Instant Shard::pending_flush(base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   return flush_at_;
 }
 
-void Shard::maintain(Instant now) {
+void Shard::maintain(base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   space_.maintain(now);

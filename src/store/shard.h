@@ -30,64 +30,66 @@ class alignas(64) Shard {
  public:
   Shard(FramePool& frames, const ShardOptions& options);
 
-  ReadResult read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit);
-  TouchStatus touch(const Key& key, Instant exptime, Instant now);
+  ReadResult read(const Key& key, const ReadOptions& options, base::Instant now, ItemVisitor visit);
+  TouchStatus touch(const Key& key, base::Instant exptime, base::Instant now);
   /// `value` is at most kInlineBytesMax long; nullopt when old and new value together are longer
   /// (append, prepend): the caller joins them without the lock.
   std::optional<StoreResult> store(const Key& key, const StoreOptions& options,
-                                   std::string_view value, Instant now);
+                                   std::string_view value, base::Instant now);
   /// Stores a large value, which is filled; takes its pieces when it does. nullopt: as above.
   std::optional<StoreResult> store(const Key& key, const StoreOptions& options, PendingValue& value,
-                                   Instant now);
-  DeleteResult remove(const Key& key, const DeleteOptions& options, Instant now);
-  ArithResult add_delta(const Key& key, const ArithOptions& options, Instant now);
+                                   base::Instant now);
+  DeleteResult remove(const Key& key, const DeleteOptions& options, base::Instant now);
+  ArithResult add_delta(const Key& key, const ArithOptions& options, base::Instant now);
 
   // For store/store.h, which says more.
 
   /// Calls Index::prefetch(). It returns false instead of waiting for the lock.
   bool prefetch(const Key& key, unsigned step);
-  void copy(const Key& key, Instant now, ItemCopy& copy);
+  void copy(const Key& key, base::Instant now, ItemCopy& copy);
   /// `value` is at most kInlineBytesMax long.
   EditStatus replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
-                     std::string_view value, Instant now);
+                     std::string_view value, base::Instant now);
   /// Takes the pieces of `value`, which is filled, when it is Done.
   EditStatus replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
-                     PendingValue& value, Instant now);
-  EditStatus remove_copied(const Key& key, const ItemCopy& copy, Instant now);
-  EditStatus set_exptime(const Key& key, const ItemCopy& copy, Instant exptime, Instant now);
+                     PendingValue& value, base::Instant now);
+  EditStatus remove_copied(const Key& key, const ItemCopy& copy, base::Instant now);
+  EditStatus set_exptime(const Key& key, const ItemCopy& copy, base::Instant exptime,
+                         base::Instant now);
 
   /// What append and prepend to a large value start from.
   struct JoinBase {
     StoreStatus status = StoreStatus::Stored;  // Not Stored: the operation ends with this.
     ItemCopy item;
   };
-  void begin_join(const Key& key, const StoreOptions& options, Instant now, JoinBase& base);
+  void begin_join(const Key& key, const StoreOptions& options, base::Instant now, JoinBase& base);
   /// Stores `joined` if the item still is what `base` says; nullopt: it is not, begin again.
   std::optional<StoreResult> finish_join(const Key& key, const StoreOptions& options,
-                                         const JoinBase& base, PendingValue& joined, Instant now);
+                                         const JoinBase& base, PendingValue& joined,
+                                         base::Instant now);
 
   /// A chain of up to `count` pieces, or null when there is no memory.
-  Piece* acquire_pieces(std::size_t count, Instant now);
+  Piece* acquire_pieces(std::size_t count, base::Instant now);
   void release_pieces(Piece* first);
   void drop_reader(Piece* first);
   /// Called under the lock, by a visitor.
   static ItemRef pin(Shard& shard, Piece* first) noexcept;
 
   /// Shows the live items of bucket `number` of the index; false when there is no such bucket.
-  bool visit_bucket(std::size_t number, Instant now, ItemVisitor visit);
+  bool visit_bucket(std::size_t number, base::Instant now, ItemVisitor visit);
   std::size_t bucket_count();
-  void watch(KeyWatch& watch, Instant now);
+  void watch(KeyWatch& watch, base::Instant now);
   void unwatch(KeyWatch& watch);
-  bool has_changed(const KeyWatch& watch, Instant now);
+  bool has_changed(const KeyWatch& watch, base::Instant now);
   /// Keeps all but this thread out until let_go(). Returns false if it does so already.
   bool hold() { return lock_.hold(); }
   void let_go() { lock_.let_go(); }
   void set_observer(EvictionObserver* observer);
 
   /// Hides everything stored so far, at `when`; kNever or what has passed: now.
-  void flush(Instant when, Instant now);
-  Instant pending_flush(Instant now);
-  void maintain(Instant now);
+  void flush(base::Instant when, base::Instant now);
+  base::Instant pending_flush(base::Instant now);
+  void maintain(base::Instant now);
   void set_frames_max(std::size_t frames_max);
   std::size_t frames_max();
   StoreStats stats();
@@ -101,15 +103,15 @@ class alignas(64) Shard {
 
   void set_flash(flash::Log& log, std::uint64_t value_bytes_min);
   bool should_wait(std::uint64_t value_bytes);
-  std::optional<flash::Entry> locate(const Key& key, Instant now);
+  std::optional<flash::Entry> locate(const Key& key, base::Instant now);
   /// Works like read(), but takes the value of a stub from this thread's loan.
-  ReadResult read_or_borrow(const Key& key, const ReadOptions& options, Instant now,
+  ReadResult read_or_borrow(const Key& key, const ReadOptions& options, base::Instant now,
                             ItemVisitor visit);
   void discard(const Key& key, const flash::Entry& entry);
   /// `rest` is what lies in the record. A large value also has `pieces`, which Done takes.
   RestoreStatus restore(const Key& key, const flash::Entry& entry, std::string_view rest,
-                        PendingValue* pieces, Instant now);
-  bool adopt(const Key& key, const ItemView& item, const flash::Entry& entry, Instant now);
+                        PendingValue* pieces, base::Instant now);
+  bool adopt(const Key& key, const ItemView& item, const flash::Entry& entry, base::Instant now);
 
   struct WrittenValue {
     std::string_view bytes;
@@ -117,13 +119,15 @@ class alignas(64) Shard {
     flash::Entry entry;
   };
   enum class Demotion : std::uint8_t { Done, Refused, OnLoan };
-  bool compact_before_demotion(Instant now);
+  bool compact_before_demotion(base::Instant now);
   void begin_demotion(DemotionScan& scan);
   /// Shows the next value if it should move.
   void step_demotion(DemotionScan& scan, ItemVisitor visit);
   /// Replaces the value of `key` with a stub, if it is still the one that was written.
-  Demotion demote(const Key& key, const WrittenValue& value, const LoanCounts& loans, Instant now);
-  flash::Claim claim(const Key& key, const flash::Entry& entry, bool drops_unread, Instant now);
+  Demotion demote(const Key& key, const WrittenValue& value, const LoanCounts& loans,
+                  base::Instant now);
+  flash::Claim claim(const Key& key, const flash::Entry& entry, bool drops_unread,
+                     base::Instant now);
   bool relocate_on_flash(const Key& key, const flash::Entry& entry, const flash::Location& to);
 
  private:
@@ -135,44 +139,46 @@ class alignas(64) Shard {
   };
   struct NewRecord;
 
-  void on_time(Instant now) KVF_REQUIRES(lock_);
-  Slot find(const Key& key, Instant now, Miss& miss) KVF_REQUIRES(lock_);
+  void on_time(base::Instant now) KVF_REQUIRES(lock_);
+  Slot find(const Key& key, base::Instant now, Miss& miss) KVF_REQUIRES(lock_);
   std::uint64_t cas_or_next(std::uint64_t wanted) KVF_REQUIRES(lock_);
-  void use(Slot& slot, Instant now) KVF_REQUIRES(lock_);
+  void use(Slot& slot, base::Instant now) KVF_REQUIRES(lock_);
   static Decision decide(const Record* old, const StoreOptions& options);
   /// Puts `item` in the place of what `slot` holds, or anew; empty: no memory. Nothing of `item`
   /// may lie in the store.
-  Slot put(const Key& key, Slot slot, const NewRecord& item, Instant now) KVF_REQUIRES(lock_);
-  static void fill(Record& record, const Key& key, const NewRecord& item, Instant now);
-  Slot give_exptime(const Key& key, Slot slot, Instant exptime, Instant now) KVF_REQUIRES(lock_);
-  Slot give_cas(const Key& key, Slot slot, std::uint64_t cas, Instant now) KVF_REQUIRES(lock_);
-  ItemView view_of(const Record& record, Instant now);
+  Slot put(const Key& key, Slot slot, const NewRecord& item, base::Instant now) KVF_REQUIRES(lock_);
+  static void fill(Record& record, const Key& key, const NewRecord& item, base::Instant now);
+  Slot give_exptime(const Key& key, Slot slot, base::Instant exptime, base::Instant now)
+      KVF_REQUIRES(lock_);
+  Slot give_cas(const Key& key, Slot slot, std::uint64_t cas, base::Instant now)
+      KVF_REQUIRES(lock_);
+  ItemView view_of(const Record& record, base::Instant now);
   void fill_copy(const Record& record, ItemCopy& copy) KVF_REQUIRES(lock_);
   static bool has_same_value(const Record& record, const ItemCopy& copy);
   static bool is_same(const Slot& slot, const ItemCopy& copy);
   EditStatus edit(const Key& key, const ItemCopy& copy, const EditOptions& options, NewRecord item,
-                  Instant now);
+                  base::Instant now);
   /// What is stored when `decision` says so: the options, and what is kept of `old`.
   static NewRecord new_record(const Record* old, const StoreOptions& options,
                               const Decision& decision);
   StoreResult finish(const Key& key, Slot slot, NewRecord& item, const StoreOptions& options,
-                     Instant now) KVF_REQUIRES(lock_);
+                     base::Instant now) KVF_REQUIRES(lock_);
   StoreResult refuse(Slot slot, const StoreOptions& options, const Decision& decision,
-                     std::uint64_t value_bytes, Instant now) KVF_REQUIRES(lock_);
-  ArithResult create_number(const Key& key, const ArithOptions& options, Instant exptime,
-                            Instant now) KVF_REQUIRES(lock_);
+                     std::uint64_t value_bytes, base::Instant now) KVF_REQUIRES(lock_);
+  ArithResult create_number(const Key& key, const ArithOptions& options, base::Instant exptime,
+                            base::Instant now) KVF_REQUIRES(lock_);
   ArithResult write_number(const Key& key, Slot slot, const ArithOptions& options,
-                           std::uint64_t number, Instant now) KVF_REQUIRES(lock_);
+                           std::uint64_t number, base::Instant now) KVF_REQUIRES(lock_);
 
   /// Brings the lent value of a stub back for add_delta(). Returns nothing if it did.
-  std::optional<ArithResult> restore_number(const Key& key, Slot& slot, Instant now)
+  std::optional<ArithResult> restore_number(const Key& key, Slot& slot, base::Instant now)
       KVF_REQUIRES(lock_);
   RestoreStatus restore_locked(const Key& key, const flash::Entry& entry, std::string_view rest,
-                               Piece* pieces, Instant now) KVF_REQUIRES(lock_);
+                               Piece* pieces, base::Instant now) KVF_REQUIRES(lock_);
 
   ShardLock lock_;
   ItemSpace space_ KVF_GUARDED_BY(lock_);
-  Instant flush_at_ KVF_GUARDED_BY(lock_) = kNever;
+  base::Instant flush_at_ KVF_GUARDED_BY(lock_) = base::kNever;
   std::uint64_t cas_next_ KVF_GUARDED_BY(lock_);
   const std::uint64_t cas_step_;
 };

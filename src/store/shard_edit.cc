@@ -50,7 +50,7 @@ bool Shard::is_same(const Slot& slot, const ItemCopy& copy) {
          has_same_value(record, copy);
 }
 
-void Shard::copy(const Key& key, Instant now, ItemCopy& copy) {
+void Shard::copy(const Key& key, base::Instant now, ItemCopy& copy) {
   copy.pieces.release();  // Takes the lock itself.
   copy.is_found = false;
   copy.is_on_flash = false;
@@ -67,13 +67,13 @@ void Shard::copy(const Key& key, Instant now, ItemCopy& copy) {
 }
 
 EditStatus Shard::replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
-                          std::string_view value, Instant now) {
+                          std::string_view value, base::Instant now) {
   return edit(key, copy, options, NewRecord{.value_bytes = value.size(), .inline_value = value},
               now);
 }
 
 EditStatus Shard::replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
-                          PendingValue& value, Instant now) {
+                          PendingValue& value, base::Instant now) {
   const EditStatus status = edit(key, copy, options,
                                  NewRecord{.value_bytes = value.value_bytes(),
                                            .inline_value = value.rest(),
@@ -88,7 +88,7 @@ EditStatus Shard::replace(const Key& key, const ItemCopy& copy, const EditOption
 }
 
 EditStatus Shard::edit(const Key& key, const ItemCopy& copy, const EditOptions& options,
-                       NewRecord item, Instant now) {
+                       NewRecord item, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
@@ -104,7 +104,7 @@ EditStatus Shard::edit(const Key& key, const ItemCopy& copy, const EditOptions& 
   return put(key, slot, item, now) ? EditStatus::Done : EditStatus::NoMemory;
 }
 
-EditStatus Shard::remove_copied(const Key& key, const ItemCopy& copy, Instant now) {
+EditStatus Shard::remove_copied(const Key& key, const ItemCopy& copy, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
@@ -118,7 +118,8 @@ EditStatus Shard::remove_copied(const Key& key, const ItemCopy& copy, Instant no
   return EditStatus::Done;
 }
 
-EditStatus Shard::set_exptime(const Key& key, const ItemCopy& copy, Instant exptime, Instant now) {
+EditStatus Shard::set_exptime(const Key& key, const ItemCopy& copy, base::Instant exptime,
+                              base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};

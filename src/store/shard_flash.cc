@@ -41,7 +41,7 @@ bool Shard::should_wait(std::uint64_t value_bytes) {
   return space_.should_wait(value_bytes);
 }
 
-std::optional<flash::Entry> Shard::locate(const Key& key, Instant now) {
+std::optional<flash::Entry> Shard::locate(const Key& key, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   // An expired or flushed item stays, so that the operation that follows can count its kind of
@@ -54,7 +54,7 @@ std::optional<flash::Entry> Shard::locate(const Key& key, Instant now) {
   return slot.record().flash_entry();
 }
 
-ReadResult Shard::read_or_borrow(const Key& key, const ReadOptions& options, Instant now,
+ReadResult Shard::read_or_borrow(const Key& key, const ReadOptions& options, base::Instant now,
                                  ItemVisitor visit) {
   if (const ReadResult plain = read(key, options, now, visit); !plain.is_on_flash) {
     return plain;
@@ -95,7 +95,7 @@ void Shard::discard(const Key& key, const flash::Entry& entry) {
 }
 
 RestoreStatus Shard::restore(const Key& key, const flash::Entry& entry, std::string_view rest,
-                             PendingValue* pieces, Instant now) {
+                             PendingValue* pieces, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   const RestoreStatus status =
@@ -107,7 +107,7 @@ RestoreStatus Shard::restore(const Key& key, const flash::Entry& entry, std::str
 }
 
 RestoreStatus Shard::restore_locked(const Key& key, const flash::Entry& entry,
-                                    std::string_view rest, Piece* pieces, Instant now) {
+                                    std::string_view rest, Piece* pieces, base::Instant now) {
   Slot slot = space_.find(key, now);
   if (!has_value_on_flash(slot, entry)) {
     return RestoreStatus::Changed;
@@ -131,7 +131,8 @@ RestoreStatus Shard::restore_locked(const Key& key, const flash::Entry& entry,
   return RestoreStatus::Done;
 }
 
-bool Shard::adopt(const Key& key, const ItemView& item, const flash::Entry& entry, Instant now) {
+bool Shard::adopt(const Key& key, const ItemView& item, const flash::Entry& entry,
+                  base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   const NewRecord stub{.client_flags = item.client_flags,
@@ -156,7 +157,7 @@ bool Shard::adopt(const Key& key, const ItemView& item, const flash::Entry& entr
   return true;
 }
 
-bool Shard::compact_before_demotion(Instant now) {
+bool Shard::compact_before_demotion(base::Instant now) {
   const ShardGuard guard(lock_);
   return space_.compact_before_demotion(now);
 }
@@ -175,7 +176,7 @@ void Shard::step_demotion(DemotionScan& scan, ItemVisitor visit) {
 }
 
 Shard::Demotion Shard::demote(const Key& key, const WrittenValue& value, const LoanCounts& loans,
-                              Instant now) {
+                              base::Instant now) {
   const ShardGuard guard(lock_);
   // A loan counts the key before it takes this lock to locate it.
   if (loans.counts[LoanCounts::slot_of(key)].load(std::memory_order_relaxed) != 0) {
@@ -201,7 +202,7 @@ Shard::Demotion Shard::demote(const Key& key, const WrittenValue& value, const L
 }
 
 flash::Claim Shard::claim(const Key& key, const flash::Entry& entry, bool drops_unread,
-                          Instant now) {
+                          base::Instant now) {
   const ShardGuard guard(lock_);
   const Slot slot = space_.find(key, now);
   if (!is_stub_of(slot, entry)) {

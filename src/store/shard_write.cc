@@ -33,7 +33,7 @@ bool parse_number(std::string_view text, std::uint64_t& number) noexcept {
 
 }  // namespace
 
-void Shard::fill(Record& record, const Key& key, const NewRecord& item, Instant now) {
+void Shard::fill(Record& record, const Key& key, const NewRecord& item, base::Instant now) {
   record.begin(item.shape(key));
   record.set(item.marks);
   record.set_cas(item.cas);
@@ -41,7 +41,7 @@ void Shard::fill(Record& record, const Key& key, const NewRecord& item, Instant 
   if (item.client_flags != 0) {
     record.set_client_flags(item.client_flags);
   }
-  if (item.exptime != kNever) {
+  if (item.exptime != base::kNever) {
     record.set_exptime(item.exptime);
   }
   record.set_key(key.bytes);
@@ -53,7 +53,7 @@ void Shard::fill(Record& record, const Key& key, const NewRecord& item, Instant 
   }
 }
 
-Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, Instant now) {
+Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, base::Instant now) {
   space_.watches().note_change(key);
   const RecordShape shape = item.shape(key);
   const std::size_t bytes = Record::total_bytes_of(shape);
@@ -62,7 +62,7 @@ Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, Instant now) {
     if (!old.has(kLarge) && !old.is_stub() && item.pieces == nullptr &&
         old.total_bytes() == bytes) {
       // Nobody looks at a record without the lock, so it can be written over.
-      const Instant old_exptime = old.exptime();
+      const base::Instant old_exptime = old.exptime();
       fill(old, key, item, now);
       space_.note_overwritten(old, old_exptime);
       slot.add_use();
@@ -141,7 +141,7 @@ Shard::NewRecord Shard::new_record(const Record* old, const StoreOptions& option
 }
 
 StoreResult Shard::finish(const Key& key, Slot slot, NewRecord& item, const StoreOptions& options,
-                          Instant now) {
+                          base::Instant now) {
   item.cas = cas_or_next(options.new_cas);
   const Slot stored = put(key, slot, item, now);
   const bool is_base64_key = (item.marks & kBase64Key) != 0;
@@ -162,7 +162,7 @@ StoreResult Shard::finish(const Key& key, Slot slot, NewRecord& item, const Stor
 }
 
 StoreResult Shard::refuse(Slot slot, const StoreOptions& options, const Decision& decision,
-                          std::uint64_t value_bytes, Instant now) {
+                          std::uint64_t value_bytes, base::Instant now) {
   if (slot && options.mode == StoreMode::Add) {
     use(slot, now);
   }
@@ -172,7 +172,7 @@ StoreResult Shard::refuse(Slot slot, const StoreOptions& options, const Decision
 }
 
 std::optional<StoreResult> Shard::store(const Key& key, const StoreOptions& options,
-                                        std::string_view value, Instant now) {
+                                        std::string_view value, base::Instant now) {
   KVF_DCHECK(value.size() <= kInlineBytesMax);
   const ShardGuard guard(lock_);
   on_time(now);
@@ -214,7 +214,7 @@ std::optional<StoreResult> Shard::store(const Key& key, const StoreOptions& opti
 }
 
 std::optional<StoreResult> Shard::store(const Key& key, const StoreOptions& options,
-                                        PendingValue& value, Instant now) {
+                                        PendingValue& value, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
@@ -238,7 +238,8 @@ std::optional<StoreResult> Shard::store(const Key& key, const StoreOptions& opti
   return result;
 }
 
-void Shard::begin_join(const Key& key, const StoreOptions& options, Instant now, JoinBase& base) {
+void Shard::begin_join(const Key& key, const StoreOptions& options, base::Instant now,
+                       JoinBase& base) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
@@ -253,7 +254,7 @@ void Shard::begin_join(const Key& key, const StoreOptions& options, Instant now,
 
 std::optional<StoreResult> Shard::finish_join(const Key& key, const StoreOptions& options,
                                               const JoinBase& base, PendingValue& joined,
-                                              Instant now) {
+                                              base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
@@ -274,7 +275,7 @@ std::optional<StoreResult> Shard::finish_join(const Key& key, const StoreOptions
   return result;
 }
 
-ArithResult Shard::add_delta(const Key& key, const ArithOptions& options, Instant now) {
+ArithResult Shard::add_delta(const Key& key, const ArithOptions& options, base::Instant now) {
   const ShardGuard guard(lock_);
   on_time(now);
   Miss miss{};
@@ -313,7 +314,7 @@ ArithResult Shard::add_delta(const Key& key, const ArithOptions& options, Instan
   return write_number(key, slot, options, number, now);
 }
 
-std::optional<ArithResult> Shard::restore_number(const Key& key, Slot& slot, Instant now) {
+std::optional<ArithResult> Shard::restore_number(const Key& key, Slot& slot, base::Instant now) {
   const flash::Entry entry = slot.record().flash_entry();
   ArithResult refusal{.status = ArithStatus::NonNumeric,
                       .is_base64_key = slot.record().has(kBase64Key)};
@@ -333,8 +334,8 @@ std::optional<ArithResult> Shard::restore_number(const Key& key, Slot& slot, Ins
   return std::nullopt;
 }
 
-ArithResult Shard::create_number(const Key& key, const ArithOptions& options, Instant exptime,
-                                 Instant now) {
+ArithResult Shard::create_number(const Key& key, const ArithOptions& options, base::Instant exptime,
+                                 base::Instant now) {
   std::array<char, kNumberBytesMax> text{};
   const auto [end, error] = std::to_chars(text.data(), text.data() + text.size(), options.initial);
   KVF_CHECK(error == std::errc{});
@@ -354,7 +355,7 @@ ArithResult Shard::create_number(const Key& key, const ArithOptions& options, In
 }
 
 ArithResult Shard::write_number(const Key& key, Slot slot, const ArithOptions& options,
-                                std::uint64_t number, Instant now) {
+                                std::uint64_t number, base::Instant now) {
   std::array<char, kNumberBytesMax> text{};
   const auto [end, error] = std::to_chars(text.data(), text.data() + text.size(), number);
   KVF_CHECK(error == std::errc{});

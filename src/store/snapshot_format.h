@@ -29,8 +29,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/instant.h"
 #include "flash/entry.h"
-#include "store/instant.h"
 #include "store/key.h"
 
 namespace kvferry::store {
@@ -67,14 +67,14 @@ struct SnapshotItem {
   std::uint64_t cas = 0;
   std::uint32_t value_bytes = 0;
   std::uint32_t client_flags = 0;
-  Instant exptime{};
+  base::Instant exptime{};
   std::uint8_t marks = 0;  // Of SnapshotMark.
 
   bool has(SnapshotMark mark) const noexcept { return (marks & mark) != 0; }
 };
 
 struct SnapshotHead {
-  Instant written_at{};
+  base::Instant written_at{};
   std::uint64_t last_cas = 0;        // No CAS unique that a client may know is above it.
   std::uint64_t flash_identity = 0;  // 0: no item is on flash.
 };

@@ -23,8 +23,8 @@ void SnapshotLoader::on_head(const SnapshotHead& head) {
 
 void SnapshotLoader::on_item(const SnapshotItem& item) {
   way_ = Way::Dropped;
-  const Instant exptime = store_.wall_offset().to_store(item.exptime);
-  if (has_passed(exptime, now_)) {
+  const base::Instant exptime = store_.wall_offset().to_store(item.exptime);
+  if (base::has_passed(exptime, now_)) {
     ++counts_.expired;
     return;
   }

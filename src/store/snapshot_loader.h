@@ -29,10 +29,10 @@ struct SnapshotCounts {
 
 class SnapshotLoader final : public SnapshotHandler {
  public:
-  SnapshotLoader(Store& store, Instant now) : store_(store), now_(now) {}
+  SnapshotLoader(Store& store, base::Instant now) : store_(store), now_(now) {}
 
   const SnapshotCounts& counts() const noexcept { return counts_; }
-  Instant written_at() const noexcept { return written_at_; }
+  base::Instant written_at() const noexcept { return written_at_; }
 
   // SnapshotHandler
   void on_head(const SnapshotHead& head) override;
@@ -47,8 +47,8 @@ class SnapshotLoader final : public SnapshotHandler {
   void adopt_stub();
 
   Store& store_;
-  Instant now_;
-  Instant written_at_{};
+  base::Instant now_;
+  base::Instant written_at_{};
   SnapshotCounts counts_;
   bool adopts_stubs_ = false;
   Way way_ = Way::Dropped;

@@ -106,7 +106,7 @@ bool SnapshotReader::on_header(std::string_view header) {
       snapshot_header_checksum(header.substr(0, kHeaderChecksumAt))) {
     return fail(kHeaderChecksumAt, "the header is damaged: its checksum does not fit");
   }
-  head_ = {.written_at = Instant{get_number<std::uint32_t>(header.data() + 16)},
+  head_ = {.written_at = base::Instant{get_number<std::uint32_t>(header.data() + 16)},
            .last_cas = get_number<std::uint64_t>(header.data() + 24)};
   has_flash_ = version == kSnapshotVersionWithFlash;
   if (!has_flash_) {
@@ -248,16 +248,17 @@ bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
                             " bytes; allowed are up to " + number(kSnapshotValueBytesMax));
   }
   const auto millis = get_number<std::uint16_t>(head.data() + 2);
-  if (millis >= kMillisPerSecond) {
+  if (millis >= base::kMillisPerSecond) {
     return fail(at + 2, "the exptime of item " + number(items_) + " has " + number(millis) +
                             " milliseconds; allowed are up to 999");
   }
-  item_ = SnapshotItem{.key = {},
-                       .cas = get_number<std::uint64_t>(head.data() + 16),
-                       .value_bytes = value_left_,
-                       .client_flags = get_number<std::uint32_t>(head.data() + 8),
-                       .exptime = Instant{get_number<std::uint32_t>(head.data() + 12), millis},
-                       .marks = marks};
+  item_ =
+      SnapshotItem{.key = {},
+                   .cas = get_number<std::uint64_t>(head.data() + 16),
+                   .value_bytes = value_left_,
+                   .client_flags = get_number<std::uint32_t>(head.data() + 8),
+                   .exptime = base::Instant{get_number<std::uint32_t>(head.data() + 12), millis},
+                   .marks = marks};
   item_phase_ = ItemPhase::Key;
   return true;
 }

@@ -14,7 +14,7 @@ std::uint8_t marks_of(const ItemView& item) {
 }
 
 /// Pauses the flash log, so that no stub appears after the version has been chosen.
-SnapshotHead begin_snapshot(Store& store, Instant now) {
+SnapshotHead begin_snapshot(Store& store, base::Instant now) {
   SnapshotHead head{.written_at = store.wall_offset().to_wall(now), .last_cas = store.last_cas()};
   if (flash::Log* const log = store.config().flash; log != nullptr) {
     log->pause();
@@ -25,7 +25,7 @@ SnapshotHead begin_snapshot(Store& store, Instant now) {
 
 }  // namespace
 
-SnapshotSaver::SnapshotSaver(Store& store, SnapshotSink& sink, Instant now)
+SnapshotSaver::SnapshotSaver(Store& store, SnapshotSink& sink, base::Instant now)
     : store_(store), writer_(sink, begin_snapshot(store, now)), now_(now) {}
 
 SnapshotSaver::~SnapshotSaver() {

@@ -21,7 +21,7 @@ namespace kvferry::store {
 
 class SnapshotSaver {
  public:
-  SnapshotSaver(Store& store, SnapshotSink& sink, Instant now);
+  SnapshotSaver(Store& store, SnapshotSink& sink, base::Instant now);
   SnapshotSaver(const SnapshotSaver&) = delete;
   SnapshotSaver& operator=(const SnapshotSaver&) = delete;
   ~SnapshotSaver();
@@ -49,7 +49,7 @@ class SnapshotSaver {
 
   Store& store_;
   SnapshotWriter writer_;
-  Instant now_;
+  base::Instant now_;
   WalkPlace place_;
   std::string bytes_;
   std::vector<Staged> staged_;

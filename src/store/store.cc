@@ -117,18 +117,19 @@ void Store::prefetch(std::span<const std::string_view> keys) {
   }
 }
 
-ReadResult Store::read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit) {
+ReadResult Store::read(const Key& key, const ReadOptions& options, base::Instant now,
+                       ItemVisitor visit) {
   Shard& shard = shard_of(key);
   return mover_ == nullptr ? shard.read(key, options, now, visit)
                            : shard.read_or_borrow(key, options, now, visit);
 }
 
-TouchStatus Store::touch(const Key& key, Instant exptime, Instant now) {
+TouchStatus Store::touch(const Key& key, base::Instant exptime, base::Instant now) {
   return shard_of(key).touch(key, exptime, now);
 }
 
 StoreResult Store::refuse(const Key& key, const StoreOptions& options, StoreStatus status,
-                          std::uint64_t value_bytes, Instant now) {
+                          std::uint64_t value_bytes, base::Instant now) {
   if (options.mode == StoreMode::Set) {
     remove(key, DeleteOptions{}, now);
   }
@@ -137,7 +138,7 @@ StoreResult Store::refuse(const Key& key, const StoreOptions& options, StoreStat
 }
 
 StoreResult Store::store(const Key& key, const StoreOptions& options, std::string_view value,
-                         Instant now) {
+                         base::Instant now) {
   if (is_too_large(key.bytes.size(), value.size())) {
     return refuse(key, options, StoreStatus::TooLarge, value.size(), now);
   }
@@ -168,7 +169,7 @@ StoreStatus Store::begin_value(const Key& key, std::uint64_t value_bytes, Pendin
 }
 
 StoreResult Store::store(const Key& key, const StoreOptions& options, PendingValue& value,
-                         Instant now) {
+                         base::Instant now) {
   KVF_CHECK(value.missing_bytes() == 0);
   Shard& shard = shard_of(key);
   const std::optional<StoreResult> stored = shard.store(key, options, value, now);
@@ -177,15 +178,15 @@ StoreResult Store::store(const Key& key, const StoreOptions& options, PendingVal
   return result;
 }
 
-ArithResult Store::add_delta(const Key& key, const ArithOptions& options, Instant now) {
+ArithResult Store::add_delta(const Key& key, const ArithOptions& options, base::Instant now) {
   return shard_of(key).add_delta(key, options, now);
 }
 
-DeleteResult Store::remove(const Key& key, const DeleteOptions& options, Instant now) {
+DeleteResult Store::remove(const Key& key, const DeleteOptions& options, base::Instant now) {
   return shard_of(key).remove(key, options, now);
 }
 
-void Store::watch(KeyWatch& watch, Instant now) {
+void Store::watch(KeyWatch& watch, base::Instant now) {
   shard_of(watch.key()).watch(watch, now);
 }
 
@@ -193,7 +194,7 @@ void Store::unwatch(KeyWatch& watch) {
   shard_of(watch.key()).unwatch(watch);
 }
 
-bool Store::has_changed(const KeyWatch& watch, Instant now) {
+bool Store::has_changed(const KeyWatch& watch, base::Instant now) {
   return shard_of(watch.key()).has_changed(watch, now);
 }
 
@@ -218,7 +219,7 @@ StoreHold::~StoreHold() {
   }
 }
 
-bool Store::walk(WalkPlace& place, Instant now, ItemVisitor visit) {
+bool Store::walk(WalkPlace& place, base::Instant now, ItemVisitor visit) {
   if (place.shard >= shard_count_) {
     return false;
   }
@@ -231,17 +232,17 @@ bool Store::walk(WalkPlace& place, Instant now, ItemVisitor visit) {
   return place.shard < shard_count_;
 }
 
-void Store::flush(Instant when, Instant now) {
+void Store::flush(base::Instant when, base::Instant now) {
   for (const std::unique_ptr<Shard>& shard : shards_) {
     shard->flush(when, now);
   }
 }
 
-Instant Store::pending_flush(Instant now) {
+base::Instant Store::pending_flush(base::Instant now) {
   return shards_.front()->pending_flush(now);
 }
 
-void Store::maintain(Instant now) {
+void Store::maintain(base::Instant now) {
   if (mover_ != nullptr) {
     mover_->set_time(now);
   }

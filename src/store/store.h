@@ -77,78 +77,80 @@ class Store {
   void prefetch(std::span<const std::string_view> keys);
 
   /// Looks up `key`; `visit` sees the item while it is locked.
-  ReadResult read(const Key& key, const ReadOptions& options, Instant now, ItemVisitor visit);
-  TouchStatus touch(const Key& key, Instant exptime, Instant now);
+  ReadResult read(const Key& key, const ReadOptions& options, base::Instant now, ItemVisitor visit);
+  TouchStatus touch(const Key& key, base::Instant exptime, base::Instant now);
   /// Stores `value`. A refused Set for lack of space, or for its size, removes the item that was
   /// there.
   StoreResult store(const Key& key, const StoreOptions& options, std::string_view value,
-                    Instant now);
-  DeleteResult remove(const Key& key, const DeleteOptions& options, Instant now);
-  ArithResult add_delta(const Key& key, const ArithOptions& options, Instant now);
+                    base::Instant now);
+  DeleteResult remove(const Key& key, const DeleteOptions& options, base::Instant now);
+  ArithResult add_delta(const Key& key, const ArithOptions& options, base::Instant now);
 
   /// Begins a value that will come in parts; is not needed for values up to kInlineBytesMax.
   /// Returns Stored, TooLarge or NoMemory.
   StoreStatus begin_value(const Key& key, std::uint64_t value_bytes, PendingValue& value);
   /// Stores a filled value; `value` is empty afterwards.
-  StoreResult store(const Key& key, const StoreOptions& options, PendingValue& value, Instant now);
+  StoreResult store(const Key& key, const StoreOptions& options, PendingValue& value,
+                    base::Instant now);
 
   // For operations that decide by the old value: see item_copy.h.
 
   /// Copies the item of `key`, as a read would.
-  void copy(const Key& key, Instant now, ItemCopy& copy);
+  void copy(const Key& key, base::Instant now, ItemCopy& copy);
   /// Stores `value` in the place of what `copy` says, which may be nothing.
   EditStatus replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
-                     std::string_view value, Instant now);
-  EditStatus remove_copied(const Key& key, const ItemCopy& copy, Instant now);
+                     std::string_view value, base::Instant now);
+  EditStatus remove_copied(const Key& key, const ItemCopy& copy, base::Instant now);
   /// Of an item that was found.
-  EditStatus set_exptime(const Key& key, const ItemCopy& copy, Instant exptime, Instant now);
+  EditStatus set_exptime(const Key& key, const ItemCopy& copy, base::Instant exptime,
+                         base::Instant now);
 
   // For a store with a flash log. The log's thread takes its time from maintain().
 
   /// Returns the ticket of the value of `key`, if that is on flash. It does not count as a use.
-  std::optional<flash::Entry> locate(const Key& key, Instant now);
+  std::optional<flash::Entry> locate(const Key& key, base::Instant now);
   /// Call this after each read from flash. A failed read removes the item, unless its value has
   /// moved or changed since. One good read in Tuning::recache_rate restores the value.
-  void finish_read(const Key& key, const flash::Fetched& fetched, Instant now);
+  void finish_read(const Key& key, const flash::Fetched& fetched, base::Instant now);
   /// Brings a value back into memory, if the item still has it. The CAS, TTL and marks stay, and no
   /// watch sees a change. REQUIRES: `fetched` is Ok.
-  RestoreStatus restore(const Key& key, const flash::Fetched& fetched, Instant now);
+  RestoreStatus restore(const Key& key, const flash::Fetched& fetched, base::Instant now);
   /// Back-pressure: returns true if a write of `value_bytes` might evict items now, and the log is
   /// about to free memory. The caller should delay the write (flash::Reader::notify_on_room()), but
   /// only up to a deadline, because a disk can hang. It returns false without a writable log.
   bool should_wait(const Key& key, std::uint64_t value_bytes);
   /// Adds a stub from a snapshot. `item` has its metadata. Returns false if there is no memory or
   /// the log refuses the entry.
-  bool adopt(const ItemView& item, const flash::Entry& entry, Instant now);
+  bool adopt(const ItemView& item, const flash::Entry& entry, base::Instant now);
 
   /// From now on `watch` learns what becomes of its key.
-  void watch(KeyWatch& watch, Instant now);
+  void watch(KeyWatch& watch, base::Instant now);
   void unwatch(KeyWatch& watch);
   /// Whether anything has, since watch().
-  bool has_changed(const KeyWatch& watch, Instant now);
+  bool has_changed(const KeyWatch& watch, base::Instant now);
 
   /// Shows the live items of some bucket that has any; false when there is none. Where the search
   /// begins is decided by `random`.
-  bool visit_any(std::uint64_t random, Instant now, ItemVisitor visit);
+  bool visit_any(std::uint64_t random, base::Instant now, ItemVisitor visit);
   /// Shows a few live items, each while it is locked, and moves `place` on; false at the end. Items
   /// stored meanwhile may be missing, others may be met twice.
-  bool walk(WalkPlace& place, Instant now, ItemVisitor visit);
+  bool walk(WalkPlace& place, base::Instant now, ItemVisitor visit);
 
   /// Hides everything stored so far, now or at `when` (kNever: now). A later call replaces an
   /// earlier one that has not happened yet.
-  void flush(Instant when, Instant now);
+  void flush(base::Instant when, base::Instant now);
   /// Returns the time of a flush() that has not happened yet, or kNever.
-  Instant pending_flush(Instant now);
+  base::Instant pending_flush(base::Instant now);
   /// Frees what has expired, gives memory above the limit back; bounded work.
-  void maintain(Instant now);
+  void maintain(base::Instant now);
   /// Takes effect as operations and maintain() go on. Returns what was set (at least the minimum).
   std::size_t set_memory_limit(std::size_t limit_bytes);
 
   /// The store keeps the offset for its users, who convert absolute times with it.
-  WallOffset wall_offset() const noexcept {
+  base::WallOffset wall_offset() const noexcept {
     return {wall_ahead_ms_.load(std::memory_order_relaxed)};
   }
-  void set_wall_offset(WallOffset offset) noexcept {
+  void set_wall_offset(base::WallOffset offset) noexcept {
     wall_ahead_ms_.store(offset.ahead_ms, std::memory_order_relaxed);
   }
 
@@ -171,11 +173,11 @@ class Store {
 
   Shard& shard_of(const Key& key) noexcept;
   StoreResult join(Shard& shard, const Key& key, const StoreOptions& options, std::string_view part,
-                   Instant now) const;
+                   base::Instant now) const;
   StoreResult join(Shard& shard, const Key& key, const StoreOptions& options, PendingValue& part,
-                   Instant now) const;
+                   base::Instant now) const;
   StoreResult refuse(const Key& key, const StoreOptions& options, StoreStatus status,
-                     std::uint64_t value_bytes, Instant now);
+                     std::uint64_t value_bytes, base::Instant now);
   std::size_t frames_of_shard(std::size_t limit_bytes, std::size_t number) const noexcept;
 
   StoreConfig config_;

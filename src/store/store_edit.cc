@@ -18,12 +18,12 @@ struct CountingVisitor {
 
 }  // namespace
 
-void Store::copy(const Key& key, Instant now, ItemCopy& copy) {
+void Store::copy(const Key& key, base::Instant now, ItemCopy& copy) {
   shard_of(key).copy(key, now, copy);
 }
 
 EditStatus Store::replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
-                          std::string_view value, Instant now) {
+                          std::string_view value, base::Instant now) {
   if (is_too_large(key.bytes.size(), value.size())) {
     return EditStatus::TooLarge;
   }
@@ -39,15 +39,16 @@ EditStatus Store::replace(const Key& key, const ItemCopy& copy, const EditOption
   return shard.replace(key, copy, options, pending, now);
 }
 
-EditStatus Store::remove_copied(const Key& key, const ItemCopy& copy, Instant now) {
+EditStatus Store::remove_copied(const Key& key, const ItemCopy& copy, base::Instant now) {
   return shard_of(key).remove_copied(key, copy, now);
 }
 
-EditStatus Store::set_exptime(const Key& key, const ItemCopy& copy, Instant exptime, Instant now) {
+EditStatus Store::set_exptime(const Key& key, const ItemCopy& copy, base::Instant exptime,
+                              base::Instant now) {
   return shard_of(key).set_exptime(key, copy, exptime, now);
 }
 
-bool Store::visit_any(std::uint64_t random, Instant now, ItemVisitor visit) {
+bool Store::visit_any(std::uint64_t random, base::Instant now, ItemVisitor visit) {
   CountingVisitor counter{.visit = visit};
   for (std::size_t i = 0; i < shard_count_ && counter.count == 0; ++i) {
     Shard& shard = *shards_[(random + i) % shard_count_];

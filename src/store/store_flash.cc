@@ -6,11 +6,11 @@
 
 namespace kvferry::store {
 
-std::optional<flash::Entry> Store::locate(const Key& key, Instant now) {
+std::optional<flash::Entry> Store::locate(const Key& key, base::Instant now) {
   return shard_of(key).locate(key, now);
 }
 
-void Store::finish_read(const Key& key, const flash::Fetched& fetched, Instant now) {
+void Store::finish_read(const Key& key, const flash::Fetched& fetched, base::Instant now) {
   KVF_CHECK(mover_ != nullptr);
   if (fetched.status != flash::FetchStatus::Ok) {
     shard_of(key).discard(key, fetched.entry);
@@ -19,7 +19,7 @@ void Store::finish_read(const Key& key, const flash::Fetched& fetched, Instant n
   }
 }
 
-RestoreStatus Store::restore(const Key& key, const flash::Fetched& fetched, Instant now) {
+RestoreStatus Store::restore(const Key& key, const flash::Fetched& fetched, base::Instant now) {
   KVF_CHECK(fetched.status == flash::FetchStatus::Ok &&
             fetched.value.size() == fetched.entry.value_bytes);
   Shard& shard = shard_of(key);
@@ -38,7 +38,7 @@ bool Store::should_wait(const Key& key, std::uint64_t value_bytes) {
   return mover_ != nullptr && shard_of(key).should_wait(value_bytes);
 }
 
-bool Store::adopt(const ItemView& item, const flash::Entry& entry, Instant now) {
+bool Store::adopt(const ItemView& item, const flash::Entry& entry, base::Instant now) {
   if (config_.flash == nullptr || entry.key_bytes != item.key.size() ||
       entry.value_bytes <= Record::kStubBytes ||
       entry.value_bytes > config_.flash->value_bytes_max() || !config_.flash->adopt(entry)) {

@@ -17,11 +17,11 @@ std::uint64_t size_of(const PendingValue& part) {
   return part.value_bytes();
 }
 
-bool copy_part(PendingValue& joined, std::string_view part, Instant now) {
+bool copy_part(PendingValue& joined, std::string_view part, base::Instant now) {
   return joined.append(part, now);
 }
 
-bool copy_part(PendingValue& joined, const PendingValue& part, Instant now) {
+bool copy_part(PendingValue& joined, const PendingValue& part, base::Instant now) {
   for (const Piece* piece = part.first(); piece != part.rest_piece(); piece = piece->next) {
     if (!joined.append(piece->view(), now)) {
       return false;
@@ -30,7 +30,7 @@ bool copy_part(PendingValue& joined, const PendingValue& part, Instant now) {
   return joined.append(part.rest(), now);
 }
 
-bool copy_base(PendingValue& joined, Shard::JoinBase& base, Instant now) {
+bool copy_base(PendingValue& joined, Shard::JoinBase& base, base::Instant now) {
   while (base.item.pieces.has_more()) {
     if (!joined.append(base.item.pieces.take(), now)) {
       return false;
@@ -42,7 +42,7 @@ bool copy_base(PendingValue& joined, Shard::JoinBase& base, Instant now) {
 /// One try; nullopt when the item changed meanwhile.
 template <typename Part>
 std::optional<StoreResult> try_join(const Store& store, Shard& shard, const Key& key,
-                                    const StoreOptions& options, Part& part, Instant now) {
+                                    const StoreOptions& options, Part& part, base::Instant now) {
   const std::uint64_t part_bytes = size_of(part);
   const auto refused = [&](StoreStatus status) {
     return StoreResult{
@@ -77,7 +77,7 @@ std::optional<StoreResult> try_join(const Store& store, Shard& shard, const Key&
 
 template <typename Part>
 StoreResult join_parts(const Store& store, Shard& shard, const Key& key,
-                       const StoreOptions& options, Part& part, Instant now) {
+                       const StoreOptions& options, Part& part, base::Instant now) {
   for (int i = 0; i < kJoinTries; ++i) {
     const std::optional<StoreResult> result = try_join(store, shard, key, options, part, now);
     if (result.has_value()) {
@@ -92,12 +92,12 @@ StoreResult join_parts(const Store& store, Shard& shard, const Key& key,
 }  // namespace
 
 StoreResult Store::join(Shard& shard, const Key& key, const StoreOptions& options,
-                        std::string_view part, Instant now) const {
+                        std::string_view part, base::Instant now) const {
   return join_parts(*this, shard, key, options, part, now);
 }
 
 StoreResult Store::join(Shard& shard, const Key& key, const StoreOptions& options,
-                        PendingValue& part, Instant now) const {
+                        PendingValue& part, base::Instant now) const {
   return join_parts(*this, shard, key, options, part, now);
 }
 

@@ -12,11 +12,11 @@
 #include "cli/exit_status.h"
 #include "cli/explain/key_explainer.h"
 #include "cli/explain/model_explainer.h"
-#include "cli/ring_command.h"
+#include "cli/ring/ring_command.h"
 #include "config/loader.h"
 #include "config/model.h"
 #include "config/ring/dynomite_reader.h"
-#include "config/ring/server_loader.h"
+#include "config/server_loader.h"
 
 namespace kvferry::cli {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "config/field.h"
 #include "config/reader.h"
-#include "config/scalar.h"
+#include "config/syntax/scalar.h"
 
 namespace kvferry::config {
 namespace {

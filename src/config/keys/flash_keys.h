@@ -9,7 +9,7 @@
 
 #include "config/keys/key_table.h"
 #include "config/model.h"
-#include "config/yaml_text.h"
+#include "config/syntax/yaml_text.h"
 
 namespace kvferry::config {
 

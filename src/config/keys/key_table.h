@@ -13,9 +13,9 @@
 #include <utility>
 
 #include "config/model.h"
-#include "config/pool_draft.h"
-#include "config/yaml_text.h"
-#include "config/yaml_tree.h"
+#include "config/pools/pool_draft.h"
+#include "config/syntax/yaml_text.h"
+#include "config/syntax/yaml_tree.h"
 
 namespace kvferry::config {
 

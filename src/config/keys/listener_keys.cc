@@ -6,7 +6,7 @@
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
-#include "config/lua_reader.h"
+#include "config/routes/lua_reader.h"
 #include "config/tls_reader.h"
 
 namespace kvferry::config {

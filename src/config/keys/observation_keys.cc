@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 
-#include "config/address_text.h"
 #include "config/field.h"
 #include "config/reader.h"
+#include "config/syntax/address_text.h"
 
 namespace kvferry::config {
 namespace {

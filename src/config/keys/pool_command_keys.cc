@@ -2,8 +2,8 @@
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
+#include "config/pools/redis_command_reader.h"
 #include "config/reader.h"
-#include "config/redis_command_reader.h"
 
 namespace kvferry::config {
 namespace {

@@ -4,7 +4,7 @@
 #include "config/field.h"
 #include "config/keys/durable_keys.h"
 #include "config/keys/key_table.h"
-#include "config/pool_draft.h"
+#include "config/pools/pool_draft.h"
 
 namespace kvferry::config {
 namespace {

@@ -9,14 +9,14 @@
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
-#include "config/output_limit_text.h"
-#include "config/pool_draft.h"
-#include "config/pool_reader.h"
-#include "config/pool_writer.h"
+#include "config/pools/pool_draft.h"
+#include "config/pools/pool_reader.h"
+#include "config/pools/pool_writer.h"
+#include "config/pools/redis_reader.h"
+#include "config/pools/topology_values.h"
 #include "config/reader.h"
-#include "config/redis_reader.h"
+#include "config/syntax/output_limit_text.h"
 #include "config/tls_reader.h"
-#include "config/topology/topology_values.h"
 
 namespace kvferry::config {
 namespace {

@@ -3,7 +3,7 @@
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
-#include "config/pool_draft.h"
+#include "config/pools/pool_draft.h"
 
 namespace kvferry::config {
 namespace {

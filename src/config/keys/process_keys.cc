@@ -7,15 +7,15 @@
 
 #include "config/access_reader.h"
 #include "config/choices.h"
-#include "config/environment/variables.h"
 #include "config/field.h"
 #include "config/keys/flash_keys.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
-#include "config/lua_reader.h"
 #include "config/reader.h"
-#include "config/route_writer.h"
-#include "config/scalar.h"
+#include "config/routes/lua_reader.h"
+#include "config/routes/route_writer.h"
+#include "config/syntax/scalar.h"
+#include "config/syntax/variables.h"
 
 namespace kvferry::config {
 namespace {

@@ -6,10 +6,10 @@
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
-#include "config/pool_reader.h"
-#include "config/pool_writer.h"
-#include "config/route_reader.h"
-#include "config/route_writer.h"
+#include "config/pools/pool_reader.h"
+#include "config/pools/pool_writer.h"
+#include "config/routes/route_reader.h"
+#include "config/routes/route_writer.h"
 
 namespace kvferry::config {
 namespace {

@@ -7,7 +7,7 @@
 #include "config/field.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
-#include "config/pool_reader.h"
+#include "config/pools/pool_reader.h"
 #include "config/reader.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/ring/dynomite_writer.h"

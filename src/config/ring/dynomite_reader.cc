@@ -9,15 +9,15 @@
 #include <utility>
 
 #include "base/text_file.h"
-#include "config/address_text.h"
 #include "config/keys/key_table.h"
-#include "config/pool_reader.h"
+#include "config/pools/pool_reader.h"
 #include "config/ring/convergence_rules.h"
 #include "config/ring/noxu_keys.h"
 #include "config/ring/peer_reader.h"
 #include "config/ring/seed_reader.h"
-#include "config/scalar.h"
-#include "config/source.h"
+#include "config/syntax/address_text.h"
+#include "config/syntax/scalar.h"
+#include "config/syntax/source.h"
 
 namespace kvferry::config {
 namespace {

@@ -20,7 +20,7 @@
 #include "config/model.h"
 #include "config/problem.h"
 #include "config/reader.h"
-#include "config/yaml_tree.h"
+#include "config/syntax/yaml_tree.h"
 #include "ring/membership/node_config.h"
 
 namespace kvferry::config {

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <string>
 
-#include "config/address_text.h"
-#include "config/scalar.h"
-#include "config/source.h"
+#include "config/syntax/address_text.h"
+#include "config/syntax/scalar.h"
+#include "config/syntax/source.h"
 
 namespace kvferry::config {
 namespace {

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <optional>
 
-#include "config/address_text.h"
 #include "config/field.h"
-#include "config/scalar.h"
+#include "config/syntax/address_text.h"
+#include "config/syntax/scalar.h"
 
 namespace kvferry::config {
 namespace {

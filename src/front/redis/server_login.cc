@@ -104,7 +104,7 @@ void ServerLogin::log_in(std::string_view user, std::string_view password,
   }
   client_.subscriber_.reset();  // It would go on at the connections of who the client was.
   call.sink = this;
-  logins->judge(call, user, password);
+  logins->authenticate(call, user, password);
 }
 
 Flow ServerLogin::on_reply(Call& call, const ReplyPart& part) {

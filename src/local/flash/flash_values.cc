@@ -19,7 +19,7 @@ FlashValues::Attempt FlashValues::attempt(store::Loan& loan, std::string_view ke
     return {};
   }
   const store::Key hashed(key);
-  const store::Instant now = reads_.target_.now();
+  const base::Instant now = reads_.target_.now();
   // After a failed read the item is gone, or its value has moved.
   for (;;) {
     const std::optional<flash::Entry> entry = loan.locate(hashed, now);

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "store/instant.h"
+#include "base/instant.h"
 
 namespace kvferry::local {
 
@@ -34,10 +34,10 @@ struct Expiry {
 Expiry read_expiry(std::string_view text, ExpiryForm form, bool is_past_good, std::int64_t now_ms);
 
 /// Converts a time of the wall clock to the store's clock, and back.
-inline store::Instant instant_of(std::int64_t at_ms, store::WallOffset offset) noexcept {
-  return offset.to_store(store::Instant::from_millis(at_ms));
+inline base::Instant instant_of(std::int64_t at_ms, base::WallOffset offset) noexcept {
+  return offset.to_store(base::Instant::from_millis(at_ms));
 }
-inline std::int64_t milliseconds_of(store::Instant instant, store::WallOffset offset) noexcept {
+inline std::int64_t milliseconds_of(base::Instant instant, base::WallOffset offset) noexcept {
   return offset.to_wall(instant).total_millis();
 }
 

@@ -44,8 +44,8 @@ std::string read_conditions(std::span<const std::string_view> words, Conditions&
 }
 
 /// Whether an item with `exptime` may get `wanted`. One without counts as never ending.
-bool do_hold(const Conditions& conditions, store::Instant exptime, store::Instant wanted) {
-  const bool has_exptime = exptime != store::kNever;
+bool do_hold(const Conditions& conditions, base::Instant exptime, base::Instant wanted) {
+  const bool has_exptime = exptime != base::kNever;
   if ((conditions.if_none && has_exptime) || (conditions.if_any && !has_exptime)) {
     return false;
   }
@@ -79,7 +79,7 @@ void StoreCommands::expire(Request& request) {
     write_error(request, expiry.error);
     return;
   }
-  const store::Instant wanted = instant_of(expiry.at_ms, request.offset);
+  const base::Instant wanted = instant_of(expiry.at_ms, request.offset);
   bool is_set = false;
   const bool is_done = edit(request, request.args[1], [&](ItemCopy& copy, EditOptions& stored) {
     is_set = copy.is_found && do_hold(conditions, copy.exptime, wanted);
@@ -99,7 +99,7 @@ void StoreCommands::expire(Request& request) {
 
 void StoreCommands::time_to_live(Request& request) {
   const Look look = look_at(request, request.args[1], Access::DoesNot);
-  if (!look.is_found || look.exptime == store::kNever) {
+  if (!look.is_found || look.exptime == base::kNever) {
     request.reply.integer(look.is_found ? kNoExpiry : kNoKey);
     return;
   }
@@ -110,7 +110,7 @@ void StoreCommands::time_to_live(Request& request) {
 
 void StoreCommands::expire_time(Request& request) {
   const Look look = look_at(request, request.args[1], Access::DoesNot);
-  if (!look.is_found || look.exptime == store::kNever) {
+  if (!look.is_found || look.exptime == base::kNever) {
     request.reply.integer(look.is_found ? kNoExpiry : kNoKey);
     return;
   }
@@ -121,8 +121,8 @@ void StoreCommands::expire_time(Request& request) {
 void StoreCommands::persist(Request& request) {
   bool is_set = false;
   const bool is_done = edit(request, request.args[1], [&](ItemCopy& copy, EditOptions& stored) {
-    is_set = copy.is_found && copy.exptime != store::kNever;
-    stored.exptime = store::kNever;
+    is_set = copy.is_found && copy.exptime != base::kNever;
+    stored.exptime = base::kNever;
     return is_set ? Edit::SetExptime : Edit::Keep;
   });
   if (is_done) {

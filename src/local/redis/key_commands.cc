@@ -232,7 +232,7 @@ void StoreCommands::flush(Request& request) {
     request.reply.error(kSyntaxError);
     return;
   }
-  store_.flush(store::kNever, request.now);
+  store_.flush(base::kNever, request.now);
   request.reply.simple("OK");
 }
 

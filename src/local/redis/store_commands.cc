@@ -182,11 +182,11 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
     reply.error(fmt::format("ERR kvferry: a key has 1 to {} bytes", store::kKeyBytesMax));
     return Outcome::Refused;
   }
-  const store::WallOffset offset = store_.wall_offset();
+  const base::WallOffset offset = store_.wall_offset();
   Request request{.command = command->name,
                   .args = args,
                   .now_ms = now_ms + offset.ahead_ms,
-                  .now = store::Instant::from_millis(now_ms),
+                  .now = base::Instant::from_millis(now_ms),
                   .offset = offset,
                   .reply = reply};
   if (command->is_atomic) [[unlikely]] {

@@ -60,8 +60,8 @@ class StoreCommands {
     std::string_view command;  // In small letters.
     std::span<const std::string_view> args;
     std::int64_t now_ms;  // By the wall clock.
-    store::Instant now;   // By the store's clock.
-    store::WallOffset offset;
+    base::Instant now;    // By the store's clock.
+    base::WallOffset offset;
     resp::ReplyWriter& reply;
     Outcome outcome = Outcome::Answered;
   };
@@ -168,7 +168,7 @@ class StoreCommands {
   /// Writes the value of `key`, or null.
   void write_value(Request& request, std::string_view key);
   bool store_value(Request& request, std::string_view key, std::string_view value,
-                   store::Instant exptime);
+                   base::Instant exptime);
   /// Stores `value` under `key`. Unlike store_value(), a failure leaves the old item in place.
   /// The shard of `key` must be held. Returns false if it has written an error.
   bool replace_value(Request& request, std::string_view key, std::string_view value,
@@ -182,7 +182,7 @@ class StoreCommands {
   struct Look {
     bool is_found = false;
     std::uint64_t value_bytes = 0;
-    store::Instant exptime = store::kNever;
+    base::Instant exptime = base::kNever;
   };
   /// Whether a look counts as an access, which keeps the item from eviction.
   enum class Access : std::uint8_t { Counts, DoesNot };
@@ -208,7 +208,7 @@ bool StoreCommands::edit(Request& request, std::string_view key_bytes, Decide de
   for (int i = 0; i < kEditTries; ++i) {
     store_.copy(key, request.now, copy_);
     store::EditOptions options{.client_flags = copy_.is_found ? copy_.client_flags : 0,
-                               .exptime = copy_.is_found ? copy_.exptime : store::kNever};
+                               .exptime = copy_.is_found ? copy_.exptime : base::kNever};
     const Edit edit = decide(copy_, options);
     if (edit == Edit::Keep) {
       return true;

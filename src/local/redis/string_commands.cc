@@ -120,7 +120,7 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
 }
 
 bool StoreCommands::store_value(Request& request, std::string_view key, std::string_view value,
-                                store::Instant exptime) {
+                                base::Instant exptime) {
   const store::StoreResult result =
       store_.store(Key(key), store::StoreOptions{.exptime = exptime}, value, request.now);
   if (result.status == store::StoreStatus::Stored) {
@@ -141,7 +141,7 @@ void StoreCommands::set(Request& request) {
     request.reply.error(kSyntaxError);
     return;
   }
-  store::Instant exptime = store::kNever;
+  base::Instant exptime = base::kNever;
   if (options.form.has_value()) {
     const Expiry expiry = read_expiry(options.expiry, *options.form, false, request.now_ms);
     if (expiry.error != ExpiryError::None) {
@@ -224,7 +224,7 @@ void StoreCommands::get_expire(Request& request) {
     if (!options.persists && expiry.at_ms <= request.now_ms) {
       return Edit::Remove;
     }
-    stored.exptime = options.persists ? store::kNever : instant_of(expiry.at_ms, request.offset);
+    stored.exptime = options.persists ? base::kNever : instant_of(expiry.at_ms, request.offset);
     return Edit::SetExptime;
   });
   if (is_done && was_found) {
@@ -301,7 +301,7 @@ void StoreCommands::set_many(Request& request) {
     return;
   }
   for (std::size_t i = 1; i < request.args.size(); i += 2) {
-    if (!store_value(request, request.args[i], request.args[i + 1], store::kNever)) {
+    if (!store_value(request, request.args[i], request.args[i + 1], base::kNever)) {
       return;
     }
   }
@@ -320,7 +320,7 @@ void StoreCommands::set_many_if_absent(Request& request) {
     }
   }
   for (std::size_t i = 1; i < request.args.size(); i += 2) {
-    if (!store_value(request, request.args[i], request.args[i + 1], store::kNever)) {
+    if (!store_value(request, request.args[i], request.args[i + 1], base::kNever)) {
       return;
     }
   }

@@ -64,7 +64,7 @@ call::RedisLoginPtr RedisLogins::open(std::string_view user, std::string_view pa
   return found != logins_.end() ? *found : logins_.emplace_back(make(user, password));
 }
 
-void RedisLogins::judge(Call& call, std::string_view user, std::string_view password) {
+void RedisLogins::authenticate(Call& call, std::string_view user, std::string_view password) {
   if (user.size() > kLoginBytesMax || password.size() > kLoginBytesMax) {
     call::answer(call, kWrongPassword, ReplyCode::ServerError);
     return;

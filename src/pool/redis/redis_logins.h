@@ -39,7 +39,7 @@ class RedisLogins final : public call::RedisLogins {
   ~RedisLogins();
 
   // call::RedisLogins
-  void judge(call::Call& call, std::string_view user, std::string_view password) override;
+  void authenticate(call::Call& call, std::string_view user, std::string_view password) override;
   void judge_nobody(call::Call& call) override;
   call::RedisLoginPtr open(std::string_view user, std::string_view password) override;
 

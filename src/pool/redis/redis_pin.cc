@@ -7,9 +7,9 @@
 #include "base/check.h"
 #include "pool/redis/database_numbers.h"
 #include "pool/redis/redis_block.h"
-#include "pool/redis/redis_lift.h"
 #include "pool/redis/redis_pins.h"
 #include "pool/redis/redis_scripts.h"
+#include "pool/redis/resp3_upgrader.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/resp/integer.h"
@@ -102,7 +102,7 @@ void RedisPin::send(Call& call, const Request& request) {
   const std::string rewritten = reaches_other_databases(request.command)
                                     ? translate_databases(request, lane_.options().redis)
                                     : spell_out(request);
-  write(RedisLift::over(context_, lane_, call, request),
+  write(Resp3Upgrader::over(context_, lane_, call, request),
         rewritten.empty() ? request.bytes : std::string_view(rewritten));
   if (use_ == PinUse::Waiting) {
     link_.set_reply_time(wait_max_.value_or(base::Millis(0)));
@@ -173,7 +173,7 @@ void RedisPin::execute(Call& call, const redis::Block& block) {
       run.bytes = spelled.bytes;
     }
     RedisBlock::start(context_, {.lane = lane_, .link = link_, .pin = this},
-                      RedisLift::over(context_, lane_, call, block), run);
+                      Resp3Upgrader::over(context_, lane_, call, block), run);
   }
 }
 

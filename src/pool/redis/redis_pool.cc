@@ -8,11 +8,11 @@
 #include "pool/redis/pubsub/pubsub_replies.h"
 #include "pool/redis/redis_block.h"
 #include "pool/redis/redis_broadcast.h"
-#include "pool/redis/redis_lift.h"
 #include "pool/redis/redis_random_key.h"
 #include "pool/redis/redis_scan.h"
 #include "pool/redis/redis_upload.h"
 #include "pool/redis/redis_wait.h"
+#include "pool/redis/resp3_upgrader.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 
@@ -143,7 +143,7 @@ void RedisPool::send_split(Call& call, const Request& request) {
 void RedisPool::start_split(Call& call, const Request& request, redis::Merge merge) {
   const std::uint64_t lane = call.origin.lane;
   // With one part for each slot, one client's pipeline could otherwise fill a link.
-  if (splits_.start(RedisLift::over(context_, kept_, call, request), request, merge) ==
+  if (splits_.start(Resp3Upgrader::over(context_, kept_, call, request), request, merge) ==
       RedisSplits::Load::Crowded) [[unlikely]] {
     redirector_.hold_next(lane);
   }
@@ -209,7 +209,7 @@ void RedisPool::send_keyless(Call& call, const Request& request) {
     return;
   }
   if (&request.command == kRandomKey && shard_count() > 1) {
-    RedisRandomKey::start(context_, kept_, RedisLift::over(context_, kept_, call, request),
+    RedisRandomKey::start(context_, kept_, Resp3Upgrader::over(context_, kept_, call, request),
                           request);
     return;
   }
@@ -258,7 +258,7 @@ void RedisPool::send_to_all(Call& call, const Request& request) {
   if (has_one_shard() && !is_urgent && !(is_scan && has_server_tags(kept_.snapshot()))) {
     send_to(place({}), call, request);
   } else if (is_scan && !backends().empty()) {
-    RedisScan::start(context_, kept_, *shared_, RedisLift::over(context_, kept_, call, request),
+    RedisScan::start(context_, kept_, *shared_, Resp3Upgrader::over(context_, kept_, call, request),
                      request);
   } else {
     broadcast(call, request, request.command.merge);
@@ -268,7 +268,8 @@ void RedisPool::send_to_all(Call& call, const Request& request) {
 void RedisPool::broadcast(Call& call, const Request& request, redis::Merge merge) {
   const bool is_write = redis::may_change_data(request.command);
   reads_.send_to_primary(RecentWrites::kAllShards, call, is_write, [&](Call& sent) {
-    RedisBroadcast::start(context_, kept_, RedisLift::over(context_, kept_, sent, request), request,
+    RedisBroadcast::start(context_, kept_, Resp3Upgrader::over(context_, kept_, sent, request),
+                          request,
                           {.merge = merge, .expected = RedisScripts::expected_reply(request)});
   });
 }
@@ -311,7 +312,7 @@ void RedisPool::dispatch(Call& call, const Block& block) {
     }
     backend::Backend& lane = backends()[index]->lane(block.version, block.database);
     reads_.send_to_primary(index, call, true, [&](Call& sent) {
-      RedisBlock::start(context_, lane, RedisLift::over(context_, lane, sent, block), run);
+      RedisBlock::start(context_, lane, Resp3Upgrader::over(context_, lane, sent, block), run);
     });
   }
 }
@@ -358,17 +359,17 @@ inline void RedisPool::send_to_primary(std::uint32_t index, Call& call, const Re
     upload(lane, call, request);
     return;
   }
-  lane.forward(RedisLift::over(context_, lane, call, request), request.bytes);
+  lane.forward(Resp3Upgrader::over(context_, lane, call, request), request.bytes);
 }
 
 void RedisPool::upload(backend::Backend& lane, Call& call, const Request& request) {
   if (!request.is_complete()) {
-    RedisLift::start_upload(context_, lane, call, request);
+    Resp3Upgrader::start_upload(context_, lane, call, request);
     return;
   }
   base::ByteChain bytes;
   bytes.append(context_.loop.blocks(), request.bytes);
-  RedisUpload::start(context_, lane, RedisLift::over(context_, lane, call, request),
+  RedisUpload::start(context_, lane, Resp3Upgrader::over(context_, lane, call, request),
                      std::move(bytes));
 }
 
@@ -393,7 +394,7 @@ void RedisPool::send_script(std::uint32_t index, Call& call, const Request& requ
   reads_.send(index, call, request, [&](Call& sent) {
     RedisBackend& backend = *backends()[index];
     backend::Backend& lane = backend.lane(request.version, request.database);
-    scripts_.send(backend, lane, RedisLift::over(context_, lane, sent, request), request);
+    scripts_.send(backend, lane, Resp3Upgrader::over(context_, lane, sent, request), request);
   });
 }
 

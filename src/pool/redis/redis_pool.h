@@ -15,7 +15,7 @@
 //   big request          -> the same, or one of each backend of its keys (redis_upload.h)
 //
 // Redirects of a cluster and changes of a primary: redirects/redirector.h.
-// A client that speaks version 3 may have servers that do not: redis_lift.h.
+// A client that speaks version 3 may have servers that do not: resp3_upgrader.h.
 //
 // Which of these it is, the command table says. Commands that a session answers by itself, or that
 // are refused, do not come here; when they do, they get an error.

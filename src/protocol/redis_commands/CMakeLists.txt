@@ -12,52 +12,8 @@ add_custom_command(
   VERBATIM)
 
 kvferry_library(redis_commands
-  SOURCES
-    command_errors.cc
-    command_help.cc
-    command_replies.cc
-    command_table.cc
-    effect.cc
-    extra_commands.cc
-    key_places.cc
-    waiting.cc
-    learned_commands.cc
-    reply_lifter.cc
-    reply_shapes.cc
-    ${command_rows}
-  HEADERS
-    block_requests.h
-    command.h
-    command_errors.h
-    command_help.h
-    command_names.h
-    command_replies.h
-    command_rows.h
-    command_table.h
-    effect.h
-    extra_commands.h
-    key_places.h
-    key_spec.h
-    learned_commands.h
-    packed_word.h
-    reply_lifter.h
-    reply_shapes.h
-    request.h
-    row_reader.h
-    table_writer.h
-    waiting.h
-  TESTS
-    command_errors_test.cc
-    command_help_test.cc
-    command_replies_test.cc
-    command_table_test.cc
-    effect_test.cc
-    extra_commands_test.cc
-    key_places_test.cc
-    learned_commands_test.cc
-    reply_lifter_test.cc
-    row_reader_test.cc
-    waiting_test.cc
+  GENERATED ${command_rows}
+  EXCLUDE generate_table.cc row_reader.cc table_writer.cc
   DEPS base resp)
 
 if(KVFERRY_TESTS)

@@ -1,30 +1,3 @@
 kvferry_library(ring_membership
-  SOURCES
-    gossip.cc
-    membership.cc
-    membership_merge.cc
-    node_config.cc
-    ring_survey.cc
-    seeds.cc
-  HEADERS
-    gossip.h
-    membership.h
-    membership_clock.h
-    membership_seats.h
-    membership_snapshot.h
-    membership_states.h
-    node_config.h
-    phi.h
-    ring_survey.h
-    seed_options.h
-    seeds.h
   DEPS base dnode ring_topology
-  TESTS
-    gossip_test.cc
-    membership_merge_test.cc
-    membership_test.cc
-    node_config_test.cc
-    phi_test.cc
-    ring_survey_test.cc
-    seeds_test.cc
   TEST_DEPS backend)

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "backend/backoff.h"
-#include "pool/redis/redis_lift.h"
+#include "pool/redis/resp3_upgrader.h"
 #include "protocol/redis_commands/request.h"
 #include "ring/node/peer_options.h"
 #include "ring/replication/c_compat.h"
@@ -41,8 +41,8 @@ bool is_level_command(std::string_view name) {
 
 }  // namespace
 
-LocalNode::Council::Council(LocalNode& node, const RingPart& part, const Peers& peers,
-                            const Levels& levels)
+LocalNode::RingScope::RingScope(LocalNode& node, const RingPart& part, const Peers& peers,
+                                const Levels& levels)
     : node_(node),
       store_(node.store_),
       part_(part),
@@ -54,11 +54,11 @@ LocalNode::Council::Council(LocalNode& node, const RingPart& part, const Peers& 
   renew();
 }
 
-call::Target& LocalNode::Council::target(std::uint32_t node, bool is_forward) {
+call::Target& LocalNode::RingScope::target(std::uint32_t node, bool is_forward) {
   return node == part_.self ? store_ : peer(node).target(is_forward);
 }
 
-void LocalNode::Council::on_decided(const Decision& decision) {
+void LocalNode::RingScope::on_decided(const Decision& decision) {
   if (!decision.quorum.missed().empty()) [[unlikely]] {
     node_.missed_.add(decision, *part_.ring);
   }
@@ -67,7 +67,7 @@ void LocalNode::Council::on_decided(const Decision& decision) {
   }
 }
 
-void LocalNode::Council::renew() {
+void LocalNode::RingScope::renew() {
   for (std::uint32_t node = 0; node < for_reads_.size(); ++node) {
     const std::shared_ptr<Peer>& peer = peers_[part_.members[node]];
     if (node == part_.self) {
@@ -80,7 +80,8 @@ void LocalNode::Council::renew() {
   }
 }
 
-LocalNode::Era::Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Peers peers_in)
+LocalNode::RingEpoch::RingEpoch(LocalNode& node, std::shared_ptr<const NodePlan> plan_in,
+                                Peers peers_in)
     : plan(std::move(plan_in)),
       peers(std::move(peers_in)),
       whole(node, plan->whole, peers, plan->levels),
@@ -95,13 +96,13 @@ LocalNode::Era::Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Pe
   if (plan->config.has_c_nodes) {
     whole.coordinator.set_cursor_form(ScanCursors::Form::Plain);
   }
-  if (!node.eras_.empty()) {
-    whole.coordinator.share_pending_reads(node.eras_.back()->whole.coordinator);
+  if (!node.epochs_.empty()) {
+    whole.coordinator.share_pending_reads(node.epochs_.back()->whole.coordinator);
   }
 }
 
 bool LocalNode::refuse_if_not_member(call::Call& call) const {
-  const NodePlan& plan = *eras_.back()->plan;
+  const NodePlan& plan = *epochs_.back()->plan;
   if (plan.is_member()) [[likely]] {
     return false;
   }
@@ -131,7 +132,7 @@ void LocalNode::send_in_order(call::Call& call, const Request& request,
   if (convergence_ != nullptr && is_whole(request)) {
     convergence_->send(call, request, wanted);
   } else {
-    eras_.back()->whole.coordinator.send(call, request, wanted);
+    epochs_.back()->whole.coordinator.send(call, request, wanted);
   }
 }
 
@@ -144,7 +145,7 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
     reject_redis(call, "ERR kvferry: a ring has database 0 alone");
     return;
   }
-  const NodeConfig& config = eras_.back()->plan->config;
+  const NodeConfig& config = epochs_.back()->plan->config;
   if (config.has_c_nodes && planner_.plan(request, {}).reach != RequestPlan::Reach::OwnStore) {
     if (const auto refusal = c_node_refusal(request, config.buffer_bytes); !refusal.empty()) {
       reject_redis(call, refusal);
@@ -157,7 +158,7 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
   }
   redis::Request asked = request;
   asked.version = resp::Version::Two;
-  send_in_order(pool::RedisLift::always(context_, call, request), asked, wanted);
+  send_in_order(pool::Resp3Upgrader::always(context_, call, request), asked, wanted);
 }
 
 void LocalNode::send(call::Call& call, const memcache::Request& request,
@@ -165,7 +166,7 @@ void LocalNode::send(call::Call& call, const memcache::Request& request,
   if (refuse_if_not_member(call)) {
     return;
   }
-  if (eras_.back()->plan->config.has_c_nodes && request.key_count != 0) {
+  if (epochs_.back()->plan->config.has_c_nodes && request.key_count != 0) {
     if (const auto refusal = c_node_refusal(request); !refusal.empty()) {
       call::fail(call, refusal, call::not_sent(call::FailureKind::Rejected));
       return;
@@ -212,7 +213,7 @@ void LocalNode::run_engine(const convergence::StorePlace& store) {
     runner->relocate(store);
     return;
   }
-  const NodePlan& plan = *eras_.back()->plan;
+  const NodePlan& plan = *epochs_.back()->plan;
   convergence_->start_engine(stats_,
                              {.settings = engine_settings_of(plan.config),
                               .is_redis = is_redis(plan.config),
@@ -288,7 +289,7 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
     }
   }
   Peers peers = find_peers(*plan);
-  eras_.push_back(std::make_unique<Era>(*this, std::move(plan), std::move(peers)));
+  epochs_.push_back(std::make_unique<RingEpoch>(*this, std::move(plan), std::move(peers)));
 }
 
 void LocalNode::gossip(std::string_view host, std::string_view payload) {
@@ -350,31 +351,33 @@ void LocalNode::shut() {
 
 bool LocalNode::is_over() const {
   return service_.session_count() == 0 && (convergence_ == nullptr || convergence_->is_over()) &&
-         std::ranges::all_of(eras_, [](const std::unique_ptr<Era>& era) { return era->is_idle(); });
+         std::ranges::all_of(
+             epochs_, [](const std::unique_ptr<RingEpoch>& epoch) { return epoch->is_idle(); });
 }
 
-void LocalNode::add_counts(const Era& era, RingCounts& counts) const {
-  const RingCounts& whole = era.whole.coordinator.counts();
+void LocalNode::add_counts(const RingEpoch& epoch, RingCounts& counts) const {
+  const RingCounts& whole = epoch.whole.coordinator.counts();
   counts.reads += whole.reads;
   counts.writes += whole.writes;
   counts.reads_not_agreed += whole.reads_not_agreed;
   counts.writes_not_agreed += whole.writes_not_agreed;
   counts.divergent_replies += whole.divergent_replies;
   counts.shadow_disagreements += whole.shadow_disagreements;
-  counts.missed_writes += whole.missed_writes + era.datacenter.coordinator.counts().missed_writes;
+  counts.missed_writes += whole.missed_writes + epoch.datacenter.coordinator.counts().missed_writes;
 }
 
 void LocalNode::keep_house(RingFigures& figures) {
   is_logging_decisions_ = host_.wants_ring_decisions();
   client_levels_.sweep([this](std::uint64_t client) { return host_.is_client_there(client); });
-  std::erase_if(eras_, [this, last = eras_.back().get()](const std::unique_ptr<Era>& era) {
-    const bool is_past = era.get() != last && era->is_idle();
-    if (is_past) {
-      add_counts(*era, ended_);
-    }
-    return is_past;
-  });
-  // Nobody else holds a peer that is in no era.
+  std::erase_if(epochs_,
+                [this, last = epochs_.back().get()](const std::unique_ptr<RingEpoch>& epoch) {
+                  const bool is_past = epoch.get() != last && epoch->is_idle();
+                  if (is_past) {
+                    add_counts(*epoch, ended_);
+                  }
+                  return is_past;
+                });
+  // Nobody else holds a peer that is in no epoch.
   std::erase_if(peers_, [](const std::shared_ptr<Peer>& peer) {
     if (peer.use_count() == 1) {
       peer->node->stop();
@@ -383,8 +386,8 @@ void LocalNode::keep_house(RingFigures& figures) {
     return false;
   });
   RingCounts counts = ended_;
-  for (const std::unique_ptr<Era>& era : eras_) {
-    add_counts(*era, counts);
+  for (const std::unique_ptr<RingEpoch>& epoch : epochs_) {
+    add_counts(*epoch, counts);
   }
   using enum RingFigure;
   figures.set(Reads, counts.reads);
@@ -420,9 +423,9 @@ void LocalNode::report_peers(RingFigures& figures) const {
 }
 
 void LocalNode::on_peer_changed(PeerNode& node, std::string_view reason) {
-  for (const std::unique_ptr<Era>& era : eras_) {
-    era->whole.renew();
-    era->datacenter.renew();
+  for (const std::unique_ptr<RingEpoch>& epoch : epochs_) {
+    epoch->whole.renew();
+    epoch->datacenter.renew();
   }
   const auto peer = std::ranges::find_if(
       peers_, [&](const std::shared_ptr<Peer>& one) { return one->node.get() == &node; });

@@ -113,9 +113,9 @@ class LocalNode final : private PeerNodeHost,
   using Peers = std::vector<std::shared_ptr<Peer>>;
 
   /// The ring, or a part of it, and who decides about requests there.
-  class Council final : public RingNodes {
+  class RingScope final : public RingNodes {
    public:
-    Council(LocalNode& node, const RingPart& part, const Peers& peers, const Levels& levels);
+    RingScope(LocalNode& node, const RingPart& part, const Peers& peers, const Levels& levels);
 
     std::span<const Failure> failures(bool is_write) const override {
       return is_write ? for_writes_ : for_reads_;
@@ -142,18 +142,18 @@ class LocalNode final : private PeerNodeHost,
   };
 
   /// What one plan has made. It lives until its last request is answered.
-  struct Era {
-    Era(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Peers peers_in);
+  struct RingEpoch {
+    RingEpoch(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Peers peers_in);
     bool is_idle() const { return whole.coordinator.is_idle() && datacenter.coordinator.is_idle(); }
 
     std::shared_ptr<const NodePlan> plan;
     Peers peers;  // Beside the places of the plan; null: this node, or nobody knows where it is.
     std::unique_ptr<convergence::EnginePath> versioned;  // Null with `convergence: off`.
-    Council whole;
-    Council datacenter;
+    RingScope whole;
+    RingScope datacenter;
   };
 
-  /// Hands writes of other datacenters to the era that holds when they come.
+  /// Hands writes of other datacenters to the epoch that holds when they come.
   class DatacenterTarget final : public call::Target {
    public:
     explicit DatacenterTarget(LocalNode& node) : node_(node) {}
@@ -166,7 +166,7 @@ class LocalNode final : private PeerNodeHost,
     template <typename Request>
     void forward(call::Call& call, const Request& request) {
       if (!node_.refuse_if_not_member(call)) {
-        node_.eras_.back()->datacenter.coordinator.send(call, request);
+        node_.epochs_.back()->datacenter.coordinator.send(call, request);
       }
     }
 
@@ -186,16 +186,16 @@ class LocalNode final : private PeerNodeHost,
   static void tune(Peer& peer, const NodePlan& plan, const RingNode& other);
   void report_arrivals() { host_.on_ring_peer_arrived(); }
   void report_peers(RingFigures& figures) const;
-  void add_counts(const Era& era, RingCounts& counts) const;
+  void add_counts(const RingEpoch& epoch, RingCounts& counts) const;
 
   // convergence::OrderedTarget
   void send_in_turn(call::Call& call, const redis::Request& request,
                     const LevelOverride& wanted) override {
-    eras_.back()->whole.coordinator.send(call, request, wanted);
+    epochs_.back()->whole.coordinator.send(call, request, wanted);
   }
   void send_in_turn(call::Call& call, const memcache::Request& request,
                     const LevelOverride& wanted) override {
-    eras_.back()->whole.coordinator.send(call, request, wanted);
+    epochs_.back()->whole.coordinator.send(call, request, wanted);
   }
   // PeerNodeHost
   void on_peer_changed(PeerNode& node, std::string_view reason) override;
@@ -210,9 +210,9 @@ class LocalNode final : private PeerNodeHost,
   RequestPlanner planner_;
   OwnStoreTarget store_;
   ClientLevels client_levels_;
-  Peers peers_;                             // All that are connected to, or were a moment ago.
-  std::vector<std::unique_ptr<Era>> eras_;  // The last one holds.
-  RingCounts ended_{};                      // Of eras that are gone.
+  Peers peers_;  // All that are connected to, or were a moment ago.
+  std::vector<std::unique_ptr<RingEpoch>> epochs_;  // The last one holds.
+  RingCounts ended_{};                              // Of epochs that are gone.
   MissedWrites missed_;
   bool is_logging_decisions_ = false;
   std::uint64_t gossip_id_ = 0;

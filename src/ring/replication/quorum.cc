@@ -16,7 +16,7 @@ void Quorum::begin(const Terms& terms, std::span<const Replica> replicas) {
   answer_.reset();
   known_ = chosen_ = waiting_ = 0;
   is_timed_out_ = has_errors_ = false;
-  find_councils();
+  find_datacenters();
   choose_first();
   // All are chosen by now, so that a write goes to everybody whose turn it is, whatever is decided.
   for (std::uint32_t replica = 0; replica < votes_.size(); ++replica) {
@@ -26,27 +26,27 @@ void Quorum::begin(const Terms& terms, std::span<const Replica> replicas) {
   }
 }
 
-void Quorum::find_councils() {
-  councils_.clear();
+void Quorum::find_datacenters() {
+  datacenters_.clear();
   for (std::uint32_t replica = 0; replica < replicas_.size(); ++replica) {
     if (replica == 0 || replicas_[replica].datacenter != replicas_[replica - 1].datacenter) {
-      councils_.push_back({.first = replica});
+      datacenters_.push_back({.first = replica});
     }
-    ++councils_.back().count;
+    ++datacenters_.back().count;
   }
 }
 
 void Quorum::choose_first() {
   const bool asks_all = !is_one() || terms_.is_write;
-  for (const Council& council : councils_) {
-    const bool is_own = council.first == 0;
+  for (const DatacenterVotes& dc : datacenters_) {
+    const bool is_own = dc.first == 0;
     if (is_own || is_each()) {
-      const std::uint32_t count = asks_all ? council.count : 1;
+      const std::uint32_t count = asks_all ? dc.count : 1;
       for (std::uint32_t at = 0; at < count; ++at) {
-        choose(council.first + at, false);
+        choose(dc.first + at, false);
       }
     } else if (terms_.is_write) {
-      choose(council.first, true);
+      choose(dc.first, true);
     }
   }
 }
@@ -69,8 +69,8 @@ std::optional<Quorum::Ask> Quorum::next_ask() {
              .is_forward = vote->is_forward};
 }
 
-Quorum::Council& Quorum::council_of(std::uint32_t replica) {
-  const auto behind = std::ranges::upper_bound(councils_, replica, {}, &Council::first);
+Quorum::DatacenterVotes& Quorum::datacenter_of(std::uint32_t replica) {
+  const auto behind = std::ranges::upper_bound(datacenters_, replica, {}, &DatacenterVotes::first);
   return *(behind - 1);
 }
 
@@ -84,9 +84,9 @@ std::optional<std::uint32_t> Quorum::successor_of(std::uint32_t replica) {
   if (!may_pass || is_timed_out_) {
     return std::nullopt;
   }
-  const Council& council = council_of(replica);
+  const DatacenterVotes& dc = datacenter_of(replica);
   const std::uint32_t next = replica + 1;
-  return next < council.first + council.count ? std::optional(next) : std::nullopt;
+  return next < dc.first + dc.count ? std::optional(next) : std::nullopt;
 }
 
 void Quorum::learn(std::uint32_t replica, Phase phase) {
@@ -177,8 +177,8 @@ void Quorum::join_alike(std::uint32_t replica) {
   Vote& vote = votes_[replica];
   vote.leader = replica;
   if (!vote.is_forward && !answer_) {
-    const Council& council = council_of(replica);
-    for (std::uint32_t other = council.first; other < council.first + council.count; ++other) {
+    const DatacenterVotes& dc = datacenter_of(replica);
+    for (std::uint32_t other = dc.first; other < dc.first + dc.count; ++other) {
       const bool leads = other != replica && votes_[other].is_value() && votes_[other].alike != 0;
       if (leads && are_alike(terms_.match, votes_[other].bytes, vote.bytes)) {
         vote.leader = other;
@@ -190,22 +190,22 @@ void Quorum::join_alike(std::uint32_t replica) {
 }
 
 void Quorum::decide(std::uint32_t replica) {
-  Council& council = council_of(replica);
-  if (answer_ || council.answer || votes_[replica].is_forward) {
+  DatacenterVotes& dc = datacenter_of(replica);
+  if (answer_ || dc.answer || votes_[replica].is_forward) {
     return;
   }
   if (is_one()) {
-    decide_one(council);
+    decide_one(dc);
   } else {
-    decide_by_votes(council);
+    decide_by_votes(dc);
   }
   settle();
 }
 
-void Quorum::decide_one(Council& council) {
+void Quorum::decide_one(DatacenterVotes& dc) {
   if (terms_.is_write) {
     if (terms_.awaits_all ? waiting_ == 0 : votes_.front().is_known()) {
-      council.answer = answer_of(0, Rule::OwnRack);
+      dc.answer = answer_of(0, Rule::OwnRack);
     }
     return;
   }
@@ -213,23 +213,22 @@ void Quorum::decide_one(Council& council) {
   const auto replied = std::ranges::find_if(votes_, [](const Vote& vote) {
     return vote.phase == Phase::Answered && vote.word != Word::Declined;
   });
-  council.answer =
-      replied == votes_.end()
-          ? answer_of(0, Rule::FirstError)
-          : answer_of(static_cast<std::uint32_t>(replied - votes_.begin()), Rule::OwnRack);
+  dc.answer = replied == votes_.end()
+                  ? answer_of(0, Rule::FirstError)
+                  : answer_of(static_cast<std::uint32_t>(replied - votes_.begin()), Rule::OwnRack);
 }
 
-void Quorum::decide_by_votes(Council& council) {
-  const Vote& nearest = votes_[council.first];
-  const bool is_preferred = terms_.prefers_own_rack && council.first == 0;
+void Quorum::decide_by_votes(DatacenterVotes& dc) {
+  const Vote& nearest = votes_[dc.first];
+  const bool is_preferred = terms_.prefers_own_rack && dc.first == 0;
   if (is_preferred && !nearest.is_known()) {
     return;
   }
-  const std::uint32_t need = council.count / 2 + 1;
+  const std::uint32_t need = dc.count / 2 + 1;
   std::uint32_t values = 0;
   std::uint32_t open = 0;
-  std::uint32_t leader = council.first;
-  for (std::uint32_t at = council.first; at < council.first + council.count; ++at) {
+  std::uint32_t leader = dc.first;
+  for (std::uint32_t at = dc.first; at < dc.first + dc.count; ++at) {
     values += static_cast<std::uint32_t>(votes_[at].is_value());
     open += static_cast<std::uint32_t>(!votes_[at].is_known());
     leader = votes_[at].alike > votes_[leader].alike ? at : leader;
@@ -239,26 +238,26 @@ void Quorum::decide_by_votes(Council& council) {
   const bool may_agree = most + open >= need || terms_.match == ReplyMatch::ByElement;
   if (most >= need) {
     const bool is_nearest = is_preferred && nearest.is_value() && nearest.leader == leader;
-    council.answer = answer_of(is_nearest ? council.first : leader, Rule::Agreed);
+    dc.answer = answer_of(is_nearest ? dc.first : leader, Rule::Agreed);
   } else if (values + open < need) {
-    council.answer = answer_of(told_error(council), Rule::FirstError);
+    dc.answer = answer_of(told_error(dc), Rule::FirstError);
   } else if (open == 0 || (values >= need && !may_agree)) {
-    council.answer = answer_apart(council, need);
+    dc.answer = answer_apart(dc, need);
   }
 }
 
 /// The answer when enough copies have given a value, and too few the same one.
-Quorum::Answer Quorum::answer_apart(const Council& council, std::uint32_t need) {
+Quorum::Answer Quorum::answer_apart(const DatacenterVotes& dc, std::uint32_t need) {
   if (terms_.match == ReplyMatch::ByElement) {
     std::vector<std::string_view> values;
-    for (const Vote& vote : votes_of(council)) {
+    for (const Vote& vote : votes_of(dc)) {
       if (vote.is_value()) {
         values.push_back(vote.bytes);
       }
     }
     std::string composed;
     if (reconcile_elements(values, need, composed)) {
-      if (council.first == 0) {  // Of other datacenters only the rule counts.
+      if (dc.first == 0) {  // Of other datacenters only the rule counts.
         composed_ = std::move(composed);
       }
       return {.rule = Rule::Reconciled,
@@ -268,7 +267,7 @@ Quorum::Answer Quorum::answer_apart(const Council& council, std::uint32_t need) 
     }
   }
   if (terms_.level == Consistency::DcQuorum) {
-    return answer_of(first_known(council, true).value_or(council.first), Rule::FirstReply);
+    return answer_of(first_known(dc, true).value_or(dc.first), Rule::FirstReply);
   }
   return {.rule = Rule::NotAgreed};
 }
@@ -281,9 +280,9 @@ Quorum::Answer Quorum::answer_of(std::uint32_t replica, Rule rule) const {
           .replica = replica};
 }
 
-std::optional<std::uint32_t> Quorum::first_known(const Council& council, bool has_value) const {
+std::optional<std::uint32_t> Quorum::first_known(const DatacenterVotes& dc, bool has_value) const {
   std::optional<std::uint32_t> first;
-  for (std::uint32_t at = council.first; at < council.first + council.count; ++at) {
+  for (std::uint32_t at = dc.first; at < dc.first + dc.count; ++at) {
     const Vote& vote = votes_[at];
     const bool fits = vote.is_known() && vote.is_value() == has_value;
     if (fits && (!first || vote.order < votes_[*first].order)) {
@@ -295,18 +294,18 @@ std::optional<std::uint32_t> Quorum::first_known(const Council& council, bool ha
 
 /// Of all that went wrong: that the own store is gone, or the first thing that is known. Peers
 /// without a connection are known before the own store was asked.
-std::uint32_t Quorum::told_error(const Council& council) const {
-  for (std::uint32_t at = council.first; at < council.first + council.count; ++at) {
+std::uint32_t Quorum::told_error(const DatacenterVotes& dc) const {
+  for (std::uint32_t at = dc.first; at < dc.first + dc.count; ++at) {
     if (replicas_[at].is_own && votes_[at].phase == Phase::Failed) {
       return at;
     }
   }
-  const std::uint32_t first = first_known(council, false).value_or(council.first);
+  const std::uint32_t first = first_known(dc, false).value_or(dc.first);
   // What a store says of the request is worth more than that a peer, however fast, has no store.
-  const std::span<const Vote> votes = votes_of(council);
+  const std::span<const Vote> votes = votes_of(dc);
   const auto of_store = std::ranges::find(votes, Word::Error, &Vote::word);
   if (votes_[first].word == Word::Declined && of_store != votes.end()) {
-    return council.first + static_cast<std::uint32_t>(of_store - votes.begin());
+    return dc.first + static_cast<std::uint32_t>(of_store - votes.begin());
   }
   return first;
 }
@@ -314,20 +313,20 @@ std::uint32_t Quorum::told_error(const Council& council) const {
 /// Answers the client when enough datacenters have decided.
 void Quorum::settle() {
   if (!is_each()) {
-    answer_ = councils_.front().answer;
+    answer_ = datacenters_.front().answer;
   } else {
-    const auto has_failed = [](const Council& council) {
-      return council.answer &&
-             (council.answer->rule == Rule::FirstError || council.answer->rule == Rule::NotAgreed);
+    const auto has_failed = [](const DatacenterVotes& dc) {
+      return dc.answer &&
+             (dc.answer->rule == Rule::FirstError || dc.answer->rule == Rule::NotAgreed);
     };
-    const auto failed = std::ranges::find_if(councils_, has_failed);
+    const auto failed = std::ranges::find_if(datacenters_, has_failed);
     const bool is_complete = std::ranges::all_of(
-        councils_, [](const Council& council) { return council.answer.has_value(); });
+        datacenters_, [](const DatacenterVotes& dc) { return dc.answer.has_value(); });
     // The own datacenter has the first word, whoever is faster.
-    if (failed != councils_.end() && councils_.front().answer) {
+    if (failed != datacenters_.end() && datacenters_.front().answer) {
       answer_ = failed->answer;
     } else if (is_complete) {
-      answer_ = councils_.front().answer;
+      answer_ = datacenters_.front().answer;
     }
   }
   if (!answer_ || terms_.is_write) {

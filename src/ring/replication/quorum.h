@@ -154,7 +154,7 @@ class Quorum {
   };
 
   /// The copies of one datacenter.
-  struct Council {
+  struct DatacenterVotes {
     std::uint32_t first = 0;
     std::uint32_t count = 0;
     std::optional<Answer> answer{};
@@ -162,11 +162,11 @@ class Quorum {
 
   bool is_one() const noexcept { return terms_.level == Consistency::DcOne; }
   bool is_each() const noexcept { return terms_.level == Consistency::DcEachSafeQuorum; }
-  std::span<const Vote> votes_of(const Council& council) const noexcept {
-    return std::span(votes_).subspan(council.first, council.count);
+  std::span<const Vote> votes_of(const DatacenterVotes& dc) const noexcept {
+    return std::span(votes_).subspan(dc.first, dc.count);
   }
-  Council& council_of(std::uint32_t replica);
-  void find_councils();
+  DatacenterVotes& datacenter_of(std::uint32_t replica);
+  void find_datacenters();
   void choose_first();
   void choose(std::uint32_t replica, bool is_forward);
   std::optional<std::uint32_t> successor_of(std::uint32_t replica);
@@ -176,19 +176,19 @@ class Quorum {
   void note_refused_write();
   void join_alike(std::uint32_t replica);
   void decide(std::uint32_t replica);
-  void decide_one(Council& council);
-  void decide_by_votes(Council& council);
-  Answer answer_apart(const Council& council, std::uint32_t need);
+  void decide_one(DatacenterVotes& dc);
+  void decide_by_votes(DatacenterVotes& dc);
+  Answer answer_apart(const DatacenterVotes& dc, std::uint32_t need);
   Answer answer_of(std::uint32_t replica, Rule rule) const;
-  /// The first one known of `council` that has given a value, or none.
-  std::optional<std::uint32_t> first_known(const Council& council, bool has_value) const;
-  std::uint32_t told_error(const Council& council) const;
+  /// The first one known of `dc` that has given a value, or none.
+  std::optional<std::uint32_t> first_known(const DatacenterVotes& dc, bool has_value) const;
+  std::uint32_t told_error(const DatacenterVotes& dc) const;
   void settle();
 
   Terms terms_;
   std::vector<Replica> replicas_;
   std::vector<Vote> votes_;  // Beside replicas_.
-  std::vector<Council> councils_;
+  std::vector<DatacenterVotes> datacenters_;
   std::vector<Missed> missed_;
   std::optional<Answer> answer_;
   std::string composed_;       // A reply whose elements come from several copies.

@@ -73,14 +73,14 @@ bool BridgeRoute::translate(RouteRun& run, Translation& translation) {
 
 bool BridgeRoute::translate_to_redis(const request::RouteRequest& request,
                                      Translation& translation) {
-  CacheWish wish;
-  const std::string_view refusal = read_cache_wish(request, options_.keeps_flags, wish);
+  MemcacheOp op;
+  const std::string_view refusal = read_memcache_op(request, options_.keeps_flags, op);
   if (!refusal.empty()) {
     translation.answer.assign(refusal);
     translation.failure = kUntranslated;
     return false;
   }
-  command_.compose(wish, options_.keeps_flags, translation.has_whole_script);
+  command_.compose(op, options_.keeps_flags, translation.has_whole_script);
   translation.asked.begin_command().assign(command_.words(), {});
   return true;
 }
@@ -125,9 +125,9 @@ void BridgeRoute::on_wait_over(RouteRun& run) {
     ask(run, translation);
     return;
   }
-  CacheWish wish;
-  read_cache_wish(run.request(), options_.keeps_flags, wish);
-  append_cache_answer(run.request(), wish, options_.keeps_flags, reply, translation.answer);
+  MemcacheOp op;
+  read_memcache_op(run.request(), options_.keeps_flags, op);
+  append_cache_answer(run.request(), op, options_.keeps_flags, reply, translation.answer);
   translation.failure = reply.failure();
   answer(run, translation);
 }

@@ -9,7 +9,7 @@
 
 namespace kvferry::route {
 
-using Verb = CacheWish::Verb;
+using Verb = MemcacheOp::Verb;
 
 namespace {
 
@@ -100,8 +100,8 @@ if high > 0 then text = string.format('%.0f', high) .. string.rep('0', 10 - #tex
 redis.call('set', KEYS[1], head .. text, 'KEEPTTL')
 return text)";
 
-bool is_expired(const CacheWish& wish) {
-  return wish.has_exptime && wish.exptime < 0;
+bool is_expired(const MemcacheOp& op) {
+  return op.has_exptime && op.exptime < 0;
 }
 
 }  // namespace
@@ -114,116 +114,115 @@ void CacheCommand::begin_script(const Script& script, std::string_view key, bool
   words_ = {is_whole ? "EVAL" : "EVALSHA", is_whole ? script.body : script.digest, "1", key};
 }
 
-void CacheCommand::add_value(const CacheWish& wish, bool keeps_flags) {
-  if (!keeps_flags || (wish.client_flags == 0 && !wish.value.starts_with(kMark))) {
-    words_.push_back(wish.value);
+void CacheCommand::add_value(const MemcacheOp& op, bool keeps_flags) {
+  if (!keeps_flags || (op.client_flags == 0 && !op.value.starts_with(kMark))) {
+    words_.push_back(op.value);
     return;
   }
   value_.assign(kMark);
   for (std::size_t i = 0; i < kFlagBytes; ++i) {
-    value_.push_back(static_cast<char>((wish.client_flags >> (8 * i)) & 0xFFU));
+    value_.push_back(static_cast<char>((op.client_flags >> (8 * i)) & 0xFFU));
   }
-  value_.append(wish.value);
+  value_.append(op.value);
   words_.push_back(value_);
 }
 
-void CacheCommand::add_expiry(const CacheWish& wish) {
-  if (!wish.has_exptime || wish.exptime == 0) {
+void CacheCommand::add_expiry(const MemcacheOp& op) {
+  if (!op.has_exptime || op.exptime == 0) {
     return;
   }
-  number_ = std::to_string(wish.exptime);
-  words_.emplace_back(wish.exptime > kRelativeTimeMax ? "EXAT" : "EX");
+  number_ = std::to_string(op.exptime);
+  words_.emplace_back(op.exptime > kRelativeTimeMax ? "EXAT" : "EX");
   words_.push_back(number_);
 }
 
-void CacheCommand::compose_read(const CacheWish& wish) {
-  words_ = {wish.has_exptime ? "GETEX" : "GET", wish.key};
-  if (is_expired(wish)) {
+void CacheCommand::compose_read(const MemcacheOp& op) {
+  words_ = {op.has_exptime ? "GETEX" : "GET", op.key};
+  if (is_expired(op)) {
     words_.insert(words_.end(), {"EXAT", "1"});  // Long ago.
-  } else if (wish.has_exptime && wish.exptime == 0) {
+  } else if (op.has_exptime && op.exptime == 0) {
     words_.emplace_back("PERSIST");
   }
-  if (!is_expired(wish)) {
-    add_expiry(wish);
+  if (!is_expired(op)) {
+    add_expiry(op);
   }
 }
 
-void CacheCommand::compose_set(const CacheWish& wish, bool keeps_flags) {
-  if (is_expired(wish)) {
+void CacheCommand::compose_set(const MemcacheOp& op, bool keeps_flags) {
+  if (is_expired(op)) {
     // It would be gone at once. What is there goes, where it would be replaced.
-    words_ = {wish.verb == Verb::Add ? "EXISTS" : "DEL", wish.key};
+    words_ = {op.verb == Verb::Add ? "EXISTS" : "DEL", op.key};
     return;
   }
-  words_ = {"SET", wish.key};
-  add_value(wish, keeps_flags);
-  add_expiry(wish);
-  if (wish.verb != Verb::Set) {
-    words_.emplace_back(wish.verb == Verb::Add ? "NX" : "XX");
+  words_ = {"SET", op.key};
+  add_value(op, keeps_flags);
+  add_expiry(op);
+  if (op.verb != Verb::Set) {
+    words_.emplace_back(op.verb == Verb::Add ? "NX" : "XX");
   }
 }
 
-void CacheCommand::add_swap_arguments(const CacheWish& wish, bool keeps_flags) {
+void CacheCommand::add_swap_arguments(const MemcacheOp& op, bool keeps_flags) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::array<char, kUniqueDigits> digits{};
   for (std::size_t i = 0; i < digits.size(); ++i) {
-    digits[digits.size() - 1 - i] = kDigits[(wish.unique >> (4 * i)) & 15U];
+    digits[digits.size() - 1 - i] = kDigits[(op.unique >> (4 * i)) & 15U];
   }
   unique_.assign(digits.data(), digits.size());
   words_.push_back(unique_);
-  add_value(wish, keeps_flags);
-  if (is_expired(wish)) {
+  add_value(op, keeps_flags);
+  if (is_expired(op)) {
     words_.emplace_back("DEL");
   } else {
-    add_expiry(wish);
+    add_expiry(op);
   }
 }
 
-void CacheCommand::compose(const CacheWish& wish, bool keeps_flags, bool is_whole) {
+void CacheCommand::compose(const MemcacheOp& op, bool keeps_flags, bool is_whole) {
   static const Script kAppendScript(kAppend, 0);
   static const Script kPrependScript(kPrepend, 1);
   static const Script kPersistScript(kPersist, 2);
   static const Script kSwapScript(kSwap, 3);
   static const Script kCountScript(kCount, 4);
   const std::string_view keeps = keeps_flags ? "1" : "0";
-  switch (wish.verb) {
+  switch (op.verb) {
     case Verb::Read:
-      compose_read(wish);
+      compose_read(op);
       return;
     case Verb::Set:
     case Verb::Add:
     case Verb::Replace:
-      compose_set(wish, keeps_flags);
+      compose_set(op, keeps_flags);
       return;
     case Verb::Append:
-      begin_script(kAppendScript, wish.key, is_whole);
-      words_.push_back(wish.value);
+      begin_script(kAppendScript, op.key, is_whole);
+      words_.push_back(op.value);
       return;
     case Verb::Prepend:
-      begin_script(kPrependScript, wish.key, is_whole);
-      words_.insert(words_.end(), {keeps, wish.value});
+      begin_script(kPrependScript, op.key, is_whole);
+      words_.insert(words_.end(), {keeps, op.value});
       return;
     case Verb::Swap:
-      begin_script(kSwapScript, wish.key, is_whole);
-      add_swap_arguments(wish, keeps_flags);
+      begin_script(kSwapScript, op.key, is_whole);
+      add_swap_arguments(op, keeps_flags);
       return;
     case Verb::Delete:
-      words_ = {"DEL", wish.key};
+      words_ = {"DEL", op.key};
       return;
     case Verb::Touch:
-      if (is_expired(wish)) {
-        words_ = {"DEL", wish.key};
-      } else if (wish.exptime == 0) {
-        begin_script(kPersistScript, wish.key, is_whole);
+      if (is_expired(op)) {
+        words_ = {"DEL", op.key};
+      } else if (op.exptime == 0) {
+        begin_script(kPersistScript, op.key, is_whole);
       } else {
-        number_ = std::to_string(wish.exptime);
-        words_ = {wish.exptime > kRelativeTimeMax ? "EXPIREAT" : "EXPIRE", wish.key, number_};
+        number_ = std::to_string(op.exptime);
+        words_ = {op.exptime > kRelativeTimeMax ? "EXPIREAT" : "EXPIRE", op.key, number_};
       }
       return;
     case Verb::Increase:
     case Verb::Decrease:
-      begin_script(kCountScript, wish.key, is_whole);
-      words_.insert(words_.end(),
-                    {keeps, wish.verb == Verb::Increase ? "incr" : "decr", wish.delta});
+      begin_script(kCountScript, op.key, is_whole);
+      words_.insert(words_.end(), {keeps, op.verb == Verb::Increase ? "incr" : "decr", op.delta});
       return;
   }
 }
@@ -283,14 +282,14 @@ void append_flags(const request::RouteRequest& request, const StoredValue& found
   out.append("\r\n");
 }
 
-void append_item(const request::RouteRequest& request, const CacheWish& wish,
+void append_item(const request::RouteRequest& request, const MemcacheOp& op,
                  const StoredValue& found, std::string& out) {
-  if (!wish.is_meta) {
-    out.append("VALUE ").append(wish.key).append(" ");
+  if (!op.is_meta) {
+    out.append("VALUE ").append(op.key).append(" ");
     append_number(found.client_flags, out);
     out.append(" ");
     append_number(found.value.size(), out);
-    if (wish.shows_unique) {
+    if (op.shows_unique) {
       out.append(" ");
       append_number(found.unique, out);
     }
@@ -320,9 +319,9 @@ constexpr WriteOutcome kItemMissing{memcache::kNotFound, memcache::kMetaNotFound
 constexpr WriteOutcome kItemDeleted{memcache::kDeleted, memcache::kMetaDone};
 constexpr WriteOutcome kItemTouched{memcache::kTouched, memcache::kMetaDone};
 
-void append_outcome(const request::RouteRequest& request, const CacheWish& wish,
+void append_outcome(const request::RouteRequest& request, const MemcacheOp& op,
                     const WriteOutcome& outcome, std::string& out) {
-  if (wish.is_meta) {
+  if (op.is_meta) {
     out.append(outcome.meta.word());
     append_flags(request, {}, out);
   } else {
@@ -330,12 +329,12 @@ void append_outcome(const request::RouteRequest& request, const CacheWish& wish,
   }
 }
 
-void append_count(const request::RouteRequest& request, const CacheWish& wish,
+void append_count(const request::RouteRequest& request, const MemcacheOp& op,
                   const request::RouteReply& reply, std::string& out) {
   if (request::type_of(reply.bytes()) == request::RedisType::Integer) {
     out.append(kNoNumber);
-  } else if (wish.is_meta) {
-    append_item(request, wish, {.value = reply.value()}, out);
+  } else if (op.is_meta) {
+    append_item(request, op, {.value = reply.value()}, out);
   } else {
     out.append(reply.value()).append("\r\n");
   }
@@ -350,7 +349,7 @@ bool is_done(const request::RouteReply& reply) {
 
 }  // namespace
 
-void append_cache_answer(const request::RouteRequest& request, const CacheWish& wish,
+void append_cache_answer(const request::RouteRequest& request, const MemcacheOp& op,
                          bool keeps_flags, const request::RouteReply& reply, std::string& out) {
   const request::RedisType type = request::type_of(reply.bytes());
   if (type == request::RedisType::Error || type == request::RedisType::None) {
@@ -358,47 +357,47 @@ void append_cache_answer(const request::RouteRequest& request, const CacheWish& 
     return;
   }
   const bool is_missing = type == request::RedisType::Null;
-  const bool is_gone = is_expired(wish);
-  switch (wish.verb) {
+  const bool is_gone = is_expired(op);
+  switch (op.verb) {
     case Verb::Read:
       if (is_missing) {
-        out.append(wish.is_meta ? "EN\r\n" : "END\r\n");
+        out.append(op.is_meta ? "EN\r\n" : "END\r\n");
       } else {
-        append_item(request, wish, read_stored(reply.value(), keeps_flags, wish.shows_unique), out);
+        append_item(request, op, read_stored(reply.value(), keeps_flags, op.shows_unique), out);
       }
       return;
     case Verb::Increase:
     case Verb::Decrease:
       if (is_missing) {
-        append_outcome(request, wish, kItemMissing, out);
+        append_outcome(request, op, kItemMissing, out);
       } else {
-        append_count(request, wish, reply, out);
+        append_count(request, op, reply, out);
       }
       return;
     case Verb::Set:
-      append_outcome(request, wish, kItemStored, out);
+      append_outcome(request, op, kItemStored, out);
       return;
     case Verb::Add:
     case Verb::Replace:
     case Verb::Append:
     case Verb::Prepend: {
       // Of an item that would be gone at once it was asked whether there is another.
-      const bool is_stored = is_done(reply) != (is_gone && wish.verb == Verb::Add);
-      append_outcome(request, wish, is_stored ? kItemStored : kItemNotStored, out);
+      const bool is_stored = is_done(reply) != (is_gone && op.verb == Verb::Add);
+      append_outcome(request, op, is_stored ? kItemStored : kItemNotStored, out);
       return;
     }
     case Verb::Swap:
       if (is_missing) {
-        append_outcome(request, wish, kItemMissing, out);
+        append_outcome(request, op, kItemMissing, out);
       } else {
-        append_outcome(request, wish, is_done(reply) ? kItemStored : kItemChanged, out);
+        append_outcome(request, op, is_done(reply) ? kItemStored : kItemChanged, out);
       }
       return;
     case Verb::Delete:
-      append_outcome(request, wish, is_done(reply) ? kItemDeleted : kItemMissing, out);
+      append_outcome(request, op, is_done(reply) ? kItemDeleted : kItemMissing, out);
       return;
     case Verb::Touch:
-      append_outcome(request, wish, is_done(reply) ? kItemTouched : kItemMissing, out);
+      append_outcome(request, op, is_done(reply) ? kItemTouched : kItemMissing, out);
       return;
   }
 }

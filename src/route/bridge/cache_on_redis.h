@@ -20,7 +20,7 @@
 
 #include "request/route_reply.h"
 #include "request/route_request.h"
-#include "route/bridge/cache_wish.h"
+#include "route/bridge/memcache_op.h"
 
 namespace kvferry::route {
 
@@ -28,18 +28,18 @@ namespace kvferry::route {
 class CacheCommand {
  public:
   /// `is_whole`: a script goes with its text, since the server did not know its SHA1.
-  void compose(const CacheWish& wish, bool keeps_flags, bool is_whole);
+  void compose(const MemcacheOp& op, bool keeps_flags, bool is_whole);
   const std::vector<std::string_view>& words() const { return words_; }
 
  private:
   struct Script;
 
-  void compose_read(const CacheWish& wish);
-  void compose_set(const CacheWish& wish, bool keeps_flags);
-  void add_swap_arguments(const CacheWish& wish, bool keeps_flags);
+  void compose_read(const MemcacheOp& op);
+  void compose_set(const MemcacheOp& op, bool keeps_flags);
+  void add_swap_arguments(const MemcacheOp& op, bool keeps_flags);
   void begin_script(const Script& script, std::string_view key, bool is_whole);
-  void add_value(const CacheWish& wish, bool keeps_flags);
-  void add_expiry(const CacheWish& wish);
+  void add_value(const MemcacheOp& op, bool keeps_flags);
+  void add_expiry(const MemcacheOp& op);
 
   std::uint32_t told_ = 0;  // Scripts whose text has been sent.
   std::vector<std::string_view> words_;
@@ -51,9 +51,9 @@ class CacheCommand {
 /// The server has not got the script.
 bool lacks_script(const request::RouteReply& reply);
 
-/// Appends what a client of memcached is told when `reply` has come to the command of `wish`, which
+/// Appends what a client of memcached is told when `reply` has come to the command of `op`, which
 /// `request` asked for.
-void append_cache_answer(const request::RouteRequest& request, const CacheWish& wish,
+void append_cache_answer(const request::RouteRequest& request, const MemcacheOp& op,
                          bool keeps_flags, const request::RouteReply& reply, std::string& out);
 
 }  // namespace kvferry::route

@@ -11,7 +11,7 @@
 #include "protocol/resp/integer.h"
 #include "protocol/resp/reply_writer.h"
 #include "protocol/resp/words.h"
-#include "route/bridge/cache_wish.h"
+#include "route/bridge/memcache_op.h"
 
 namespace kvferry::route {
 

@@ -1,6 +1,6 @@
 #include "runtime/management/admin_endpoint.h"
 
-#include "config/secret.h"
+#include "config/syntax/secret.h"
 #include "dashboard/static_files.h"
 #include "net/listen_address.h"
 

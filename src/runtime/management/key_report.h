@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "config/model.h"
-#include "runtime/pool_set.h"
+#include "runtime/pools/pool_set.h"
 #include "runtime/ring_service.h"
 
 namespace kvferry::runtime {

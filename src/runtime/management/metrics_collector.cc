@@ -5,8 +5,8 @@
 #include <set>
 #include <utility>
 
-#include "runtime/durable/durable_reports.h"
 #include "runtime/management/topology_report.h"
+#include "runtime/stores/durable_reports.h"
 #include "stats/metrics.h"
 #include "stats/version.h"
 

@@ -15,9 +15,9 @@
 #include "runtime/control_context.h"
 #include "runtime/management/redis_management.h"
 #include "runtime/management/redis_operations.h"
-#include "runtime/pool_set.h"
-#include "runtime/shared_store.h"
-#include "runtime/worker_set.h"
+#include "runtime/pools/pool_set.h"
+#include "runtime/stores/shared_store.h"
+#include "runtime/worker/worker_set.h"
 #include "stats/administration.h"
 #include "stats/stats_registry.h"
 

@@ -12,7 +12,7 @@
 
 #include "config/model.h"
 #include "runtime/management/redis_management.h"
-#include "runtime/pool_keeper.h"
+#include "runtime/pools/pool_keeper.h"
 #include "runtime/worker/worker.h"
 #include "stats/stats_registry.h"
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/json_text.h"
-#include "config/route_reader.h"
+#include "config/routes/route_reader.h"
 #include "protocol/memcache/command.h"
 #include "store/key.h"
 

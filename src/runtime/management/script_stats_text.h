@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "runtime/script_control.h"
+#include "runtime/scripts/script_control.h"
 
 namespace kvferry::runtime {
 

@@ -14,8 +14,8 @@
 #include "config/model.h"
 #include "front/service.h"
 #include "runtime/control_context.h"
-#include "runtime/script_control.h"
-#include "runtime/shared_store.h"
+#include "runtime/scripts/script_control.h"
+#include "runtime/stores/shared_store.h"
 #include "stats/stats_registry.h"
 #include "watch/hub.h"
 

@@ -8,7 +8,7 @@
 
 #include "admin/metrics_model.h"
 #include "base/clock.h"
-#include "runtime/pool_set.h"
+#include "runtime/pools/pool_set.h"
 
 namespace kvferry::runtime {
 

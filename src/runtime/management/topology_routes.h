@@ -5,7 +5,7 @@
 
 #include "admin/admin_server.h"
 #include "config/model.h"
-#include "runtime/pool_set.h"
+#include "runtime/pools/pool_set.h"
 #include "runtime/ring_service.h"
 
 namespace kvferry::runtime {

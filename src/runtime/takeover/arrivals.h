@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 #include "net/socket.h"
-#include "runtime/worker_set.h"
+#include "runtime/worker/worker_set.h"
 #include "takeover/client_state.h"
 
 namespace kvferry::runtime {

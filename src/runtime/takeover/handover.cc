@@ -262,7 +262,7 @@ base::Result<void> Handover::transfer(const takeover::Prepared& prepared) {
     return std::move(clients).error();
   }
   FlashPause flash_pause(context_.store.flash());
-  const store::Instant now = context_.store.clock().now();
+  const base::Instant now = context_.store.clock().now();
   if (auto sent = send_items(now); !sent) {
     return sent;
   }
@@ -285,7 +285,7 @@ base::Result<void> Handover::transfer(const takeover::Prepared& prepared) {
   return {};
 }
 
-base::Result<void> Handover::send_items(store::Instant now) {
+base::Result<void> Handover::send_items(base::Instant now) {
   SharedStore& shared = context_.store;
   shared.items().set_wall_offset(shared.clock().wall_offset());
   ItemsSender sender(successor_, context_);
@@ -295,15 +295,15 @@ base::Result<void> Handover::send_items(store::Instant now) {
   return sender.result();
 }
 
-base::Result<void> Handover::send_clients(const LeavingClients& clients, store::Instant now) {
+base::Result<void> Handover::send_clients(const LeavingClients& clients, base::Instant now) {
   for (const LeavingClient& client : clients.movable) {
     if (auto sent = successor_.send(takeover::Client{client.state}, client.fd); !sent) {
       return sent;
     }
   }
   store::Store& items = context_.store.items();
-  const store::Instant flush_at = items.wall_offset().to_wall(items.pending_flush(now));
-  const std::int64_t flush_at_ms = flush_at == store::kNever ? 0 : flush_at.total_millis();
+  const base::Instant flush_at = items.wall_offset().to_wall(items.pending_flush(now));
+  const std::int64_t flush_at_ms = flush_at == base::kNever ? 0 : flush_at.total_millis();
   return successor_.send(takeover::End{.last_client_id = context_.clients.last_id(),
                                        .flush_at_ms = static_cast<std::uint64_t>(flush_at_ms)},
                          requester_.fd());

@@ -17,12 +17,12 @@
 #include <sys/types.h>
 
 #include "base/clock.h"
+#include "base/instant.h"
 #include "base/result.h"
 #include "front/redis/console.h"
 #include "net/loop.h"
 #include "net/timer.h"
 #include "runtime/takeover/takeover_context.h"
-#include "store/instant.h"
 #include "takeover/channel.h"
 #include "takeover/successor_process.h"
 
@@ -63,8 +63,8 @@ class Handover final : private net::AcceptHandler {
   base::Result<void> offer(takeover::Channel& caller, const takeover::Hello& hello);
   void on_readable(unsigned events);
   base::Result<void> transfer(const takeover::Prepared& prepared);
-  base::Result<void> send_items(store::Instant now);
-  base::Result<void> send_clients(const LeavingClients& clients, store::Instant now);
+  base::Result<void> send_items(base::Instant now);
+  base::Result<void> send_clients(const LeavingClients& clients, base::Instant now);
   base::Result<void> await_commit();
   void step_down();
   void fail(const base::Error& error);

@@ -206,7 +206,7 @@ void Succession::apply_end(takeover::Received<takeover::End> end) {
   requester_ = takeover::Channel(std::move(end.descriptor), base::Millis(0));
   if (end.body.flush_at_ms != 0) {
     context_.store.items().flush(
-        store::Instant::from_millis(static_cast<std::int64_t>(end.body.flush_at_ms)),
+        base::Instant::from_millis(static_cast<std::int64_t>(end.body.flush_at_ms)),
         context_.store.clock().now());
   }
 }

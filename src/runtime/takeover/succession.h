@@ -19,7 +19,7 @@
 #include "convergence/hints/open_hints.h"
 #include "net/socket.h"
 #include "net/timer.h"
-#include "runtime/plan.h"
+#include "runtime/reload/plan.h"
 #include "runtime/takeover/arrivals.h"
 #include "runtime/takeover/takeover_context.h"
 #include "store/snapshot_loader.h"

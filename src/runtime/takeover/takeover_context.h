@@ -8,11 +8,11 @@
 
 #include "config/model.h"
 #include "front/redis/client_registry.h"
-#include "runtime/config_source.h"
 #include "runtime/control_context.h"
-#include "runtime/durable/durable_stores.h"
-#include "runtime/shared_store.h"
-#include "runtime/worker_set.h"
+#include "runtime/reload/config_source.h"
+#include "runtime/stores/durable_stores.h"
+#include "runtime/stores/shared_store.h"
+#include "runtime/worker/worker_set.h"
 #include "takeover/successor_process.h"
 
 namespace kvferry::runtime {

@@ -20,7 +20,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "runtime/worker_set.h"
+#include "runtime/worker/worker_set.h"
 #include "takeover/client_state.h"
 
 namespace kvferry::runtime {

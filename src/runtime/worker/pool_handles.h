@@ -14,7 +14,7 @@
 #include "call/target.h"
 #include "pool/memcache/pool.h"
 #include "pool/redis/redis_pool.h"
-#include "runtime/durable/worker_durable.h"
+#include "runtime/stores/worker_durable.h"
 #include "runtime/worker/worker_pools.h"
 
 namespace kvferry::runtime {

@@ -29,7 +29,7 @@
 #include "observe/hub.h"
 #include "pool/memcache/pool.h"
 #include "route/write_generations.h"
-#include "runtime/plan.h"
+#include "runtime/reload/plan.h"
 #include "runtime/worker/script_worker.h"
 #include "stats/stats_registry.h"
 #include "watch/hub.h"

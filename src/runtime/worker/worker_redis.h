@@ -13,8 +13,8 @@
 
 #include "front/redis/redis_host.h"
 #include "pool/redis/redis_pool.h"
-#include "runtime/durable/worker_durable.h"
 #include "runtime/management/redis_management.h"
+#include "runtime/stores/worker_durable.h"
 #include "runtime/worker/worker_pools.h"
 
 namespace kvferry::runtime {

@@ -15,7 +15,7 @@
 #include "call/call.h"
 #include "call/target.h"
 #include "net/loop.h"
-#include "runtime/route_plan.h"
+#include "runtime/reload/route_plan.h"
 
 namespace kvferry::runtime {
 

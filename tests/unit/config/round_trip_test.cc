@@ -11,15 +11,15 @@
 
 #include <gtest/gtest.h>
 
-#include "config/environment/variables.h"
 #include "config/keys/flash_keys.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
 #include "config/loader.h"
-#include "config/lua_reader.h"
-#include "config/redis_command_reader.h"
-#include "config/route_reader.h"
+#include "config/pools/redis_command_reader.h"
+#include "config/routes/lua_reader.h"
+#include "config/routes/route_reader.h"
 #include "config/show.h"
+#include "config/syntax/variables.h"
 
 namespace kvferry::config::round_trip_test {
 namespace {

@@ -84,7 +84,7 @@ class Client final : public call::ReplySink {
   bool is_executing_ = false;
 };
 
-constexpr store::Instant kNow{1000};
+constexpr base::Instant kNow{1000};
 
 TEST(RedisStoreTarget, AChangeByAnybodyEndsATransaction) {
   store::Store store(store::StoreConfig{});

@@ -15,7 +15,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr store::Instant kNow{1'000'000};
+constexpr base::Instant kNow{1'000'000};
 
 class SnapshotFileTest : public testing::Test {
  protected:

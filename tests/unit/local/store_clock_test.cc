@@ -33,7 +33,7 @@ TEST_F(StoreClockTest, StartsAtTheUnixTime) {
   EXPECT_EQ(clock.now_ms(), kStartMs);
   pass(base::Millis(1700));
   EXPECT_EQ(clock.now_ms(), kStartMs + 1700);
-  EXPECT_EQ(clock.now(), store::Instant{1'800'000'001});
+  EXPECT_EQ(clock.now(), base::Instant{1'800'000'001});
   EXPECT_EQ(clock.wall_offset().ahead_ms, 0);
 }
 

@@ -68,7 +68,7 @@ class StoreConversation {
 
   void set_now(std::uint32_t now) {
     now_ = now;
-    target_.set_now(store::Instant{now});
+    target_.set_now(base::Instant{now});
   }
   void advance(std::uint32_t seconds) { set_now(now_ + seconds); }
 

@@ -136,7 +136,7 @@ TEST_F(NearCopiesTest, HaveALimitOfTheirOwn) {
 }
 
 TEST(NearStores, AreSharedAndGoWithTheirLastUser) {
-  constexpr store::Instant kNow{1'000};
+  constexpr base::Instant kNow{1'000};
   local::NearStores stores(store::kItemBytesMaxDefault);
   local::NearStore one = stores.of({.number = 1}, store::kLimitBytesMin);
   local::NearStore same = stores.of({.number = 1}, store::kLimitBytesMin);
@@ -166,7 +166,7 @@ TEST(NearStores, AFlushOfTheEmbeddedStoreIsForThemToo) {
 
 class NearRouteTest : public NativeRouteTest {
  protected:
-  NearRouteTest() { clock_.set_now(store::Instant(1'000)); }
+  NearRouteTest() { clock_.set_now(base::Instant(1'000)); }
 
   std::unique_ptr<NearRoute> make(base::Millis ttl = base::Millis(600'000)) {
     return std::make_unique<NearRoute>(setup({{&a_}}),

@@ -105,7 +105,7 @@ TEST_F(AdministrationTest, CertificatesAreReadAnewWhereThereAreAny) {
 TEST_F(AdministrationTest, TheClockMovesForTestsOnly) {
   setup_.has_test_hooks = true;
   EXPECT_EQ(say("debugtime p"), "OK\r\n");
-  const store::Instant before = clock_.now();
+  const base::Instant before = clock_.now();
   EXPECT_EQ(say("debugtime 100"), "OK\r\n");
   EXPECT_EQ(clock_.now().get(), before.get() + 100);
   EXPECT_EQ(say("debugtime -30"), "OK\r\n");

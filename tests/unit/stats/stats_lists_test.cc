@@ -31,11 +31,11 @@ class StatsLists : public testing::Test {
                                .now = kNow};
     return compose_stats(sources, words, out) ? out : "?";
   }
-  void set(const std::string& key, const std::string& value, store::Instant exptime) {
+  void set(const std::string& key, const std::string& value, base::Instant exptime) {
     store_.store(store::Key(key), store::StoreOptions{.exptime = exptime}, value, kNow);
   }
 
-  static constexpr store::Instant kNow{1'700'000'000};
+  static constexpr base::Instant kNow{1'700'000'000};
   StatsRegistry registry_;
   store::Store store_{store::StoreConfig{}};
   base::MemoryBudget budget_{0};
@@ -59,7 +59,7 @@ TEST_F(StatsLists, WordsMayBeShortened) {
 
 TEST_F(StatsLists, PlainStatsHaveWhatMonitoringReads) {
   EXPECT_THAT(stats(""), testing::Not(HasSubstr("curr_items"))) << "the store is unused";
-  set("key", "value", store::kNever);
+  set("key", "value", base::kNever);
   const std::string all = stats("");
   for (const char* name : {"max_connections 77", "auth_cmds 0", "accepting_conns 1", "threads 3",
                            "log_watchers 0", "lru_bumps_dropped 0", "curr_items 1"}) {
@@ -94,15 +94,15 @@ TEST_F(StatsLists, SettingsOfAConfigurationFileShowMemcachedsDefaults) {
 TEST_F(StatsLists, ItemsAndSlabsAreOneClass) {
   EXPECT_EQ(stats("items"), "END\r\n");
   EXPECT_THAT(stats("slabs"), HasSubstr("STAT active_slabs 0\r\n"));
-  set("a", "1", store::kNever);
+  set("a", "1", base::kNever);
   EXPECT_THAT(stats("items"), HasSubstr("STAT items:1:number 1\r\n"));
   EXPECT_THAT(stats("slabs"), HasSubstr("STAT 1:total_pages "));
   EXPECT_THAT(stats("slabs"), HasSubstr("STAT active_slabs 1\r\n"));
 }
 
 TEST_F(StatsLists, CachedumpListsItems) {
-  set("a", "123", store::kNever);
-  set("b", "4", store::Instant{kNow.get() + 5});
+  set("a", "123", base::kNever);
+  set("b", "4", base::Instant{kNow.get() + 5});
   const std::string all = stats("cachedump 1 0");
   EXPECT_THAT(all, HasSubstr("ITEM a [3 b; 0 s]\r\n"));
   EXPECT_THAT(all, HasSubstr("ITEM b [1 b; 1700000005 s]\r\n"));

@@ -97,7 +97,8 @@ struct FlashRig {
   }
 
   bool is_on_flash(std::string_view key) { return store.locate(Key(key), kNow).has_value(); }
-  void set_on_flash(std::string_view key, std::string_view value, Instant exptime = kNever) {
+  void set_on_flash(std::string_view key, std::string_view value,
+                    base::Instant exptime = base::kNever) {
     set(store, key, value, kNow, exptime);
     settle(*log);
     EXPECT_TRUE(is_on_flash(key));

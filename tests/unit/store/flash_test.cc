@@ -63,7 +63,7 @@ TEST_F(StoreOnFlash, WithoutALoanOperationsThatNeedTheValueChangeNothing) {
   }
   EXPECT_EQ(read(store_, "k", seen, kNow, {.needs_value = false}).status, ReadStatus::Hit);
   EXPECT_EQ(seen.value, "");
-  EXPECT_EQ(seen.exptime, kNever);
+  EXPECT_EQ(seen.exptime, base::kNever);
   EXPECT_FALSE(seen.was_fetched);
 }
 
@@ -74,7 +74,7 @@ TEST_F(StoreOnFlash, MetadataChangesNeedNoDisk) {
   ItemCopy copy;
   store_.copy(Key("k"), kNow, copy);
   EXPECT_TRUE(copy.is_found && copy.lacks_value() && copy.value_bytes == 20'000);
-  const Instant precise(later(60).get(), 5);
+  const base::Instant precise(later(60).get(), 5);
   EXPECT_EQ(store_.set_exptime(Key("k"), copy, precise, kNow), EditStatus::Done);
   EXPECT_EQ(rig_.log->stats().objects_read, 0U);
   Seen seen;
@@ -205,7 +205,7 @@ TEST_F(StoreOnFlash, EveryWayOutReleasesTheEntry) {
   EXPECT_EQ(used(), 2U);
   store_.maintain(later(2));
   EXPECT_EQ(used(), 1U);
-  store_.flush(kNever, later(2));
+  store_.flush(base::kNever, later(2));
   store_.maintain(later(2));
   EXPECT_EQ(used(), 0U);
   {

@@ -48,7 +48,7 @@ TEST(Record, HoldsWhatItIsGivenInEveryShape) {
         EXPECT_EQ(record.cas(), cas);
         EXPECT_EQ(record.idle_seconds(later(5)), 5U);
         EXPECT_EQ(record.client_flags(), shape.has_flags ? 0xfedcba98 : 0);
-        EXPECT_EQ(record.exptime(), shape.has_exptime ? later(9) : kNever);
+        EXPECT_EQ(record.exptime(), shape.has_exptime ? later(9) : base::kNever);
         EXPECT_EQ(record.key(), key);
         EXPECT_EQ(record.inline_value(), value);
         EXPECT_EQ(record.value_bytes(), value_bytes);
@@ -106,7 +106,7 @@ TEST(Record, TellsHowLongItWasIdle) {
   EXPECT_EQ(record.idle_seconds(later(kAlmostWrapped)), kAlmostWrapped);
   EXPECT_EQ(record.idle_seconds(later(kAlmostWrapped + 1)), 0U);
   // The clock was set back.
-  EXPECT_EQ(record.idle_seconds(Instant{kNow.get() - 86'400}), 0U);
+  EXPECT_EQ(record.idle_seconds(base::Instant{kNow.get() - 86'400}), 0U);
 }
 
 TEST(Record, KnowsWhichCasFits) {

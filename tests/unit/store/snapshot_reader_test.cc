@@ -49,13 +49,13 @@ struct Entry {
 
 std::string snapshot_of(const std::vector<Entry>& entries) {
   TextSink sink;
-  SnapshotWriter writer(sink, {.written_at = Instant{77}, .last_cas = 1'000'000'000'000});
+  SnapshotWriter writer(sink, {.written_at = base::Instant{77}, .last_cas = 1'000'000'000'000});
   for (const Entry& entry : entries) {
     writer.add({.key = entry.key,
                 .cas = 0x0102030405060708,
                 .value_bytes = static_cast<std::uint32_t>(entry.value.size()),
                 .client_flags = 0xfffffffe,
-                .exptime = Instant{123},
+                .exptime = base::Instant{123},
                 .marks = entry.marks});
     writer.add_value(entry.value);
   }

@@ -11,8 +11,8 @@
 namespace kvferry::store::snapshot_test {
 namespace {
 
-constexpr Instant kStart{1'000'000};
-constexpr Instant kLater{1'000'100};
+constexpr base::Instant kStart{1'000'000};
+constexpr base::Instant kLater{1'000'100};
 
 class TextSink final : public SnapshotSink {
  public:
@@ -32,7 +32,7 @@ std::string save(Store& store) {
   return sink.text;
 }
 
-SnapshotCounts load(Store& store, const std::string& bytes, Instant now = kLater) {
+SnapshotCounts load(Store& store, const std::string& bytes, base::Instant now = kLater) {
   SnapshotLoader loader(store, now);
   SnapshotReader reader(loader);
   EXPECT_TRUE(reader.take(bytes) && reader.finish());
@@ -62,7 +62,7 @@ struct Seen {
 };
 
 bool look(Store& store, std::string_view key, Seen& seen,
-          const ReadOptions& options = {.is_use = false}, Instant now = kLater) {
+          const ReadOptions& options = {.is_use = false}, base::Instant now = kLater) {
   return store.read(Key(key), options, now, ItemVisitor::to<&Seen::on_item>(&seen)).status ==
          ReadStatus::Hit;
 }
@@ -70,13 +70,15 @@ bool look(Store& store, std::string_view key, Seen& seen,
 TEST(SnapshotOfAStore, KeepsAllThatAnItemHas) {
   Store before(StoreConfig{});
   before.store(Key("plain"), {}, "v", kStart);
-  before.store(
-      Key("full"),
-      {.is_base64_key = true, .client_flags = 7, .exptime = Instant{1'000'200}, .new_cas = 99}, "",
-      kStart);
-  before.store(Key("stale"), {.exptime = Instant{1'000'200}}, "old", kStart);
+  before.store(Key("full"),
+               {.is_base64_key = true,
+                .client_flags = 7,
+                .exptime = base::Instant{1'000'200},
+                .new_cas = 99},
+               "", kStart);
+  before.store(Key("stale"), {.exptime = base::Instant{1'000'200}}, "old", kStart);
   before.remove(Key("stale"), {.is_invalidation = true, .new_cas = 5}, kStart);
-  before.store(Key("won"), {.exptime = Instant{1'000'200}}, "w", kStart);
+  before.store(Key("won"), {.exptime = base::Instant{1'000'200}}, "w", kStart);
   before.remove(Key("won"), {.is_invalidation = true}, kStart);
   Seen seen;
   look(before, "won", seen, {.is_leasing = true}, kStart);
@@ -86,13 +88,13 @@ TEST(SnapshotOfAStore, KeepsAllThatAnItemHas) {
   EXPECT_EQ(load(after, save(before)), (SnapshotCounts{.stored = 4}));
   ASSERT_TRUE(look(after, "plain", seen));
   EXPECT_EQ(seen.value, "v");
-  EXPECT_EQ(seen.view.exptime, kNever);
+  EXPECT_EQ(seen.view.exptime, base::kNever);
   EXPECT_FALSE(seen.view.was_fetched || seen.view.is_base64_key || seen.view.is_stale);
   ASSERT_TRUE(look(after, "full", seen));
   EXPECT_EQ(seen.value, "");
   EXPECT_TRUE(seen.view.is_base64_key);
   EXPECT_EQ(seen.view.client_flags, 7U);
-  EXPECT_EQ(seen.view.exptime, Instant{1'000'200});
+  EXPECT_EQ(seen.view.exptime, base::Instant{1'000'200});
   EXPECT_EQ(seen.view.cas, 99U);
   ASSERT_TRUE(look(after, "stale", seen, {.is_use = false, .is_leasing = true}));
   EXPECT_TRUE(seen.view.is_stale && seen.view.has_won);
@@ -103,7 +105,7 @@ TEST(SnapshotOfAStore, KeepsAllThatAnItemHas) {
 }
 
 TEST(SnapshotOfAStore, KeepsTheLeaseAndTheExpiryOfAPlaceholder) {
-  for (const Instant exptime : {kNever, Instant{1'000'200}}) {
+  for (const base::Instant exptime : {base::kNever, base::Instant{1'000'200}}) {
     Store before(StoreConfig{});
     Seen seen;
     look(before, "key", seen, {.is_leasing = true, .vivify = exptime}, kStart);
@@ -148,16 +150,16 @@ TEST(SnapshotOfAStore, KeepsValuesOfEveryLength) {
 
 TEST(SnapshotOfAStore, LeavesOutWhatIsGone) {
   Store before(StoreConfig{});
-  before.store(Key("past"), {.exptime = Instant{999'999}}, "v", kStart);
-  before.store(Key("passing"), {.exptime = Instant{1'000'050}}, "v", kStart);
-  before.store(Key("staying"), {.exptime = Instant{1'000'101}}, "v", kStart);
+  before.store(Key("past"), {.exptime = base::Instant{999'999}}, "v", kStart);
+  before.store(Key("passing"), {.exptime = base::Instant{1'000'050}}, "v", kStart);
+  before.store(Key("staying"), {.exptime = base::Instant{1'000'101}}, "v", kStart);
   const std::string bytes = save(before);
   Store after(StoreConfig{});
   EXPECT_EQ(load(after, bytes), (SnapshotCounts{.stored = 1, .expired = 1}));
   Seen seen;
   EXPECT_TRUE(look(after, "staying", seen));
   EXPECT_FALSE(look(after, "passing", seen));
-  before.flush(kNever, kStart);
+  before.flush(base::kNever, kStart);
   Store empty(StoreConfig{});
   EXPECT_EQ(load(empty, save(before)), SnapshotCounts{});
 }

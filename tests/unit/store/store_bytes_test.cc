@@ -22,7 +22,7 @@ struct Fill {
   std::size_t shards;
   std::size_t value_bytes;
   std::uint32_t client_flags = 0;
-  Instant exptime = kNever;
+  base::Instant exptime = base::kNever;
 };
 
 constexpr std::size_t kKeyBytes = 20;
@@ -32,7 +32,7 @@ constexpr std::size_t kKeyBytes = 20;
 double overhead_of(const Fill& fill) {
   const std::size_t needed = kKeyBytes + fill.value_bytes + kNeededBytes +
                              (fill.client_flags != 0 ? kFlagsBytes : 0) +
-                             (fill.exptime != kNever ? kExptimeBytes : 0);
+                             (fill.exptime != base::kNever ? kExptimeBytes : 0);
   Store store(StoreConfig{.limit_bytes = fill.items * (needed + kOverheadBytesMax),
                           .shard_count = fill.shards});
   const std::string value(fill.value_bytes, 'v');

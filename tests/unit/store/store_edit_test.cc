@@ -8,11 +8,11 @@
 namespace kvferry::store::store_edit_test {
 namespace {
 
-constexpr Instant kNow{1'800'000'000};
+constexpr base::Instant kNow{1'800'000'000};
 
 class StoreEditTest : public testing::Test {
  protected:
-  void put(std::string_view value, Instant exptime = kNever, std::uint32_t flags = 0) {
+  void put(std::string_view value, base::Instant exptime = base::kNever, std::uint32_t flags = 0) {
     ASSERT_EQ(store_.store(key_, {.client_flags = flags, .exptime = exptime}, value, kNow).status,
               StoreStatus::Stored);
   }
@@ -40,14 +40,14 @@ TEST_F(StoreEditTest, CopiesWhatThereIs) {
   store_.copy(key_, kNow, copy_);
   EXPECT_FALSE(copy_.is_found);
   for (const std::string& value : {std::string("value"), std::string(), kLarge}) {
-    put(value, Instant{kNow.get() + 5}, 7);
+    put(value, base::Instant{kNow.get() + 5}, 7);
     store_.copy(key_, kNow, copy_);
     EXPECT_TRUE(copy_.is_found);
     EXPECT_EQ(copy_.client_flags, 7U);
     EXPECT_EQ(copy_.exptime.get(), kNow.get() + 5);
     EXPECT_EQ(value_of(copy_), value);
   }
-  store_.copy(key_, Instant{kNow.get() + 5}, copy_);
+  store_.copy(key_, base::Instant{kNow.get() + 5}, copy_);
   EXPECT_FALSE(copy_.is_found) << "expired";
 }
 
@@ -60,7 +60,7 @@ TEST_F(StoreEditTest, ReplacesWhatIsStillTheSame) {
       EXPECT_EQ(stored(), value);
       EXPECT_EQ(store_.replace(key_, copy_, {}, "late", kNow), EditStatus::Changed);
       EXPECT_EQ(store_.remove_copied(key_, copy_, kNow), EditStatus::Changed);
-      EXPECT_EQ(store_.set_exptime(key_, copy_, kLongAgo, kNow), EditStatus::Changed);
+      EXPECT_EQ(store_.set_exptime(key_, copy_, base::kLongAgo, kNow), EditStatus::Changed);
       EXPECT_EQ(stored(), value);
     }
   }
@@ -82,10 +82,10 @@ TEST_F(StoreEditTest, SeesEveryChange) {
   put("b");
   expect_changed("value");
   store_.copy(key_, kNow, copy_);
-  put("b", kNever, 1);
+  put("b", base::kNever, 1);
   expect_changed("flags");
   store_.copy(key_, kNow, copy_);
-  store_.touch(key_, Instant{kNow.get() + 9}, kNow);
+  store_.touch(key_, base::Instant{kNow.get() + 9}, kNow);
   expect_changed("exptime");
   store_.copy(key_, kNow, copy_);
   store_.remove(key_, {}, kNow);
@@ -95,22 +95,22 @@ TEST_F(StoreEditTest, SeesEveryChange) {
   put(kLarge);
   expect_changed("another chain of pieces");
   store_.copy(key_, kNow, copy_);
-  store_.flush(kNever, kNow);
+  store_.flush(base::kNever, kNow);
   expect_changed("flushed");
 }
 
 TEST_F(StoreEditTest, RemovesAndSetsExptimes) {
   put("a");
   store_.copy(key_, kNow, copy_);
-  EXPECT_EQ(store_.set_exptime(key_, copy_, Instant{kNow.get() + 9}, kNow), EditStatus::Done);
+  EXPECT_EQ(store_.set_exptime(key_, copy_, base::Instant{kNow.get() + 9}, kNow), EditStatus::Done);
   store_.copy(key_, kNow, copy_);
   EXPECT_EQ(copy_.exptime.get(), kNow.get() + 9);
-  EXPECT_EQ(store_.set_exptime(key_, copy_, kNever, kNow), EditStatus::Done);
+  EXPECT_EQ(store_.set_exptime(key_, copy_, base::kNever, kNow), EditStatus::Done);
   store_.copy(key_, kNow, copy_);
-  EXPECT_EQ(copy_.exptime, kNever);
+  EXPECT_EQ(copy_.exptime, base::kNever);
   EXPECT_EQ(store_.remove_copied(key_, copy_, kNow), EditStatus::Done);
   EXPECT_EQ(stored(), "none");
-  EXPECT_EQ(store_.set_exptime(key_, copy_, kNever, kNow), EditStatus::Changed);
+  EXPECT_EQ(store_.set_exptime(key_, copy_, base::kNever, kNow), EditStatus::Changed);
 }
 
 TEST_F(StoreEditTest, RefusesWhatIsTooLarge) {

@@ -124,7 +124,7 @@ TEST(StoreMemory, RefusesWhenItIsFullAndMayNotEvict) {
 TEST(StoreMemory, ExpiredItemsLeaveWithoutBeingRead) {
   Store store(StoreConfig{});
   for (std::size_t i = 0; i < 20'000; ++i) {
-    set(store, numbered("key", i), "value", kNow, i % 2 == 0 ? later(10) : kNever);
+    set(store, numbered("key", i), "value", kNow, i % 2 == 0 ? later(10) : base::kNever);
   }
   for (int i = 0; i < 1000; ++i) {
     store.maintain(later(10));
@@ -200,7 +200,7 @@ TEST(StoreMemory, CountsNumbersOnceUnderFourThreads) {
             store.store(Key(key), {}, std::string(state >> 16 & 0x1ff, 's'), kNow);
             break;
         }
-        store.add_delta(Key("counter"), ArithOptions{.vivify = kNever}, kNow);
+        store.add_delta(Key("counter"), ArithOptions{.vivify = base::kNever}, kNow);
         has(store, "counter");
       }
     });

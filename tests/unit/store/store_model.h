@@ -61,13 +61,13 @@ class StoreModel {
   struct Item {
     std::string value;
     std::uint32_t client_flags = 0;
-    Instant exptime = kNever;
+    base::Instant exptime = base::kNever;
     std::uint64_t cas = 0;
   };
   static constexpr std::uint32_t kKeys = 300;
   static constexpr std::uint32_t kKeysEvicting = 2000;
 
-  Instant now() const { return Instant{now_}; }
+  base::Instant now() const { return base::Instant{now_}; }
 
   /// What the map holds for `key` now.
   Item* find(const std::string& key) {
@@ -75,7 +75,7 @@ class StoreModel {
     if (found == items_.end()) {
       return nullptr;
     }
-    if (has_passed(found->second.exptime, now())) {
+    if (base::has_passed(found->second.exptime, now())) {
       items_.erase(found);
       return nullptr;
     }
@@ -118,16 +118,16 @@ class StoreModel {
     return value;
   }
   template <typename Draw>
-  Instant random_exptime(Draw draw) {
+  base::Instant random_exptime(Draw draw) {
     switch (draw() % 4) {
       case 0:
-        return instant_of_exptime(draw() % 10 + 1, now());
+        return base::instant_of_exptime(draw() % 10 + 1, now());
       case 1:
-        return instant_of_exptime(1000, now());
+        return base::instant_of_exptime(1000, now());
       case 2:
-        return draw() % 8 == 0 ? kLongAgo : kNever;
+        return draw() % 8 == 0 ? base::kLongAgo : base::kNever;
       default:
-        return kNever;
+        return base::kNever;
     }
   }
 
@@ -141,7 +141,7 @@ class StoreModel {
   struct Seen {
     std::string value;
     std::uint32_t client_flags = 0;
-    Instant exptime{};
+    base::Instant exptime{};
     std::uint64_t cas = 0;
     ItemRef pieces;
     std::string rest;
@@ -170,7 +170,7 @@ class StoreModel {
       store_.remove(Key(key), DeleteOptions{}, now());
       store_.store(Key("other"), StoreOptions{}, std::string(40'000, 'o'), now());
       store_.remove(Key("other"), DeleteOptions{}, now());
-      seen.exptime = kLongAgo;
+      seen.exptime = base::kLongAgo;
     }
     while (seen.pieces.has_more()) {
       seen.value += seen.pieces.take();
@@ -183,7 +183,7 @@ class StoreModel {
     if (seen.value != item->value) {
       return "value";
     }
-    if (seen.exptime == kLongAgo) {
+    if (seen.exptime == base::kLongAgo) {
       items_.erase(key);
       return "";
     }
@@ -342,7 +342,7 @@ class StoreModel {
 
   template <typename Draw>
   std::string_view touch(const std::string& key, Draw draw) {
-    const Instant exptime = random_exptime(draw);
+    const base::Instant exptime = random_exptime(draw);
     const TouchStatus status = store_.touch(Key(key), exptime, now());
     if (status == TouchStatus::NotFound) {
       return find_after_miss(key) == nullptr ? "" : "touch misses";
@@ -361,7 +361,7 @@ class StoreModel {
   }
 
   std::string_view flush() {
-    store_.flush(kNever, now());
+    store_.flush(base::kNever, now());
     items_.clear();
     return "";
   }

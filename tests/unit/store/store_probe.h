@@ -11,17 +11,17 @@
 
 namespace kvferry::store {
 
-inline constexpr Instant kNow{1'700'000'000};
+inline constexpr base::Instant kNow{1'700'000'000};
 
-inline Instant later(std::uint32_t seconds) {
-  return Instant{kNow.get() + seconds};
+inline base::Instant later(std::uint32_t seconds) {
+  return base::Instant{kNow.get() + seconds};
 }
 
 /// Copies what a visitor may keep.
 struct Seen {
   std::string value;
   std::uint64_t cas = 0;
-  Instant exptime{};
+  base::Instant exptime{};
   bool is_stale = false;
   bool was_won = false;
   bool has_won = false;
@@ -52,7 +52,7 @@ struct Seen {
   }
 };
 
-inline ReadResult read(Store& store, std::string_view key, Seen& seen, Instant now = kNow,
+inline ReadResult read(Store& store, std::string_view key, Seen& seen, base::Instant now = kNow,
                        const ReadOptions& options = {}) {
   const ReadResult result =
       store.read(Key(key), options, now, ItemVisitor::to<&Seen::on_item>(&seen));
@@ -60,12 +60,12 @@ inline ReadResult read(Store& store, std::string_view key, Seen& seen, Instant n
   return result;
 }
 
-inline bool has(Store& store, std::string_view key, Instant now = kNow) {
+inline bool has(Store& store, std::string_view key, base::Instant now = kNow) {
   return store.read(Key(key), ReadOptions{}, now, {}).status == ReadStatus::Hit;
 }
 
-inline void set(Store& store, std::string_view key, std::string_view value, Instant now = kNow,
-                Instant exptime = kNever) {
+inline void set(Store& store, std::string_view key, std::string_view value,
+                base::Instant now = kNow, base::Instant exptime = base::kNever) {
   ASSERT_EQ(store.store(Key(key), StoreOptions{.exptime = exptime}, value, now).status,
             StoreStatus::Stored);
 }

@@ -83,19 +83,19 @@ TEST(Store, ExpiresAtTheSecondOfItsExptime) {
 TEST(Store, ReadsExptimesAsMemcachedDoes) {
   const struct {
     std::int64_t exptime = 0;
-    Instant expected;
+    base::Instant expected;
   } cases[] = {
-      {0, kNever},
+      {0, base::kNever},
       {1, later(1)},
-      {kRelativeSecondsMax, later(kRelativeSecondsMax)},
-      {kRelativeSecondsMax + 1, kLongAgo},
-      {kNow.get(), kLongAgo},
+      {base::kRelativeSecondsMax, later(base::kRelativeSecondsMax)},
+      {base::kRelativeSecondsMax + 1, base::kLongAgo},
+      {kNow.get(), base::kLongAgo},
       {kNow.get() + 1, later(1)},
-      {-1, kLongAgo},
-      {2'147'483'647, Instant{2'147'483'647}},
+      {-1, base::kLongAgo},
+      {2'147'483'647, base::Instant{2'147'483'647}},
   };
   for (const auto& each : cases) {
-    EXPECT_EQ(instant_of_exptime(each.exptime, kNow), each.expected) << each.exptime;
+    EXPECT_EQ(base::instant_of_exptime(each.exptime, kNow), each.expected) << each.exptime;
   }
 }
 
@@ -140,7 +140,7 @@ TEST(Store, ShowsNoCasWhenItIsOff) {
 TEST(Store, FlushHidesWhatWasStoredBeforeAndNothingElse) {
   Store store(StoreConfig{});
   set(store, "before", "v");
-  store.flush(kNever, kNow);
+  store.flush(base::kNever, kNow);
   set(store, "after", "v");
   Seen seen;
   const ReadResult result = read(store, "before", seen);
@@ -169,7 +169,7 @@ TEST(Store, SurvivesMoreFlushesThanThereAreGenerations) {
   Store store(StoreConfig{.shard_count = 1});
   set(store, "old", "v");
   for (int i = 0; i < 65'600; ++i) {
-    store.flush(kNever, kNow);
+    store.flush(base::kNever, kNow);
     ASSERT_FALSE(has(store, "old")) << i;
   }
   set(store, "new", "v");

@@ -108,7 +108,7 @@ class Actor {
   }
 
   std::uint32_t draw() { return static_cast<std::uint32_t>(random_() >> 8); }
-  Instant now() const { return Instant{clock_.load(std::memory_order_relaxed)}; }
+  base::Instant now() const { return base::Instant{clock_.load(std::memory_order_relaxed)}; }
   Key key_of(std::uint32_t number) {
     name_ = "key" + std::to_string(number);
     return Key(name_);
@@ -125,7 +125,7 @@ class Actor {
 
   /// Reads and checks what holds for every item; nothing on a miss.
   std::optional<Stamp> read_checked(std::uint32_t key, Seen& seen) {
-    const Instant at = now();
+    const base::Instant at = now();
     if (read(store_, key_of(key), seen, at).status != ReadStatus::Hit) {
       return std::nullopt;
     }
@@ -133,12 +133,12 @@ class Actor {
     const std::optional<Stamp> stamp = parse_value(seen.value);
     if (!stamp.has_value() || stamp->key != key) {
       fail("a broken value, or another key's,", key);
-    } else if (has_passed(seen.exptime, at)) {
+    } else if (base::has_passed(seen.exptime, at)) {
       fail("an expired value", key);
     }
     return fault_.empty() ? stamp : std::nullopt;
   }
-  static ReadResult read(Store& store, const Key& key, Seen& seen, Instant at) {
+  static ReadResult read(Store& store, const Key& key, Seen& seen, base::Instant at) {
     const ReadResult result =
         store.read(key, ReadOptions{}, at, ItemVisitor::to<&Seen::on_item>(&seen));
     seen.finish();
@@ -167,8 +167,8 @@ class Actor {
   StoreOptions random_options() {
     StoreOptions options;
     options.client_flags = draw() % 2 == 0 ? draw() : 0;
-    options.exptime =
-        draw() % 3 == 0 ? Instant{now().get() + 1 + draw() % kExptimeMax} : Instant{kNever};
+    options.exptime = draw() % 3 == 0 ? base::Instant{now().get() + 1 + draw() % kExptimeMax}
+                                      : base::Instant{base::kNever};
     return options;
   }
 
@@ -248,7 +248,7 @@ class Actor {
         return;
       case 2:
         if (draw() % 16 == 0) {
-          store_.flush(kNever, now());
+          store_.flush(base::kNever, now());
         }
         return;
       case 3: {
@@ -310,9 +310,9 @@ TEST_P(StoreThreads, SeeWholeValuesThatNeverGoBack) {
   EXPECT_GT(stats.evictions, 10U);
   EXPECT_LE(stats.bytes, stats.allocated_bytes);
   // All that is left leaves: no frame is lost.
-  store.flush(kNever, kNow);
+  store.flush(base::kNever, kNow);
   for (int i = 0; i < 500 && store.snapshot().curr_items > 0; ++i) {
-    store.maintain(Instant{clock.load()});
+    store.maintain(base::Instant{clock.load()});
   }
   EXPECT_EQ(store.snapshot().curr_items, 0U);
   EXPECT_EQ(store.snapshot().bytes, 0U);

@@ -13,17 +13,17 @@
 namespace kvferry::store::store_watch_test {
 namespace {
 
-constexpr Instant kNow{1000};
-constexpr Instant kLater{2000};
+constexpr base::Instant kNow{1000};
+constexpr base::Instant kLater{2000};
 
 class StoreWatchTest : public testing::Test {
  protected:
-  void set(std::string_view key, std::string_view value, Instant exptime = kNever) {
+  void set(std::string_view key, std::string_view value, base::Instant exptime = base::kNever) {
     EXPECT_EQ(store_.store(Key(key), StoreOptions{.exptime = exptime}, value, kNow).status,
               StoreStatus::Stored);
   }
   /// Whether a watch that was begun before `change` tells of it.
-  bool tells(const std::function<void()>& change, Instant now = kNow) {
+  bool tells(const std::function<void()>& change, base::Instant now = kNow) {
     KeyWatch watch("k");
     KeyWatch other("other");
     store_.watch(watch, kNow);
@@ -53,7 +53,7 @@ TEST_F(StoreWatchTest, TellsOfEveryChange) {
   EXPECT_TRUE(tells([&] { store_.touch(key, kLater, kNow); })) << "the same exptime again";
   EXPECT_TRUE(tells([&] { store_.remove(key, DeleteOptions{.is_invalidation = true}, kNow); }))
       << "marked as stale";
-  EXPECT_TRUE(tells([&] { store_.flush(kNever, kNow); }));
+  EXPECT_TRUE(tells([&] { store_.flush(base::kNever, kNow); }));
   set("k", "1", kLater);
   EXPECT_TRUE(tells([] {}, kLater)) << "its time has come";
 }
@@ -80,7 +80,7 @@ TEST_F(StoreWatchTest, ReadingChangesNothing) {
     EXPECT_EQ(store_.store(key, add, "2", kNow).status, StoreStatus::NotStored);
   })) << "a refused write";
   store_.remove(key, {}, kNow);
-  EXPECT_FALSE(tells([&] { store_.flush(kNever, kNow); })) << "there was nothing to flush";
+  EXPECT_FALSE(tells([&] { store_.flush(base::kNever, kNow); })) << "there was nothing to flush";
   EXPECT_FALSE(tells([&] { store_.remove(key, {}, kNow); }));
 }
 

@@ -5,8 +5,8 @@
 
 #include "backend/failure_text.h"
 #include "pool/redis/fleet/replica_read.h"
-#include "pool/redis/redis_lift.h"
 #include "pool/redis/redis_scripts.h"
+#include "pool/redis/resp3_upgrader.h"
 
 namespace kvferry::pool {
 
@@ -107,7 +107,7 @@ void ReplicaReads::send_to(const ReadCandidate& candidate, Call& call, const Req
   }
   backend::Backend& lane = backend.replica_lane(request.version, request.database);
   call.answerer = lane.answerer();
-  Call& lifted = RedisLift::over(context_, lane, call, request);
+  Call& lifted = Resp3Upgrader::over(context_, lane, call, request);
   if (script_use(request.command) == ScriptUse::EvalSha) {
     scripts_.send(backend, lane, lifted, request);
   } else {

@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "config/loader.h"
-#include "config/topology/topology_rules.h"
+#include "config/pools/topology_rules.h"
 
 namespace kvferry::config::key_table_test {
 namespace {

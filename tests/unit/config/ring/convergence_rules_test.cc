@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "config/ring/server_loader.h"
+#include "config/server_loader.h"
 #include "tests/support/temp_folder.h"
 
 namespace kvferry::config::convergence_rules_test {

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "config/ring/dynomite_writer.h"
-#include "config/ring/server_loader.h"
+#include "config/server_loader.h"
 #include "tests/support/temp_folder.h"
 
 namespace kvferry::config::noxu_keys_test {

@@ -91,7 +91,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
       pool.servers.push_back(server);
     }
     embedded.memcache_server().set_now(
-        store::Instant{static_cast<std::uint32_t>(seconds_ahead(0) / 1000)});
+        base::Instant{static_cast<std::uint32_t>(seconds_ahead(0) / 1000)});
     if (kind.is_durable) {
       open_database();
     }

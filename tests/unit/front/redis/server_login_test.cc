@@ -28,7 +28,7 @@ class FakeLogins final : public call::RedisLogins {
     HeldRedisTarget requests;
   };
 
-  void judge(call::Call& call, std::string_view user, std::string_view password) override {
+  void authenticate(call::Call& call, std::string_view user, std::string_view password) override {
     answer(call, std::string(user) + "/" + std::string(password));
   }
   void judge_nobody(call::Call& call) override { answer(call, "nobody"); }

@@ -34,13 +34,13 @@ TEST(Expiry, StaysInRange) {
 }
 
 TEST(Expiry, KeepsItsMillisecondsInTheStore) {
-  for (const store::WallOffset offset : {store::WallOffset{}, store::WallOffset{-3'600'007}}) {
+  for (const base::WallOffset offset : {base::WallOffset{}, base::WallOffset{-3'600'007}}) {
     EXPECT_EQ(instant_of(kNow, offset).total_millis(), kNow - offset.ahead_ms);
     EXPECT_EQ(milliseconds_of(instant_of(kNow, offset), offset), kNow);
     EXPECT_EQ(instant_of(std::int64_t{1} << 60, offset).get(), 4'294'967'295U);
   }
-  EXPECT_EQ(instant_of(0, {}), store::kLongAgo);
-  EXPECT_EQ(instant_of(-5, {}), store::kLongAgo);
+  EXPECT_EQ(instant_of(0, {}), base::kLongAgo);
+  EXPECT_EQ(instant_of(-5, {}), base::kLongAgo);
 }
 
 }  // namespace

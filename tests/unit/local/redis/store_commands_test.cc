@@ -195,7 +195,7 @@ TEST_F(StoreCommandsTest, AStepOfTheWallClockMovesOnlyAbsoluteTimes) {
 
 TEST_F(StoreCommandsTest, SeesWhatClientsOfMemcachedHaveStored) {
   store::Store& store = store_;
-  const store::Instant now{static_cast<std::uint32_t>(kNow / 1000)};
+  const base::Instant now{static_cast<std::uint32_t>(kNow / 1000)};
   store.store(store::Key("n"), store::StoreOptions{.client_flags = 7}, "10", now);
   store.add_delta(store::Key("n"), store::ArithOptions{.is_decrement = true}, now);
   EXPECT_EQ(ask("get n"), bulk("9 ")) << "padded by decr";
@@ -259,7 +259,7 @@ TEST_F(StoreCommandsTest, CountsNoKeysThatAFlushHasHidden) {
   EXPECT_EQ(ask("dbsize"), ":0\r\n");
   ask("set c 1");
   for (int i = 0; i < 1'000; ++i) {
-    store_.maintain(store::Instant{static_cast<std::uint32_t>(kNow / 1000)});
+    store_.maintain(base::Instant{static_cast<std::uint32_t>(kNow / 1000)});
   }
   EXPECT_EQ(store_.snapshot().curr_items, 1U) << "the memory of the others is taken back";
   EXPECT_EQ(ask("dbsize"), ":1\r\n");
@@ -283,7 +283,7 @@ TEST_F(StoreCommandsTest, OnlySomeLooksCountAsAccess) {
     ask(command + " k");
     Visit visit;
     store_.read(store::Key("k"), {.is_use = false},
-                store::Instant{static_cast<std::uint32_t>(kNow / 1000)},
+                base::Instant{static_cast<std::uint32_t>(kNow / 1000)},
                 store::ItemVisitor::to<&Visit::on_item>(&visit));
     return visit.was_fetched;
   };

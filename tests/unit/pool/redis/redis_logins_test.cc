@@ -21,9 +21,9 @@ class RedisLoginsTest : public RedisPoolRig {
   }
 
   RedisLogins& logins() const { return static_cast<RedisLogins&>(*pool_->logins()); }
-  Outcome& judge(std::string_view user, std::string_view password) {
+  Outcome& authenticate(std::string_view user, std::string_view password) {
     Outcome& outcome = sink_.make(memcache::Command::Unknown, lane_);
-    logins().judge(*outcome.call, user, password);
+    logins().authenticate(*outcome.call, user, password);
     return outcome;
   }
   Outcome& send_as_user(const RedisLoginPtr& login, const Words& words) {
@@ -55,8 +55,8 @@ class RedisLoginsTest : public RedisPoolRig {
 
 TEST_P(RedisLoginsTest, OneConnectionAsksAboutEverybody) {
   make(1);
-  Outcome& first = judge("ann", "x");
-  Outcome& second = judge("", "y");
+  Outcome& first = authenticate("ann", "x");
+  Outcome& second = authenticate("", "y");
   converse(0, resp({"AUTH", "ann", "x"}) + resp({"AUTH", "y"}), "-WRONGPASS no\r\n+OK\r\n");
   ASSERT_TRUE(wait_for(second));
   EXPECT_EQ(first.bytes, "-WRONGPASS no\r\n");
@@ -66,7 +66,8 @@ TEST_P(RedisLoginsTest, OneConnectionAsksAboutEverybody) {
   converse(1, resp({"PING"}), "-NOAUTH no\r\n");  // Not where others have logged in.
   ASSERT_TRUE(wait_for(nobody));
   EXPECT_EQ(nobody.bytes, "-NOAUTH no\r\n");
-  EXPECT_TRUE(judge("ann", std::string(kLoginBytesMax + 1, 'x')).bytes.starts_with("-WRONGPASS"));
+  EXPECT_TRUE(
+      authenticate("ann", std::string(kLoginBytesMax + 1, 'x')).bytes.starts_with("-WRONGPASS"));
   EXPECT_TRUE(events_.failures.empty());
 }
 

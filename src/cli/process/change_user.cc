@@ -1,0 +1,31 @@
+#include "cli/process/change_user.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <unistd.h>
+
+namespace kvferry::cli {
+
+base::Result<void> change_user(const std::string& user) {
+  if (user.empty() || geteuid() != 0) {
+    return {};
+  }
+  const passwd* const entry = getpwnam(user.c_str());  // NOLINT(concurrency-mt-unsafe): no thread
+  if (entry == nullptr) {
+    return base::Error(base::ErrorCode::NotFound, "there is no user '" + user + "'");
+  }
+  if (entry->pw_uid == 0) {
+    return {};
+  }
+  if (setgroups(0, nullptr) != 0 || setgid(entry->pw_gid) != 0 || setuid(entry->pw_uid) != 0) {
+    return base::Error(base::ErrorCode::System, "cannot become user '" + user + "'");
+  }
+  return {};
+}
+
+bool is_running_as(const std::string& user) {
+  const passwd* const entry = getpwnam(user.c_str());  // NOLINT(concurrency-mt-unsafe): no thread
+  return entry != nullptr && entry->pw_uid == geteuid();
+}
+
+}  // namespace kvferry::cli

@@ -1,0 +1,130 @@
+#include "cli/ring/ring_status.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <cstddef>
+#include <fmt/format.h>
+#include <optional>
+#include <vector>
+
+#include "cli/ring/terminal_text.h"
+
+namespace kvferry::cli {
+namespace {
+
+using convergence::Condition;
+
+constexpr std::size_t kStatusColumns = 8;
+constexpr std::size_t kStatusTextColumns = 3;  // These come first; the numbers are right-aligned.
+using StatusRow = std::array<std::string, kStatusColumns>;
+
+bool is_in_order(const convergence::MemberReport& member) {
+  return member.condition == Condition::Serving || member.condition == Condition::Left;
+}
+
+std::string age_cell(const std::optional<double>& seconds) {
+  return seconds ? duration_text(*seconds) : "-";
+}
+
+std::string clock_cell(double offset_seconds) {
+  const std::string amount = duration_text(std::abs(offset_seconds));
+  const char* const sign = offset_seconds < 0 ? "-" : "+";
+  return (amount == duration_text(0) ? "" : sign) + amount;
+}
+
+StatusRow row_of(const convergence::MemberReport& member) {
+  // The records and the clock of a member come from its own reports.
+  const bool reports = member.condition != Condition::Down && member.condition != Condition::Off;
+  return {printable(member.name) + (member.is_self ? " *" : ""),
+          member.address.empty() ? "-" : printable(member.address),
+          std::string(name_of(member.condition)),
+          age_cell(member.behind_seconds),
+          age_cell(member.synced_age_seconds),
+          reports ? std::to_string(member.records) : "-",
+          member.hint_bytes == 0 ? "-" : size_text(member.hint_bytes),
+          reports && !member.is_self ? clock_cell(member.clock_offset_seconds) : "-"};
+}
+
+std::string member_table(const convergence::Report& report) {
+  std::vector<StatusRow> rows = {
+      {"NODE", "ADDRESS", "STATE", "BEHIND", "COMPARED", "RECORDS", "HINTS", "CLOCK"}};
+  for (const convergence::MemberReport& member : report.members) {
+    rows.push_back(row_of(member));
+  }
+  std::array<std::size_t, kStatusColumns> widths{};
+  for (const StatusRow& row : rows) {
+    for (std::size_t column = 0; column < kStatusColumns; ++column) {
+      widths.at(column) = std::max(widths.at(column), row.at(column).size());
+    }
+  }
+  std::string text;
+  for (const StatusRow& row : rows) {
+    for (std::size_t column = 0; column < kStatusColumns; ++column) {
+      text += column < kStatusTextColumns
+                  ? fmt::format("{:<{}}", row.at(column), widths.at(column))
+                  : fmt::format("{:>{}}", row.at(column), widths.at(column));
+      text += column + 1 < kStatusColumns ? "  " : "\n";
+    }
+  }
+  return text;
+}
+
+std::string running_jobs_text(const convergence::Report& report) {
+  std::string text;
+  // A node that waits for the ring or its store has a recovery ahead, but has not begun it.
+  if (report.recovery.is_running && report.condition == Condition::Recovering) {
+    text += fmt::format("recovery: {}\n", segments_text(report.recovery));
+  }
+  if (report.handover.is_running) {
+    text += fmt::format("handover: {}\n", segments_text(report.handover));
+  }
+  if (report.repair.is_running) {
+    text += fmt::format("repair: {}\n", segments_text(report.repair));
+  }
+  if (report.scrub.is_running) {
+    text += fmt::format("{}: {}\n", report.condition == Condition::Adopting ? "adoption" : "scrub",
+                        scrubbed_keys_text(report.scrub));
+  }
+  return text;
+}
+
+}  // namespace
+
+bool is_healthy(const convergence::Report& report) {
+  return (report.condition == Condition::Serving || report.condition == Condition::Left) &&
+         report.blocked_by.empty() && report.unrepairable_keys == 0 &&
+         std::ranges::all_of(report.members, is_in_order);
+}
+
+std::string status_text(const convergence::Report& report) {
+  std::string text = member_table(report);
+  text += fmt::format("\n{} (*) is in state {}; the ring is {}.\n", printable(report.name),
+                      name_of(report.condition), is_healthy(report) ? "healthy" : "not healthy");
+  text += running_jobs_text(report);
+  if (report.unrepairable_keys != 0) {
+    text += fmt::format(
+        "unrepairable keys: {}; see the node's log, then raise repair_value_max or run equal "
+        "server versions\n",
+        report.unrepairable_keys);
+  }
+  if (!report.blocked_by.empty()) {
+    text += fmt::format("blocked: {}\n", printable(report.blocked_by));
+  }
+  return text;
+}
+
+std::string segments_text(const convergence::Progress& job) {
+  if (job.total == 0) {
+    return "starting";
+  }
+  const double share = static_cast<double>(job.done) / static_cast<double>(job.total);
+  return fmt::format("{:.0f} % ({} of {} segments)", std::floor(std::min(share, 1.0) * 100),
+                     job.done, job.total);
+}
+
+std::string scrubbed_keys_text(const convergence::Progress& scrub) {
+  return fmt::format("{} of about {} keys", scrub.done, std::max(scrub.done, scrub.total));
+}
+
+}  // namespace kvferry::cli

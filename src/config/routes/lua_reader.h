@@ -1,0 +1,38 @@
+// Reads `kvferry: lua:`: scripts, and the listeners whose requests they decide on.
+//
+// Threads: one reader, one thread.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "config/keys/key_table.h"
+#include "config/pools/pool_draft.h"
+#include "config/reader.h"
+#include "config/rules.h"
+#include "config/syntax/yaml_tree.h"
+
+namespace kvferry::config {
+
+/// The tag of a listener, by which scripts know it, has up to this many bytes.
+inline constexpr std::size_t kTagBytesMax = 8;
+
+/// The mapping while its keys are being read.
+struct LuaDraft {
+  LuaOptions config;
+  std::vector<ListenerDraft> listeners;
+
+  LuaOptions& settled() noexcept { return config; }
+};
+std::span<const Key<LuaDraft>> lua_keys();
+
+/// The files that `text` names, with colons between them.
+std::vector<std::string> split_script_files(std::string_view text);
+
+/// Reads the value of `entry` into `process`; reports what is wrong with it.
+void read_lua(const Node::Entry& entry, Reader& reader, TakenNames& taken, ProcessOptions& process);
+
+}  // namespace kvferry::config

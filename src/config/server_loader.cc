@@ -1,0 +1,194 @@
+#include "config/server_loader.h"
+
+#include <fmt/format.h>
+#include <functional>
+#include <limits>
+#include <string_view>
+#include <utility>
+
+#include "config/ring/convergence_rules.h"
+#include "config/ring/dynomite_reader.h"
+#include "config/syntax/variables.h"
+#include "config/text_loader.h"
+
+namespace kvferry::config {
+namespace {
+
+using ring::NodeConfig;
+
+void complain(Loaded& loaded, const RingNodeFile& file, Severity severity, std::string_view key,
+              std::string message, std::string_view hint = {}) {
+  Problem problem;
+  problem.severity = severity;
+  problem.code = severity == Severity::Error ? "E-unsupported" : "W23";
+  problem.where = file.where;
+  problem.pool = file.node.name;
+  problem.key = std::string(key);
+  problem.message = std::move(message);
+  problem.hint = std::string(hint);
+  loaded.problems.push_back(std::move(problem));
+}
+
+/// What a file may ask for and a server does not do yet. Whatever decides where data is, or who
+/// gets it, is an error.
+void check_served(const RingNodeFile& file, Loaded& loaded) {
+  const NodeConfig& node = file.node;
+  const auto refuse = [&](std::string_view key, std::string message, std::string_view hint = {}) {
+    complain(loaded, file, Severity::Error, key, std::move(message), hint);
+  };
+  if (node.has_gossip && !node.peer_address().names_host()) {
+    refuse("enable_gossip", "'dyn_listen' does not say where other nodes reach this one",
+           "write the address of this machine there or in advertise, or enable_gossip: false");
+  }
+  if (file.tracing.is_on() && loaded.model && loaded.model->process.tracing.is_on()) {
+    refuse("observability", "'observability' is given both here and under 'kvferry'",
+           "remove one of the two");
+  }
+  if (!node.peer_tls.cert.empty() && node.peer_tls.ca.empty()) {
+    complain(loaded, file, Severity::Warning, "peer_tls_cert",
+             "the certificates of other nodes are not checked, so anybody may connect",
+             "name their authority in peer_tls_ca");
+  }
+  if (const PoolConfig* const store =
+          loaded.model ? loaded.model->find_pool(node.store_name()) : nullptr) {
+    check_convergence_store(file, *store, loaded.problems);
+  }
+}
+
+/// A node as a pool: its listeners, and the server or the database that it names as its store.
+PoolConfig ring_pool(const RingNodeFile& file) {
+  const NodeConfig& node = file.node;
+  PoolConfig pool;
+  pool.name = node.name;
+  pool.where = file.where;
+  pool.dialect = Dialect::Dynomite;
+  pool.client_idle_timeout = node.client_idle_timeout;
+  const bool is_redis = node.protocol == ring::StoreProtocol::Redis;
+  pool.protocol = is_redis ? PoolProtocol::Redis : PoolProtocol::Memcache;
+  if (is_redis && node.store.is_set()) {
+    pool.redis_auth = file.store_password;
+  }
+  pool.listeners.push_back(ListenerOptions{.endpoint = {.host = node.listen.host,
+                                                        .port = node.listen.port,
+                                                        .path = node.listen.path,
+                                                        .mode = {}},
+                                           .backlog = node.backlog,
+                                           .max_clients = node.clients_max,
+                                           .where = file.where});
+  backend::PoolOptions& options = pool.options;
+  options.name = node.name;
+  options.protocol = is_redis ? backend::Protocol::Redis : backend::Protocol::Memcached;
+  options.redis.databases = 1;
+  pool.durable = file.durable;
+  if (!node.store.is_set()) {
+    return pool;
+  }
+  placement::ServerOptions& server = options.servers.emplace_back();
+  server.is_unix = !node.store.path.empty();
+  server.host = server.is_unix ? node.store.path : node.store.host;
+  server.port = node.store.port;
+  server.label = node.store.to_string();
+  server.point_label = server.label;
+  options.server_connections = node.store_connections;
+  options.preconnect = node.preconnect;
+  options.timeout = node.timeout;
+  options.failure_limit =
+      node.ejects ? node.failure_limit : std::numeric_limits<std::uint32_t>::max();
+  options.retry_timeout = node.retry_timeout;
+  return pool;
+}
+
+constexpr std::uint64_t kLargeWriteRoomBytes = std::uint64_t{512} << 20;
+
+/// What a node decides of the rest of its file.
+void adjust_to_node(const RingNodeFile& file, Model& model) {
+  if (file.tracing.is_on()) {
+    model.process.tracing = file.tracing;
+  }
+  if (file.logs_json) {
+    model.process.log.format = base::LogFormat::Json;
+  }
+  for (PoolConfig& pool : model.pools) {
+    if (pool.name == file.node.store_name()) {
+      pool.options.sends_large_apart = false;
+      // What follows a large write must find room behind it. The memory limit still holds.
+      pool.options.max_queue_bytes += kLargeWriteRoomBytes;
+    }
+    if (pool.name == file.node.store_pool) {
+      // Clients of a ring get one wording of errors, whatever the dialect of the store's pool.
+      pool.options.error_style = backend::ErrorStyle::Kvferry;
+    }
+  }
+}
+
+/// Both functions read the same input. `read_pools` is given the pool of the node, if there is one.
+LoadedServerFiles read_server(const std::function<Loaded(std::optional<PoolConfig>)>& read_pools,
+                              const std::function<LoadedNodes()>& read_nodes) {
+  LoadedServerFiles server;
+  server.loaded = read_pools(std::nullopt);
+  if (server.loaded.model) {
+    return server;
+  }
+  LoadedNodes nodes = read_nodes();
+  if (!nodes.has_ring) {
+    return server;
+  }
+  if (nodes.nodes.size() == 1) {
+    server.loaded = read_pools(ring_pool(nodes.nodes.front()));
+    // Both loaders have read the text.
+    std::erase_if(nodes.problems, [](const Problem& problem) {
+      return problem.code == kLookalikeCode || problem.code == kUnexpandedCode;
+    });
+  } else {
+    server.loaded.problems.clear();  // They only say that this is a node of a ring.
+  }
+  std::vector<Problem>& problems = server.loaded.problems;
+  problems.insert(problems.end(), nodes.problems.begin(), nodes.problems.end());
+  if (nodes.nodes.size() == 1) {
+    check_served(nodes.nodes.front(), server.loaded);
+  } else if (!nodes.nodes.empty()) {
+    complain(server.loaded, nodes.nodes[1], Severity::Error, {},
+             "a server is one node of a ring, and this is the second one",
+             "start one server for each file");
+  }
+  for (const Problem& problem : problems) {
+    if (problem.severity == Severity::Error) {
+      server.loaded.model.reset();
+    }
+  }
+  if (server.loaded.model) {
+    server.node = std::move(nodes.nodes.front());
+  }
+  return server;
+}
+
+LoadedServer settle_server(LoadedServerFiles files) {
+  LoadedServer server{.loaded = std::move(files.loaded)};
+  if (files.node && server.loaded.model) {
+    adjust_to_node(*files.node, *server.loaded.model);
+    server.node = std::move(files.node->node);
+  }
+  return server;
+}
+
+}  // namespace
+
+LoadedServerFiles load_server_files(const std::vector<std::string>& paths) {
+  return read_server(
+      [&](std::optional<PoolConfig> ring) {
+        return ring ? load_beside_ring(paths, *std::move(ring)) : load(paths);
+      },
+      [&] { return load_nodes(paths); });
+}
+
+LoadedServer load_server(const std::vector<std::string>& paths) {
+  return settle_server(load_server_files(paths));
+}
+
+LoadedServer load_server_text(const NamedText& text) {
+  return settle_server(read_server(
+      [&](std::optional<PoolConfig> ring) { return load_as_file(text, std::move(ring)); },
+      [&] { return load_node_text(text.name, text.text); }));
+}
+
+}  // namespace kvferry::config

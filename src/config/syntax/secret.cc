@@ -1,0 +1,137 @@
+#include "config/syntax/secret.h"
+
+#include <cerrno>
+#include <cstdlib>
+#include <fmt/format.h>
+#include <optional>
+#include <string_view>
+#include <sys/stat.h>
+
+#include "acl/rule_words.h"
+#include "base/text_file.h"
+
+namespace kvferry::config {
+namespace {
+
+/// The limit leaves room for UTF-16 and for empty lines.
+constexpr std::size_t kSecretFileBytesMax = 8 * kSecretBytesMax;
+
+constexpr std::string_view kSpaces = " \t\r\n";
+
+/// Removes empty and blank lines from both ends, and the last line end. Spaces on the lines of the
+/// secret stay, because a password may have them.
+std::string_view without_empty_lines(std::string_view text) {
+  const std::size_t first = text.find_first_not_of(kSpaces);
+  if (first == std::string_view::npos) {
+    return {};
+  }
+  text = text.substr(0, text.find_first_of("\r\n", text.find_last_not_of(kSpaces)));
+  const std::size_t line_end = text.rfind('\n', first);
+  return line_end == std::string_view::npos ? text : text.substr(line_end + 1);
+}
+
+base::Result<std::string> checked(std::string text, std::string_view from) {
+  if (text.empty() || text.size() > kSecretBytesMax) {
+    return base::Error(base::ErrorCode::InvalidInput,
+                       fmt::format("the secret from {} must have 1 to {} bytes, found {}", from,
+                                   kSecretBytesMax, text.size()));
+  }
+  return text;
+}
+
+}  // namespace
+
+base::Result<std::string> read_secret(const Secret& secret) {
+  switch (secret.kind) {
+    case Secret::Kind::None:
+      return std::string();
+    case Secret::Kind::Text:
+      return secret.text;
+    case Secret::Kind::Environment: {
+      const char* value = std::getenv(secret.text.c_str());
+      return checked(value == nullptr ? "" : value, "env:" + secret.text);
+    }
+    case Secret::Kind::File:
+      break;
+  }
+  base::Result<std::string> text = base::read_text_file(secret.text, kSecretFileBytesMax);
+  if (!text) {
+    return std::move(text).error();
+  }
+  return checked(std::string(without_empty_lines(*text)), "file:" + secret.text);
+}
+
+std::string find_secret_flaw(const Secret& secret) {
+  if (secret.kind == Secret::Kind::Text) {
+    return secret.text == kHiddenSecret
+               ? "the password is ***, which `config show` prints in place of a password"
+               : "";
+  }
+  const base::Result<std::string> text = read_secret(secret);
+  if (!text || text->empty()) {
+    return {};
+  }
+  std::string_view flaw;
+  if (text->find('\n') != std::string::npos) {
+    flaw = "a line break";
+  } else if (kSpaces.find(text->front()) != std::string_view::npos) {
+    flaw = "a space at its start";
+  } else if (kSpaces.find(text->back()) != std::string_view::npos) {
+    flaw = "a space at its end";
+  } else if (const std::optional<base::Lookalike> lookalike = base::find_lookalike(*text)) {
+    flaw = lookalike->name;
+  } else {
+    return {};
+  }
+  return fmt::format("the secret from {}{} has {}, which counts as part of it",
+                     secret.kind == Secret::Kind::File ? kFilePrefix : kEnvironmentPrefix,
+                     secret.text, flaw);
+}
+
+std::vector<SecretUse> secrets_of(const Model& model) {
+  std::vector<SecretUse> uses;
+  if (model.process.admin) {
+    uses.push_back({.secret = model.process.admin->token, .key = "token"});
+  }
+  for (const PoolConfig& pool : model.pools) {
+    uses.push_back({.secret = pool.redis_auth,
+                    .pool = pool.name,
+                    .key = pool.is_ring() ? "redis_requirepass" : "redis_auth",
+                    .where = pool.where});
+    uses.push_back({.secret = pool.sentinel_auth,
+                    .pool = pool.name,
+                    .key = "sentinel_auth",
+                    .where = pool.where});
+  }
+  for (const RouteConfig& entry : model.process.routes) {
+    uses.push_back({.secret = entry.redis_auth, .key = "redis_auth", .where = entry.where});
+  }
+  for (const UserLine& line : model.process.users) {
+    for (const std::string_view rule : acl::split_words(line.text)) {
+      if (rule.starts_with('>')) {
+        uses.push_back(
+            {.secret = parse_secret(rule.substr(1)), .key = "users", .where = line.where});
+      }
+    }
+  }
+  std::erase_if(uses, [](const SecretUse& use) { return !use.secret.is_set(); });
+  return uses;
+}
+
+Secret parse_secret(std::string_view text) {
+  if (text.starts_with(kFilePrefix)) {
+    return {Secret::Kind::File, std::string(text.substr(kFilePrefix.size()))};
+  }
+  if (text.starts_with(kEnvironmentPrefix)) {
+    return {Secret::Kind::Environment, std::string(text.substr(kEnvironmentPrefix.size()))};
+  }
+  return {Secret::Kind::Text, std::string(text)};
+}
+
+bool is_exposed(const Secret& secret) {
+  struct stat status{};
+  return secret.kind == Secret::Kind::File && ::stat(secret.text.c_str(), &status) == 0 &&
+         (status.st_mode & (S_IRWXG | S_IRWXO)) != 0;
+}
+
+}  // namespace kvferry::config

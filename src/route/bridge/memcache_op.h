@@ -1,0 +1,68 @@
+// MemcacheOp: what a request of memcached's protocol asks for, classic or meta, for those who carry
+// it out in other words.
+//
+// Source:    memcached protocol.txt.
+// Lifetime:  a op has views of the request that it was read from.
+// Threads:   values.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+
+#include "request/route_request.h"
+
+namespace kvferry::route {
+
+/// Longer times are seconds since 1970 for memcached.
+inline constexpr std::int64_t kRelativeTimeMax = std::int64_t{30} * 86400;
+
+struct MemcacheOp {
+  enum class Verb : std::uint8_t {
+    Read,
+    Set,
+    Add,
+    Replace,
+    Append,
+    Prepend,
+    Swap,  // cas
+    Delete,
+    Touch,
+    Increase,
+    Decrease,
+  };
+  Verb verb = Verb::Read;
+  bool is_meta = false;
+  bool shows_unique = false;  // gets: a CAS unique is wanted.
+  std::string_view key{};
+  std::string_view value{};
+  std::string_view delta{};  // Digits.
+  std::uint32_t client_flags = 0;
+  std::uint64_t unique = 0;
+  std::int64_t exptime = 0;
+  bool has_exptime = false;
+};
+
+/// Reads `request` into `op`; what is returned is empty, or the line that refuses it.
+std::string_view read_memcache_op(const request::RouteRequest& request, bool keeps_flags,
+                                  MemcacheOp& op);
+
+/// `visit(letter, text)` for each flag of a meta request. What it returns ends this, unless it is
+/// empty.
+template <typename Visit>
+std::string_view for_each_flag(const request::RouteRequest& request, const Visit& visit) {
+  std::string_view rest = request.flags_text();
+  while (!rest.empty()) {
+    const std::string_view token = rest.substr(0, rest.find(' '));
+    rest.remove_prefix(std::min(rest.size(), token.size() + 1));
+    if (token.empty()) {
+      continue;
+    }
+    if (const std::string_view refusal = visit(token.front(), token.substr(1)); !refusal.empty()) {
+      return refusal;
+    }
+  }
+  return {};
+}
+
+}  // namespace kvferry::route

@@ -1,0 +1,39 @@
+// WorkerDurable: one worker's targets for the durable stores, across its plans.
+//
+// Threads: one worker.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/memory_budget.h"
+#include "durable/durable_target.h"
+#include "net/loop.h"
+#include "runtime/reload/plan.h"
+
+namespace kvferry::runtime {
+
+class WorkerDurable {
+ public:
+  /// Takes `plans` over. The targets of other databases retire. The other arguments must outlive
+  /// this object.
+  void apply(const DurablePlans& plans, net::Loop& loop, base::MemoryBudget& budget,
+             local::StoreHub* hub);
+  /// Returns null if the pool has no durable store.
+  durable::DurableTarget* find(const std::string& pool) const;
+  /// Destroys the retired targets that have answered all calls. Nothing may refer to them.
+  void sweep();
+  void trim();
+  /// Fails all outstanding calls.
+  void shut();
+
+ private:
+  using TargetPtr = std::unique_ptr<durable::DurableTarget>;
+
+  std::map<std::string, durable::DurableTarget*> by_pool_;
+  std::vector<TargetPtr> targets_;  // There is one for each database, including retired ones.
+};
+
+}  // namespace kvferry::runtime

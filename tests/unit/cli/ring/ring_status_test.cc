@@ -1,0 +1,73 @@
+#include "cli/ring/ring_status.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/unit/ring/node/report_sample.h"
+
+namespace kvferry::cli::ring_status_test {
+namespace {
+
+using convergence::Condition;
+using convergence::Report;
+
+Report healthy_report() {
+  return {.name = "dc1/a/0",
+          .condition = Condition::Serving,
+          .members = {{.name = "dc1/a/0", .is_self = true, .condition = Condition::Serving},
+                      {.name = "dc1/b/0", .condition = Condition::Serving},
+                      {.name = "dc1/c/0", .condition = Condition::Left}}};
+}
+
+TEST(RingStatus, ListsTheMembersAndThenWhatBlocksTheNode) {
+  EXPECT_EQ(status_text(ring::make_report_sample()),
+            "NODE       ADDRESS        STATE       BEHIND  COMPARED  RECORDS    HINTS   CLOCK\n"
+            "dc1/a/0 *  10.0.0.1:8101  recovering       -         -      101        -       -\n"
+            "dc1/b/0    10.0.0.2:8101  serving      7.2 s     4.5 s      102        -  -0.1 s\n"
+            "dc1/c/0    -              down             -         -        -  2.0 KiB       -\n"
+            "\n"
+            "dc1/a/0 (*) is in state recovering; the ring is not healthy.\n"
+            "recovery: 25 % (25 of 100 segments)\n"
+            "unrepairable keys: 104; see the node's log, then raise repair_value_max or run equal "
+            "server versions\n"
+            "blocked: dc1/c/0 is down\n");
+}
+
+TEST(RingStatus, IsHealthyOnlyIfNothingNeedsAttention) {
+  EXPECT_TRUE(is_healthy(healthy_report()));
+  for (const Condition condition :
+       {Condition::Starting, Condition::Waiting, Condition::StoreDown, Condition::Recovering,
+        Condition::Adopting, Condition::Leaving, Condition::Down, Condition::Off}) {
+    Report report = healthy_report();
+    report.members[1].condition = condition;
+    EXPECT_FALSE(is_healthy(report)) << name_of(condition);
+  }
+  Report blocked = healthy_report();
+  blocked.blocked_by = "something";
+  EXPECT_FALSE(is_healthy(blocked));
+  Report stuck = healthy_report();
+  stuck.unrepairable_keys = 1;
+  EXPECT_FALSE(is_healthy(stuck));
+  EXPECT_FALSE(is_healthy({}));
+}
+
+TEST(RingStatus, ShowsNoRecoveryBeforeItCanBegin) {
+  Report report = ring::make_report_sample();
+  report.condition = Condition::Waiting;
+  EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("recovery:")));
+}
+
+TEST(RingStatus, EscapesTheNodesText) {
+  Report report = healthy_report();
+  report.name = report.blocked_by = report.members[1].name = report.members[1].address = "\x1b[2J";
+  EXPECT_THAT(status_text(report), testing::Not(testing::HasSubstr("\x1b")));
+}
+
+TEST(RingStatus, ShowsAHundredPercentOnlyAtTheEnd) {
+  EXPECT_EQ(segments_text({}), "starting");
+  EXPECT_EQ(segments_text({.done = 999, .total = 1000}), "99 % (999 of 1000 segments)");
+  EXPECT_EQ(scrubbed_keys_text({.done = 12, .total = 10}), "12 of about 12 keys");
+}
+
+}  // namespace
+}  // namespace kvferry::cli::ring_status_test
