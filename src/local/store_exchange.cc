@@ -7,7 +7,7 @@
 
 namespace kvferry::local {
 
-using pool::SubscriptionCounts;
+using pubsub::SubscriptionCounts;
 
 void StoreExchange::open(std::size_t worker, Wake wake) {
   const std::lock_guard lock(shared_->mutex);

@@ -25,7 +25,7 @@
 
 #include "base/memory_budget.h"
 #include "call/subscriptions.h"
-#include "pool/redis/pubsub/subscription_counts.h"
+#include "pubsub/subscription_counts.h"
 
 namespace kvferry::local {
 
@@ -47,7 +47,7 @@ class StoreExchange {
   /// For workers that are numbered from 0 up to `workers`. `budget` outlives it.
   StoreExchange(std::size_t workers, base::MemoryBudget& budget)
       : budget_(budget),
-        shared_(std::make_shared<pool::SharedSubscriptionCounts>()),
+        shared_(std::make_shared<pubsub::SharedSubscriptionCounts>()),
         inboxes_(workers) {}
 
   /// From now on messages are kept for `worker`, and `wake` is called about them.
@@ -68,7 +68,7 @@ class StoreExchange {
   Messages take(std::size_t worker);
 
   /// Who hears what, on all workers.
-  const std::shared_ptr<pool::SharedSubscriptionCounts>& shared_counts() const { return shared_; }
+  const std::shared_ptr<pubsub::SharedSubscriptionCounts>& shared_counts() const { return shared_; }
 
  private:
   struct Inbox {
@@ -82,7 +82,7 @@ class StoreExchange {
   std::vector<Inbox*> others(std::size_t worker, std::uint64_t workers);
 
   base::MemoryBudget& budget_;
-  const std::shared_ptr<pool::SharedSubscriptionCounts> shared_;  // Its mutex is the one lock.
+  const std::shared_ptr<pubsub::SharedSubscriptionCounts> shared_;  // Its mutex is the one lock.
   std::vector<Inbox> inboxes_;
 };
 

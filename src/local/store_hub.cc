@@ -3,9 +3,9 @@
 #include <array>
 #include <utility>
 
-#include "pool/redis/pubsub/pubsub_replies.h"
 #include "protocol/resp/glob.h"
 #include "protocol/resp/request_writer.h"
+#include "pubsub/pubsub_replies.h"
 
 namespace kvferry::local {
 
@@ -20,7 +20,7 @@ constexpr std::size_t kTextBytesKept = std::size_t{64} * 1024;
 
 StoreHub::StoreHub(StoreExchange& exchange, std::size_t worker,
                    std::function<void(std::function<void()>)> post)
-    : exchange_(exchange), worker_(worker), stats_(std::make_shared<pool::PubsubStats>()) {
+    : exchange_(exchange), worker_(worker), stats_(std::make_shared<pubsub::PubsubStats>()) {
   exchange_.open(worker_, [this, post = std::move(post)] { post([this] { take_inbox(); }); });
 }
 
@@ -34,11 +34,11 @@ call::Failure StoreHub::run(const redis::Command& command, std::span<const std::
     return publish(command.name == "publish" ? ChannelKind::Channel : ChannelKind::Shard, args[1],
                    args[2], reply);
   }
-  if (const std::string error = pool::pubsub_error(args); !error.empty()) {
+  if (const std::string error = pubsub::pubsub_error(args); !error.empty()) {
     reply.error(error);
   } else {
     const std::lock_guard lock(exchange_.shared_counts()->mutex);
-    pool::write_pubsub_reply(exchange_.shared_counts()->counts, command, args, reply);
+    pubsub::write_pubsub_reply(exchange_.shared_counts()->counts, command, args, reply);
   }
   return {};
 }

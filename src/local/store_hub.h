@@ -17,9 +17,9 @@
 #include "call/failure.h"
 #include "call/subscriptions.h"
 #include "local/store_exchange.h"
-#include "pool/redis/pubsub/pubsub_stats.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/reply_writer.h"
+#include "pubsub/pubsub_stats.h"
 
 namespace kvferry::local {
 
@@ -46,7 +46,7 @@ class StoreHub final : public call::SubscriptionHub {
                    std::string_view name) override;
   void forget(call::Subscriber& subscriber) override;
 
-  const std::shared_ptr<pool::PubsubStats>& shared_stats() const { return stats_; }
+  const std::shared_ptr<pubsub::PubsubStats>& shared_stats() const { return stats_; }
 
  private:
   call::Failure publish(call::ChannelKind kind, std::string_view channel, std::string_view payload,
@@ -59,7 +59,7 @@ class StoreHub final : public call::SubscriptionHub {
 
   StoreExchange& exchange_;
   const std::size_t worker_;
-  std::shared_ptr<pool::PubsubStats> stats_;
+  std::shared_ptr<pubsub::PubsubStats> stats_;
   call::ChannelTable<call::Channel> channels_;
   std::string text_;     // Of the message that is being delivered.
   std::string scratch_;  // Of call::MessageText.

@@ -23,9 +23,11 @@ namespace kvferry::topology {
 struct Layout;
 }
 
-namespace kvferry::pool {
-
+namespace kvferry::pubsub {
 struct SharedSubscriptionCounts;
+}
+
+namespace kvferry::pool {
 
 /// A shard of a pool that has a topology source. Its primary has the shard's own index.
 struct SnapshotShard {
@@ -46,7 +48,7 @@ struct PoolSnapshot {
   net::TlsContextPtr tls;                                       // Null: connections in clear.
   std::shared_ptr<RedisShared> redis;  // Of Redis servers; null: workers share nothing.
   /// Of Redis only: who hears what on all workers; null: each worker counts for itself.
-  std::shared_ptr<SharedSubscriptionCounts> subscriptions;
+  std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions;
   /// Where the connections of one worker to each server count, beside others of it; none: by
   /// themselves.
   std::vector<std::shared_ptr<backend::BackendStats>> stats;

@@ -20,8 +20,8 @@
 #include "backend/stats.h"
 #include "front/service_stats.h"
 #include "local/store_command_stats.h"
-#include "pool/redis/pubsub/pubsub_stats.h"
-#include "pool/redis/pubsub/subscription_counts.h"
+#include "pubsub/pubsub_stats.h"
+#include "pubsub/subscription_counts.h"
 #include "stats/route_counter.h"
 
 namespace kvferry::stats {
@@ -59,8 +59,8 @@ class StatsRegistry {
   /// Messages of one pool on one worker; who hears them is known for all workers together.
   struct PubsubEntry {
     std::string pool;  // Empty for the embedded store.
-    std::shared_ptr<const pool::PubsubStats> stats;
-    std::shared_ptr<pool::SharedSubscriptionCounts> counts;
+    std::shared_ptr<const pubsub::PubsubStats> stats;
+    std::shared_ptr<pubsub::SharedSubscriptionCounts> counts;
   };
 
   /// Adding the same counters again, of any of these three, only renews what is said about them.
@@ -108,8 +108,8 @@ class StatsRegistry {
 
   struct WeakPubsub {
     std::string pool;
-    std::weak_ptr<const pool::PubsubStats> stats;
-    std::weak_ptr<pool::SharedSubscriptionCounts> counts;
+    std::weak_ptr<const pubsub::PubsubStats> stats;
+    std::weak_ptr<pubsub::SharedSubscriptionCounts> counts;
   };
 
   std::mutex mutex_;

@@ -5,7 +5,7 @@
 #include "backend/failure_text.h"
 #include "pool/redis/database_numbers.h"
 #include "pool/redis/fleet/scan_order.h"
-#include "pool/redis/pubsub/pubsub_replies.h"
+#include "pool/redis/pubsub/pubsub_merger.h"
 #include "pool/redis/redis_block.h"
 #include "pool/redis/redis_broadcast.h"
 #include "pool/redis/redis_random_key.h"
@@ -15,6 +15,7 @@
 #include "pool/redis/resp3_upgrader.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
+#include "pubsub/pubsub_replies.h"
 
 namespace kvferry::pool {
 
@@ -276,7 +277,7 @@ void RedisPool::broadcast(Call& call, const Request& request, redis::Merge merge
 
 /// PUBSUB: the servers know of our own connections, not of the sessions behind them.
 void RedisPool::ask_who_listens(Call& call, const Request& request) {
-  if (const std::string error = pubsub_error(request.args); !error.empty()) {
+  if (const std::string error = pubsub::pubsub_error(request.args); !error.empty()) {
     answer_error(call, error);
   } else {
     RedisBroadcast::start(

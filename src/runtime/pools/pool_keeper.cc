@@ -97,7 +97,7 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
     // Sessions go on listening over a reload.
     keeper->subscriptions_ = before != nullptr && before->subscriptions_ != nullptr
                                  ? before->subscriptions_
-                                 : std::make_shared<pool::SharedSubscriptionCounts>();
+                                 : std::make_shared<pubsub::SharedSubscriptionCounts>();
     keeper->redis_ = before != nullptr && before->redis_ != nullptr
                          ? before->redis_
                          : std::make_shared<pool::RedisShared>();

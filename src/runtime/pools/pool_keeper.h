@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "base/result.h"
-#include "pool/redis/pubsub/subscription_counts.h"
 #include "pool/snapshot.h"
+#include "pubsub/subscription_counts.h"
 #include "runtime/pools/keeper_context.h"
 #include "runtime/pools/layout_keeper.h"
 #include "runtime/pools/protocol_hints.h"
@@ -96,8 +96,8 @@ class PoolKeeper {
   backend::PoolOptions options_;
   net::TlsContextPtr tls_;
   std::shared_ptr<backend::ConnectRate> connect_rate_;
-  std::shared_ptr<pool::RedisShared> redis_;                       // Of Redis servers.
-  std::shared_ptr<pool::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
+  std::shared_ptr<pool::RedisShared> redis_;                         // Of Redis servers.
+  std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
   std::unique_ptr<LayoutKeeper> layouts_;  // Null for a fixed list of servers.
   Servers servers_;                        // In the order of the snapshot.
   ProtocolHints hints_;

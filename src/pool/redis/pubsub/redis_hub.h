@@ -37,10 +37,10 @@
 #include "net/timer.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
-#include "pool/redis/pubsub/pubsub_stats.h"
 #include "pool/redis/pubsub/subscriber_feed.h"
-#include "pool/redis/pubsub/subscription_counts.h"
 #include "pool/redis/redis_backend.h"
+#include "pubsub/pubsub_stats.h"
+#include "pubsub/subscription_counts.h"
 
 namespace kvferry::pool {
 
@@ -53,8 +53,8 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
 
   /// Where the hubs of a pool count together.
   struct Counters {
-    std::shared_ptr<SharedSubscriptionCounts> subscriptions;
-    std::shared_ptr<PubsubStats> stats;
+    std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions;
+    std::shared_ptr<pubsub::PubsubStats> stats;
   };
 
   /// `kept` outlives it. `on_idle`, if given, is called when the last channel is gone, and must not
@@ -168,8 +168,8 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
 
   PoolContext context_;
   Kept& kept_;
-  std::shared_ptr<SharedSubscriptionCounts> shared_;
-  std::shared_ptr<PubsubStats> stats_;
+  std::shared_ptr<pubsub::SharedSubscriptionCounts> shared_;
+  std::shared_ptr<pubsub::PubsubStats> stats_;
   std::vector<std::unique_ptr<SubscriberFeed>> feeds_;  // Beside the backends of `kept`.
   /// For each feed, the index of the first one with the same address. It is filled on demand.
   std::vector<std::size_t> first_aliases_;

@@ -9,8 +9,8 @@ RedisHubs::RedisHubs(const PoolContext& context, RedisHub::Kept& kept)
       kept_(kept),
       counters_{.subscriptions = kept.snapshot().subscriptions != nullptr
                                      ? kept.snapshot().subscriptions
-                                     : std::make_shared<SharedSubscriptionCounts>(),
-                .stats = std::make_shared<PubsubStats>()},
+                                     : std::make_shared<pubsub::SharedSubscriptionCounts>(),
+                .stats = std::make_shared<pubsub::PubsubStats>()},
       shared_hub_(context, kept, counters_),
       reap_task_(net::Task::Callback::to<&RedisHubs::reap>(this)) {}
 

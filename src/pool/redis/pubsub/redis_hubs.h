@@ -40,10 +40,10 @@ class RedisHubs final : public call::SubscriptionHub {
   void retire();
   bool is_idle() const { return shared_hub_.is_idle() && dedicated_.empty(); }
 
-  const std::shared_ptr<SharedSubscriptionCounts>& shared_counts() const {
+  const std::shared_ptr<pubsub::SharedSubscriptionCounts>& shared_counts() const {
     return counters_.subscriptions;
   }
-  const std::shared_ptr<PubsubStats>& shared_stats() const { return counters_.stats; }
+  const std::shared_ptr<pubsub::PubsubStats>& shared_stats() const { return counters_.stats; }
 
  private:
   RedisHub& hub_of(const call::Subscriber& subscriber);

@@ -69,8 +69,9 @@ class RedisHubTest : public RedisPoolRig {
   static std::string message(std::string_view channel, std::string_view payload) {
     return resp({"message", std::string(channel), std::string(payload)});
   }
-  const PubsubStats& stats() { return *pool_->hub()->shared_stats(); }
-  SubscriptionCounts::Row counts(std::string_view name, ChannelKind kind = ChannelKind::Channel) {
+  const pubsub::PubsubStats& stats() { return *pool_->hub()->shared_stats(); }
+  pubsub::SubscriptionCounts::Row counts(std::string_view name,
+                                         ChannelKind kind = ChannelKind::Channel) {
     return pool_->hub()->shared_counts()->counts.find(kind, name);
   }
   void settle() { rig_.run_for(base::Millis(15)); }

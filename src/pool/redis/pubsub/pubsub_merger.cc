@@ -1,58 +1,28 @@
-#include "pool/redis/pubsub/pubsub_replies.h"
+#include "pool/redis/pubsub/pubsub_merger.h"
 
 #include <algorithm>
-#include <unordered_set>
 #include <utility>
 #include <vector>
 
 #include "fanout/redis_merge.h"
-#include "protocol/resp/glob.h"
-#include "protocol/resp/integer.h"
-#include "protocol/resp/words.h"
+#include "pubsub/pubsub_replies.h"
 
 namespace kvferry::pool {
 
 namespace {
 
 using call::ChannelKind;
+using pubsub::kPatternIndex;
+using pubsub::SubscriptionCounts;
 using redis::Merge;
 using resp::ReplyWriter;
 using Row = SubscriptionCounts::Row;
-
-/// Of "PUBSUB CHANNELS <pattern>".
-constexpr std::size_t kPatternIndex = 2;
-
-/// Which names a PUBSUB is about.
-ChannelKind kind_of(const redis::Command& command) {
-  if (command.name.starts_with("pubsub|shard")) {
-    return ChannelKind::Shard;
-  }
-  return command.merge == Merge::Sum ? ChannelKind::Pattern : ChannelKind::Channel;
-}
 
 /// The text of a whole bulk string, "$3\r\nfoo\r\n"; empty when it is none.
 std::string_view text_of(std::string_view bulk) {
   const std::size_t begin = bulk.find("\r\n") + 2;
   const bool is_bulk = bulk.starts_with('$') && bulk.size() >= begin + 2;
   return is_bulk ? bulk.substr(begin, bulk.size() - begin - 2) : std::string_view();
-}
-
-std::vector<std::string_view> names_heard(const SubscriptionCounts& counts, ChannelKind kind,
-                                          const std::string* pattern) {
-  std::vector<std::string_view> names;
-  counts.for_each(kind, [&](std::string_view name, const Row& row) {
-    if (row.sessions != 0 && (pattern == nullptr || resp::matches_glob(*pattern, name))) {
-      names.push_back(name);
-    }
-  });
-  return names;
-}
-
-void write_names(const std::vector<std::string_view>& names, ReplyWriter& reply) {
-  reply.array(names.size());
-  for (const std::string_view name : names) {
-    reply.bulk(name);
-  }
 }
 
 /// PUBSUB CHANNELS: what others hear at the servers, and what sessions hear here.
@@ -62,7 +32,7 @@ bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std:
   if (!fanout::read_elements(reply, elements)) {
     return false;
   }
-  std::vector<std::string_view> names = names_heard(counts, kind, pattern);
+  std::vector<std::string_view> names = pubsub::subscribed_names(counts, kind, pattern);
   for (const std::string_view element : elements) {
     const std::string_view name = text_of(element);
     // With sessions it is there already; without any our own connection is about to leave it, or
@@ -74,7 +44,7 @@ bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std:
   }
   std::string revised;
   ReplyWriter writer(resp::Version::Two, revised);
-  write_names(names, writer);
+  pubsub::write_names(names, writer);
   reply = std::move(revised);
   return true;
 }
@@ -131,7 +101,8 @@ bool merge_pattern_counts(const SubscriptionCounts& counts, std::span<const std:
 }
 
 /// Names that our own connections hear for no session any more, in order: servers may list them.
-std::vector<std::string> names_being_left(SharedSubscriptionCounts& shared, ChannelKind kind) {
+std::vector<std::string> names_being_left(pubsub::SharedSubscriptionCounts& shared,
+                                          ChannelKind kind) {
   const std::lock_guard lock(shared.mutex);
   std::vector<std::string> names;
   shared.counts.for_each(kind, [&](std::string_view name, const Row& row) {
@@ -145,22 +116,11 @@ std::vector<std::string> names_being_left(SharedSubscriptionCounts& shared, Chan
 
 }  // namespace
 
-std::string pubsub_error(std::span<const std::string_view> args) {
-  const bool lists_names = args.size() > 1 && (resp::is_word(args[1], "channels") ||
-                                               resp::is_word(args[1], "shardchannels"));
-  if (!lists_names || args.size() <= kPatternIndex + 1) {
-    return {};
-  }
-  return std::string("ERR unknown subcommand or wrong number of arguments for '")
-      .append(args[1])
-      .append("'. Try PUBSUB HELP.");
-}
-
 std::function<bool(std::span<const std::string> replies, std::string& merged)> pubsub_merger(
-    std::shared_ptr<SharedSubscriptionCounts> shared, const redis::Request& request) {
+    std::shared_ptr<pubsub::SharedSubscriptionCounts> shared, const redis::Request& request) {
   const Merge merge = request.command.merge;
   const bool has_pattern = merge == Merge::Union && request.args.size() > kPatternIndex;
-  const ChannelKind kind = kind_of(request.command);
+  const ChannelKind kind = pubsub::channel_kind_of(request.command);
   std::vector<std::string> left;
   if (merge == Merge::Union) {
     left = names_being_left(*shared, kind);
@@ -179,24 +139,6 @@ std::function<bool(std::span<const std::string> replies, std::string& merged)> p
         return merge_pattern_counts(shared->counts, replies, merged);
     }
   };
-}
-
-void write_pubsub_reply(const SubscriptionCounts& counts, const redis::Command& command,
-                        std::span<const std::string_view> args, ReplyWriter& reply) {
-  const ChannelKind kind = kind_of(command);
-  if (command.merge == Merge::Union) {
-    const bool has_pattern = args.size() > kPatternIndex;
-    const std::string pattern(has_pattern ? args[kPatternIndex] : std::string_view());
-    write_names(names_heard(counts, kind, has_pattern ? &pattern : nullptr), reply);
-  } else if (command.merge == Merge::SumByName) {
-    reply.array(2 * (args.size() - kPatternIndex));
-    for (const std::string_view name : args.subspan(kPatternIndex)) {
-      reply.bulk(name);
-      reply.integer(counts.find(kind, name).sessions);
-    }
-  } else {
-    reply.integer(static_cast<std::int64_t>(counts.heard(kind)));
-  }
 }
 
 }  // namespace kvferry::pool

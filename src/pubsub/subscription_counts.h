@@ -1,8 +1,8 @@
-// SubscriptionCounts: how many sessions hear which channels, over all workers, for PUBSUB and for
-// the number that PUBLISH answers with where the store is asked.
+// SubscriptionCounts counts the subscribers of each channel and pattern over all workers. It serves
+// PUBSUB, and the reply of the embedded store to PUBLISH.
 //
-// Threads: one user at a time: whoever shares it has a lock. It changes when clients subscribe and
-// leave; no message of a pool touches it.
+// Threads:   It is not thread-safe; workers share it through SharedSubscriptionCounts. A pool
+//            changes it when clients subscribe or unsubscribe, and never reads it for a message.
 #pragma once
 
 #include <array>
@@ -16,10 +16,10 @@
 
 #include "call/subscriptions.h"
 
-namespace kvferry::pool {
+namespace kvferry::pubsub {
 
-/// Workers from this number on share one bit in Row::workers, which is set for as long as anybody
-/// hears the channel.
+/// Workers whose index is at least kWorkerBits - 1 share the last bit of Row::workers. That bit
+/// stays set until the channel has no subscribers.
 inline constexpr std::size_t kWorkerBits = 64;
 
 class SubscriptionCounts {
@@ -27,24 +27,24 @@ class SubscriptionCounts {
   using Kind = call::ChannelKind;
   struct Row {
     std::uint32_t sessions = 0;
-    std::uint32_t taps = 0;     // Our own connections that each server of the pool counts.
+    std::uint32_t taps = 0;  // The proxy's own connections that each backend counts as subscribers.
     std::uint64_t workers = 0;  // A bit for each worker that has some of the sessions.
   };
 
-  /// A session on `worker` hears `name`.
+  /// Records that a client on `worker` has subscribed to `name`.
   void join(Kind kind, std::string_view name, std::size_t worker = 0);
-  /// It does not any more; `is_last`: nor does any other on that worker.
+  /// Reverses join(). `is_last` means that `worker` has no other subscriber of `name`.
   void leave(Kind kind, std::string_view name, bool is_last, std::size_t worker = 0);
-  /// One more hub has subscribed to `name` at the servers.
+  /// Records that one more hub has subscribed to `name` on the backends.
   void tap(Kind kind, std::string_view name);
-  /// One such hub has unsubscribed.
+  /// Reverses tap().
   void untap(Kind kind, std::string_view name);
 
-  /// Zeros when there is none.
+  /// Returns a row of zeros for an unknown name.
   Row find(Kind kind, std::string_view name) const;
-  /// Names that some session hears.
+  /// Returns the number of names that have at least one subscribed client.
   std::size_t heard(Kind kind) const noexcept { return heard_[static_cast<std::size_t>(kind)]; }
-  /// Calls `use(name, row)` for each.
+  /// Calls `use(name, row)` for each name.
   template <typename Use>
   void for_each(Kind kind, Use use) const {
     for (const auto& [name, row] : of(kind)) {
@@ -80,4 +80,4 @@ struct SharedSubscriptionCounts {
   SubscriptionCounts counts;  // Under the mutex.
 };
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::pubsub

@@ -1,8 +1,8 @@
-#include "pool/redis/pubsub/subscription_counts.h"
+#include "pubsub/subscription_counts.h"
 
 #include "base/check.h"
 
-namespace kvferry::pool {
+namespace kvferry::pubsub {
 
 SubscriptionCounts::Row& SubscriptionCounts::row(Kind kind, std::string_view name) {
   Rows& rows = of(kind);
@@ -55,4 +55,4 @@ void SubscriptionCounts::untap(Kind kind, std::string_view name) {
   sweep(kind, name);
 }
 
-}  // namespace kvferry::pool
+}  // namespace kvferry::pubsub

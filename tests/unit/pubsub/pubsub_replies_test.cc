@@ -1,4 +1,4 @@
-#include "pool/redis/pubsub/pubsub_replies.h"
+#include "pubsub/pubsub_replies.h"
 
 #include <string>
 #include <vector>
@@ -7,7 +7,7 @@
 
 #include "protocol/redis_commands/command_table.h"
 
-namespace kvferry::pool::pubsub_replies_test {
+namespace kvferry::pubsub::pubsub_replies_test {
 namespace {
 
 using Kind = call::ChannelKind;
@@ -22,17 +22,6 @@ std::string answer(const SubscriptionCounts& counts, const Words& words) {
   resp::ReplyWriter reply(resp::Version::Two, text);
   write_pubsub_reply(counts, command_of(words), words, reply);
   return text;
-}
-
-std::string revised(const std::shared_ptr<SharedSubscriptionCounts>& shared, const Words& words,
-                    const std::string& reply) {
-  const redis::Request request{.command = command_of(words),
-                               .args = words,
-                               .arg_count = static_cast<std::uint32_t>(words.size()),
-                               .bytes = {}};
-  const std::vector<std::string> replies = {reply, reply};  // Two servers report the same.
-  std::string merged;
-  return pubsub_merger(shared, request)(replies, merged) ? merged : "refused";
 }
 
 TEST(SubscriptionCounts, KnowWhoHearsWhatAndForget) {
@@ -82,48 +71,6 @@ TEST(PubsubReplies, TellsAllWhereAllAreKnown) {
   EXPECT_EQ(answer(counts, {"PUBSUB", "NUMPAT"}), ":1\r\n");
 }
 
-TEST(PubsubReplies, PutsSessionsInThePlaceOfOurOwnConnections) {
-  auto shared = std::make_shared<SharedSubscriptionCounts>();
-  SubscriptionCounts& counts = shared->counts;
-  for (int worker = 0; worker < 2; ++worker) {  // Each has connections of its own.
-    counts.tap(Kind::Channel, "a");
-    counts.tap(Kind::Pattern, "p*");
-  }
-  for (int i = 0; i < 5; ++i) {
-    counts.join(Kind::Channel, "a");
-  }
-  counts.join(Kind::Pattern, "p*");
-  counts.tap(Kind::Channel, "left");  // By its last session, which the server does not know yet.
-  EXPECT_EQ(revised(shared, {"PUBSUB", "NUMSUB", "a", "left"},
-                    "*4\r\n$1\r\na\r\n:3\r\n$4\r\nleft\r\n:1\r\n"),
-            "*4\r\n$1\r\na\r\n:6\r\n$4\r\nleft\r\n:0\r\n");
-  EXPECT_EQ(
-      revised(shared, {"PUBSUB", "CHANNELS"}, "*3\r\n$1\r\na\r\n$4\r\nleft\r\n$5\r\nother\r\n"),
-      "*2\r\n$1\r\na\r\n$5\r\nother\r\n");
-  EXPECT_EQ(revised(shared, {"PUBSUB", "CHANNELS", "o*"}, "*1\r\n$5\r\nother\r\n"),
-            "*1\r\n$5\r\nother\r\n");
-  // Each server has one pattern of another proxy, and ours.
-  EXPECT_EQ(revised(shared, {"PUBSUB", "NUMPAT"}, ":2\r\n"), ":2\r\n");
-  EXPECT_EQ(revised(shared, {"PUBSUB", "SHARDNUMSUB", "a"}, "*2\r\n$1\r\na\r\n:4\r\n"),
-            "*2\r\n$1\r\na\r\n:4\r\n");
-  EXPECT_EQ(revised(shared, {"PUBSUB", "NUMSUB", "a"}, ":1\r\n"), "refused");
-  EXPECT_EQ(revised(shared, {"PUBSUB", "NUMPAT"}, "*0\r\n"), "refused");
-}
-
-TEST(PubsubReplies, ForgetsWhatOurConnectionsLeftWhileTheServersWereAsked) {
-  const auto shared = std::make_shared<SharedSubscriptionCounts>();
-  shared->counts.tap(Kind::Channel, "left");
-  const Words words{"pubsub", "channels"};
-  const redis::Request request{
-      .command = command_of(words), .args = words, .arg_count = 2, .bytes = {}};
-  const auto merge = pubsub_merger(shared, request);
-  shared->counts.untap(Kind::Channel, "left");
-  const std::vector<std::string> replies = {"*2\r\n$4\r\nleft\r\n$5\r\nother\r\n"};
-  std::string reply;
-  ASSERT_TRUE(merge(replies, reply));
-  EXPECT_EQ(reply, "*1\r\n$5\r\nother\r\n");
-}
-
 TEST(PubsubReplies, SaysWhatIsWrongWithTooManyArguments) {
   EXPECT_EQ(pubsub_error(Words{"PUBSUB", "CHANNELS", "a"}), "");
   EXPECT_EQ(pubsub_error(Words{"PUBSUB", "NUMSUB", "a", "b"}), "");
@@ -132,4 +79,4 @@ TEST(PubsubReplies, SaysWhatIsWrongWithTooManyArguments) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::pubsub_replies_test
+}  // namespace kvferry::pubsub::pubsub_replies_test

@@ -1,0 +1,1 @@
+kvferry_library(pubsub DEPS base resp redis_commands call)
