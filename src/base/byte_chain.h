@@ -1,13 +1,12 @@
-// ByteChain: a queue of bytes in pooled blocks. What waits to be sent, and replies that wait for
-// their turn, are kept in it.
+// ByteChain is a queue of bytes in pooled blocks. It holds unsent output, and replies that wait for
+// earlier replies.
 //
-// A chain is two pointers and a size; it gives its last block back when it becomes empty. Bytes are
-// copied in once and leave through gather lists or splice(). Blocks come in two sizes: small ones,
-// so that a short reply waiting for its turn costs little, and large ones for everything else.
+// Bytes are copied in once, and leave through gather lists or splice(). An empty chain holds no
+// block. Small blocks keep short waiting replies cheap, and large blocks hold everything else.
 //
-// Invariant: while size() is not 0, the first block holds bytes. Blocks behind it may be empty
-//            (space that was prepared and not committed).
-// Threads:   one, that of its BlockPool.
+// Invariant: while size() is not 0, the first block holds bytes. Later blocks may be empty, because
+// space can be prepared and not committed.
+// Threads: that of its BlockPool.
 #pragma once
 
 #include <cstddef>
@@ -26,13 +25,13 @@ inline constexpr std::size_t kBlockBytesLarge = std::size_t{16} * 1024;
 
 class BlockPool;
 
-/// Head of a block; its bytes follow.
+/// The header of a block. The block's bytes follow it in memory.
 struct Block {
   Block* next;
   BlockPool* pool;
   std::uint32_t begin;     // First unread byte.
   std::uint32_t end;       // One past the last byte written.
-  std::uint32_t capacity;  // Bytes that fit behind this head.
+  std::uint32_t capacity;  // Excludes this header.
   std::uint32_t is_large;
 
   char* bytes() noexcept { return reinterpret_cast<char*>(this + 1); }
@@ -41,7 +40,7 @@ struct Block {
   std::size_t room() const noexcept { return capacity - end; }
 };
 
-/// Source of blocks, one a thread.
+/// Allocates blocks. Each thread has its own pool.
 class BlockPool {
  public:
   explicit BlockPool(MemoryBudget& budget)
@@ -64,17 +63,17 @@ class BlockPool {
   /// Starts to fetch the first `bytes` of a small block that acquire() will soon return.
   void prefetch_small(std::size_t bytes) noexcept { prefetch(small_.next_free(), bytes); }
 
-  /// See SlabPool::trim; call about once a second.
+  /// Call this about once a second. See SlabPool::trim().
   void trim(bool all_empty = false) noexcept {
     small_.trim(all_empty);
     large_.trim(all_empty);
   }
-  /// Bytes of blocks that some chain holds now.
+  /// Returns the total size of the blocks that are in use.
   std::size_t live_bytes() const noexcept {
     return small_.live_pieces() * small_.piece_bytes() +
            large_.live_pieces() * large_.piece_bytes();
   }
-  /// Bytes of large blocks that can be had without a further charge to the budget.
+  /// Returns the size of the free large blocks, which are already charged to the budget.
   std::size_t spare_bytes() const noexcept { return large_.spare_bytes(); }
   MemoryBudget& budget() noexcept { return budget_; }
 
@@ -110,8 +109,7 @@ class ByteChain {
 
   /// Copies `bytes` to the end. Blocks are taken from `pool`, which must outlive the chain.
   void append(BlockPool& pool, std::string_view bytes) noexcept {
-    // One compare for "fits and is not empty": memcpy must not see the null pointer of an empty
-    // view.
+    // One comparison also excludes an empty view, whose null pointer memcpy must not receive.
     if (tail_ != nullptr && bytes.size() - 1 < tail_->room()) [[likely]] {
       std::memcpy(tail_->bytes() + tail_->end, bytes.data(), bytes.size());
       tail_->end += static_cast<std::uint32_t>(bytes.size());
@@ -124,8 +122,8 @@ class ByteChain {
   /// Copies all of `other` to the end.
   void append(BlockPool& pool, const ByteChain& other) noexcept;
 
-  /// As append(); the first block of an empty chain is a large one. For output that is expected to
-  /// grow within the turn.
+  /// Acts like append(), but starts an empty chain with a large block. Use it for output that is
+  /// likely to grow within the event-loop iteration.
   void append_output(BlockPool& pool, std::string_view bytes) noexcept {
     if (tail_ == nullptr) {
       head_ = tail_ = pool.acquire(true);
@@ -133,16 +131,15 @@ class ByteChain {
     append(pool, bytes);
   }
 
-  /// Space for `bytes_max` contiguous bytes (at most what a large block holds) at the end; commit()
-  /// says how many were used.
+  /// Reserves `bytes_max` contiguous bytes at the end, which must fit a large block. The caller
+  /// then passes the number that it has used to commit().
   char* prepare(BlockPool& pool, std::size_t bytes_max) noexcept;
   void commit(std::size_t bytes) noexcept {
     tail_->end += static_cast<std::uint32_t>(bytes);
     size_ += bytes;
   }
 
-  /// Moves all of `other` to the end of this chain: small contents are copied, blocks of large ones
-  /// change hands.
+  /// Moves all of `other` to the end. Small contents are copied, and large ones are relinked.
   void splice(BlockPool& pool, ByteChain& other) noexcept;
   /// Moves the first `bytes` of `other` (at most its size) to the end of this chain; copies unless
   /// that is all of it.
@@ -150,13 +147,12 @@ class ByteChain {
 
   /// Fills `parts` with up to `parts_max` runs of bytes from the front; returns how many it filled.
   std::size_t gather(iovec* parts, std::size_t parts_max) const noexcept;
-  /// The first run of contiguous bytes.
+  /// Returns the first run of contiguous bytes.
   std::string_view front() const noexcept {
     return head_ == nullptr ? std::string_view{}
                             : std::string_view(head_->bytes() + head_->begin, head_->size());
   }
-  /// Drops `bytes` (at most size()) from the front. The chain gives its last block back when it
-  /// becomes empty.
+  /// Drops `bytes`, which must not exceed size(), from the front.
   void consume(std::size_t bytes) noexcept;
   void clear() noexcept;
 

@@ -1,9 +1,10 @@
-// CarryBuffer: the bytes of a unit (request, reply) that has not come whole yet, kept contiguous
-// until it has.
+// CarryBuffer keeps an incomplete request or reply (a unit) contiguous until the rest arrives.
 //
-// Most receives need none: units are parsed where they were received, and only the cut one at the
-// end is carried over. The next receive copies just enough to finish that one and goes on in place.
-// An empty buffer holds no memory. Threads: one.
+// Units are parsed in the receive buffer, and only a partial one at its end is copied here. The
+// next receive copies enough to complete that unit, and then parses in place again. An empty buffer
+// holds no memory.
+//
+// Threads: one.
 #pragma once
 
 #include <algorithm>
@@ -38,9 +39,9 @@ class CarryBuffer {
   }
   void clear() noexcept;
 
-  /// Runs `consume(view) -> taken` over what was carried and the new `bytes` in order, then carries
-  /// what is left. `consume` takes as many whole units as it likes from the front, returns their
-  /// size, and 0 when it needs more.
+  /// Passes the carried bytes and then `bytes` to `consume_units(view)`, and carries what is left.
+  /// That function takes any number of whole units from the front of the view and returns their
+  /// size, or 0 if it needs more bytes.
   template <typename Consume>
   void feed(BlockPool& pool, std::string_view bytes, Consume consume_units) {
     if (!empty()) {
@@ -61,8 +62,8 @@ class CarryBuffer {
         consume(taken);
         return;
       }
-      // The carried unit is done. What was copied beyond it still lies in front of the rest of
-      // `bytes`: go on in place.
+      // The carried unit is complete. The bytes copied beyond it are also still in front of
+      // `bytes`, so parsing continues in place.
       bytes = std::string_view(bytes.data() - (carried + peek - taken),
                                bytes.size() + (carried + peek - taken));
       clear();
@@ -74,7 +75,7 @@ class CarryBuffer {
   }
 
  private:
-  /// Copied ahead to finish a carried unit; most units are shorter.
+  /// How much is copied to complete a carried unit. Most units are shorter.
   static constexpr std::size_t kPeekBytes = 2048;
 
   void grow(BlockPool& pool, std::size_t bytes) noexcept;
@@ -84,7 +85,7 @@ class CarryBuffer {
   std::size_t end_ = 0;
   std::size_t capacity_ = 0;
   BlockPool* heap_pool_ =
-      nullptr;  // Set while the memory comes from the heap: whose budget it is charged to.
+      nullptr;  // Set while the memory is on the heap and charged to this pool's budget.
 };
 
 }  // namespace kvferry::base

@@ -1,7 +1,8 @@
-// Assertions for our own mistakes. What a peer, a disk or a user can cause is an error value, never
-// a check.
+// These assertions detect bugs in kvferry. A failure that a peer, a disk or a user can cause must
+// be an error value instead.
 //
-// KVF_CHECK is always on; KVF_DCHECK costs more than a compare and is on in debug builds only.
+// KVF_CHECK is always on. KVF_DCHECK runs only in debug builds; use it for conditions that cost
+// more than a comparison.
 #pragma once
 
 namespace kvferry::base {

@@ -1,13 +1,13 @@
-// Instants and durations. Pure logic takes `now` as an argument, so tests need no clock.
+// This header names the time types. Pure logic takes `now` as an argument, so tests need no clock.
 #pragma once
 
 #include <chrono>
 
 namespace kvferry::base {
 
-/// Never jumps; deadlines, latencies and back-off are measured with it.
+/// Monotonic time, which measures deadlines, latencies and back-off.
 using SteadyTime = std::chrono::steady_clock::time_point;
-/// Seconds of the calendar; expiry of stored items is counted in it.
+/// Calendar time, which can jump. Absolute expiry times refer to it.
 using WallTime = std::chrono::system_clock::time_point;
 
 using Nanos = std::chrono::nanoseconds;

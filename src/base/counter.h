@@ -1,4 +1,4 @@
-// Counter: written by one thread, read by any. Plain moves on x86; no locked instruction.
+// A Counter has one writing thread and any number of readers, so it needs no locked instruction.
 #pragma once
 
 #include <atomic>
@@ -8,7 +8,7 @@ namespace kvferry::base {
 
 class Counter {
  public:
-  /// Adds on the owning thread only.
+  /// Only the owning thread may call add(), sub() and set().
   void add(std::uint64_t amount) noexcept {
     value_.store(value_.load(std::memory_order_relaxed) + amount, std::memory_order_relaxed);
   }
@@ -16,7 +16,7 @@ class Counter {
     value_.store(value_.load(std::memory_order_relaxed) - amount, std::memory_order_relaxed);
   }
   void set(std::uint64_t value) noexcept { value_.store(value, std::memory_order_relaxed); }
-  /// Reads on any thread; may lag behind the owner by what its store buffer holds.
+  /// Any thread may call this. The value can lag slightly behind the owner's writes.
   std::uint64_t get() const noexcept { return value_.load(std::memory_order_relaxed); }
 
  private:

@@ -1,5 +1,5 @@
-// Delegate: a member function bound to an object, two words, never allocates. The callback type of
-// loops and timers.
+// A Delegate is a member function bound to an object. It takes two words and never allocates. Event
+// loops and timers use it for their callbacks.
 #pragma once
 
 #include <utility>

@@ -1,9 +1,7 @@
-// Histogram: latencies in log-linear buckets, written by one thread, merged by any.
+// Histogram counts latencies in log-linear buckets of microseconds. A bucket's width is at most
+// 1/16 of its value, and latencies above 134 s count as 134 s.
 //
-// Units:   microseconds; a bucket is at most 1/16 of its value wide. What is longer than 134 s
-// counts as
-//          134 s.
-// Threads: record() on the owning thread, everything else on any.
+// Threads: only the owning thread may call record(). Any thread may read.
 #pragma once
 
 #include <array>
@@ -24,7 +22,6 @@ class Histogram {
   static constexpr unsigned kOctaves = 23;
   static constexpr std::size_t kBuckets = (kOctaves + 1) << kSubBits;
 
-  /// Owning thread only.
   void record(Nanos latency) noexcept {
     const auto micros = latency.count() <= 0 ? std::uint64_t{0}
                                              : static_cast<std::uint64_t>(latency.count()) / 1000;
@@ -41,7 +38,7 @@ class Histogram {
                               ((micros >> (octave - 1)) & ((1U << kSubBits) - 1));
     return index < kBuckets ? index : kBuckets - 1;
   }
-  /// Smallest value, in microseconds, that does not fall into bucket `index` or one before it.
+  /// Returns the exclusive upper bound of bucket `index`.
   static constexpr std::uint64_t upper_bound_us(std::size_t index) noexcept {
     if (index < (1U << kSubBits)) {
       return index + 1;
@@ -59,7 +56,7 @@ class Histogram {
   Counter sum_us_;
 };
 
-/// Sum of histograms of several threads; answers questions.
+/// Adds up the histograms of several threads, and computes quantiles.
 class HistogramSum {
  public:
   void add(const Histogram& histogram) noexcept {
@@ -78,7 +75,7 @@ class HistogramSum {
     total_ += other.total_;
     sum_us_ += other.sum_us_;
   }
-  /// Takes off what `earlier`, a former state of the same histograms, had counted.
+  /// Subtracts `earlier`, which must be an earlier sum of the same histograms.
   void remove(const HistogramSum& earlier) noexcept {
     for (std::size_t i = 0; i < Histogram::kBuckets; ++i) {
       counts_[i] -= earlier.counts_[i];
@@ -89,7 +86,7 @@ class HistogramSum {
   std::uint64_t total() const noexcept { return total_; }
   std::uint64_t sum_us() const noexcept { return sum_us_; }
   std::uint64_t count(std::size_t index) const noexcept { return counts_[index]; }
-  /// Upper bound, in microseconds, of the bucket that holds the value at `quantile` (0..1); 0 when
+  /// Returns the upper bound of the bucket that holds `quantile` (0 to 1), or 0 if the sum is
   /// empty.
   std::uint64_t quantile_us(double quantile) const noexcept {
     const auto rank = static_cast<std::uint64_t>(quantile * static_cast<double>(total_));

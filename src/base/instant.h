@@ -59,7 +59,7 @@ inline constexpr Instant kNever{0};
 /// An exptime that has passed whatever the clock says.
 inline constexpr Instant kLongAgo{1};
 
-/// Exptimes up to this are counted from now, larger ones are instants of the calendar.
+/// Exptimes up to this are relative to now. Larger ones are Unix times.
 inline constexpr std::int64_t kRelativeSecondsMax = std::int64_t{60} * 60 * 24 * 30;
 
 /// How far the wall clock is ahead of the store's clock. It is 0 until the wall clock is stepped.
@@ -75,8 +75,8 @@ struct WallOffset {
   }
 };
 
-/// When an item with `exptime` (memcached's number: 0 never, negative at once, relative, absolute)
-/// is gone.
+/// Returns when an item expires. `exptime` has memcached's meaning: 0 is never, a negative number
+/// is at once, and a positive one is a relative or an absolute time.
 constexpr Instant instant_of_exptime(std::int64_t exptime, Instant now,
                                      WallOffset offset = {}) noexcept {
   if (exptime == 0) {
@@ -92,7 +92,7 @@ constexpr Instant instant_of_exptime(std::int64_t exptime, Instant now,
   return at <= now ? kLongAgo : at;
 }
 
-/// Whether an item with `exptime` is gone at `now`.
+/// Returns whether an item with `exptime` has expired at `now`.
 constexpr bool has_passed(Instant exptime, Instant now) noexcept {
   return exptime != kNever && exptime <= now;
 }

@@ -1,9 +1,8 @@
-// Intrusive lists: membership without allocation. An object says at its top which lists it can be
-// in.
+// These lists keep their links inside their members, so they never allocate.
 //
-// Ownership: a list never owns its members. A hook must be unlinked before its object dies (checked
-//            in debug builds).
-// Threads:   one.
+// Lifetime: a list never owns its members. A member must be unlinked before it is destroyed, which
+// debug builds check.
+// Threads: one.
 #pragma once
 
 #include <cstddef>
@@ -12,7 +11,7 @@
 
 namespace kvferry::base {
 
-/// Base of members of a doubly linked list; Tag tells the lists of one object apart.
+/// The base class of a List's members. An object has one hook, with its own Tag, for each list.
 template <typename Tag>
 class ListHook {
  public:
@@ -22,7 +21,7 @@ class ListHook {
   ~ListHook() { KVF_DCHECK(!is_linked()); }
 
   bool is_linked() const noexcept { return next_ != nullptr; }
-  /// Leaves whatever list this is in. Does nothing when in none.
+  /// Removes the object from its list, if it is in one.
   void unlink() noexcept {
     if (next_ != nullptr) {
       next_->prev_ = prev_;
@@ -53,7 +52,7 @@ class List {
   bool empty() const noexcept { return root_.next_ == &root_; }
   T* front() noexcept { return empty() ? nullptr : owner(root_.next_); }
   T* back() noexcept { return empty() ? nullptr : owner(root_.prev_); }
-  /// The member after `member`, or null.
+  /// Returns the member after `member`, or null.
   T* next(T& member) noexcept {
     ListHook<Tag>* hook = static_cast<ListHook<Tag>&>(member).next_;
     return hook == &root_ ? nullptr : owner(hook);
@@ -82,8 +81,8 @@ class List {
   Hook root_;
 };
 
-/// Singly linked FIFO over a `T* T::*Next` member; the cheapest queue there is. Members are in at
-/// most one at a time.
+/// A singly linked queue that uses the pointer `Next` of its members. An object can be in only one
+/// such queue at a time.
 template <typename T, T* T::* Next>
 class Fifo {
  public:

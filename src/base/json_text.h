@@ -1,7 +1,7 @@
-// Text of JSON values, for whoever composes a little JSON: logs, the admin server, explain.
+// These functions write JSON strings for the log, the admin server and `kvferry explain`. JSON
+// cannot hold bytes that are not UTF-8, so each such byte becomes the four characters \xNN.
 //
-// Bytes that are not UTF-8 cannot stand in JSON; they come out as the four characters \xNN.
-// Threads: pure functions.
+// Threads: any.
 #pragma once
 
 #include <cstddef>
@@ -10,8 +10,8 @@
 
 namespace kvferry::base {
 
-/// Size of the UTF-8 character at the front of `bytes` (1 to 4); 0 when there is no valid one.
-/// Overlong forms, surrogates and values above U+10FFFF are not valid.
+/// Returns the size (1 to 4) of the UTF-8 character at the front of `bytes`, or 0 if it is invalid.
+/// Overlong forms, surrogates and values above U+10FFFF are invalid.
 std::size_t utf8_character_bytes(std::string_view bytes) noexcept;
 
 /// Appends `text` as a JSON string, quotes included.

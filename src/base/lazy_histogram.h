@@ -1,7 +1,7 @@
-// LazyHistogram: a histogram that is made when the first value comes, for tables of which most rows
-// stay empty.
+// LazyHistogram allocates its histogram at the first value. It suits tables in which most rows stay
+// empty.
 //
-// Threads: record() on the owning thread, find() on any.
+// Threads: only the owning thread may call record(). Any thread may call find().
 #pragma once
 
 #include <atomic>
@@ -30,7 +30,7 @@ class LazyHistogram {
     }
     histogram->record(latency);
   }
-  /// Null while nothing was recorded.
+  /// Returns null until a value has been recorded.
   const Histogram* find() const noexcept { return histogram_.load(std::memory_order_acquire); }
 
  private:

@@ -1,4 +1,4 @@
-// The end of a line, in all protocols that we speak.
+// This header defines the line ending that all supported text protocols share.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +9,7 @@ namespace kvferry::base {
 inline constexpr std::string_view kLineEnd = "\r\n";
 inline constexpr std::size_t kLineEndBytes = kLineEnd.size();
 
-/// `line` without the LF or CR LF at its end.
+/// Returns `line` without a trailing LF or CR LF.
 constexpr std::string_view without_line_end(std::string_view line) {
   if (line.ends_with('\n')) {
     line.remove_suffix(1);

@@ -1,16 +1,18 @@
-// Log: structured lines for people and machines, written without ever blocking a worker.
+// Log writes structured lines, as text or JSON, without ever blocking a worker.
 //
-// write() puts one line into a bounded queue; flush() (control thread, about every 50 ms and at
-// exit) writes the queue out. A full queue loses lines and counts them. Not for the request path:
-// log once per second and kind (LogThrottle). Secrets never go into a line.
+// write() adds a line to a bounded queue, or drops and counts it if the queue is full. The control
+// thread calls flush() about every 50 ms and at exit. A pipe or a terminal never blocks flush();
+// what it does not accept stays queued. Code on the request path must use a LogThrottle, and no
+// caller may log a secret.
 //
-// Text:      2026-01-02T03:04:05.678Z notice pool: backend refused the connection pool=alpha
-// Json:      {"time":"2026-01-02T03:04:05.678Z","level":"notice","room":"pool","message":...,
-//             "pool":"alpha"}
-// Hostile bytes: control characters and bytes that are no UTF-8 come out escaped, so a line is
-// always one line and shows what was sent without acting on a terminal.
-// A log file that is a pipe or a terminal never blocks flush(): what it does not accept waits.
-// Threads:   write(), write_always() and the level from any, the rest from control.
+//   2026-01-02T03:04:05.678Z notice pool: backend refused the connection pool=alpha
+//   {"time":"2026-01-02T03:04:05.678Z","level":"notice","room":"pool","message":...,"pool":"alpha"}
+//
+// Control characters and invalid UTF-8 are escaped, so input cannot split a line or affect a
+// terminal.
+//
+// Threads: any thread may write lines, and read or set the level. Only the control thread may call
+// the other methods.
 #pragma once
 
 #include <cstddef>
@@ -29,14 +31,14 @@
 namespace kvferry::base {
 
 enum class LogLevel : std::uint8_t { Error, Warning, Notice, Info, Debug };
-/// Bytes of composed lines that wait for flush(); a line that does not fit is lost and counted.
+/// The size of the queue of lines that wait for flush().
 inline constexpr std::size_t kLogQueueBytesMax = std::size_t{1} << 20;
 /// A message or a field value longer than this is cut and ends with "...".
 inline constexpr std::size_t kLogValueBytesMax = 1024;
 
-/// "error", "warning", "notice", "info" or "debug".
+/// Returns "error", "warning", "notice", "info" or "debug".
 std::string_view log_level_name(LogLevel level) noexcept;
-/// Nothing when `name` is none of the above (exact, lower case).
+/// Accepts exactly the names that log_level_name() returns.
 std::optional<LogLevel> parse_log_level(std::string_view name) noexcept;
 
 enum class LogFormat : std::uint8_t { Text, Json };
@@ -64,7 +66,7 @@ struct LogOptions {
   LogFormat format = LogFormat::Text;
 };
 
-/// Appends one line, line end included. Log does this for its callers; pure, for tests.
+/// Formats one line, including its line ending. It is public for tests.
 void compose_log_line(std::string& out, LogFormat format, const LogLine& line);
 
 class Log {
@@ -74,8 +76,7 @@ class Log {
   static Result<std::unique_ptr<Log>> open(const LogOptions& options, TextSink sink = discard_text);
   virtual ~Log() = default;
 
-  /// `room` names the part of the program ("pool", "front"); `message` is a sentence without a
-  /// trailing period.
+  /// `room` names the module, such as "pool". `message` is a sentence without a final period.
   virtual void write(LogLevel level, std::string_view room, std::string_view message,
                      std::initializer_list<LogField> fields = {}) = 0;
   /// Writes a notice whatever the log's level is.
@@ -85,11 +86,11 @@ class Log {
   }
   virtual bool is_on(LogLevel level) const noexcept = 0;
   virtual void set_level(LogLevel level) noexcept = 0;
-  /// Writes out what is queued, and a line about lost lines when there are new ones.
+  /// Writes the queued lines, and reports any that were dropped since the last flush.
   virtual void flush() = 0;
-  /// Flushes, then opens the file anew (log rotation). On an error the old file stays in use.
+  /// Flushes and reopens the file, for log rotation. After an error the old file stays in use.
   virtual Result<void> reopen() = 0;
-  /// Lines dropped since the start: the queue was full, or the file could not be written.
+  /// Returns how many lines were dropped because the queue was full or a write failed.
   virtual std::uint64_t lost_lines() const noexcept = 0;
 };
 
@@ -103,12 +104,11 @@ LogLevel step_log_level(Log& log, int steps) noexcept;
 void log_admin_command(Log& log, std::string_view via, std::string_view client,
                        std::string_view command);
 
-/// Lets one line of a kind through per second and counts the others. One per kind and user, on its
-/// thread.
+/// Limits one kind of log line to one per second, and counts the rest. It is not thread-safe.
 class LogThrottle {
  public:
-  /// True when a line may be written at `now`; then suppressed() tells how many were held back
-  /// since the last one.
+  /// Returns true if a line may be written at `now`. suppressed() then returns how many lines were
+  /// skipped since the previous one.
   bool allows(SteadyTime now) noexcept {
     if (now < next_) {
       ++held_back_;

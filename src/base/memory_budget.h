@@ -1,8 +1,10 @@
-// One budget of bytes for all buffers of the process (`memory_limit`).
+// MemoryBudget counts the bytes of all buffers in the process against `memory_limit`.
 //
-// Slab pools charge it by whole slabs, so workers touch this shared word rarely. Nothing here
-// fails: whoever starts new work asks is_exhausted() first and refuses early, which bounds what is
-// in flight. Threads: any.
+// A charge never fails. Code that starts new work must check is_exhausted() first and refuse the
+// work, which bounds what is in flight. Slab pools charge whole slabs, so workers rarely touch the
+// shared counter.
+//
+// Threads: any.
 #pragma once
 
 #include <atomic>

@@ -1,4 +1,4 @@
-// Parsed<T, E>: the three-way answer of an incremental parser: done, need more bytes, or failed.
+// Parsed<T, E> is the result of an incremental parser: a value, a need for more bytes, or an error.
 #pragma once
 
 #include <utility>

@@ -1,7 +1,7 @@
-// Asks for memory ahead of its use. Never faults, whatever the address.
+// prefetch() loads memory into the CPU cache ahead of its use. Any address is safe.
 //
-// With thousands of requests in flight the state of each has left the cache when its turn comes
-// again; who knows which one is next fetches it while this one is served.
+// With thousands of requests in flight, a request's state has left the cache by the time it is
+// needed again. Code that walks a queue therefore prefetches the next entry.
 #pragma once
 
 #include <cstddef>
@@ -10,7 +10,6 @@ namespace kvferry::base {
 
 inline constexpr std::size_t kCacheLineBytes = 64;
 
-/// The first `bytes` from `at` on.
 inline void prefetch(const void* at, std::size_t bytes = kCacheLineBytes) noexcept {
   if (at == nullptr) {
     return;

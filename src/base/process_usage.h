@@ -1,7 +1,7 @@
-// What the process uses, as the kernel counts it. For control (a scrape, a log line), not for
-// workers: it reads files.
+// These functions read the process's resource usage from the kernel.
 //
-// Source:    proc(5): /proc/self/statm and /proc/self/fd; getrusage(2), getrlimit(2).
+// Source: proc(5) for /proc/self/statm and /proc/self/fd, getrusage(2) and getrlimit(2).
+// Threads: any thread but a worker, because they read files.
 #pragma once
 
 #include <cstddef>
@@ -14,8 +14,8 @@
 namespace kvferry::base {
 
 struct ProcessUsage {
-  std::uint64_t resident_bytes = 0;    // 0 when /proc is not there.
-  std::uint64_t open_descriptors = 0;  // 0 when /proc is not there.
+  std::uint64_t resident_bytes = 0;    // 0 without /proc.
+  std::uint64_t open_descriptors = 0;  // 0 without /proc.
   std::uint64_t descriptors_max = 0;   // The soft limit.
   Micros cpu_user{0};
   Micros cpu_system{0};
@@ -23,7 +23,7 @@ struct ProcessUsage {
 
 ProcessUsage read_process_usage();
 
-/// Resident bytes from the text of statm: its second number counts pages of `page_bytes`.
+/// Returns the resident size from the text of statm, whose second number counts pages.
 std::optional<std::uint64_t> parse_statm_resident(std::string_view text,
                                                   std::uint64_t page_bytes) noexcept;
 

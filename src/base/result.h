@@ -1,5 +1,5 @@
-// Result<T>: a value or an Error. Has the member names of std::expected, so it can become an alias
-// with C++23.
+// Result<T> holds a value or an Error. Its members are named as in std::expected, so that it can
+// become an alias in C++23.
 #pragma once
 
 #include <optional>
@@ -12,23 +12,23 @@
 
 namespace kvferry::base {
 
-/// What kind of thing went wrong; rooms that need finer codes define their own enum beside it.
+/// The kind of a failure. A module that needs finer codes defines its own enum.
 enum class ErrorCode : unsigned char {
-  InvalidInput,  // Bytes or text from outside that cannot be accepted.
+  InvalidInput,  // External input is not acceptable.
   NotFound,      // A name or an address that does not exist.
-  Refused,       // The other side, or the system, said no.
-  TimedOut,      // No answer within its time.
+  Refused,       // The peer or the system refused.
+  TimedOut,      // No reply arrived in time.
   Exhausted,     // A named limit was reached.
   System,        // A system call failed; the detail has its error text.
-  Unsupported,   // Understood, and not available here.
+  Unsupported,   // The request is valid, but not available here.
 };
 
-/// An expected failure. `detail` is a sentence for people: what, which, why, and what to do next.
+/// An expected failure. Its text is for people, and says what failed, where, and what to do.
 class [[nodiscard]] Error {
  public:
   Error(ErrorCode code, std::string detail) : detail_(std::move(detail)), code_(code) {}
 
-  /// Of `what` and the text of an errno value. Exhausted for a lack of descriptors, else System.
+  /// Joins `what` and the errno text. The code is Exhausted if descriptors ran out, else System.
   static Error from_errno(std::string_view what, int error_number);
 
   ErrorCode code() const noexcept { return code_; }

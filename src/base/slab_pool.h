@@ -1,9 +1,7 @@
-// SlabPool: pieces of one size, cut from aligned slabs that go back to the system when they are
-// empty.
+// SlabPool allocates pieces of one size from aligned slabs, and unmaps slabs that stay empty.
 //
-// Per-request objects and buffer blocks come from here, so the steady state allocates nothing and a
-// burst of load does not leave its peak behind: trim(), called about once a second, returns what
-// the last seconds did not need.
+// Per-request objects and buffer blocks come from here, so the steady state allocates nothing. The
+// owner calls trim() about once a second, which releases the memory of a past burst.
 //
 //   slab (kSlabBytes, aligned to its size)
 //   +--------+--------+-------+-----+-------+
@@ -29,20 +27,19 @@ inline constexpr std::size_t kSlabBytes = std::size_t{256} * 1024;
 
 class SlabPool {
  public:
-  /// Pieces of `piece_bytes` (rounded up to 16), charged to `budget`, which must outlive the pool.
+  /// `piece_bytes` is rounded up to a multiple of 16. `budget` must outlive the pool.
   SlabPool(std::size_t piece_bytes, MemoryBudget& budget);
   SlabPool(const SlabPool&) = delete;
   SlabPool& operator=(const SlabPool&) = delete;
   /// Every piece must have been released.
   ~SlabPool();
 
-  /// Never null: a process that the system refuses a slab ends with a message; budgets exist so
-  /// that this is not reached.
+  /// Never returns null. If the system refuses a slab, the process ends with a message.
   void* acquire() noexcept;
   void release(void* memory) noexcept;
 
-  /// Returns to the system the empty slabs beyond what was in use since the call before the last;
-  /// with `all_empty`, every empty slab.
+  /// Releases the empty slabs beyond the peak use of the last two periods between calls, or every
+  /// empty slab if `all_empty` is set.
   void trim(bool all_empty = false) noexcept;
 
   /// Returns a piece that acquire() will soon return, for prefetching, or null if none is known.
@@ -51,7 +48,7 @@ class SlabPool {
   std::size_t piece_bytes() const noexcept { return piece_bytes_; }
   std::size_t live_pieces() const noexcept { return live_pieces_; }
   std::size_t slab_count() const noexcept { return slab_count_; }
-  /// Bytes of pieces that are charged to the budget and not in use.
+  /// Returns the size of the free pieces, which are already charged to the budget.
   std::size_t spare_bytes() const noexcept {
     return (slab_count_ * pieces_per_slab_ - live_pieces_) * piece_bytes_;
   }
@@ -75,7 +72,7 @@ class SlabPool {
   void on_empty(Slab& slab) noexcept;
   void on_used_again() noexcept;
 
-  List<Slab, SlabTag> partial_;  // Have free pieces: those in use in front, empty ones behind.
+  List<Slab, SlabTag> partial_;  // Slabs with free pieces. Empty slabs are at the back.
   List<Slab, SlabTag> full_;
   MemoryBudget& budget_;
   std::size_t piece_bytes_;

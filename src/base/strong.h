@@ -1,5 +1,5 @@
-// Strong<Tag, T>: a number with a meaning. Ids, indexes and counts of different kinds never convert
-// into each other.
+// Strong<Tag, T> wraps a number in a distinct type, so that ids, indexes and counts of different
+// kinds cannot be mixed up.
 #pragma once
 
 #include <compare>

@@ -51,7 +51,7 @@ base::Result<Address> Address::from_ip(std::string_view host, std::uint16_t port
       v6.sin6_scope_id = scope_of(std::string(host.substr(percent + 1)));
       if (v6.sin6_scope_id == 0) {
         return Error(ErrorCode::NotFound,
-                     "\"" + std::string(host) + "\" names a network interface that is not there");
+                     "\"" + std::string(host) + "\" names a network interface that does not exist");
       }
     }
     return Address(reinterpret_cast<const sockaddr*>(&v6), sizeof(v6));
@@ -62,7 +62,7 @@ base::Result<Address> Address::from_ip(std::string_view host, std::uint16_t port
 base::Result<Address> Address::from_path(std::string_view path) {
   sockaddr_un address{};
   if (path.empty() || path.size() >= sizeof(address.sun_path)) {
-    return Error(ErrorCode::InvalidInput, "the path of a Unix socket takes 1 to " +
+    return Error(ErrorCode::InvalidInput, "the path of a Unix socket must have 1 to " +
                                               std::to_string(sizeof(address.sun_path) - 1) +
                                               " bytes, \"" + std::string(path) + "\" has " +
                                               std::to_string(path.size()));
@@ -70,7 +70,7 @@ base::Result<Address> Address::from_path(std::string_view path) {
   // A leading zero byte selects Linux's abstract namespace, whose names have no terminator.
   const bool is_abstract = path.front() == '\0';
   if (path.find('\0', 1) != std::string_view::npos) {
-    return Error(ErrorCode::InvalidInput, "the path of a Unix socket holds a zero byte");
+    return Error(ErrorCode::InvalidInput, "the path of a Unix socket must not contain a NUL byte");
   }
   address.sun_family = AF_UNIX;
   path.copy(address.sun_path, path.size());

@@ -1,4 +1,4 @@
-// Socket addresses: TCP over IPv4 or IPv6, and Unix sockets.
+// Address is a socket address: TCP over IPv4 or IPv6, or a Unix socket.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +17,9 @@ class Address {
   /// Copies `length` bytes of a kernel address.
   Address(const sockaddr* address, socklen_t length);
 
-  /// Numeric IPv4 or IPv6 text (without brackets), never looked up. NotFound when `host` is a name.
+  /// Parses a numeric IPv4 or IPv6 address without brackets. A host name gives NotFound.
   static base::Result<Address> from_ip(std::string_view host, std::uint16_t port);
-  /// A Unix socket; InvalidInput when the path is empty or does not fit sun_path (107 bytes).
+  /// Returns InvalidInput if the Unix socket's path is empty or longer than 107 bytes.
   static base::Result<Address> from_path(std::string_view path);
 
   const sockaddr* get() const noexcept { return reinterpret_cast<const sockaddr*>(&storage_); }
@@ -27,9 +27,9 @@ class Address {
   int family() const noexcept { return storage_.ss_family; }
   bool is_unix() const noexcept { return storage_.ss_family == AF_UNIX; }
   bool is_set() const noexcept { return size_ != 0; }
-  /// 0 for Unix sockets.
+  /// Returns 0 for a Unix socket.
   std::uint16_t port() const noexcept;
-  /// "127.0.0.1:11211", "[::1]:11211" or the path.
+  /// Returns "127.0.0.1:11211", "[::1]:11211" or the path.
   std::string to_string() const;
 
   friend bool operator==(const Address& left, const Address& right) noexcept;

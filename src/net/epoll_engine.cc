@@ -39,13 +39,13 @@ Result<std::unique_ptr<Loop>> EpollEngine::open(base::MemoryBudget& budget) {
   Fd epoll_fd(epoll_create1(EPOLL_CLOEXEC));
   Fd wake_fd(eventfd(0, EFD_CLOEXEC));
   if (!epoll_fd.is_set() || !wake_fd.is_set()) {
-    return Error::from_errno("cannot make an event loop", errno);
+    return Error::from_errno("cannot create an event loop", errno);
   }
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.u64 = kSourceBit;  // No source: the wake-up.
   if (epoll_ctl(epoll_fd.get(), EPOLL_CTL_ADD, wake_fd.get(), &event) != 0) {
-    return Error::from_errno("cannot watch the wake-up of an event loop", errno);
+    return Error::from_errno("cannot watch the eventfd of an event loop", errno);
   }
   return std::unique_ptr<Loop>(new EpollEngine(budget, wake_fd.release(), epoll_fd.release()));
 }

@@ -1,7 +1,7 @@
-// EpollEngine: the loop over epoll, for kernels and containers without io_uring.
+// EpollEngine implements Loop with epoll, for kernels and containers without io_uring.
 //
-// Level-triggered, and silent in the steady state: a connection is registered once for input, and
-// its registration changes only when its output gets stuck, when it is paused, or at its end.
+// It is level-triggered and calls no epoll_ctl() in the steady state. A connection's registration
+// changes only when its output blocks, when it is paused, or when it ends.
 #pragma once
 
 #include <array>
@@ -16,8 +16,8 @@
 
 namespace kvferry::net {
 
-/// What is in the epoll set besides streams. Owned by its handle (Listener, FdWatch) until that is
-/// destroyed, then by the engine until the events of the turn have passed.
+/// A member of the epoll set other than a stream. Its handle (a Listener or an FdWatch) owns it.
+/// When the handle is destroyed, the engine keeps it until the end of the event-loop iteration.
 class EpollSource {
  public:
   virtual ~EpollSource() = default;
@@ -41,7 +41,7 @@ class EpollEngine final : public Loop {
   // For listeners and watches.
   bool add_source(EpollSource& source, int fd, std::uint32_t events) noexcept;
   void remove_source(int fd) noexcept;
-  /// Keeps `source` until no event of this turn can refer to it.
+  /// Keeps `source` alive until no event of this iteration can refer to it.
   void bury(std::unique_ptr<EpollSource> source) { buried_.push_back(std::move(source)); }
   void accepted(int fd, AcceptHandler& handler);
   void adopt(int fd, AcceptHandler& handler) override;
@@ -62,7 +62,7 @@ class EpollEngine final : public Loop {
   void receive(Stream& stream);
   void on_hang_up(Stream& stream);
   void flush_tls(Stream& stream);
-  /// Sends from `chain`, which is the stream's output or what TLS made of it.
+  /// Sends from `chain`, which is the stream's output or its encrypted form.
   void send_output(Stream& stream, base::ByteChain& chain);
   void update_registration(Stream& stream) noexcept;
   void unregister(Stream& stream) noexcept;

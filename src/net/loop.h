@@ -1,11 +1,13 @@
-// Loop: the event loop of one thread. Completion-based, with two engines behind one interface.
+// Loop is the event loop of one thread. Its interface is completion-based, and has two engines:
+// io_uring and epoll.
 //
-// One turn: take completions -> run handlers, expired timers, mailbox messages and deferred tasks
-// -> flush each dirty stream once -> submit -> wait. The clock is read once a turn.
+// Each iteration (a "turn" in identifiers) takes completions, runs handlers, expired timers,
+// mailbox messages and deferred tasks, flushes each dirty stream once, submits, and waits. It reads
+// the clock once.
 //
-// Lifetime: listeners, watches and streams die before their loop.
-// Threads:  run() and all else on one thread; open(), and listen() or connect() before run(), may
-//           be on another. post() and stop() from any.
+// Lifetime: listeners, watches and streams must be destroyed before their loop.
+// Threads: one, except that another thread may call open(), and listen() or connect() before run().
+// Any thread may call post() and stop().
 #pragma once
 
 #include <array>
@@ -33,14 +35,14 @@
 
 namespace kvferry::net {
 
-/// Stream::set_corked() counts from this pace on, for so many turns, and below so much output.
+/// Stream::set_corked() applies from this pace on, for so many iterations, and below this size.
 inline constexpr base::Micros kCorkPaceMin{250};
 inline constexpr std::uint8_t kCorkTurnsMax = 2;
 inline constexpr std::size_t kCorkBytesMax = std::size_t{64} * 1024;
 
 enum class Io : std::uint8_t { Auto, Uring, Epoll };
 
-/// Parts of io_uring that newer kernels have, to be left out: a test of an older kernel's path.
+/// The io_uring features of newer kernels. Tests turn them off to run the code for older kernels.
 enum UringFeature : std::uint32_t {
   kUringDeferTaskrun = 1,
   kUringMultishotAccept = 2,
@@ -49,7 +51,7 @@ enum UringFeature : std::uint32_t {
   kUringAllOptional = 15,
 };
 
-/// Most bytes that one receive delivers.
+/// The most bytes that one receive delivers.
 inline constexpr std::size_t kReceiveBytes = std::size_t{64} * 1024;
 /// Size of one buffer of the receive ring of io_uring.
 inline constexpr std::size_t kRingBufferBytes = std::size_t{16} * 1024;
@@ -57,16 +59,15 @@ static_assert(kRingBufferBytes <= kReceiveBytes);
 
 struct LoopOptions {
   Io io = Io::Auto;
-  /// Receives of io_uring take their space from a ring of this many buffers of kRingBufferBytes
-  /// each; rounded up to a power of two.
+  /// The number of buffers in io_uring's receive ring. It is rounded up to a power of two.
   std::size_t receive_buffers = 128;
-  /// UringFeature bits to do without.
+  /// The UringFeature bits to turn off.
   std::uint32_t uring_features_off = 0;
 };
 
 struct TaskTag;
-/// Work for the end of this turn or, when queued by another task, for the next turn. A member of
-/// its user.
+/// A Task runs at the end of this iteration, or in the next one if another task has queued it. Its
+/// user holds it as a member; destroying it cancels it.
 class Task : private base::ListHook<TaskTag> {
  public:
   using Callback = base::Delegate<void()>;
@@ -87,8 +88,8 @@ class Task : private base::ListHook<TaskTag> {
 /// Receiver of accepted connections.
 class AcceptHandler {
  public:
-  /// Takes over `stream`; must set a handler on it, or drop it, before returning. Reading starts
-  /// afterwards.
+  /// Before it returns, the handler must either drop `stream` or call set_handler() on it. Reading
+  /// starts afterwards.
   virtual void on_accepted(StreamPtr stream, const Address& peer) = 0;
   /// Called first. A handler that returns true owns `fd`, for example to pass it to another loop,
   /// and on_accepted() does not follow.
@@ -103,22 +104,20 @@ struct ListenOptions {
   /// Several loops may listen on one address; the kernel spreads connections (SO_REUSEPORT).
   /// Ignored for Unix sockets.
   bool reuse_port = true;
-  /// File mode of a Unix socket.
+  /// The file mode of a Unix socket.
   unsigned unix_mode = 0700;
-  /// Most connections taken in one turn, so that a storm of clients does not starve established
-  /// ones.
+  /// Limits the accepts per iteration, so that a connection storm cannot starve other clients.
   unsigned accepts_per_turn = 64;
 };
 
-/// A listening socket on a loop; closes when destroyed (a Unix socket's file is removed only by the
-/// one that bound it). When descriptors run out accepting pauses and is tried again every 100 ms;
-/// the listener itself survives.
+/// A listening socket on a loop. Destroying it closes the socket, and removes a Unix socket's file
+/// if this listener bound it. When descriptors run out, it retries accepting every 100 ms.
 class Listener {
  public:
   virtual ~Listener() = default;
-  /// The bound address: the real port when 0 was asked for.
+  /// Returns the bound address, with the real port if port 0 was requested.
   virtual const Address& address() const noexcept = 0;
-  /// Stops and starts taking connections; the kernel queues them meanwhile.
+  /// Stops accepting until resume(). The kernel queues new connections meanwhile.
   virtual void pause() noexcept = 0;
   virtual void resume() noexcept = 0;
   /// As pause(), but still passes on the connections that have been accepted already. Returns true
@@ -132,21 +131,20 @@ class Listener {
 struct ConnectOptions {
   /// SO_KEEPALIVE with idle 30 s, interval 10 s, 3 probes.
   bool keepalive = false;
-  /// The connection ends when the peer's system has not confirmed sent bytes for so long, or has
-  /// had no room for more; 0: as the system likes, which may be a quarter of an hour.
+  /// Closes the connection if sent bytes stay unacknowledged, or the peer's window stays closed,
+  /// for this long. 0 keeps the system's default, which can be 15 minutes.
   base::Millis confirm_max{0};
 };
 
-/// Makes and binds a listening socket, without a loop: what `Loop::listen` uses, and how one Unix
-/// socket is shared by loops.
+/// Creates and binds a listening socket without a loop, so that loops can share one Unix socket.
 base::Result<int> open_listening_socket(const Address& address, const ListenOptions& options);
 
-/// Whether nobody else listens on the TCP `address`, which SO_REUSEPORT would not tell. Does not
-/// listen itself, so no client can get in meanwhile.
+/// Fails if another socket listens on the TCP `address`, which SO_REUSEPORT would hide. The check
+/// does not listen, so no client can connect during it.
 base::Result<void> check_unused(const Address& address);
 
-/// Receives readiness of a foreign descriptor (c-ares, signalfd); for the control thread, not for
-/// traffic.
+/// Watches a descriptor that is not a stream, such as one of c-ares or a signalfd. It is meant for
+/// the control thread, not for requests.
 class FdWatch {
  public:
   virtual ~FdWatch() = default;
@@ -154,38 +152,36 @@ class FdWatch {
 
 class Loop {
  public:
-  /// Errors: Unsupported when `io` is Uring and the kernel or a filter refuses it (the detail says
-  /// what was refused). `budget` is charged for buffers and must outlive the loop.
+  /// `budget` is charged for buffers, and must outlive the loop.
+  /// Errors: Unsupported if `io` is Uring and the kernel or a seccomp filter refuses it.
   static base::Result<std::unique_ptr<Loop>> open(const LoopOptions& options,
                                                   base::MemoryBudget& budget);
   Loop(const Loop&) = delete;
   Loop& operator=(const Loop&) = delete;
   virtual ~Loop();
 
-  /// Runs turns until stop(). May be called again after it returned.
+  /// Runs until stop(). It may be called again after it has returned.
   void run();
-  /// One turn; does not wait when `wait` is false. For tests, and loops inside other loops.
+  /// Runs one iteration, and blocks only if `wait` is true. Tests and nested loops use it.
   void run_turn(bool wait);
-  /// From any thread.
   void stop() noexcept;
-  /// From any thread, while the loop exists: runs `message` on the loop's thread.
+  /// Runs `message` on the loop's thread. The caller must know that the loop still exists.
   void post(std::function<void()> message);
-  /// For threads that may have something to post when the loop is no more.
+  /// A thread that may outlive the loop posts through this instead.
   std::shared_ptr<Mailbox> mailbox() const noexcept { return mailbox_; }
 
-  /// Asked before each wait: how much time is to lie between the beginnings of two turns. Under
-  /// load, events that come one by one are then taken together, which saves the system calls and
-  /// wake-ups that are most of their cost. 0: none.
+  /// Returns the minimum time between the starts of two iterations, or 0. The loop calls it before
+  /// each wait. Under load, a short wait batches events, which saves system calls and wake-ups.
   using Pace = base::Delegate<base::Micros()>;
   void set_pace(Pace pace) noexcept { pace_ = pace; }
-  /// Collects the evidence on which the owner's Pace can rest. The loop tells it of each wait.
+  /// Returns the measurements from which the owner's Pace can be computed, including each wait.
   Batcher& batcher() noexcept { return batcher_; }
 
-  /// Time of this turn.
+  /// Returns the time at which this iteration started.
   base::SteadyTime now() const noexcept { return now_; }
   TimerWheel& timers() noexcept { return timers_; }
   base::BlockPool& blocks() noexcept { return blocks_; }
-  /// Queues `task` (once) for the end of this turn.
+  /// Queues `task` for the end of this iteration, unless it is already queued.
   void defer(Task& task) noexcept {
     if (!task.is_queued()) {
       tasks_[tasks_open_].push_back(task);
@@ -201,9 +197,9 @@ class Loop {
   /// Takes over the accepted connection `fd`, which may come from a listener of another loop, and
   /// passes it to `handler`.
   virtual void adopt(int fd, AcceptHandler& handler) = 0;
-  /// Starts a connection. The outcome comes as on_connected() or on_closed(), never from within
-  /// this call; the result is an error only when no socket could be made. Bytes written before
-  /// on_connected() are sent after it.
+  /// Starts connecting, and fails only if no socket could be created. The handler's on_connected()
+  /// or on_closed() reports the outcome, never during this call. Earlier writes are sent once the
+  /// stream is connected.
   virtual base::Result<StreamPtr> connect(const Address& address, const ConnectOptions& options,
                                           StreamHandler& handler) = 0;
   /// Calls `callback` with poll events (POLLIN, POLLOUT) of `fd`, level-triggered, until the watch
@@ -211,14 +207,14 @@ class Loop {
   virtual base::Result<std::unique_ptr<FdWatch>> watch_fd(
       int fd, unsigned events, base::Delegate<void(unsigned)> callback) = 0;
 
-  /// "io_uring" or "epoll".
+  /// Returns "io_uring" or "epoll".
   virtual std::string_view engine_name() const noexcept = 0;
-  /// Why Auto did not take io_uring; empty when it did or was not asked.
+  /// Returns why Io::Auto chose epoll, or an empty text in every other case.
   std::string_view fallback_reason() const noexcept { return fallback_reason_; }
-  /// The common name in the certificate of the client on descriptor `fd`; empty when it has shown
-  /// none. Valid while that client is connected.
+  /// Returns the common name in the certificate of the client on `fd`, or an empty text if it sent
+  /// none. The view is valid while that client is connected.
   std::string_view tls_peer_name(int fd) const noexcept;
-  /// Streams whose hulls exist, those included that only wait for the kernel.
+  /// Includes closed streams whose objects ("hulls") are kept for pending kernel operations.
   std::size_t stream_count() const noexcept { return hulls_.live_pieces(); }
 
  protected:
@@ -230,27 +226,27 @@ class Loop {
   virtual std::size_t take_events(base::Millis sleep_max) = 0;
   /// Brings the kernel's view of `stream` up to date.
   virtual void flush_stream(Stream& stream) = 0;
-  /// The phase has become Closed: gives up what the kernel still does for `stream`.
+  /// Cancels the kernel's pending operations for `stream`, which has just become Closed.
   virtual void abandon(Stream& stream) noexcept = 0;
-  /// Starts what has been queued, then lets `length` pass without taking events.
+  /// Submits the queued operations, then waits for `length` without taking events.
   virtual void linger(base::Micros length);
-  /// run() is about to return: nothing may be left unsubmitted.
+  /// Submits all queued operations. run() calls it before returning.
   virtual void submit() noexcept {}
 
   void start_turn() noexcept { now_ = std::chrono::steady_clock::now(); }
-  /// Something came from outside, so memory may have been used that can be given back later.
+  /// Records external activity, so that the memory pools are trimmed later.
   void note_activity() noexcept;
   void note_wake() noexcept { is_woken_ = true; }
   int wake_fd() const noexcept { return mailbox_->wake_fd(); }
 
   Stream& make_stream(int fd, Stream::Phase phase);
-  /// Frees a hull that nobody refers to any more.
+  /// Frees a stream to which neither an owner nor the kernel refers.
   void free_stream(Stream& stream) noexcept;
-  /// Closes `stream` and tells its handler.
+  /// Closes `stream` and notifies its handler.
   void fail_stream(Stream& stream, int error) noexcept;
-  /// The last byte of a Draining stream is out: shuts down, tells the handler, lingers.
+  /// Shuts down a Draining stream whose output is sent, notifies its handler, and lingers.
   void finish_draining(Stream& stream, int error = 0) noexcept;
-  /// Around a send: notes that output is beyond the notice, and later reports that it has fallen.
+  /// An engine calls note_output() before a send and report_drained() after it.
   void note_output(Stream& stream) noexcept {
     if (stream.drain_notice_bytes_ != 0 && stream.output_bytes() > stream.drain_notice_bytes_) {
       stream.owes_drained_ = true;
@@ -264,10 +260,10 @@ class Loop {
       }
     }
   }
-  /// Closes all hulls, for the end of an engine.
+  /// Closes all streams. An engine calls it when it is destroyed.
   void abandon_all() noexcept;
   void flush_all(bool heeds_corks = false);
-  /// Frees hulls that the kernel will never be done with.
+  /// Frees the streams whose kernel operations will never complete.
   void free_all_hulls() noexcept;
 
  private:
@@ -289,9 +285,9 @@ class Loop {
 
   /// Returns whether it waited.
   bool keep_pace(base::Micros pace);
-  /// Whether the output of `stream` waits for another turn, which is counted.
+  /// Returns whether the output of `stream` waits for another iteration, and counts that wait.
   static bool stays_corked(Stream& stream) noexcept;
-  /// For handshakes of clients, which have a share of each turn (kTlsHandshakesPerTurn).
+  /// These limit client TLS handshakes to kTlsHandshakesPerTurn steps per iteration.
   bool may_shake() const noexcept;
   void note_shaken() noexcept;
   void note_tls_peer(int fd, std::string name) { tls_peers_[fd] = std::move(name); }
@@ -304,7 +300,7 @@ class Loop {
   base::BlockPool blocks_;
   base::SlabPool hulls_;
   FlushQueue flush_queue_;
-  const Stream* first_corked_ = nullptr;  // From it on flush_queue_ holds those that wait.
+  const Stream* first_corked_ = nullptr;  // This and later entries of flush_queue_ are corked.
   std::array<TaskList, 2> tasks_;         // The open one takes new tasks while the other runs.
   std::size_t tasks_open_ = 0;
   StreamList streams_;
@@ -312,7 +308,7 @@ class Loop {
   std::size_t linger_young_ = 0;
   Timer trim_timer_;
   Timer linger_timer_;
-  base::SteadyTime shaken_at_{};  // The turn that shaken_ counts for.
+  base::SteadyTime shaken_at_{};  // The iteration that shaken_ counts for.
   unsigned shaken_ = 0;
   std::unordered_map<int, std::string> tls_peers_;  // Clients with certificates, by descriptor.
   unsigned trims_left_ = 0;

@@ -1,12 +1,9 @@
-// Mailbox: how another thread gets something done on a loop. Control publishes snapshots through
-// it; nothing else is shared.
+// Mailbox lets other threads run functions on a loop. The control thread publishes snapshots
+// through it. A lock guards the queue, because messages (reloads, DNS answers, ejections) are rare.
 //
-// Threads: post() from any thread; messages run on the loop's thread, in the order they were posted
-// by one thread. A lock guards the queue: messages are rare (reloads, resolved names, ejections),
-// never part of a request.
-//
-// Ownership: shared by the loop and by those who post, because a loop may end while others still
-// have something to tell it. What comes after close() is dropped.
+// Lifetime: the loop and the senders share it, because a sender may outlive the loop.
+// Threads: any thread may post. Messages run on the loop's thread, in the order in which each
+// sender posted them.
 #pragma once
 
 #include <functional>
@@ -19,20 +16,20 @@ class Mailbox {
  public:
   using Message = std::function<void()>;
 
-  /// Takes over `wake_fd`, an eventfd that the loop watches; it is written once for each batch that
-  /// finds the mailbox empty.
+  /// Takes ownership of `wake_fd`, an eventfd that the loop watches. A post to an empty mailbox
+  /// writes to it.
   explicit Mailbox(int wake_fd) noexcept : wake_fd_(wake_fd) {}
   ~Mailbox();
   Mailbox(const Mailbox&) = delete;
   Mailbox& operator=(const Mailbox&) = delete;
 
-  /// Dropped without a word when the loop has ended.
+  /// Silently drops the message after close().
   void post(Message message);
-  /// Makes the loop take a turn.
+  /// Makes the loop run an iteration.
   void wake() const noexcept;
-  /// Loop thread: takes all that is there.
+  /// Removes and returns all messages. Only the loop's thread may call it.
   std::vector<Message> take();
-  /// The loop ends: drops what is there, and whatever comes later.
+  /// Drops the queued messages and all later ones. The loop calls it when it is destroyed.
   void close();
   int wake_fd() const noexcept { return wake_fd_; }
 

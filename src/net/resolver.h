@@ -1,4 +1,4 @@
-// Resolver: host names to addresses with c-ares, on the control thread's loop, never on a worker.
+// Resolver looks up DNS names with c-ares. It runs on the control thread's loop, never on a worker.
 //
 // Each lookup uses /etc/resolv.conf as it is at that moment.
 #pragma once
@@ -43,7 +43,7 @@ struct SrvAnswer {
 struct ResolverOptions {
   base::Millis timeout{2000};
   int tries = 3;
-  /// "127.0.0.1:5353,..." instead of the system's name servers; for tests and unusual set-ups.
+  /// Name servers that replace the system's, such as "127.0.0.1:5353,127.0.0.1:5354".
   std::string servers;
 };
 
@@ -60,14 +60,14 @@ class Resolver {
   /// `loop` must outlive the resolver.
   static base::Result<std::unique_ptr<Resolver>> open(Loop& loop, const ResolverOptions& options);
   virtual ~Resolver() = default;
-  /// Looks up A and AAAA, the hosts file first. `callback` runs on the loop's thread, possibly
-  /// before this returns (numeric hosts, the hosts file). It must not destroy the resolver; when
-  /// that is destroyed, lookups on their way end without a callback.
+  /// Looks up A and AAAA records, after the hosts file. `callback` runs on the loop's thread, and
+  /// for a numeric host or the hosts file before this returns. It must not destroy the resolver.
+  /// Destroying the resolver drops pending lookups without a callback.
   /// Errors: NotFound, TimedOut, Refused (the servers would not answer), System.
   virtual void resolve(const std::string& host, std::uint16_t port, Callback callback) = 0;
-  /// The same for the TXT records of `name`.
+  /// Acts like resolve() for TXT records.
   virtual void resolve_txt(const std::string& name, TxtCallback callback) = 0;
-  /// The same for its SRV records.
+  /// Acts like resolve() for SRV records.
   virtual void resolve_srv(const std::string& name, SrvCallback callback) = 0;
 };
 

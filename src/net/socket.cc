@@ -204,7 +204,7 @@ base::Result<ConnectAttempt> start_connect(const Address& address, const Connect
   attempt.fd = Fd(socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   const int fd = attempt.fd.get();
   if (fd < 0) {
-    return Error::from_errno("cannot make a socket for " + address.to_string(), errno);
+    return Error::from_errno("cannot create a socket for " + address.to_string(), errno);
   }
   if (!address.is_unix()) {
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);

@@ -1,6 +1,6 @@
-// Sockets as the engines need them: the system calls of listening and connecting, without a loop.
+// This header wraps the system calls for listening and connecting that both engines need.
 //
-// Errors:  errno values where an engine goes on, Result where a person reads it.
+// Errors: an errno value where an engine handles the failure, and a Result where a person reads it.
 // Threads: any.
 #pragma once
 
@@ -43,11 +43,10 @@ class Fd {
   int fd_ = -1;
 };
 
-/// What a listener owns: the listening socket and, when it bound one, the file of a Unix socket.
+/// Owns a listening socket and, if it bound a Unix socket, that socket's file.
 class ListenSocket {
  public:
-  /// Uses `inherited` unless it is -1, in which case it binds `address` and removes a Unix socket's
-  /// file in the end.
+  /// Adopts `inherited`, or binds `address` if `inherited` is -1.
   static base::Result<ListenSocket> open(const Address& address, const ListenOptions& options,
                                          int inherited, bool non_blocking);
   ListenSocket(ListenSocket&& other) noexcept = default;
@@ -64,38 +63,36 @@ class ListenSocket {
 
   Fd fd_;
   Address address_;
-  // The file that was made by binding; removed only while it is still that one.
+  // These identify the file that binding created. The destructor does not remove a replacement.
   std::uint64_t file_device_ = 0;
   std::uint64_t file_inode_ = 0;
 };
 
-/// A connection on its way: `error` is 0 when it is done, EINPROGRESS when not yet, or why it
-/// failed at once.
+/// `error` is 0 if the socket is connected, EINPROGRESS while it connects, or else the failure.
 struct ConnectAttempt {
   Fd fd;
   int error = 0;
 };
-/// Starts connecting without waiting; the socket is non-blocking. An error only when no socket
-/// could be made.
+/// Starts connecting a non-blocking socket. It fails only if no socket could be created.
 base::Result<ConnectAttempt> start_connect(const Address& address, const ConnectOptions& options);
 
-/// As ConnectOptions::keepalive, for a connection that was accepted.
+/// Applies ConnectOptions::keepalive to an accepted connection.
 void set_keepalive(int fd) noexcept;
-/// What getsockopt(SO_ERROR) says; 0 when nothing is wrong.
+/// Returns and clears SO_ERROR.
 int take_socket_error(int fd) noexcept;
-/// Whether bytes of the peer wait in the kernel.
+/// Returns whether the kernel holds unread bytes from the peer.
 bool has_input(int fd) noexcept;
-/// The address to which `fd` is bound; unset if that cannot be told.
+/// Returns the address to which `fd` is bound, or an unset one on failure.
 Address local_address(int fd) noexcept;
-/// The other end's address; unset when it is gone already.
+/// Returns the peer's address, or an unset one if the peer has disconnected.
 Address peer_address(int fd) noexcept;
 void set_non_blocking(int fd, bool non_blocking) noexcept;
 
-/// Whether an error of accept() is that of one connection, which went away before it was taken. Any
-/// other one (descriptors, memory) goes on until others give something back: waiting helps.
+/// Returns whether an accept() error concerns only one aborted connection. Other errors, such as a
+/// lack of descriptors or memory, persist, so the caller should wait before it retries.
 bool is_accept_of_lost_peer(int error) noexcept;
 
-/// How long a listener rests when the system has nothing left to accept a connection with.
+/// How long a listener pauses when descriptors or memory have run out.
 inline constexpr base::Millis kAcceptRetryDelay{100};
 
 }  // namespace kvferry::net

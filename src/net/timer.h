@@ -1,9 +1,8 @@
-// Timers: a hashed wheel, since nearly all timers are cancelled or pushed back before they expire.
+// Timers live in a hashed wheel, because nearly all are cancelled or postponed before they expire.
+// A timer never fires early, and is late by at most kTickLength plus one event-loop iteration.
 //
-// Units:     one tick is kTickLength; a timer never fires early and at most one tick plus one loop
-// turn late.
-// Lifetime:  a Timer is a member of its user and leaves the wheel when destroyed.
-// Threads:   that of the loop.
+// Lifetime: its user holds a Timer as a member. Destroying it cancels it.
+// Threads: that of the loop.
 #pragma once
 
 #include <array>
@@ -48,8 +47,8 @@ class TimerWheel {
   void arm(Timer& timer, base::SteadyTime at) noexcept;
   /// Fires what has expired. A callback may arm and cancel any timer, its own included.
   void advance(base::SteadyTime now) noexcept;
-  /// How long the loop may sleep: no longer than until the next timer is due. Negative: no timer is
-  /// armed. Timers further than one round of the wheel away may shorten it to that round.
+  /// Returns how long the loop may sleep before the next timer, or a negative time if none is
+  /// armed. A timer that is more than one revolution of the wheel away may shorten the result.
   base::Millis sleep_max(base::SteadyTime now) noexcept;
 
  private:
@@ -59,14 +58,13 @@ class TimerWheel {
   using TimerList = base::List<Timer, TimerTag>;
 
   std::uint64_t tick_at(base::SteadyTime now) const noexcept;
-  /// The first tick from tick_ on whose slot holds a timer; kNever when all slots are empty.
+  /// Returns the first tick from tick_ on whose slot holds a timer, or kNever.
   std::uint64_t next_busy_tick() noexcept;
   void run_slot(std::uint64_t tick) noexcept;
 
   base::SteadyTime start_;
   std::uint64_t tick_ = 0;  // Everything due before this tick has fired.
-  // A bit is set when a timer enters the slot, and cleared by whoever finds the slot empty later:
-  // cancelling does not know the wheel.
+  // arm() sets a slot's bit. A later scan clears it, because cancel() has no access to the wheel.
   std::array<std::uint64_t, kSlots / kWordBits> busy_{};
   std::array<TimerList, kSlots> slots_;
 };

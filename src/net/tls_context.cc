@@ -143,7 +143,7 @@ TlsContext::Outcome TlsContext::fill() {
   ERR_clear_error();
   context_ = SSL_CTX_new(is_server ? TLS_server_method() : TLS_client_method());
   if (context_ == nullptr) {
-    return TlsProblem{TlsField::Other, "OpenSSL cannot begin: " + reason_text()};
+    return TlsProblem{TlsField::Other, "cannot initialize OpenSSL: " + reason_text()};
   }
   SSL_CTX_set_default_passwd_cb(context_, &refuse_password);
   SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
@@ -205,7 +205,7 @@ std::string TlsContext::validity_warning() const {
   if (now < not_before_) {
     return certificate + "is not valid before " + date_text(not_before_);
   }
-  return certificate + (now < not_after_ ? "ends to be valid on " : "has expired on ") +
+  return certificate + (now < not_after_ ? "expires on " : "has expired on ") +
          date_text(not_after_);
 }
 
@@ -213,7 +213,7 @@ TlsContext::Outcome TlsContext::load_key() {
   if (options_.cert.empty()) {
     return options_.key.empty()
                ? std::nullopt
-               : Outcome(TlsProblem{TlsField::Key, "a key is of use with its certificate only"});
+               : Outcome(TlsProblem{TlsField::Key, "a private key needs a certificate"});
   }
   const std::string& path = options_.key.empty() ? options_.cert : options_.key;
   if (auto problem = check_readable(TlsField::Key, path)) {
@@ -233,7 +233,7 @@ TlsContext::Outcome TlsContext::load_key() {
   }
   return TlsProblem{TlsField::Key,
                     "cannot use the private key in '" + path +
-                        "', which must be there without a password: " + reason_text()};
+                        "', which must be present and unencrypted: " + reason_text()};
 }
 
 TlsContext::Outcome TlsContext::load_authorities() {
@@ -248,7 +248,7 @@ TlsContext::Outcome TlsContext::load_authorities() {
     return problem;
   }
   if (SSL_CTX_load_verify_locations(context_, options_.ca.c_str(), nullptr) != 1) {
-    return TlsProblem{TlsField::Ca, "cannot use the authorities in '" + options_.ca +
+    return TlsProblem{TlsField::Ca, "cannot use the CA certificates in '" + options_.ca +
                                         "', which must be in PEM form: " + reason_text()};
   }
   cache_extensions(SSL_CTX_get_cert_store(context_));
@@ -263,7 +263,7 @@ TlsContext::Outcome TlsContext::set_ciphers() {
   if (!options_.ciphers.empty() &&
       SSL_CTX_set_cipher_list(context_, options_.ciphers.c_str()) != 1) {
     return TlsProblem{TlsField::Ciphers,
-                      "OpenSSL knows no cipher of the list '" + options_.ciphers + "'"};
+                      "OpenSSL supports no cipher in the list '" + options_.ciphers + "'"};
   }
   return std::nullopt;
 }

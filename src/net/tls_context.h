@@ -1,10 +1,9 @@
-// TlsContext: certificates, key, authorities and rules of one listener or of one pool's backends,
-// ready for use; immutable, shared by all workers, replaced as a whole by a reload.
+// TlsContext holds the certificate, key, CAs and settings of one listener or of one pool's
+// backends. It is immutable: all workers share it, and a reload replaces it.
 //
-// Source:   OpenSSL 3.0. None of its types is visible here.
-// Errors:   TlsProblem says which option is wrong, in OpenSSL's or the system's words.
-// Threads:  open() and inspect(): any one, they read files. A context may be used by any number of
-//           threads at once.
+// Source: OpenSSL 3.0, whose headers stay out of this one.
+// Errors: a TlsProblem names the faulty option, with OpenSSL's or the system's reason.
+// Threads: any thread may use a context, concurrently with others. open() reads files and blocks.
 #pragma once
 
 #include <cstddef>
@@ -24,20 +23,20 @@ struct ssl_st;
 
 namespace kvferry::net {
 
-/// Why a connection failed as a TLS connection.
+/// The cause of a TLS failure.
 enum class TlsFailureKind : std::uint8_t {
-  Verify,    // The peer's certificate is not good enough.
-  Alert,     // The peer refused us.
+  Verify,    // The peer's certificate failed verification.
+  Alert,     // The peer sent a fatal alert.
   Version,   // No version or cipher in common.
   NotTls,    // The peer does not speak TLS.
   Timeout,   // The handshake took too long.
-  Closed,    // The peer left during the handshake.
-  Protocol,  // Anything else, damage of what was sent included.
+  Closed,    // The peer disconnected during the handshake.
+  Protocol,  // Any other failure, including corrupt records.
 };
 inline constexpr std::size_t kTlsFailureKinds =
     static_cast<std::size_t>(TlsFailureKind::Protocol) + 1;
 
-/// The word used in metrics and logs.
+/// Returns the name that metrics and logs use.
 std::string_view tls_failure_name(TlsFailureKind kind) noexcept;
 
 struct TlsFailure {
@@ -46,7 +45,7 @@ struct TlsFailure {
   std::string peer{};    // Its address.
 };
 
-/// Hears what becomes of handshakes. Called on the thread of the connection: any.
+/// Receives the outcomes of handshakes. Each connection calls it from its own thread.
 class TlsMonitor {
  public:
   virtual void on_tls_handshake(TlsRole role, bool is_resumed) = 0;
@@ -58,7 +57,7 @@ class TlsMonitor {
   ~TlsMonitor() = default;
 };
 
-/// Which option a problem is about.
+/// The option that a TlsProblem concerns.
 enum class TlsField : std::uint8_t { Cert, Key, Ca, Ciphers, MinVersion, Other };
 
 struct TlsProblem {
@@ -67,7 +66,7 @@ struct TlsProblem {
   bool is_unreadable = false;  // A file cannot be read at all.
 };
 
-/// A certificate that ends within so long is warned of.
+/// A certificate that expires within this time causes a warning.
 inline constexpr base::Seconds kTlsExpiryNotice{14 * 86400};
 
 class TlsContext;
@@ -75,11 +74,11 @@ using TlsContextPtr = std::shared_ptr<const TlsContext>;
 
 class TlsContext {
  public:
-  /// Reads the files. `label` says in logs whose context it is ("pool alpha"). `monitor` may be
-  /// null, else outlives the context.
+  /// Reads the files. `label` identifies the context in logs, for example "pool alpha". `monitor`
+  /// must be null or outlive the context.
   static std::variant<TlsContextPtr, TlsProblem> open(const TlsOptions& options, std::string label,
                                                       TlsMonitor* monitor);
-  /// The same certificates and rules for another place, without reading anything.
+  /// Returns a context with the same certificates and settings, without reading any file.
   TlsContextPtr for_place(std::string label, TlsMonitor* monitor) const;
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
@@ -90,22 +89,22 @@ class TlsContext {
   const std::string& label() const noexcept { return label_; }
   TlsMonitor* monitor() const noexcept { return monitor_; }
 
-  /// From when until when the own certificate is valid; both the epoch when there is none.
+  /// These return the certificate's validity period, or the epoch if there is no certificate.
   base::WallTime not_before() const noexcept { return not_before_; }
   base::WallTime not_after() const noexcept { return not_after_; }
-  /// What is to be said about that today; empty when the certificate is good for more than
-  /// kTlsExpiryNotice.
+  /// Returns a warning if the certificate is not valid now or expires within kTlsExpiryNotice, and
+  /// otherwise an empty text.
   std::string validity_warning() const;
 
-  /// A connection's state, to be freed by SSL_free(); null when there is no memory for it. `host`
-  /// is the server's name or address, for the Client role.
+  /// Returns a new session that the caller must pass to SSL_free(), or null without memory. In the
+  /// Client role, `host` is the server's name or address.
   ssl_st* make_session(std::string_view host) const noexcept;
 
  private:
   TlsContext(TlsOptions options, std::string label, TlsMonitor* monitor)
       : options_(std::move(options)), label_(std::move(label)), monitor_(monitor) {}
 
-  using Outcome = std::optional<TlsProblem>;  // None: all is well.
+  using Outcome = std::optional<TlsProblem>;  // Empty on success.
   Outcome fill();
   Outcome load_certificate();
   Outcome load_key();

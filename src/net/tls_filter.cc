@@ -143,7 +143,7 @@ void TlsFilter::on_data(std::string_view bytes) {
     held_.append(*stream_.blocks_, bytes);
     if (phase_ == Phase::Handshake && held_.size() > kTlsHandshakeBytesMax) {
       fail(TlsFailure{.kind = TlsFailureKind::Protocol,
-                      .reason = "too much was sent before the handshake was done"},
+                      .reason = "the peer sent too much data during the handshake"},
            EPROTO);
     }
     return;
@@ -184,7 +184,7 @@ void TlsFilter::advance() {
   }
   if (wire_.size() > kWireBytesMax && is_open()) {
     fail(TlsFailure{.kind = TlsFailureKind::Protocol,
-                    .reason = "the peer makes TLS answer, and does not read the answers"},
+                    .reason = "the peer sends TLS control messages without reading the replies"},
          EPROTO);
   }
 }

@@ -1,5 +1,5 @@
-// TlsFilter: TLS between the socket of a stream and its handler: OpenSSL over our chains of bytes,
-// without a socket of its own.
+// TlsFilter runs TLS between a stream's socket and its handler. OpenSSL reads and writes byte
+// chains, and never sees the socket.
 //
 //   socket --> engine --on_data--> TlsFilter --on_data--> handler      input
 //     ^                              |  ^                    |
@@ -9,18 +9,17 @@
 //   (clients)                  |                 |
 //                              +---- failure ----+--> Failed
 //
-// To the engine it is the handler of the stream; to the handler the stream looks as if it were a
-// plain one. Received bytes are decrypted where they were received and handed over record by
-// record. Output lies in the stream as it was written until a flush finds room for it.
+// The engine treats the filter as the stream's handler, and the real handler sees a plain stream.
+// Input is decrypted and delivered record by record. Output stays unencrypted in the stream until a
+// flush has room for it.
 //
-// A connection that fails tells its TlsMonitor why, sends its alert if that needs no waiting, and
-// ends as any other. There is no renegotiation, no compression and no early data.
+// On failure, the filter reports the reason to its TlsMonitor, sends an alert if that does not
+// block, and closes the stream. Renegotiation, compression and early data are off.
 //
-// Bounds:   what is encrypted and not yet the kernel's: kTlsFlushBytes, and what the handshake
-// says.
-//           What was received while the handler paused: one receive of the engine.
-// Lifetime: owned by its stream, and dies with the stream's hull: never within a callback.
-// Threads:  that of the loop.
+// Bounds: it holds at most kTlsFlushBytes of encrypted output besides handshake messages, and one
+// receive of input while the handler is paused.
+// Lifetime: its stream owns it, and never destroys it during a callback.
+// Threads: that of the loop.
 #pragma once
 
 #include <cstddef>
@@ -37,17 +36,17 @@
 
 namespace kvferry::net {
 
-/// Handshakes of clients that one turn takes a step with; the others wait for the next, so that a
-/// storm of them does not starve established clients. Each may cost a millisecond.
+/// Limits the client handshake steps per event-loop iteration, so that a connection storm cannot
+/// starve other clients. A step can take a millisecond.
 inline constexpr unsigned kTlsHandshakesPerTurn = 8;
-/// What a client may send before a step of its handshake could be taken.
+/// The most input that is buffered for a client whose next handshake step is waiting.
 inline constexpr std::size_t kTlsHandshakeBytesMax = std::size_t{128} * 1024;
-/// Output that one flush encrypts.
+/// The most output that one flush encrypts.
 inline constexpr std::size_t kTlsFlushBytes = std::size_t{128} * 1024;
 
 class TlsFilter final : public StreamHandler {
  public:
-  /// Takes `session` over. A server begins at once; a client when its stream is connected.
+  /// Takes ownership of `session`. A server starts at once, and a client once it is connected.
   TlsFilter(Stream& stream, TlsContextPtr context, ssl_st* session, std::string_view host);
   TlsFilter(const TlsFilter&) = delete;
   TlsFilter& operator=(const TlsFilter&) = delete;
@@ -62,20 +61,18 @@ class TlsFilter final : public StreamHandler {
   void on_closed(int error) override;
   void on_drained() override;
 
-  /// Part of each flush: hands over what came while the handler paused.
+  /// Delivers the input that arrived while the handler was paused. Each flush calls it.
   void deliver_held();
-  /// Part of each flush that may send: moves output of the stream, encrypted, to what it is
-  /// sending. May fail the stream.
+  /// Encrypts the stream's output into its send buffer, during a flush. It may fail the stream.
   void encrypt();
-  /// Whether there is something to send that Stream::output() does not show.
+  /// Returns whether there are bytes to send that Stream::output() does not show.
   bool has_wire() const noexcept { return !wire_.empty(); }
-  /// Whether deliver_held() has something to hand over.
   bool has_held_input() const noexcept { return !held_.empty(); }
-  /// Whether what was written cannot be sent before the peer has sent more.
+  /// Returns true until the handshake is complete. Output cannot be sent before then.
   bool is_shaking() const noexcept { return phase_ < Phase::Open; }
-  /// The owner drops the stream: tells the peer that this is the end, when that needs no waiting.
+  /// Sends close_notify, if that does not block, when the owner drops the stream.
   void say_goodbye() noexcept;
-  /// The common name in the peer's certificate; empty when there is none.
+  /// Returns the common name in the peer's certificate, if any.
   std::string peer_name() const;
 
   // For OpenSSL's input and output.
@@ -98,7 +95,7 @@ class TlsFilter final : public StreamHandler {
   void report(TlsFailure failure);
   void note_peer();
   void forget_peer() noexcept;
-  /// Sends what is there, without waiting and at most once.
+  /// Makes one non-blocking attempt to send the remaining encrypted bytes.
   void send_last_words() noexcept;
   bool has_sent_all() const noexcept;
 
@@ -106,17 +103,17 @@ class TlsFilter final : public StreamHandler {
   StreamHandler* inner_ = nullptr;
   TlsContextPtr context_;
   ssl_st* session_;
-  std::string host_;           // Of a server, for reports.
-  std::string_view incoming_;  // Received, and not yet OpenSSL's.
-  base::ByteChain held_;       // The same, kept over the end of on_data().
+  std::string host_;           // The server's name, for reports.
+  std::string_view incoming_;  // Input that OpenSSL has not yet read.
+  base::ByteChain held_;       // Such input, kept after on_data() has returned.
   base::ByteChain wire_;       // Encrypted; moved to the stream by the next flush.
   Timer timer_;
-  Task turn_task_;  // Takes the next step of a handshake in another turn.
+  Task turn_task_;  // Runs the next handshake step in a later iteration.
   Phase phase_;
   bool owes_end_ = false;  // The end of input waits for held_.
   bool is_shut_ = false;   // close_notify was sent.
   bool has_input_ = false;
-  int named_fd_ = -1;  // Under which the loop knows the client's name; -1: it does not.
+  int named_fd_ = -1;  // The key of the client's name in the loop, or -1.
 };
 
 }  // namespace kvferry::net

@@ -1,5 +1,5 @@
-// What a TLS context is made of: files, what is asked of the peer, versions. Plain values, compared
-// by ==, so that a reload can tell whether anything about a listener or a pool has changed.
+// TlsOptions holds the settings from which a TlsContext is built. A reload compares them with == to
+// detect a change.
 #pragma once
 
 #include <cstdint>
@@ -9,32 +9,32 @@
 
 namespace kvferry::net {
 
-/// How long a client may take for its handshake. Handshakes with servers have the time of their
-/// connect.
+/// The time limit for a client's handshake. A backend's handshake counts towards its connect
+/// timeout.
 inline constexpr base::Millis kTlsHandshakeTimeout{10000};
 
 enum class TlsRole : std::uint8_t { Server, Client };
 
 enum class TlsVersion : std::uint8_t { V10, V11, V12, V13 };
 
-/// What is asked of the peer's certificate.
+/// How the peer's certificate is verified.
 ///
 ///             Server role                                   Client role
-///   None      clients are not asked for one                 the server's is not looked at
-///   Request   asked for; one that is sent must be good      -
-///   Require   a good one is a condition                     it must come from a known authority
+///   None      requests no certificate                       does not verify
+///   Request   verifies a certificate if one is sent         -
+///   Require   requires a valid certificate                  requires a trusted CA
 ///   Once      as Require (there is no renegotiation)        -
-///   Full      -                                             ... and be for the name of the server
+///   Full      -                                             also requires the server's name
 enum class TlsVerify : std::uint8_t { None, Request, Require, Once, Full };
 
 enum class TlsKeyFormat : std::uint8_t { Pem, Der };
 
 struct TlsOptions {
   TlsRole role = TlsRole::Server;
-  std::string cert{};  // PEM file: certificate first, then its chain. Needed by servers.
-  std::string key{};   // File of the private key; empty: it stands in `cert`.
-  std::string ca{};    // PEM file of authorities; empty: those of the system, where any are needed.
-  std::string sni{};   // Client: the name that is asked for and verified; empty: the server's host.
+  std::string cert{};     // PEM file: certificate first, then its chain. Needed by servers.
+  std::string key{};      // The private key's file. If empty, the key is in `cert`.
+  std::string ca{};       // A PEM file of CA certificates. If empty, the system's are used.
+  std::string sni{};      // Client: the name to send and verify. If empty, the server's host.
   std::string ciphers{};  // OpenSSL's list, for TLS 1.2 and older; empty: OpenSSL's choice.
   TlsKeyFormat key_format = TlsKeyFormat::Pem;
   TlsVerify verify = TlsVerify::None;

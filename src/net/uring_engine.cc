@@ -57,7 +57,7 @@ Result<std::unique_ptr<Loop>> UringEngine::open(const LoopOptions& options,
   }
   Fd wake_fd(eventfd(0, EFD_CLOEXEC));
   if (!wake_fd.is_set()) {
-    return Error::from_errno("cannot make an event loop", errno);
+    return Error::from_errno("cannot create an event loop", errno);
   }
   return std::unique_ptr<Loop>(new UringEngine(budget, wake_fd.release(), std::move(ring).value()));
 }

@@ -1,8 +1,8 @@
-// UringEngine: the loop over io_uring. One io_uring_enter() a turn submits all sends, arms and
-// cancels of the turn before, and waits.
+// UringEngine implements Loop with io_uring. Each iteration makes one io_uring_enter() call, which
+// submits the previous iteration's operations and waits.
 //
-// Every operation in flight is counted by a bit of its stream (or by its source), and hulls are
-// freed only when none is left, so a completion always finds its object.
+// Each operation in flight sets a bit in its stream or source. An object is freed only when no bit
+// is set, so a completion always finds its object.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ namespace kvferry::net {
 
 class UringEngine;
 
-/// What completes besides streams: the wake-up, listeners, watches. One operation in flight each.
+/// The eventfd, a listener or a watch. Each has at most one operation in flight.
 class UringSource {
  public:
   virtual ~UringSource() = default;
@@ -91,7 +91,7 @@ class UringEngine final : public Loop {
   void arm_receive(Stream& stream) noexcept;
   void arm_connect(Stream& stream) noexcept;
   void start_send(Stream& stream) noexcept;
-  /// Sends what there is to send; the end of flush_stream().
+  /// Sends the queued output, as the last step of flush_stream().
   void flush_output(Stream& stream);
   void start_tls_send(Stream& stream);
   void submit_send(Stream& stream, bool may_be_quiet) noexcept;
@@ -103,7 +103,7 @@ class UringEngine final : public Loop {
   std::vector<Stream*> quiet_;  // Streams whose quiet send has not been settled.
   std::vector<std::unique_ptr<UringSource>> buried_;
   bool has_lingered_ = false;  // Completions were collected by linger().
-  bool is_unsettled_ = false;  // The last settling had to be put off.
+  bool is_unsettled_ = false;  // Settling the quiet sends had to be postponed.
   bool is_usable_ = true;      // This thread may use the ring.
   bool is_ending_ = false;
 };

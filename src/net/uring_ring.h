@@ -1,8 +1,8 @@
-// UringRing: one io_uring with its ring of receive buffers, and what this kernel can do with it.
+// UringRing owns one io_uring and its ring of receive buffers.
 //
-// Errors:  open() fails with Unsupported and a sentence that names what was refused.
-// Threads: open() on any; from the first wait() on, one thread only (the kernel enforces it where
-//          deferred task work is in use).
+// Errors: open() fails with Unsupported, and names what the kernel refused.
+// Threads: any thread may call open(). From the first wait() on, only one thread may use the ring,
+// which the kernel enforces if deferred task work is on.
 #pragma once
 
 #include <array>
@@ -18,7 +18,7 @@
 
 namespace kvferry::net {
 
-/// What was found to work. All of it is there from kernel 6.1 on.
+/// The features that the probe found. Linux 6.1 and later have all of them.
 struct UringFeatures {
   bool defer_taskrun = false;
   bool multishot_accept = false;
@@ -29,12 +29,12 @@ struct UringFeatures {
 /// Tries io_uring on a socket pair; `features_off` are UringFeature bits that count as missing.
 base::Result<UringFeatures> probe_uring(std::uint32_t features_off);
 
-/// Why setting up a ring failed, in words that name the limit or the filter.
+/// Returns an error that names the resource limit or the filter that is the likely cause.
 base::Error uring_setup_error(std::string_view what, int error);
 
 class UringRing {
  public:
-  /// Runs of bytes that one gathering send can have.
+  /// The most parts in one gathering send.
   static constexpr std::size_t kGatherMax = 64;
 
   struct GatherList {
@@ -52,12 +52,12 @@ class UringRing {
   const UringFeatures& features() const noexcept { return features_; }
   io_uring* get() noexcept { return &ring_; }
 
-  /// A submission to fill in; submits what is queued when there is no room.
+  /// Returns a submission entry to fill in. If the queue is full, it submits first.
   io_uring_sqe* next() noexcept {
     io_uring_sqe* entry = io_uring_get_sqe(&ring_);
     return entry != nullptr ? entry : next_after_submit();
   }
-  /// Space for a gather list that lasts until the next submission, which may happen here.
+  /// Returns a gather list that is valid until the next submission. This call may itself submit.
   GatherList& next_gather_list() noexcept {
     if (gathers_used_ == gathers_.size()) {
       submit_all();
@@ -65,16 +65,16 @@ class UringRing {
     return gathers_[gathers_used_++];
   }
   void submit() noexcept;
-  /// Submits, and lets the kernel finish what that ended: a cancelled operation has let go of its
-  /// descriptor afterwards.
+  /// Submits and runs the kernel's pending work, so that cancelled operations release their
+  /// descriptors.
   void submit_and_settle() noexcept;
-  /// Submits and waits for one completion, or until `sleep_max` has passed (negative: for ever).
-  /// False when this thread may not use the ring.
+  /// Submits, and waits for a completion or for `sleep_max`, without a limit if that is negative.
+  /// Returns false if this thread may not use the ring.
   bool wait(base::Millis sleep_max) noexcept;
-  /// Submits what is queued and lets `length` pass, unless very many completions come before.
+  /// Submits, and waits for `length` unless very many completions arrive first.
   void linger(base::Micros length) noexcept;
   bool has_completions() const noexcept { return io_uring_cq_ready(&ring_) != 0; }
-  /// Everything that was queued has been tried, and every completion of it can be seen.
+  /// Returns whether every queued operation has been submitted and no completion has overflowed.
   bool is_settled() noexcept { return io_uring_sq_ready(&ring_) == 0 && !has_overflow(); }
 
   const char* buffer(unsigned id) const noexcept { return buffers_ + id * buffer_bytes_; }

@@ -144,7 +144,7 @@ def test_a_backend_that_comes_back(authority, tls_memcached, scripted):
     ("mcp.init_tls({ authority = 'x' })", "tls = true", "init_tls takes a table of texts: ca, cert, key, sni, verify"),
     ("mcp.init_tls({ ca = 5 })", "tls = true", "init_tls takes a table of texts"),
     ("mcp.init_tls({ verify = 'maybe' })", "tls = true", "init_tls verify must be none, ca or full"),
-    ("mcp.init_tls({ key = '/x' })", "tls = true", "a key is of use with its certificate only"),
+    ("mcp.init_tls({ key = '/x' })", "tls = true", "a private key needs a certificate"),
     ("mcp.init_tls(true)", "tls = true", "table expected"),
 ])
 def test_errors_of_a_load(tmp_path, init, fields, error):
@@ -232,7 +232,7 @@ def test_settings_are_those_of_memcached(authority, secure, tls_memcached):
     ((), "-Z needs a certificate: -o ssl_chain_cert=FILE,ssl_key=FILE"),
     (("-o", "ssl_chain_cert=/no/such/file"), "cannot read '/no/such/file': No such file or directory"),
     (("-o", "ssl_chain_cert={cert}"), "cannot use the private key in"),
-    (("-o", "ssl_chain_cert={cert},ssl_key={key},ssl_ciphers=nope"), "OpenSSL knows no cipher of the list 'nope'"),
+    (("-o", "ssl_chain_cert={cert},ssl_key={key},ssl_ciphers=nope"), "OpenSSL supports no cipher in the list 'nope'"),
     (("-o", "ssl_chain_cert={cert},ssl_key={key},ssl_min_version=4"), "-o ssl_min_version must be 0 (tlsv1.0)"),
 ])
 def test_what_cannot_be_used_is_said_at_the_start(authority, options, error):

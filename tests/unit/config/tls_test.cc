@@ -130,9 +130,9 @@ TEST_F(ConfigTls, SaysWhatIsWrongWithAFile) {
   private_key(other);
   expect_problem(listener("{cert: " + files_.cert + ", key: " + other.key + "}"), "E-tls",
                  "does not belong to the certificate", 5);
-  expect_problem(pool("{ca: " + text + "}"), "E-tls", "cannot use the authorities", 4);
+  expect_problem(pool("{ca: " + text + "}"), "E-tls", "cannot use the CA certificates", 4);
   expect_problem(listener("{cert: " + files_.cert + ", key: " + files_.key + ", ciphers: none}"),
-                 "E-tls", "no cipher of the list 'none'", 5);
+                 "E-tls", "no cipher in the list 'none'", 5);
 }
 
 TEST_F(ConfigTls, WarnsOfCertificatesThatAreNotValid) {
@@ -145,7 +145,7 @@ TEST_F(ConfigTls, WarnsOfCertificatesThatAreNotValid) {
   constexpr long kDay = 86400;
   expect_problem(text_of("expired", -2 * kDay, -kDay), "W41", "has expired on", 5, false);
   expect_problem(text_of("future", kDay, 90 * kDay), "W41", "is not valid before", 5, false);
-  expect_problem(text_of("soon", -kDay, 13 * kDay), "W41", "ends to be valid on", 5, false);
+  expect_problem(text_of("soon", -kDay, 13 * kDay), "W41", "expires on", 5, false);
   EXPECT_EQ(load_file(text_of("fine", -kDay, 15 * kDay)).text(), "");
 }
 

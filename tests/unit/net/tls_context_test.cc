@@ -111,7 +111,7 @@ TEST_F(TlsContextTest, SaysWhichFileIsWrong) {
   options.ca = gone;
   expect_problem(options, TlsField::Ca, "cannot read '" + gone);
   options.ca = folder_.file("text.pem");
-  expect_problem(options, TlsField::Ca, "cannot use the authorities");
+  expect_problem(options, TlsField::Ca, "cannot use the CA certificates");
 }
 
 TEST_F(TlsContextTest, RefusesTheKeyOfAnotherCertificate) {
@@ -121,7 +121,8 @@ TEST_F(TlsContextTest, RefusesTheKeyOfAnotherCertificate) {
 }
 
 TEST_F(TlsContextTest, RefusesAKeyWithoutItsCertificate) {
-  expect_problem({.role = TlsRole::Client, .key = files_.key}, TlsField::Key, "certificate only");
+  expect_problem({.role = TlsRole::Client, .key = files_.key}, TlsField::Key,
+                 "needs a certificate");
 }
 
 TEST_F(TlsContextTest, AsksNobodyForThePasswordOfAKey) {
@@ -137,7 +138,7 @@ TEST_F(TlsContextTest, AsksNobodyForThePasswordOfAKey) {
   EVP_PKEY_free(key);
   TlsOptions options = server();
   options.key = folder_.file("locked.key");
-  expect_problem(options, TlsField::Key, "without a password");
+  expect_problem(options, TlsField::Key, "present and unencrypted");
 }
 
 TEST_F(TlsContextTest, RefusesCiphersThatNobodyKnows) {
