@@ -16,6 +16,25 @@ kvferry_library(redis_commands
   EXCLUDE generate_table.cc row_reader.cc table_writer.cc
   DEPS base resp)
 
+# The enumerators of command_ids.h are written while CMake configures, so they exist before any target
+# or linter needs them. The file changes only when the list of commands does.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS commands.csv)
+file(READ commands.csv table)
+string(REGEX MATCHALL "\n[^,]+" names "${table}")
+set(enumerators "")
+foreach(name IN LISTS names)
+  string(REGEX MATCHALL "[a-z0-9]+" words "${name}")
+  foreach(word IN LISTS words)
+    string(SUBSTRING "${word}" 0 1 initial)
+    string(SUBSTRING "${word}" 1 -1 rest)
+    string(TOUPPER "${initial}" initial)
+    string(APPEND enumerators "${initial}${rest}")
+  endforeach()
+  string(APPEND enumerators ",\n")
+endforeach()
+file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/generated/redis_command_ids.inc" CONTENT "${enumerators}")
+target_include_directories(kvf_redis_commands PUBLIC "${CMAKE_BINARY_DIR}/generated")
+
 if(KVFERRY_TESTS)
   target_link_libraries(redis_commands_test PRIVATE kvf_command_table_maker)
 endif()

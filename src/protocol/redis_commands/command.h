@@ -1,9 +1,10 @@
-// Command: what the command table tells of a command of Redis or Valkey: its name, how many
-// arguments it takes, where its keys are, and how a proxy treats it.
+// Command describes a command of Redis or Valkey: its name, its arity, the positions of its keys,
+// and how the proxy treats it. Most of the program includes this header, so the ids and the traits
+// are named in command_ids.h and command_traits.h.
 //
-// Source:    commands.csv, from which the build generates the table (README.md).
-// Lifetime:  Commands are constants of the program.
-// Threads:   any.
+// Source:    commands.csv, from which the build generates the table.
+// Lifetime:  Commands live as long as the process.
+// Threads:   Any thread may read them.
 #pragma once
 
 #include <cstdint>
@@ -15,59 +16,59 @@ namespace kvferry::redis {
 /// Where a proxy sends a command.
 enum class Routing : std::uint8_t {
   SingleKey,     // To the shard of its key.
-  SplitKeys,     // One part for each shard of its keys; the replies are merged.
-  SameSlotKeys,  // To the one shard that all its keys must have.
+  SplitKeys,     // One part to each shard that has some of its keys; the replies are merged.
+  SameSlotKeys,  // To the one shard that must hold all its keys.
   Keyless,       // To any one shard.
   Broadcast,     // To all shards; the replies are merged.
   Local,         // Answered by the proxy.
-  Session,       // Changes what the session is: transactions, subscriptions.
-  Blocked,       // Waits at the shard of its keys.
-  Refused,       // Never passed on.
+  Session,       // Changes the session's state: transactions and subscriptions.
+  Blocked,       // Blocks at the shard of its keys.
+  Refused,       // Never forwarded.
 };
 
-/// How the replies of the parts become one.
+/// How the replies of several shards are merged.
 enum class Merge : std::uint8_t {
-  One,           // There is one reply, and it is passed on.
+  One,           // The only reply is forwarded.
   Local,         // The proxy makes the reply.
   Sum,           // Integers are added.
   Minimum,       // The smallest of the integers.
-  AllOk,         // OK when every part says so.
-  FirstOfAll,    // The first one when every part succeeded.
-  FirstSuccess,  // The first one that is no error.
-  KeyedArray,    // Elements return to the places of their keys.
-  Concatenated,  // Arrays, one behind the other.
-  Union,         // Arrays, each element once.
-  SumByName,     // Arrays of names and integers.
-  LogicalAnd,    // Arrays of 0 and 1, place by place.
-  FirstRunning,  // The first one that tells of a running script.
-  Cursor,        // One shard at a time.
+  AllOk,         // OK if every part returns OK.
+  FirstOfAll,    // The first reply, if every part succeeded.
+  FirstSuccess,  // The first reply that is not an error.
+  KeyedArray,    // Elements are put in the order of their keys.
+  Concatenated,  // Arrays are concatenated.
+  Union,         // Arrays are concatenated without duplicates.
+  SumByName,     // Integers with the same name are added.
+  LogicalAnd,    // Arrays of 0 and 1 are combined by position.
+  FirstRunning,  // The first reply that reports a running script.
+  Cursor,        // The shards are scanned one at a time.
 };
 
-/// Whether a command may be sent again when nobody knows whether it has run.
+/// Whether a command may be resent when it is unknown whether it has run.
 enum class Retry : std::uint8_t { No, Read, Idempotent };
 
-/// What becomes of a command between MULTI and EXEC.
+/// How a command is handled between MULTI and EXEC.
 enum class InMulti : std::uint8_t {
   Queued,
   Refused,   // An error, and the transaction fails.
   Ends,      // EXEC, DISCARD.
-  Nested,    // MULTI: an error, the transaction goes on.
-  NoWatch,   // WATCH: an error, the transaction goes on.
+  Nested,    // MULTI: an error, but the transaction continues.
+  NoWatch,   // WATCH: an error, but the transaction continues.
   NoEffect,  // UNWATCH.
 };
 
 /// Where the keys of a command are.
 enum class KeyRule : std::uint8_t {
   None,
-  One,       // One, always the same argument.
-  Specs,     // As key_specs say.
-  Set,       // One; what becomes of it depends on the word GET.
-  Bitfield,  // One; what becomes of it depends on the operations.
+  One,       // One key at a fixed position.
+  Specs,     // Given by key_specs.
+  Set,       // One key, whose access depends on the GET option.
+  Bitfield,  // One key, whose access depends on the operations.
   Sort,      // Its key, and what STORE names.
   GeoStore,  // Its key, and what STORE and STOREDIST name.
-  Streams,   // The first half of what is behind STREAMS.
-  Script,    // As key_specs say; a wrong number of keys has errors of its own.
-  Migrate,   // Its key, or those behind KEYS.
+  Streams,   // The first half of the arguments after STREAMS.
+  Script,    // Given by key_specs, with special errors for a wrong key count.
+  Migrate,   // Its key, or those after KEYS.
 };
 
 /// Flags as COMMAND shows them, in that order (kFlagNames).
@@ -94,34 +95,44 @@ enum CommandFlag : std::uint32_t {
   kAllowBusy = 1U << 19,
 };
 
-/// Place of a command in the table.
+/// A command's index in the table.
 using CommandId = std::uint16_t;
 
 struct KeySpec;
+enum class Trait : std::uint8_t;
+enum class ReplyMatch : std::uint8_t;
+
+constexpr std::uint32_t trait_bit(Trait trait) noexcept {
+  return std::uint32_t{1} << static_cast<unsigned>(trait);
+}
 
 struct Command {
-  std::string_view name;  // Small letters; "client|list" for a subcommand.
+  std::string_view name;  // Lower case; "client|list" for a subcommand.
   CommandId id = 0;
-  /// Arguments with the name (and the subcommand); negative: at least so many. 0: not known, any
-  /// count is passed on.
+  /// The number of arguments, including the name and the subcommand. A negative number is a
+  /// minimum, and 0 accepts any count.
   std::int16_t arity = 0;
   std::uint32_t flags = 0;       // CommandFlag
   std::uint32_t categories = 0;  // Bits; kCategoryNames has their names.
-  // The old way to tell keys, as COMMAND shows it; find_keys() is what routing uses.
+  // COMMAND shows these legacy key positions. Routing uses find_keys().
   std::int16_t first_key = 0;
   std::int16_t last_key = 0;
   std::int16_t key_step = 0;
-  std::span<const KeySpec> key_specs{};  // As COMMAND shows them; find_keys() goes by key_rule.
+  std::uint8_t value_at = 0;  // Index of the string value that the request carries, or 0.
+  ReplyMatch compare{};
+  std::uint32_t traits = 0;              // Tested by has().
+  std::span<const KeySpec> key_specs{};  // As COMMAND shows them; find_keys() uses key_rule.
   Routing routing = Routing::SingleKey;
   Merge merge = Merge::One;
   Retry retry = Retry::No;
   InMulti in_multi = InMulti::Queued;
   KeyRule key_rule = KeyRule::None;
-  std::uint8_t sole_key = 0;  // Not 0: this argument is the one key of the command.
+  std::uint8_t sole_key = 0;  // Index of the command's only key, or 0.
   bool may_ask_replica = false;
   bool is_gated = false;                     // Only for administrators.
-  std::span<const CommandId> subcommands{};  // Not empty: a container.
+  std::span<const CommandId> subcommands{};  // Empty unless this is a container.
 
+  bool has(Trait trait) const noexcept { return (traits & trait_bit(trait)) != 0; }
   bool is_write() const noexcept { return (flags & kWrite) != 0; }
   bool is_container() const noexcept { return !subcommands.empty(); }
 };

@@ -1,8 +1,8 @@
-// The command table: which command a request names, and all commands for those who list them.
+// These functions look up commands in the built-in table, by name or by id.
 //
-// Source:    commands.csv (command.h).
-// Lifetime:  commands are constants of the program.
-// Threads:   any.
+// Source:    commands.csv.
+// Lifetime:  Commands live as long as the process.
+// Threads:   Any thread may call these functions.
 #pragma once
 
 #include <cstddef>
@@ -14,50 +14,53 @@
 
 namespace kvferry::redis {
 
-/// What is told of a command but not needed to route it.
+enum class MissReply : std::uint8_t;
+
+/// The properties of a command that routing does not need.
 struct CommandFacts {
-  std::string_view group;     // "sorted-set"
+  std::string_view group;     // The value type or the subject, such as "sorted-set".
   std::string_view since;     // "7.0.0"
   std::string_view doc_flag;  // "deprecated", "syscmd" or nothing.
-  std::string_view tips;      // Words with a blank between them.
-  std::string_view note;      // What our own columns leave open, for people.
+  std::string_view tips;      // Words separated by spaces.
+  std::string_view note;      // A remark for human readers.
+  MissReply miss_reply{};
+  /// The arity that Dynomite's C nodes accept. It is -1 for any count, and 0 if they lack the
+  /// command.
+  std::int16_t dynomite_arity = 0;
 };
 
-/// What a request names.
+/// The result of looking up the command of a request.
 struct Resolution {
   enum class State : std::uint8_t {
-    Known,           // The command; of a container the subcommand, or itself when it stands alone.
-    UnknownCommand,  // unknown_command()
-    UnknownSubcommand,  // The container.
+    Known,              // `command` is the command, or the subcommand if the request has one.
+    UnknownCommand,     // `command` is unknown_command().
+    UnknownSubcommand,  // `command` is the container.
   };
   State state = State::UnknownCommand;
   const Command* command = nullptr;  // Never null.
 };
 
-/// Commands of the table, subcommands included. Their ids are 0 and up; unknown_command() has this
-/// one.
+/// Returns the number of built-in commands and subcommands, which is also unknown_command()'s id.
 std::size_t command_count() noexcept;
-/// All commands by id: sorted by name, subcommands behind their container.
+/// Returns the commands by id. They are sorted by name, and subcommands follow their container.
 std::span<const Command> all_commands() noexcept;
-/// `id` is one of the table, or that of unknown_command().
+/// Returns unknown_command() if `id` is not in the table.
 const Command& command(CommandId id) noexcept;
-/// `command` is one of the table, or unknown_command(), of which nothing is told.
+/// Returns empty facts for a command that is not built in.
 const CommandFacts& facts(const Command& command) noexcept;
 
-/// The command `name`, in any letter case, that is no subcommand; null when the table has none.
-/// Once a request: see bench.
+// The find functions ignore letter case, and return null if the table lacks the name.
+
+/// Finds a top-level command. This runs once per request, and has a benchmark.
 const Command* find_command(std::string_view name) noexcept;
-/// The subcommand `word` of `container`, in any letter case; null when it has none of that name.
 const Command* find_subcommand(const Command& container, std::string_view word) noexcept;
-/// `name` as the table has it, "client|list" too, in any letter case; for tables by id that are
-/// made at start, and COMMAND INFO.
+/// Finds a command, or a subcommand that is written as "client|list".
 const Command* find_full_name(std::string_view name) noexcept;
 
-/// What is assumed of a command that the table does not have: it writes, and its key is argument 1.
+/// Stands for any command that the table lacks. It is assumed to write the key in argument 1.
 const Command& unknown_command() noexcept;
 
-/// Which command a request of `arg_count` arguments names, of which `args` are there
-/// (redis::Request).
+/// Finds the command of a request with `arg_count` arguments, of which `args` have arrived.
 Resolution resolve(std::span<const std::string_view> args, std::uint32_t arg_count) noexcept;
 inline Resolution resolve(std::span<const std::string_view> args) noexcept {
   return resolve(args, static_cast<std::uint32_t>(args.size()));

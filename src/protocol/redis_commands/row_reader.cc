@@ -16,8 +16,8 @@ constexpr std::string_view kColumns =
     "name,arity,flags,categories,first_key,last_key,key_step,key_specs,key_rule,group,since,doc_"
     "flag,tips,"
     "routing,merge,replica,retry,"
-    "in_multi,gate,note";
-constexpr std::size_t kColumnCount = 20;
+    "in_multi,gate,traits,value_at,compare,miss_reply,dynomite_arity,note";
+constexpr std::size_t kColumnCount = 25;
 /// Words about the place before the access flags of a key spec with an index, a range and so on.
 constexpr std::int32_t kPlaceMax = 100;
 
@@ -202,8 +202,8 @@ CommandRow RowReader::read(std::string_view line) {
     return row;
   }
   const auto& [name, arity, flags, categories, first_key, last_key, key_step, key_specs, key_rule,
-               group, since, doc_flag, tips, routing, merge, replica, retry, in_multi, gate, note] =
-      fields;
+               group, since, doc_flag, tips, routing, merge, replica, retry, in_multi, gate, traits,
+               value_at, compare, miss_reply, dynomite_arity, note] = fields;
   check_name(name);
   Command& command = row.command;
   command.name = name;
@@ -235,6 +235,15 @@ CommandRow RowReader::read(std::string_view line) {
   row.doc_flag = doc_flag;
   row.tips = tips;
   row.note = note;
+  for (std::string_view words = traits; !words.empty();) {
+    row.traits.push_back(cut(words, " "));
+  }
+  command.value_at = static_cast<std::uint8_t>(value_at.empty() ? 0 : number("value_at", value_at));
+  row.compare = compare;
+  row.miss_reply = miss_reply;
+  if (!dynomite_arity.empty()) {
+    row.dynomite_arity = number("dynomite_arity", dynomite_arity);
+  }
   return row;
 }
 

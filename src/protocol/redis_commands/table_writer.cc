@@ -32,6 +32,18 @@ std::string in_quotes(std::string_view text) {
   return '"' + std::string(text) + '"';
 }
 
+/// Returns `type`::AlwaysWrites for the word "always-writes", and the first enumerator for no word.
+std::string enumerator(std::string_view type, std::string_view word) {
+  std::string text = std::string(type) + (word.empty() ? "{}" : "::");
+  for (std::size_t at = 0; at < word.size(); ++at) {
+    if (word[at] != '-') {
+      const bool is_initial = at == 0 || word[at - 1] == '-';
+      text += is_initial ? static_cast<char>(word[at] - 'a' + 'A') : word[at];
+    }
+  }
+  return text;
+}
+
 PackedWord packed(const CommandRow& row) {
   PackedWord word;
   pack_word(row.word(), word);
@@ -104,12 +116,18 @@ void append_command(std::span<const CommandRow> rows, std::size_t id, std::size_
                       : "std::span(" + std::string(array) + ").subspan(" + decimal(first) + ", " +
                             decimal(count) + ")";
   };
+  std::string traits = "0U";
+  for (const std::string_view word : row.traits) {
+    traits += " | trait_bit(" + enumerator("Trait", word) + ")";
+  }
   out += "  {.name = " + in_quotes(command.name) + ", .id = " + decimal(id) +
          ", .arity = " + decimal(command.arity) + ", .flags = " + decimal(command.flags) +
          ", .categories = " + decimal(command.categories) +
          ", .first_key = " + decimal(command.first_key) +
          ", .last_key = " + decimal(command.last_key) +
          ", .key_step = " + decimal(command.key_step) +
+         ", .value_at = " + decimal(command.value_at) +
+         ", .compare = " + enumerator("ReplyMatch", row.compare) + ", .traits = " + traits +
          ", .key_specs = " + part("kKeySpecs", first_spec, row.key_specs.size()) +
          ", .routing = Routing{" + decimal(command.routing) + "}, .merge = Merge{" +
          decimal(command.merge) + "}, .retry = Retry{" + decimal(command.retry) +
@@ -131,6 +149,7 @@ void append_commands(std::span<const CommandRow> rows, std::string& out) {
   for (const CommandRow& row : rows) {
     out += "  {" + in_quotes(row.group) + ", " + in_quotes(row.since) + ", " +
            in_quotes(row.doc_flag) + ", " + in_quotes(row.tips) + ", " + in_quotes(row.note) +
+           ", " + enumerator("MissReply", row.miss_reply) + ", " + decimal(row.dynomite_arity) +
            "},\n";
   }
   out += "};\n\n";
@@ -163,6 +182,7 @@ std::string compose_table(std::span<const CommandRow> rows) {
   std::string out =
       "// Made from commands.csv when the program is built.\n"
       "#include \"protocol/redis_commands/command_rows.h\"\n"
+      "#include \"protocol/redis_commands/command_traits.h\"\n"
       "#include \"protocol/redis_commands/key_spec.h\"\n\n"
       "namespace kvferry::redis {\nnamespace {\n\n";
   append_key_specs(rows, out);

@@ -10,10 +10,11 @@
 
 #include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
+
+#include "protocol/redis_commands/command_traits.h"
 
 namespace kvferry::ring {
 
@@ -21,26 +22,7 @@ namespace kvferry::ring {
 /// Expiry times that lie no further apart than this are taken to come from the same write.
 inline constexpr std::chrono::seconds kExpiryTolerance{5};
 
-enum class ReplyMatch : std::uint8_t {
-  Exact,
-  ByElement,       // As Exact; when no replies agree as a whole, each element is decided by itself.
-  Unordered,       // An array in any order.
-  UnorderedPairs,  // An array of fields and values, with the pairs in any order.
-  /// The first page of a scan. Complete pages are compared as Unordered. Partial pages agree with
-  /// each other, and with a complete page that contains their elements.
-  ScanPage,
-  ScanPageOfPairs,  // The same for pairs.
-  /// An integer or an array of integers, within kExpiryTolerance. Negative codes must be equal.
-  ExpirySeconds,
-  ExpiryMillis,
-  ButForIntegers,  // Integers, such as idle times, may differ at any depth.
-  Dump,            // The payload of a string must be equal. Other types are compared as Presence.
-  Length,          // As Presence, and arrays must have the same length.
-  Presence,        // Both replies are null, or neither is.
-  /// A reply of memcached. The CAS value and the access history may differ, and the TTL may differ
-  /// by kExpiryTolerance.
-  ButForCas,
-};
+using redis::ReplyMatch;
 
 bool are_alike(ReplyMatch match, std::string_view left, std::string_view right);
 

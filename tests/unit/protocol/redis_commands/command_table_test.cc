@@ -8,7 +8,9 @@
 
 #include <gtest/gtest.h>
 
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_names.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/key_spec.h"
 #include "protocol/redis_commands/packed_word.h"
 
@@ -24,6 +26,21 @@ std::string in_capitals(std::string_view name) {
   std::transform(text.begin(), text.end(), text.begin(),
                  [](unsigned char byte) { return static_cast<char>(std::toupper(byte)); });
   return text;
+}
+
+TEST(CommandTable, IdsNameTheirRows) {
+  EXPECT_EQ(command(Id::Acl).name, "acl");
+  EXPECT_EQ(command(Id::ClientNoEvict).name, "client|no-evict");
+  EXPECT_EQ(command(Id::EvalRo).name, "eval_ro");
+  EXPECT_EQ(command(Id::Zunionstore).name, "zunionstore");
+  EXPECT_EQ(unknown_command().id, Id::Unknown);
+}
+
+TEST(CommandTable, CommandsHaveTheTraitsOfTheirRows) {
+  EXPECT_TRUE(command(Id::Psetex).has(Trait::Overwrites));
+  EXPECT_TRUE(command(Id::Psetex).has(Trait::Milliseconds));
+  EXPECT_FALSE(command(Id::Setex).has(Trait::Milliseconds));
+  EXPECT_EQ(unknown_command().traits, 0U);
 }
 
 TEST(CommandTable, FindsEachOfItsNamesInAnyCase) {

@@ -11,14 +11,16 @@ namespace {
 
 const std::string kHead =
     "name,arity,flags,categories,first_key,last_key,key_step,key_specs,key_rule,group,since,"
-    "doc_flag,tips,routing,merge,replica,retry,in_multi,gate,note\n";
+    "doc_flag,tips,routing,merge,replica,retry,in_multi,gate,traits,value_at,compare,miss_reply,"
+    "dynomite_arity,note\n";
 const std::string kGet =
     "get,2,readonly fast,read string fast,1,1,1,index 1 range 0 1 0 RO "
-    "access,one,string,1.0.0,,,single-key,one,yes,read,queued,-,\n";
+    "access,one,string,1.0.0,,,single-key,one,yes,read,queued,-,cacheable "
+    "no-options,,by-element,,2,\n";
 const std::string kObject =
-    "object,-2,,slow,0,0,0,,-,generic,2.2.3,,,local,local,no,no,refused,-,a note\n";
+    "object,-2,,slow,0,0,0,,-,generic,2.2.3,,,local,local,no,no,refused,-,,,,,,a note\n";
 const std::string kObjectHelp =
-    "object|help,2,loading stale,slow,0,0,0,,-,generic,2.2.3,,,local,local,no,no,refused,-,\n";
+    "object|help,2,loading stale,slow,0,0,0,,-,generic,2.2.3,,,local,local,no,no,refused,-,,,,,,\n";
 
 std::string error_of(const std::string& text) {
   std::string error;
@@ -52,7 +54,7 @@ TEST(RowReader, ReadsRows) {
 TEST(RowReader, SaysWhereAndWhatIsWrong) {
   EXPECT_EQ(error_of(""), "1: not the columns that are expected");
   EXPECT_EQ(error_of(kHead), "1: no commands");
-  EXPECT_EQ(error_of(kHead + kGet + "x,1\n"), "3: row \"x\": has 2 fields, not 20");
+  EXPECT_EQ(error_of(kHead + kGet + "x,1\n"), "3: row \"x\": has 2 fields, not 25");
   EXPECT_EQ(error_with(",2,", ",two,"), "2: arity \"two\": not a number from -100 to 100");
   EXPECT_EQ(error_with(",2,", ",101,"), "2: arity \"101\": not a number from -100 to 100");
   EXPECT_EQ(error_with("readonly fast", "fast readonly"),
@@ -97,6 +99,10 @@ TEST(TableWriter, WritesEachRowOnce) {
   std::string error;
   const std::string source = compose_table(read_command_rows(text, error));
   EXPECT_NE(source.find("{.name = \"get\", .id = 0, .arity = 2"), std::string::npos);
+  EXPECT_NE(source.find(".compare = ReplyMatch::ByElement, .traits = 0U | "
+                        "trait_bit(Trait::Cacheable) | trait_bit(Trait::NoOptions),"),
+            std::string::npos);
+  EXPECT_NE(source.find("MissReply{}, 2}"), std::string::npos);
   EXPECT_NE(source.find("{.name = \"object|help\", .id = 2"), std::string::npos);
   EXPECT_NE(source.find(".subcommands = std::span(kIds).subspan(2, 1)"), std::string::npos);
 }
