@@ -231,7 +231,7 @@ def test_a_node_hears_that_another_has_taken_its_token(tmp_path, io):
             wait_for(lambda: new.metrics()['kvferry_ring_events_total{event="peer_gossip"}'] > 20, 30, "the new node has settled")
         finally:
             old.server.process.thaw()
-        old.server.wait_log("another node has taken the tokens of this one", 30)
+        old.server.wait_log("another node has taken this node's tokens", 30)
         assert '"%s"' % new.peer_host in first.console("/cluster_describe")
         with old.client() as client:
             wait_for(lambda: b"state does not allow" in client.command("GET", "k"), 30, "the old node has stopped serving")

@@ -63,7 +63,7 @@ def test_files_that_disagree_are_told(tmp_path):
     assert done.returncode == 1
     assert "'hash' differs between examples/ring/a1.yml and " in done.stderr
     assert "127.0.0.2:8101 has rack a of dc1, token 2147483648 in examples/ring/a1.yml, and rack a of dc1, token 99 elsewhere" in done.stderr
-    assert "note: 127.0.0.1:8101 has 100.0 % of the keys of its rack; even would be 50.0 %\n" in done.stdout
+    assert "note: 127.0.0.1:8101 has 100.0 % of the keys of its rack; an even share would be 50.0 %\n" in done.stdout
 
 
 def test_a_node_that_leaves_gives_its_part_to_the_next():

@@ -79,4 +79,4 @@ def test_a_file_that_names_a_node_in_two_racks_is_refused(tmp_path):
     file.write_text("dyn_o_mite:\n  listen: 127.0.0.1:1\n  dyn_listen: 127.0.0.1:2\n  tokens: '0'\n  servers: ['127.0.0.1:3:1']\n"
                     "  dyn_seeds: ['127.0.0.1:4:a:dc:0', '127.0.0.1:4:b:dc:0']\n")
     result = run("check", file)
-    assert result.returncode == 1 and "127.0.0.1:4 is named in two racks" in result.stderr
+    assert result.returncode == 1 and "127.0.0.1:4 is listed in two racks" in result.stderr

@@ -79,7 +79,7 @@ def test_what_a_ring_cannot_do_is_refused(tmp_path, io, redis_wire):
         for words in (["EXEC"], ["WATCH", "k"], ["BLPOP", "list", 0], ["SUBSCRIBE", "news"]):
             assert isinstance(client.value(*words), ReplyError), words
         client.value("SELECT", 1)
-        assert "a ring has database 0 alone" in str(client.value("SET", "k", "v"))
+        assert "a ring supports only database 0" in str(client.value("SET", "k", "v"))
 
 
 @pytest.mark.parametrize("way", ["function", "library", "yaml"])

@@ -53,8 +53,8 @@ DIFFERENCES = {
     "15/N": Differences(instead={33: LOST, 34: R1, 44: R0}, then={34: [R2], 44: [R1, R2], 80: [R0, R1, R2], 139: [b"*2\r\n*1\r\n:1\r\n$0\r\n\r\n"]}),
     # Headers that cannot be meant end the connection; no frame makes it deaf; refusals come with a word.
     "16/N": Differences(instead={30: CLOSED, 60: CLOSED}, left_out=(31, 32, 38, 61, 62, 64, 65), then={
-        37: [CLOSED], 63: [CLOSED], 70: [ETERNAL], 97: [b"-ERR kvferry: other nodes may not ask for 'select'\r\n"],
-        98: [b"-ERR kvferry: a node of the ring has sent no proper request\r\n", CLOSED]}),
+        37: [CLOSED], 63: [CLOSED], 70: [ETERNAL], 97: [b"-ERR kvferry: peers may not send the command 'select'\r\n"],
+        98: [b"-ERR kvferry: a peer sent a malformed request\r\n", CLOSED]}),
     # Each copy gets a request once, and the level works.
     "17/A": Differences(never_forwards=True, instead={11: OK, 23: bulk(b"v"), 34: ONE, 46: ONE}),
     "17/C": Differences(left_out=(17, 78)),

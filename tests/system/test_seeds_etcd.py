@@ -71,7 +71,7 @@ def test_one_of_two_nodes_gets_a_token_and_the_other_follows_when_its_lease_ends
         wait_figure(node, "up", 1)
     loser, winner = sorted((b, c), key=lambda node: figure(node, "joined"))
     wait_replicated(a, winner)
-    loser.server.wait_log("a running node has a token of this one.*:%d" % winner.peer_port, PATIENCE_SECONDS)
+    loser.server.wait_log("another running node holds one of this node's tokens.*:%d" % winner.peer_port, PATIENCE_SECONDS)
     assert not serves(loser)
 
     winner.server.process.freeze()
@@ -153,7 +153,7 @@ def test_a_user_needs_its_password_and_the_prefix_only(tmp_path, etcd, started):
     wait_ring(a, b)
 
 
-@pytest.mark.parametrize("host, outcome", [("127.0.0.1", "the seed provider answers"), ("localhost", "mismatch")])
+@pytest.mark.parametrize("host, outcome", [("127.0.0.1", "the seed provider is available"), ("localhost", "mismatch")])
 def test_both_sides_show_certificates_and_the_name_is_verified(tmp_path, etcd, started, host, outcome):
     authority, port = Authority(tmp_path), free_port()
     server, client = authority.issue("etcd", names="DNS:etcd.test,IP:127.0.0.1"), authority.issue("node")

@@ -18,7 +18,7 @@ namespace {
 
 /// A line may have no room for an exptime that is longer than its own.
 constexpr std::string_view kTooLongLine =
-    "SERVER_ERROR kvferry: the line is too long for the pool that stands in for the backend\r\n";
+    "SERVER_ERROR kvferry: the line is too long for the gutter pool\r\n";
 
 /// Which word of a classic line is the exptime, counted from the command; 0: none.
 std::size_t exptime_word(Command command) {

@@ -74,13 +74,13 @@ Explanation RedisPool::explain(const Request& request) {
   }
   if (servers.size() == 1) {
     told.server = *servers.begin();
-    told.reason = "it has the key, or all of them";
+    told.reason = "this server owns every key of the command";
   } else if (servers.size() > 1) {
     told.server = std::to_string(servers.size()) + " servers";
-    told.reason = "each gets its own keys, and the replies are joined";
+    told.reason = "each server receives its own keys, and the replies are merged";
   } else if (request.command.routing == Routing::Broadcast) {
     told.server = "all servers";
-    told.reason = "the command is about all keys, and the replies are joined";
+    told.reason = "the command applies to all keys, and the replies are merged";
   } else {
     told.server = "any server";
     told.reason = "the command has no key";

@@ -265,7 +265,7 @@ void RedisWait::end_one() {
 }
 
 void RedisWait::execute(Call& call, const redis::Block& /*block*/) {
-  call::fail(call, "-ERR kvferry: no transaction runs here\r\n",
+  call::fail(call, "-ERR kvferry: this connection cannot run a transaction\r\n",
              call::not_sent(call::FailureKind::Rejected));
 }
 

@@ -137,9 +137,9 @@ Request compose_transaction(const Transaction& transaction) {
 base::Result<Reply> parse_reply(std::string_view text) {
   const Json whole = Json::parse(text, nullptr, /*allow_exceptions=*/false);
   if (const Json& error = member(whole, "error"); !error.is_null()) {
-    return base::Error(
-        base::ErrorCode::Refused,
-        fmt::format("etcd says: {}", text_at(error.is_object() ? error : whole, "message")));
+    return base::Error(base::ErrorCode::Refused,
+                       fmt::format("etcd returned an error: {}",
+                                   text_at(error.is_object() ? error : whole, "message")));
   }
   const Json& wrapped = member(whole, "result");  // Messages of streams are.
   const Json& message = wrapped.is_null() ? whole : wrapped;
@@ -152,7 +152,8 @@ base::Result<Reply> parse_reply(std::string_view text) {
   }
   Reply reply = reply_of(message);
   if (!member(message, "header").is_object() || !is_sound(reply)) {
-    return base::Error(base::ErrorCode::InvalidInput, "the response is not one of etcd v3");
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "the response is not a valid etcd v3 response");
   }
   return reply;
 }

@@ -159,13 +159,14 @@ void EtcdProvider::report_problems() {
   const std::string before = std::exchange(rival_, claims_.rival());
   if (!rival_.empty() && rival_ != before) {
     log().write(base::LogLevel::Error, "seeds",
-                "a running node has a token of this one, which serves nothing until that is gone",
+                "another running node holds one of this node's tokens; this node serves no "
+                "requests until that node's claim ends",
                 {{"owner", rival_}});
   }
   const std::size_t bad_count = claims_.bad_count();
   if (std::exchange(counted().bad_claims, bad_count) < bad_count) {
     log().write(base::LogLevel::Warning, "seeds",
-                "claims in etcd are ignored: their values are not the seeds of their keys",
+                "ignoring claims in etcd whose value is not a seed that matches the key",
                 {{"prefix", options().prefix}, {"count", std::to_string(bad_count)}});
   }
 }

@@ -119,7 +119,7 @@ void HttpClient::on_end() {
   constexpr std::size_t kShownBytesMax = 200;
   const http::ResponseParser& parser = exchange_->parser;
   if (!parser.may_end()) {
-    fail({base::ErrorCode::InvalidInput, "the connection ended before the response did"});
+    fail({base::ErrorCode::InvalidInput, "the connection closed before the response was complete"});
   } else if (parser.status() != kStatusOk) {
     fail({base::ErrorCode::Refused, fmt::format("status {}: {}", parser.status(),
                                                 exchange_->body.substr(0, kShownBytesMax))});

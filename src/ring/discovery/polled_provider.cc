@@ -35,7 +35,8 @@ PolledProvider::Listing PolledProvider::read_file() const {
     return base::Error(
         base::ErrorCode::InvalidInput,
         fmt::format("{}: {}", options().file,
-                    seeds ? "no node is named; list this one at least" : seeds.error().text()));
+                    seeds ? "the file lists no nodes; it must list at least this node"
+                          : seeds.error().text()));
   }
   return seeds;
 }
@@ -61,7 +62,7 @@ PolledProvider::Listing PolledProvider::add_to_known(std::string_view text) cons
   // A service that is starting may answer with nothing. A new node would then be a ring of one.
   if (seeds && seeds->empty()) {
     return base::Error(base::ErrorCode::InvalidInput,
-                       "the answer names no node; it must list at least this one");
+                       "the response lists no nodes; it must list at least this node");
   }
   const Peers& known = peers();
   if (!seeds || !known) {
@@ -71,7 +72,7 @@ PolledProvider::Listing PolledProvider::add_to_known(std::string_view text) cons
   if (all.size() > kSeedsMax) {
     return base::Error(
         base::ErrorCode::Exhausted,
-        fmt::format("with those named before there are more than {} seeds", kSeedsMax));
+        fmt::format("the new and the known seeds together are more than {} seeds", kSeedsMax));
   }
   return all;
 }

@@ -65,8 +65,8 @@ base::Result<std::unique_ptr<Provider>> Provider::open(const ProviderContext& co
   }
   if (!Claims::can_name(own_seed(config))) {
     return base::Error(base::ErrorCode::InvalidInput,
-                       "etcd_provider: 'rack' and 'datacenter' must be names that a seed can have, "
-                       "without blanks, commas or colons");
+                       "etcd_provider: 'rack' and 'datacenter' must be valid in a seed, without "
+                       "spaces, commas or colons");
   }
   return {std::make_unique<EtcdProvider>(context, config, std::move(transport).value())};
 }
@@ -98,7 +98,7 @@ void Provider::note_success() {
   ++figures_.answers;
   backoff_.on_success();
   if (!std::exchange(figures_.is_up, true)) {
-    log().write(base::LogLevel::Notice, "seeds", "the seed provider answers");
+    log().write(base::LogLevel::Notice, "seeds", "the seed provider is available");
   }
 }
 
@@ -108,8 +108,7 @@ base::Millis Provider::note_failure(const base::Error& error) {
   transport_.address_choice = backend::next_random(random_);
   const base::Millis delay = backoff_.on_failure(backend::next_random(random_));
   if (throttle_.allows(context_.loop.now())) {
-    log().write(base::LogLevel::Warning, "seeds",
-                "the seed provider failed; the ring stays as it is",
+    log().write(base::LogLevel::Warning, "seeds", "the seed provider failed; the ring is unchanged",
                 {{"error", error.text()}, {"retry_ms", std::to_string(delay.count())}});
   }
   return delay;
@@ -126,7 +125,8 @@ const SeedEndpoint& Provider::endpoint() const {
 base::Result<std::string> read_regular_file(const std::string& path, std::size_t bytes_max) {
   struct stat status{};
   if (::stat(path.c_str(), &status) == 0 && !S_ISREG(status.st_mode)) {
-    return base::Error(base::ErrorCode::InvalidInput, fmt::format("'{}' is no regular file", path));
+    return base::Error(base::ErrorCode::InvalidInput,
+                       fmt::format("'{}' is not a regular file", path));
   }
   return base::read_text_file(path, bytes_max);
 }

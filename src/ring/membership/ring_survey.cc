@@ -82,7 +82,8 @@ void find_missing_seeds(const NamedNode& file, RingSurvey& survey) {
   for (const RingNode& node : survey.nodes) {
     if (std::ranges::find(known, node.name, &RingNode::name) == known.end()) {
       survey.faults.push_back(
-          fmt::format("{} does not know {} (no seed, and no gossip)", file.file, node.name));
+          fmt::format("{} does not know {} (it is not among the seeds, and gossip is off)",
+                      file.file, node.name));
     }
   }
 }
@@ -123,14 +124,14 @@ std::vector<std::string> find_weak_points(const Ring& ring) {
     const double even = 1.0 / sizes[ring.rack_of(node)];
     if (shares[node] > even * kUnevenMax) {
       points.push_back(
-          fmt::format("{} has {:.1f} % of the keys of its rack; even would be {:.1f} %",
+          fmt::format("{} has {:.1f} % of the keys of its rack; an even share would be {:.1f} %",
                       ring.nodes()[node].name, shares[node] * 100, even * 100));
     }
   }
   for (const Ring::Datacenter& datacenter : ring.datacenters()) {
     if (datacenter.rack_count == 1 && ring.nodes().size() > 1) {
-      points.push_back(fmt::format("datacenter {} has one rack, so it has one copy of each key",
-                                   datacenter.name));
+      points.push_back(fmt::format(
+          "datacenter {} has one rack, so it has only one replica of each key", datacenter.name));
     }
   }
   return points;

@@ -98,7 +98,7 @@ Result<void> check_list(const std::vector<Seed>& seeds) {
     const Seed& first = *known.try_emplace({seed.host, seed.port}, &seed).first->second;
     if (first.datacenter != seed.datacenter || first.rack != seed.rack) {
       return Error(ErrorCode::InvalidInput,
-                   fmt::format("{}:{} is named in two racks", seed.host, seed.port));
+                   fmt::format("{}:{} is listed in two racks", seed.host, seed.port));
     }
   }
   return check_tokens(seeds);
@@ -126,7 +126,7 @@ Result<void> append_seeds(std::string_view text, std::vector<Seed>& seeds) {
 Result<void> check_size(std::string_view text) {
   if (text.size() > kSeedTextBytesMax) {
     return Error(ErrorCode::Exhausted,
-                 fmt::format("a list of seeds may have {} bytes, this one has {}",
+                 fmt::format("a seed list may have at most {} bytes, but this one has {}",
                              kSeedTextBytesMax, text.size()));
   }
   return {};

@@ -70,7 +70,7 @@ http::Response answer_remove(ConvergenceControl* control, std::string_view path)
   if (!node || node->empty()) {
     return {.status = 400,
             .body =
-                "write /convergence/remove/NODE, where NODE is the name or address of a member "
+                "use /convergence/remove/NODE, where NODE is the name or address of a member "
                 "in /convergence, percent-encoded if necessary\n"};
   }
   return answer_command(control, {.kind = OperatorCommand::Kind::Remove, .node = std::move(*node)});
@@ -89,7 +89,7 @@ http::Response answer_read_repairs(ConvergenceControl* control, std::string_view
   if (path == kDisableReadRepairPath) {
     return answer_command(control, {.kind = OperatorCommand::Kind::DisableReadRepair}, kDisabled);
   }
-  return {.status = 400, .body = "write /read_repairs/enable or /read_repairs/disable\n"};
+  return {.status = 400, .body = "use /read_repairs/enable or /read_repairs/disable\n"};
 }
 
 }  // namespace

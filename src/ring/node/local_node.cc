@@ -142,7 +142,7 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
   }
   // Clients of scripts may select others; nodes cannot tell each other of that.
   if (request.database != 0) [[unlikely]] {
-    reject_redis(call, "ERR kvferry: a ring has database 0 alone");
+    reject_redis(call, "ERR kvferry: a ring supports only database 0");
     return;
   }
   const NodeConfig& config = epochs_.back()->plan->config;

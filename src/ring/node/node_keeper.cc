@@ -377,7 +377,7 @@ void NodeKeeper::follow_members() {
   const bool has_lost_token = talk_->members.has_lost_tokens();
   if (has_lost_token && !plan_->has_lost_token) {
     context_.log.write(base::LogLevel::Error, "ring",
-                       "another node has taken the tokens of this one, which now refuses all "
+                       "another node has taken this node's tokens, so this node refuses all "
                        "requests; stop it, or claim the tokens again with /state/normal",
                        {{"node", config().label()}});
   }
@@ -404,7 +404,8 @@ void NodeKeeper::change_places(const std::vector<Place>& places) {
   });
   auto plan = std::make_shared<NodePlan>(*plan_);
   if (auto made = set_places(present, *plan); !made) {
-    context_.log.write(base::LogLevel::Error, "ring", "what others tell makes no ring",
+    context_.log.write(base::LogLevel::Error, "ring",
+                       "ignoring membership update: it does not form a valid ring",
                        {{"error", made.error().text()}});
     return;
   }

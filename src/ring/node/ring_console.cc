@@ -63,13 +63,13 @@ Response set_consistency(NodeKeeper& node, const Request& request) {
   const std::optional<Consistency> level = find_consistency(word);
   if (!level || (kind != "read" && kind != "write")) {
     return refuse(
-        "write /set_consistency/read/LEVEL or /set_consistency/write/LEVEL; levels are "
+        "use /set_consistency/read/LEVEL or /set_consistency/write/LEVEL; levels are "
         "dc_one, dc_quorum, dc_safe_quorum, dc_each_safe_quorum");
   }
   // Dynomite ignores this level here, so its tools may name it without meaning it.
   if (*level == Consistency::DcEachSafeQuorum && force != "force") {
     return refuse(
-        "with this level each request waits for all datacenters; append /force to have it");
+        "this level makes each request wait for all datacenters; append /force to confirm");
   }
   Levels levels = node.plan()->levels;
   (kind == "read" ? levels.read : levels.write) = *level;
@@ -86,7 +86,8 @@ Response change_state(NodeKeeper& node, const Request& request) {
   const std::optional<NodeState> state = parse_admin_state(word);
   if (!state) {
     return refuse(
-        "write /state/get_state, or /state/ and one of standby, writes_only, resuming, normal");
+        "use /state/get_state, or /state/ followed by one of standby, writes_only, resuming, "
+        "normal");
   }
   node.set_state(*state);
   return done();
@@ -106,7 +107,9 @@ void reset_peers(NodeKeeper& node, std::string_view host) {
 Response hold_peer(NodeKeeper& node, const Request& request) {
   const auto [verb, host] = words_behind(request.path, "/peer/");
   if (verb != "down" && verb != "up" && verb != "reset") {
-    return refuse("write /peer/down/HOST, /peer/up/HOST or /peer/reset/HOST; all stands for all");
+    return refuse(
+        "use /peer/down/HOST, /peer/up/HOST or /peer/reset/HOST; the HOST 'all' brings all peers "
+        "up and reconnects to them");
   }
   // `all` lets all back in, whatever the verb.
   if (!node.hold_down(host, verb == "down" && host != "all")) {
@@ -138,7 +141,7 @@ void add_log_routes(admin::AdminServer& server, base::Log& log) {
             kDynomiteLogLevels.at(last_number(request.path, 0, kDynomiteLogLevels.size() - 1)));
         return done();
       },
-      "0 to 11; from 7 on decisions among copies are logged");
+      "0 to 11: sets the log level; 7 and above log quorum decisions");
   server.add_tree("/loglevelup", [&log](const Request&) { return change_log_level(log, 1); });
   server.add_tree("/logleveldown", [&log](const Request&) { return change_log_level(log, -1); });
 }
@@ -154,7 +157,7 @@ void add_info_routes(admin::AdminServer& server, NodeKeeper& node,
           return Response{.content_type = "application/json",
                           .body = compose_ring_info(node.config(), collect(), *cleared)};
         },
-        "figures as Dynomite gives them");
+        "statistics in Dynomite's format");
   }
   server.add_tree(
       "/historeset",
@@ -162,7 +165,7 @@ void add_info_routes(admin::AdminServer& server, NodeKeeper& node,
         *cleared = ring_latencies(collect());
         return done();
       },
-      "the latencies of /info begin anew");
+      "resets the latency statistics of /info");
   server.add_route("GET", "/help",
                    [](const Request&) { return Response{.body = std::string(kConsoleHelp)}; });
   server.add_route("GET", "/ping", [](const Request&) { return done(); });
@@ -178,20 +181,20 @@ void add_command_routes(admin::AdminServer& server, NodeKeeper& node) {
   server.add_route(
       "GET", "/get_consistency",
       [&node](const Request&) { return Response{.body = levels_text(node.plan()->levels)}; },
-      "the levels of reads and writes");
+      "the consistency levels of reads and writes");
   server.add_tree(
       "/set_consistency/",
       [&node](const Request& request) { return set_consistency(node, request); },
-      "read/LEVEL or write/LEVEL: for the requests that follow");
+      "read/LEVEL or write/LEVEL: sets the consistency level of later requests");
   // This path changes nothing, so it is neither guarded nor logged.
   server.add_route("GET", "/state/get_state",
                    [&node](const Request& request) { return change_state(node, request); });
   server.add_tree(
       "/state/", [&node](const Request& request) { return change_state(node, request); },
-      "get_state, or standby, writes_only, resuming, normal: what this node does with requests");
+      "get_state, or standby, writes_only, resuming, normal: shows or sets this node's state");
   server.add_tree(
       "/peer/", [&node](const Request& request) { return hold_peer(node, request); },
-      "down/HOST: ask that node nothing; up/HOST: ask it again; reset/HOST: connect anew");
+      "down/HOST: stops requests to a peer; up/HOST: resumes them; reset/HOST: reconnects");
   server.add_route("GET", "/get_timeout_factor", [&node](const Request&) {
     return Response{.body =
                         fmt::format("Timeout factor: {}\n", node.plan()->tuning.timeout_factor)};
@@ -199,7 +202,7 @@ void add_command_routes(admin::AdminServer& server, NodeKeeper& node) {
   server.add_tree(
       "/set_timeout_factor/",
       [&node](const Request& request) { return set_timeout_factor(node, request); },
-      "1 to 10: other nodes may take so many times as long");
+      "1 to 10: multiplies the timeout of requests to peers");
 }
 
 }  // namespace

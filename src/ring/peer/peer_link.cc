@@ -90,7 +90,7 @@ void PeerLink::connect() {
   }
   stream_ = std::move(opened).value();
   if (options_.tls != nullptr && !stream_->start_tls(options_.tls, options_.host)) {
-    lose("TLS cannot begin");
+    lose("cannot start TLS");
     return;
   }
   wake_at(loop_.now() + options_.connect_timeout);
@@ -212,7 +212,7 @@ std::size_t PeerLink::deliver(std::string_view bytes) {
     }
     if (options_.is_redis && !is_message_reply() && !is_version_two(step.message.front()))
         [[unlikely]] {
-      lose("a reply is not of version 2 of the Redis protocol");
+      lose("the peer sent a reply that is not RESP2");
       return bytes.size();
     }
     answer(wire_->header().id, step.message);
@@ -301,7 +301,7 @@ void PeerLink::on_timer() {
       connect();
       return;
     case Phase::Connecting:
-      lose("no connection within its time");
+      lose("the connection attempt timed out");
       return;
     case Phase::Up:
       check_deadlines();
@@ -347,7 +347,7 @@ void PeerLink::check_deadlines() {
   if (silent_since_) {
     const base::SteadyTime patience_ends = *silent_since_ + options_.silence_max;
     if (patience_ends <= now) {
-      lose("silent for too long");
+      lose("the peer has stopped responding");
       return;
     }
     next = std::min(next, patience_ends);

@@ -70,7 +70,7 @@ void PeerNode::retry_soon() {
 void PeerNode::set_down(bool is_down) {
   if (is_down != is_down_) {
     is_down_ = is_down;
-    host_.on_peer_changed(*this, is_down ? "it is said to be down" : "");
+    host_.on_peer_changed(*this, is_down ? "the peer is marked as down" : "");
   }
 }
 
@@ -178,7 +178,8 @@ void PeerNode::on_peer_lost(PeerLink& /*link*/, std::string_view reason) {
 }
 
 void PeerNode::on_peer_ejection(PeerLink& link) {
-  host_.on_peer_changed(*this, link.is_ejected() ? "it does not answer; reads go elsewhere" : "");
+  host_.on_peer_changed(
+      *this, link.is_ejected() ? "the peer does not respond; reads go to other replicas" : "");
 }
 
 }  // namespace kvferry::ring

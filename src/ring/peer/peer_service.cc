@@ -42,7 +42,7 @@ void answer_here(call::Call& call, const Command& command, const PeerRequest& re
     return;
   }
   reject_redis(call,
-               "ERR kvferry: other nodes may not ask for '" + std::string(command.name) + "'");
+               "ERR kvferry: peers may not send the command '" + std::string(command.name) + "'");
 }
 
 /// The first ones of Routing are.
@@ -85,17 +85,17 @@ void PeerService::drain_plain() {
 
 void PeerService::shut() {
   for (const Seat& seat : seats_) {
-    seat.session->shut("this node ends");
+    seat.session->shut("this node is shutting down");
   }
 }
 
 void PeerService::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   if (seats_.size() >= kPeerSessionsMax) {
-    host_.on_peer_left(peer, "too many connections of other nodes");
+    host_.on_peer_left(peer, "too many peer connections");
     return;
   }
   if (tls_ != nullptr && !stream->start_tls(tls_)) {
-    host_.on_peer_left(peer, "TLS cannot begin");
+    host_.on_peer_left(peer, "cannot start TLS");
     return;
   }
   seats_.push_back(

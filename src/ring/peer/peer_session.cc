@@ -13,7 +13,7 @@ namespace kvferry::ring {
 
 namespace {
 
-constexpr std::string_view kUnreadable = "kvferry: a node of the ring has sent no proper request";
+constexpr std::string_view kUnreadable = "kvferry: a peer sent a malformed request";
 
 }  // namespace
 
@@ -334,7 +334,7 @@ void PeerSession::settle() {
 }
 
 void PeerSession::on_closing_late() {
-  shut("it does not take its last replies");
+  shut("the peer did not read its remaining replies in time");
 }
 
 void PeerSession::tell_over() {

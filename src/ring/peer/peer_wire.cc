@@ -101,7 +101,7 @@ bool PeerWire::on_header() {
     return true;
   }
   if (terms_.refuses_plain_frames && !header.is_encrypted) {
-    fail("it does not encrypt, and peer_auth is strict");
+    fail("the peer sent an unencrypted frame, and peer_auth is strict");
     return false;
   }
   if (!header.is_encrypted && is_for_meter(header.type)) {
@@ -124,16 +124,16 @@ bool PeerWire::on_header() {
 
 bool PeerWire::take_key() {
   if (terms_.ring_key == nullptr) {
-    fail("it encrypts, and this node has no key for that");
+    fail("the peer encrypts its frames, but this node has no key; check pem_key_file");
     return false;
   }
   if (++key_count_ > kPeerKeysMax) {
-    fail("it changes its key too often");
+    fail("the peer changes its session key too often");
     return false;
   }
   const auto key = terms_.ring_key->decrypt(frames_.header().data);
   if (!key) {
-    fail("its key was not made with the key of this ring");
+    fail("cannot decrypt the peer's session key; all nodes need the same pem_key_file");
     return false;
   }
   cipher_.emplace(*key, terms_.buffer_bytes);
@@ -151,7 +151,7 @@ bool PeerWire::gather(const FrameParser::Step& step) {
   }
   const bool is_last = frames_.is_between();
   if (!cipher_ || !cipher_->decrypt(step.payload, is_last, gathered_)) {
-    fail("a payload is not encrypted as announced; do all nodes have the same mbuf_size?");
+    fail("cannot decrypt a payload; check that all nodes have the same mbuf_size");
     return false;
   }
   if (!is_last || !is_for_meter(frames_.header().type)) {

@@ -28,9 +28,9 @@ namespace {
 
 constexpr std::string_view kKeylessLine = "ERROR\r\n";
 constexpr std::string_view kCasLine =
-    "SERVER_ERROR kvferry: a ring compares by the command cas, not by the flag C\r\n";
+    "SERVER_ERROR kvferry: a ring does not support the meta flag C; use the cas command\r\n";
 /// Listeners in front of a ring gather requests whole, so no client should ever see this.
-constexpr std::string_view kStreamedError = "ERR kvferry: a ring takes only whole requests";
+constexpr std::string_view kStreamedError = "ERR kvferry: a ring does not accept streamed requests";
 
 /// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
 bool is_divisible(const Request& request) {

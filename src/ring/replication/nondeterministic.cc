@@ -13,7 +13,7 @@ constexpr std::size_t kPopCountDigitsMax = 6;
 constexpr std::size_t kMinIdleTimeWord = 4;
 
 constexpr std::string_view kIdleTimeRefusal =
-    "ERR kvferry: each copy in the ring has its own idle times; find entries with XPENDING, "
+    "ERR kvferry: each replica in the ring has its own idle times; find entries with XPENDING, "
     "and claim them with a min-idle-time of 0";
 constexpr std::string_view kUnknownOptionRefusal =
     "ERR kvferry: this stream command has an unknown option or a malformed id, so the replicas in "
@@ -29,13 +29,14 @@ std::string_view stream_refusal(std::span<const std::string_view> args) {
   for (std::size_t at = 2; at < args.size(); ++at) {
     const auto is = [word = args[at]](std::string_view name) { return resp::is_word(word, name); };
     if (is("*")) {
-      return "ERR kvferry: each copy in the ring would choose another id; give one, such as "
+      return "ERR kvferry: each replica in the ring would generate a different id; pass an id, "
+             "such as "
              "MILLISECONDS-*";
     }
     if (is("maxlen") || is("minid") || is("limit")) {
       const std::string_view next = ++at < args.size() ? args[at] : std::string_view();
       if (next == "~") {
-        return "ERR kvferry: each copy in the ring could keep other entries; trim without ~";
+        return "ERR kvferry: each replica in the ring could keep different entries; trim without ~";
       }
       at += next == "=" ? 1U : 0U;
     } else if (!is("nomkstream") && !is("keepref") && !is("delref") && !is("acked")) {

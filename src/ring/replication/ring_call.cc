@@ -22,7 +22,7 @@ namespace {
 constexpr std::size_t kReplyBytesKept = std::size_t{4} * 1024;
 
 constexpr std::string_view kTooLargeText =
-    "kvferry: copies of a reply above 64 MiB are not compared; read it at DC_ONE";
+    "kvferry: cannot compare replies larger than 64 MiB between replicas; read it at DC_ONE";
 
 /// Returns why the reply that ends with `part` is not one of the replica's store, or None.
 Failure failure_of(const Replica& replica, const ReplyPart& part, bool is_redis) {

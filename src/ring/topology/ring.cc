@@ -73,12 +73,12 @@ base::Error refusal(std::string text) {
 base::Result<std::shared_ptr<const Ring>> Ring::make(RingOptions options,
                                                      std::vector<RingNode> nodes) {
   if (nodes.empty()) {
-    return refusal("a ring needs a node");
+    return refusal("a ring needs at least one node");
   }
   if (options.distribution == Distribution::RandomSlicing && !is_wide(options.hash)) {
     return refusal(
-        "random_slicing needs a hash of 64 bits, murmur3 or murmur3_x64_64: all keys of other ones "
-        "would go to the first slice");
+        "random_slicing needs a 64-bit hash, murmur3 or murmur3_x64_64; with any other hash all "
+        "keys would go to the first slice");
   }
   std::size_t token_count = 0;
   for (const RingNode& node : nodes) {
@@ -89,8 +89,8 @@ base::Result<std::shared_ptr<const Ring>> Ring::make(RingOptions options,
   }
   if (token_count > kRingTokensMax) {
     return base::Error(base::ErrorCode::Exhausted,
-                       "a ring may have " + std::to_string(kRingTokensMax) + " tokens, and has " +
-                           std::to_string(token_count));
+                       "a ring may have at most " + std::to_string(kRingTokensMax) +
+                           " tokens, but this one has " + std::to_string(token_count));
   }
   std::shared_ptr<Ring> ring(new Ring(std::move(options), std::move(nodes)));
   ring->find_racks();

@@ -406,7 +406,7 @@ void FollowingWait::unblock(Call& asker, call::Unblocking how) {
 }
 
 void FollowingWait::execute(Call& call, const redis::Block& /*block*/) {
-  call::fail(call, "-ERR kvferry: no transaction runs here\r\n",
+  call::fail(call, "-ERR kvferry: this connection cannot run a transaction\r\n",
              call::not_sent(FailureKind::Rejected));
 }
 

@@ -31,12 +31,12 @@ TEST(EtcdMessages, AllElseIsAnError) {
       {R"({"error":{"message":"no leader"}})", "no leader"},
       {R"({"error":"denied","message":"denied"})", "denied"},
       {R"({"result":{"header":{},"canceled":true,"compact_revision":"3"}})", "compacted"},
-      {R"({"header":{},"token":"a\r\nb"})", "not one of etcd"},
-      {R"({"header":{},"kvs":7})", "not one of etcd"},
-      {R"({"header":{},"kvs":[{"key":"?","mod_revision":"1"}]})", "not one of etcd"},
-      {"{}", "not one of etcd"},
-      {"", "not one of etcd"},
-      {std::string(50'000, '[').append(50'000, ']'), "not one of etcd"}};
+      {R"({"header":{},"token":"a\r\nb"})", "not a valid etcd"},
+      {R"({"header":{},"kvs":7})", "not a valid etcd"},
+      {R"({"header":{},"kvs":[{"key":"?","mod_revision":"1"}]})", "not a valid etcd"},
+      {"{}", "not a valid etcd"},
+      {"", "not a valid etcd"},
+      {std::string(50'000, '[').append(50'000, ']'), "not a valid etcd"}};
   for (const auto& [text, words] : cases) {
     const auto reply = etcd::parse_reply(text);
     ASSERT_FALSE(reply) << text;

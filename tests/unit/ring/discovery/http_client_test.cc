@@ -39,7 +39,7 @@ class HttpClientTest : public testing::TestWithParam<test::Engine> {
 TEST_P(HttpClientTest, TakesOnlyAWholeGoodBodyWithinTheLimit) {
   EXPECT_EQ(ask("HTTP/1.0 200 OK\n\nabcd"), "abcd");
   EXPECT_THAT(ask("HTTP/1.0 200 OK\n\nabcde"), HasSubstr("more than 4 bytes"));
-  EXPECT_THAT(ask("HTTP/1.0 200 OK\nContent-Length: 4\n\nabc"), HasSubstr("ended before"));
+  EXPECT_THAT(ask("HTTP/1.0 200 OK\nContent-Length: 4\n\nabc"), HasSubstr("closed before"));
   EXPECT_THAT(ask("HTTP/1.0 503 No\n\nbusy"), HasSubstr("status 503: busy"));
   EXPECT_THAT(ask("+OK\n"), HasSubstr("bad HTTP response"));
 }

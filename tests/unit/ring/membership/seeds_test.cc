@@ -78,7 +78,7 @@ TEST(ParseSeedList, RefusesOneTokenForTwoSeedsOfARack) {
 }
 
 TEST(ParseSeedList, RefusesOneNodeInTwoRacks) {
-  EXPECT_EQ(error_of(parse_seed_list("a:1:r1:d:5|a:1:r2:d:5")), "a:1 is named in two racks");
+  EXPECT_EQ(error_of(parse_seed_list("a:1:r1:d:5|a:1:r2:d:5")), "a:1 is listed in two racks");
 }
 
 TEST(ParseSeedList, HasLimits) {

@@ -175,7 +175,7 @@ TEST_P(PeerLinkTest, GivesUpAPeerThatIsSilent) {
   await(other);
   EXPECT_EQ(late.order, 1);
   EXPECT_EQ(other.bytes, kLostLine);
-  EXPECT_EQ(reasons, std::vector<std::string>{"silent for too long"});
+  EXPECT_EQ(reasons, std::vector<std::string>{"the peer has stopped responding"});
 }
 
 TEST_P(PeerLinkTest, FailsWhatALostConnectionOwesAndConnectsAgain) {

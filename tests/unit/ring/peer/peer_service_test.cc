@@ -136,9 +136,10 @@ TEST_P(PeerServiceTest, KeepsFromTheStoreWhatIsNotForIt) {
   EXPECT_EQ(ask({"ping", "hi"}), "$2\r\nhi\r\n");
   EXPECT_EQ(ask({"ECHO", "hi"}), "$2\r\nhi\r\n");
   EXPECT_EQ(ask({"QUIT"}), "+OK\r\n");
-  EXPECT_EQ(ask({"SELECT", "1"}), "-ERR kvferry: other nodes may not ask for 'select'\r\n");
-  EXPECT_EQ(ask({"SUBSCRIBE", "x"}), "-ERR kvferry: other nodes may not ask for 'subscribe'\r\n");
-  EXPECT_EQ(ask({"BLPOP", "x", "0"}), "-ERR kvferry: other nodes may not ask for 'blpop'\r\n");
+  EXPECT_EQ(ask({"SELECT", "1"}), "-ERR kvferry: peers may not send the command 'select'\r\n");
+  EXPECT_EQ(ask({"SUBSCRIBE", "x"}),
+            "-ERR kvferry: peers may not send the command 'subscribe'\r\n");
+  EXPECT_EQ(ask({"BLPOP", "x", "0"}), "-ERR kvferry: peers may not send the command 'blpop'\r\n");
   EXPECT_EQ(ask({"GET"}), "-ERR wrong number of arguments for 'get' command\r\n");
   EXPECT_TRUE(store.requests.empty());
   EXPECT_EQ(service.session_count(), 1U);
@@ -157,7 +158,7 @@ TEST_P(PeerServiceTest, TellsWhyANodeCannotBeAsked) {
   rig.run_until([&] { return stats.links_up.get() == 0; });
   EXPECT_EQ(node->failure(), Failure::NotConnected);
   EXPECT_EQ(ask({"GET", "a"}), "-ERR Peer: Peer Node is not connected\r\n");
-  EXPECT_EQ(std::ranges::count(changes, "it is said to be down"), 1);
+  EXPECT_EQ(std::ranges::count(changes, "the peer is marked as down"), 1);
 }
 
 TEST_P(PeerServiceTest, GivesReadsLessTimeThanWrites) {

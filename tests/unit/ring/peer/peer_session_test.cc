@@ -97,9 +97,8 @@ TEST_P(PeerSessionTest, AnswersWhatItCannotReadAndCloses) {
   peer.write_frame(1, 3, kGet);
   peer.write_frame(2, 3, "*1\r\n:1\r\n");
   peer.write_frame(3, 3, kGet);
-  const std::string expected =
-      reply_frame(1, reply_of("a")) +
-      reply_frame(2, "-ERR kvferry: a node of the ring has sent no proper request\r\n");
+  const std::string expected = reply_frame(1, reply_of("a")) +
+                               reply_frame(2, "-ERR kvferry: a peer sent a malformed request\r\n");
   EXPECT_EQ(read(expected), expected);
   EXPECT_TRUE(peer.await_end());
   rig.run_until([&] { return !node->ends.empty(); });

@@ -152,17 +152,18 @@ TEST_F(PeerWireTest, SaysWhyAConnectionIsOutOfStep) {
             "a payload is not a message of the store's protocol");
   EXPECT_EQ(problem(header + header), "a payload is not a message of the store's protocol");
   EXPECT_EQ(problem(sealed), "an encrypted frame came without a key");
-  EXPECT_EQ(problem(false_key), "its key was not made with the key of this ring");
+  EXPECT_EQ(problem(false_key),
+            "cannot decrypt the peer's session key; all nodes need the same pem_key_file");
   EXPECT_EQ(problem("   $2014$ 8 3 2 1 1 *1 d *20\r\n"), "its flags are not supported");
   EXPECT_EQ(read(PeerWire({.role = Role::Accepts}, requests), {false_key}).back(),
-            "it encrypts, and this node has no key for that");
+            "the peer encrypts its frames, but this node has no key; check pem_key_file");
 
   PeerWire wire({.ring_key = key.get(), .buffer_bytes = 4096}, replies);
   ASSERT_TRUE(wire.start_encrypting().has_value());
   const std::string bytes =
       write(wire, {test::request_of(std::string(3000, 'x'))}, FrameType::Request);
   EXPECT_EQ(problem(bytes),
-            "a payload is not encrypted as announced; do all nodes have the same mbuf_size?");
+            "cannot decrypt a payload; check that all nodes have the same mbuf_size");
   PeerWire other({.ring_key = key.get(), .buffer_bytes = 512}, replies);
   ASSERT_TRUE(other.start_encrypting().has_value());
   EXPECT_EQ(problem(write(other, {std::string(kRequest) + "x"}, FrameType::Request)),
@@ -178,7 +179,7 @@ TEST_F(PeerWireTest, TakesAnotherKeyButNotForEver) {
     bytes += write(wire, {std::string(kRequest)}, FrameType::Request);
     said.push_back("1 " + std::string(kRequest));
   }
-  said.back() = "it changes its key too often";
+  said.back() = "the peer changes its session key too often";
   EXPECT_EQ(read(accepting(), {bytes}), said);
 }
 

@@ -139,7 +139,7 @@ TEST(Ring, RefusesWhatIsNoRing) {
       Ring::make({.hash = KeyHash::Murmur, .distribution = Distribution::RandomSlicing},
                  {node("dc", "r", {0}, "a")});
   ASSERT_FALSE(narrow.has_value());
-  EXPECT_NE(narrow.error().text().find("64 bits"), std::string::npos);
+  EXPECT_NE(narrow.error().text().find("64-bit"), std::string::npos);
 }
 
 }  // namespace
