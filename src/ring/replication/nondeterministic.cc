@@ -30,8 +30,7 @@ std::string_view stream_refusal(std::span<const std::string_view> args) {
     const auto is = [word = args[at]](std::string_view name) { return resp::is_word(word, name); };
     if (is("*")) {
       return "ERR kvferry: each replica in the ring would generate a different id; pass an id, "
-             "such as "
-             "MILLISECONDS-*";
+             "such as MILLISECONDS-*";
     }
     if (is("maxlen") || is("minid") || is("limit")) {
       const std::string_view next = ++at < args.size() ? args[at] : std::string_view();
