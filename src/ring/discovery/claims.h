@@ -1,15 +1,16 @@
-// Claims: a copy of the keys that a ring has in etcd, and what this node has to do about them.
+// Claims mirrors a ring's keys in etcd, and computes the transactions that this node must send.
 //
-//   PREFIX/tokens/DATACENTER/RACK/TOKEN = HOST:PORT:RACK:DATACENTER:TOKEN     stays
-//   PREFIX/alive/HOST:PORT                                                    ends with a lease
+//   PREFIX/tokens/DATACENTER/RACK/TOKEN = HOST:PORT:RACK:DATACENTER:TOKEN     permanent
+//   PREFIX/alive/HOST:PORT                                                    expires with a lease
 //
-// Claims have no lease, since a node that is down keeps its place: otherwise its keys would go to a
-// neighbour and come back stale. The lease only says whether a claim may be taken over.
+// A token claim has no lease, because a node that is down must keep its token. Otherwise its keys
+// would move to a neighbour and be stale when they return. The lease only decides whether another
+// node may take over the claim.
 //
-// A claim that vanishes counts for a grace period more. Its node, if it runs, puts it back in that
-// time, so no key moves when etcd loses its data.
+// A deleted claim remains valid for a grace period, in which its node restores it if it is running.
+// No key therefore moves when etcd loses its data.
 //
-// Threads:   a value; time is handed in.
+// Threads: one at a time. The caller supplies the time.
 #pragma once
 
 #include <cstddef>
@@ -27,48 +28,49 @@
 
 namespace kvferry::ring {
 
-/// Keys below the prefix of a ring.
+/// The limit on etcd keys under a ring's prefix.
 inline constexpr std::size_t kClaimKeysMax = 50'000;
 
 class Claims {
  public:
-  /// Whether others would understand the claims of `node`.
+  /// Whether other nodes would be able to parse the claims of `node`.
   static bool can_name(const Seed& node);
 
-  /// `prefix` ends with "/".
+  /// `prefix` must end with "/".
   Claims(std::string prefix, Seed self, base::Millis grace);
 
-  /// `entries` are all keys that there are. Errors: more than kClaimKeysMax.
+  /// Replaces all keys with `entries`. Fails if there are more than kClaimKeysMax.
   base::Result<void> replace(std::span<const etcd::Entry> entries, base::SteadyTime now);
-  /// `entries` have changed. Errors: the same.
+  /// Applies the changes in `entries`. Fails like replace().
   base::Result<void> apply(std::span<const etcd::Entry> entries, base::SteadyTime now);
-  /// Forgets vanished claims whose grace period is over; false when there are none.
+  /// Forgets deleted claims whose grace period has ended. Returns whether there were any.
   bool expire(base::SteadyTime now);
 
-  /// What brings etcd nearer to this node's file; nothing when all is there, or a rival is in the
-  /// way. `is_lease_new`: no transaction has succeeded with `lease` yet.
+  /// Returns the next step that makes etcd match this node's configuration, or nothing if it
+  /// matches or a rival blocks the claim. `is_lease_new` means that no transaction has used `lease`
+  /// yet.
   std::optional<etcd::Transaction> next_transaction(std::int64_t lease, bool is_lease_new) const;
-  /// The address of a running node that has a token of this one; empty when there is none.
+  /// Returns the address of a running node that holds one of this node's tokens, or "".
   std::string rival() const;
-  /// Whether all tokens of this node are its own in etcd.
+  /// Whether etcd lists this node as the owner of all its tokens.
   bool is_granted() const;
-  /// One for each claim, those of this node too.
+  /// Returns one seed per claim, including this node's claims.
   std::vector<Seed> seeds() const;
-  /// Keys among the tokens whose values are not the seeds that they stand for; they are ignored.
+  /// Counts the token keys that are ignored because their value is not a seed that matches the key.
   std::size_t bad_count() const;
 
  private:
   struct Key {
-    std::int64_t revision = 0;        // 0: it has vanished.
-    std::optional<Seed> owner{};      // Of a good claim.
-    base::SteadyTime counts_until{};  // When it has vanished.
+    std::int64_t revision = 0;        // 0 if the key was deleted.
+    std::optional<Seed> owner{};      // Set if the claim is valid.
+    base::SteadyTime counts_until{};  // The end of a deleted key's grace period.
   };
 
   std::string token_key(const Seed& node, Token token) const;
   std::string alive_key(const Seed& node) const;
   std::optional<Seed> parse_claim(const etcd::Entry& entry) const;
   std::int64_t revision_of(const std::string& name) const;
-  /// Who has `token` of this node's rack in etcd; null: nobody.
+  /// Returns the owner in etcd of `token` in this node's rack, or null.
   const Seed* owner_of(Token token) const;
   bool is_self(const Seed& node) const;
   bool awaits_owner() const;

@@ -1,8 +1,9 @@
-// The requests and replies of etcd v3 that a ring needs, in the JSON of its gRPC gateway.
+// These functions compose and parse the etcd v3 messages that a ring needs, in the JSON of etcd's
+// gRPC gateway.
 //
-// Source:    etcd 3.4's rpc.proto under /v3/. Keys and values are base64, numbers of 64 bits are
-//            strings, and what is zero, false or empty is left out.
-// Threads:   values and pure functions.
+// Source: etcd 3.4's rpc.proto under /v3/. Keys and values are base64, 64-bit numbers are strings,
+// and fields that are zero, false or empty are omitted.
+// Threads: values and pure functions.
 #pragma once
 
 #include <cstdint>
@@ -15,16 +16,17 @@
 
 namespace kvferry::ring::etcd {
 
-/// A key as it is, has become, or is to become.
+/// A key in a listing, a watch event or a transaction.
 struct Entry {
   std::string key{};
   std::string value{};
-  std::int64_t revision = 0;  // Of its last change; 0: there is no such key.
-  std::int64_t lease = 0;     // For writes; 0: none.
+  std::int64_t revision = 0;  // The revision of its last change; 0 if the key does not exist.
+  std::int64_t lease = 0;     // The lease of a write; 0 means none.
   bool is_deleted = false;
 };
 
-/// Compare-and-swap: all `writes` happen when all keys of `expected` still have their revisions.
+/// A compare-and-swap: etcd applies `writes` only if all `expected` keys still have their
+/// revisions.
 struct Transaction {
   std::vector<Entry> expected{};
   std::vector<Entry> writes{};
@@ -35,26 +37,25 @@ struct Request {
   std::string body;
 };
 
-/// What replies have; each kind fills its part.
+/// Each kind of reply sets only its own fields.
 struct Reply {
-  std::int64_t revision = 0;     // Of the whole store.
-  std::vector<Entry> entries{};  // Of a range, or the events of a watch.
-  std::int64_t lease = 0;        // Granted or renewed; 0: it has expired.
-  bool has_succeeded = false;    // A transaction.
-  std::string token{};           // Of a login; fit for a header line.
+  std::int64_t revision = 0;     // The revision of the whole store.
+  std::vector<Entry> entries{};  // The keys of a range, or the events of a watch.
+  std::int64_t lease = 0;        // The granted or renewed lease; 0 if it has expired.
+  bool has_succeeded = false;    // The result of a transaction.
+  std::string token{};           // The result of a login; safe to use in an HTTP header.
 };
 
 Request compose_login(std::string_view user, std::string_view password);
 Request compose_grant(base::Seconds ttl);
 Request compose_keep_alive(std::int64_t lease);
-/// All keys that begin with `prefix`, which ends with "/".
+/// Lists all keys with `prefix`, which must end with "/".
 Request compose_range(std::string_view prefix);
-/// Their changes after `revision`.
+/// Watches the keys with `prefix` for changes after `revision`.
 Request compose_watch(std::string_view prefix, std::int64_t revision);
 Request compose_transaction(const Transaction& transaction);
 
-/// The body of a response, or a line of a watch. Errors of etcd and a watch that it has cancelled
-/// are errors here.
+/// Parses a response body, or one line of a watch. An etcd error or a cancelled watch is an error.
 base::Result<Reply> parse_reply(std::string_view text);
 
 }  // namespace kvferry::ring::etcd

@@ -1,14 +1,14 @@
-// EtcdProvider: this node claims its tokens in etcd, and follows the claims of all others.
+// EtcdProvider claims this node's tokens in etcd, and watches the claims of all other nodes.
 //
 //   log in --> get or renew the lease --> list --> watch; renew the lease; claim what is missing
 //      ^                                                    |
 //      +------- any failure: wait, take the next endpoint --+
 //
-// A watch is never resumed. Listing anew is right whatever has happened in between: a restart, a
-// compaction, or a backup with older revisions. The lease is not revoked at the end, so that a node
-// which is merely restarted keeps its tokens.
+// The provider never resumes a watch. It lists the keys again, which is correct after a restart, a
+// compaction or the restore of a backup with older revisions. It does not revoke the lease at
+// shutdown, so that a node keeps its tokens across a restart.
 //
-// Threads:   control.
+// Threads: the control thread.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,7 @@ class EtcdProvider final : public Provider {
   using Handler = void (EtcdProvider::*)(const etcd::Reply&);
 
   std::string compose(const etcd::Request& request) const;
-  /// `handler` gets a good reply; any other ends the session.
+  /// Passes a successful reply to `handler`. Any failure ends the session.
   void ask(HttpClient& client, const etcd::Request& request, Handler handler);
   void end_session(const base::Error& error);
 
@@ -47,11 +47,11 @@ class EtcdProvider final : public Provider {
   void on_committed(const etcd::Reply& reply);
 
   Claims claims_;
-  std::string token_;         // Of the login.
-  std::int64_t lease_ = 0;    // 0: none. It outlives sessions.
-  bool is_lease_new_ = true;  // No transaction has succeeded with it.
+  std::string token_;         // The authentication token.
+  std::int64_t lease_ = 0;    // 0 means none. The lease outlives a session.
+  bool is_lease_new_ = true;  // No transaction has succeeded with the lease yet.
   std::string rival_;
-  HttpClient lease_client_;  // Of its own, so that no other request delays a renewal.
+  HttpClient lease_client_;  // Separate, so that no other request delays a renewal.
   HttpClient key_client_;
   HttpClient watch_client_;
   net::Timer retry_timer_;

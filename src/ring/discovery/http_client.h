@@ -1,9 +1,9 @@
-// HttpClient: one HTTP request at a time, each on a connection of its own, without blocking.
+// HttpClient sends one non-blocking HTTP request at a time, each on a new connection.
 //
-// Lifetime:  callbacks never run inside send() or subscribe(), nor after cancel() or destruction.
-//            `Done` may start the next request; `Line` must leave the client alone.
-// Errors:    name the endpoint. Any status but 200 is one.
-// Threads:   that of the loop.
+// Lifetime: callbacks never run inside send() or subscribe(), or after cancel() or destruction.
+// `Done` may start the next request, but `Line` must not call the client.
+// Errors: an error names the endpoint. Any status other than 200 is an error.
+// Threads: the loop's thread.
 #pragma once
 
 #include <cstddef>
@@ -21,17 +21,17 @@
 
 namespace kvferry::ring {
 
-/// What clients share; it outlives them.
+/// The resources that HTTP clients share. It must outlive them.
 struct Transport {
   net::Loop& loop;
   std::unique_ptr<net::Resolver> resolver;
-  net::TlsContextPtr tls;  // Null: no endpoint has TLS.
+  net::TlsContextPtr tls;  // Null if no endpoint uses TLS.
   base::Millis timeout;
-  std::uint64_t address_choice = 0;  // Among those of a name; changed after a failure.
+  std::uint64_t address_choice = 0;  // Selects one of a host's addresses; changes after a failure.
 };
 
-/// The bytes of a request. `fields` are header lines, each with its line end. With a `body` it is a
-/// POST, else a GET.
+/// Composes a POST if there is a `body`, and otherwise a GET. `fields` are header lines, each
+/// ending in CRLF.
 std::string compose_request(const SeedEndpoint& endpoint, std::string_view path,
                             std::string_view fields = {}, std::string_view body = {});
 
@@ -46,10 +46,10 @@ class HttpClient final : private net::StreamHandler {
   HttpClient& operator=(const HttpClient&) = delete;
   ~HttpClient() = default;
 
-  /// Takes the place of a request that is on its way.
+  /// Cancels the request in flight, if there is one, and sends `request`.
   void send(const SeedEndpoint& endpoint, std::string request, Done done);
-  /// The same for a body without end, which is handed over by lines. Only the first one has a time
-  /// limit. An error of `line` ends the request.
+  /// Works like send(), but passes an endless body to `line`, one line at a time. The timeout
+  /// applies only to the first line. An error from `line` ends the request.
   void subscribe(const SeedEndpoint& endpoint, std::string request, Line line, Done done);
   void cancel();
   bool is_busy() const noexcept { return exchange_ != nullptr; }
@@ -77,7 +77,7 @@ class HttpClient final : private net::StreamHandler {
 
   const Transport& transport_;
   std::size_t bytes_max_;
-  std::shared_ptr<Exchange> exchange_;  // Lookups cannot be cancelled, so they hold it weakly.
+  std::shared_ptr<Exchange> exchange_;  // DNS lookups cannot be cancelled, so they hold it weakly.
   net::Task begin_;
   net::Timer deadline_;
 };

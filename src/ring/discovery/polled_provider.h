@@ -1,10 +1,11 @@
-// PolledProvider: a list of seeds that is fetched once an interval, from a file, from the TXT
-// records of a name, or from a Florida service.
+// PolledProvider periodically fetches the seed list from a file, from DNS TXT records or from a
+// Florida service.
 //
-// A file says all: who is not in it leaves the ring. DNS and Florida only add and replace, as with
-// nodes of Netflix Dynomite, which may be in the same ring and have to agree on where keys are.
+// A file is authoritative, so a node that it omits leaves the ring. DNS and Florida only add and
+// replace nodes. Netflix Dynomite does the same, and its nodes must agree with this one on key
+// placement when they share a ring.
 //
-// Threads:   control.
+// Threads: the control thread.
 #pragma once
 
 #include <string>
@@ -27,7 +28,7 @@ class PolledProvider final : public Provider {
   Listing read_file() const;
   void ask_dns();
   void ask_florida();
-  /// The seeds of `text`, and what they leave of those known so far.
+  /// Returns the seeds of `text`, plus the known seeds that they do not replace.
   Listing add_to_known(std::string_view text) const;
   void on_polled(const Listing& listing);
 

@@ -1,7 +1,8 @@
-// Provider: tells a running node who else is in its ring, and again whenever that changes.
+// A Provider reports the other nodes of the ring to a running node, at the start and after each
+// change.
 //
-// Errors:    once it is open, failures are logged, counted and tried again; the last list holds.
-// Threads:   control.
+// Errors: after open(), the provider logs, counts and retries failures, and keeps the last list.
+// Threads: the control thread.
 #pragma once
 
 #include <cstddef>
@@ -23,21 +24,21 @@
 
 namespace kvferry::ring {
 
-/// The other nodes of the ring. Nothing: this node has no place in it, and must not serve.
+/// The other nodes of the ring. No value means that this node is not a member, and must not serve.
 using Peers = std::optional<std::vector<Seed>>;
 
-/// What docs/seeds.md lists as metrics.
+/// The metrics that docs/seeds.md lists.
 struct ProviderFigures {
   std::uint64_t answers = 0;
   std::uint64_t failures = 0;
   std::uint64_t changes = 0;
   std::uint64_t leases = 0;
   std::uint64_t claim_races = 0;
-  std::uint64_t bad_claims = 0;  // Now.
+  std::uint64_t bad_claims = 0;  // A gauge.
   bool is_up = false;
 };
 
-/// What control lends a provider; all of it outlives the provider.
+/// Everything that the context refers to must outlive the provider.
 struct ProviderContext {
   net::Loop& loop;
   base::Log& log;
@@ -47,18 +48,18 @@ struct ProviderContext {
 
 class Provider {
  public:
-  /// The one that `config` names, which is not simple_provider. Errors: certificates, name servers
-  /// or names that cannot be used.
+  /// Creates the provider that `config` names, which must not be simple_provider. Fails if
+  /// certificates, name servers, or the rack and datacenter names are unusable.
   static base::Result<std::unique_ptr<Provider>> open(const ProviderContext& context,
                                                       const NodeConfig& config);
   Provider(const Provider&) = delete;
   Provider& operator=(const Provider&) = delete;
   virtual ~Provider() = default;
 
-  /// Begins to ask. `on_changed` may run before this returns.
+  /// Starts fetching seeds. `on_changed` may run before this returns.
   virtual void start() = 0;
 
-  /// Before the first answer those of `dyn_seeds`; nothing when there are none.
+  /// Until the first response, returns the `dyn_seeds`, or no value if there are none.
   const Peers& peers() const noexcept { return peers_; }
   const ProviderFigures& figures() const noexcept { return figures_; }
 
@@ -67,12 +68,12 @@ class Provider {
   Provider(ProviderContext context, const NodeConfig& config, Transport transport,
            base::Millis retry_max);
 
-  /// `listed` is what the provider knows; this node may be among them.
+  /// Reports the provider's current list, which may include this node.
   void publish(std::span<const Seed> listed);
-  /// This node has no place in the ring.
+  /// Reports that this node is not a member of the ring.
   void withdraw() { set_peers(std::nullopt); }
   void note_success();
-  /// Goes on to the next endpoint, and returns how long to wait.
+  /// Switches to the next endpoint, and returns the delay before the retry.
   base::Millis note_failure(const base::Error& error);
   void arm(net::Timer& timer, base::Millis delay) const;
 

@@ -1,4 +1,4 @@
-// Lists of seeds from several places, made into one in which each token has one node.
+// These functions merge seed lists from several sources so that each token has one owner.
 //
 // Threads:   pure functions.
 #pragma once
@@ -10,11 +10,12 @@
 
 namespace kvferry::ring {
 
-/// `seeds` without the addresses and the tokens that `others` have. A seed with no token left goes.
+/// Returns `seeds` without the addresses and tokens of `others`. Seeds left with no token are
+/// dropped.
 std::vector<Seed> subtract(std::span<const Seed> seeds, std::span<const Seed> others);
 
-/// `upper`, and what it leaves of `lower`. Seeds of one node are joined, and all is sorted, so that
-/// the order of an answer means nothing.
+/// Returns `upper`, plus the seeds of `lower` that it does not replace. The result has one seed per
+/// node and is sorted, so the order of the input does not matter.
 std::vector<Seed> overlay(std::span<const Seed> upper, std::span<const Seed> lower);
 
 }  // namespace kvferry::ring

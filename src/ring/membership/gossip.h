@@ -1,17 +1,18 @@
-// Gossip: whom a node tells what in each round.
+// Gossip decides which records a node sends to which peers in each round. That depends on its
+// state:
 //
-//   JOINING   its own records, to every node that it knows of
-//   DOWN      its own records, to three nodes: the last thing that it says
-//   others    everything it knows, to one node that is alive, by chance. Also to one that waits for
-//             an answer or claims the same token, if there is one; and now and then to one that
-//             seems down, so that parts of a ring that were cut off find each other again.
+//   JOINING   It sends its own records to every known node.
+//   DOWN      It sends its own records to three nodes, as its last message.
+//   others    It sends its whole table to one random live node, and to one node that awaits an
+//             answer or claims the same token, if there is one. Occasionally it also picks a node
+//             that seems down, so that the ring recovers from a network partition.
 //
-// Costs: a node sends one table a round, at most three, and gets as many, so its share grows
-// with the number of nodes, not with its square. News reaches all n of them in about
-// log2(n) + ln(n) rounds; gossip_rounds_max() is what the simulation holds us to.
+// A node sends one to three tables per round and receives as many, so its cost is linear in the
+// number of nodes. A change reaches all n nodes in about log2(n) + ln(n) rounds, and the simulation
+// checks the bound gossip_rounds_max().
 //
-// Source:    the rounds of Netflix Dynomite, which sends one table and forgets nodes that are down.
-// Threads:   one (control's). Time and chance are handed in.
+// Source: Netflix Dynomite's gossip, which sends one table and ignores nodes that are down.
+// Threads: the control thread. The caller supplies time and randomness.
 #pragma once
 
 #include <cstddef>
@@ -28,40 +29,40 @@ namespace kvferry::ring {
 struct GossipAddress {
   std::string host;
   std::uint16_t port = 0;
-  bool is_same_datacenter = true;  // The header of a frame says so.
+  bool is_same_datacenter = true;  // Sent in the frame header.
 
   friend bool operator==(const GossipAddress&, const GossipAddress&) = default;
 };
 
-/// Each payload goes to each target, in a frame of its own.
+/// The caller sends every payload to every target, each in a separate frame.
 struct GossipRound {
   std::vector<GossipAddress> targets;
   std::vector<std::string> payloads;
 };
 
-/// Rounds after which all of `nodes` nodes that reach each other know the same, whatever happened
-/// before.
+/// Returns the number of rounds within which `nodes` connected nodes agree, from any initial state.
 int gossip_rounds_max(std::size_t nodes) noexcept;
-/// The same where several nodes have claimed one token: by then one that runs has it, if any does.
+/// Returns that bound when several nodes claim one token. By then a running claimant holds the
+/// token, if there is one.
 int takeover_rounds_max(std::size_t nodes) noexcept;
 
 class Gossip {
  public:
-  /// `payload_bytes_max` is for nodes of the C implementation: `mbuf_size` - 64.
+  /// `payload_bytes_max` is the limit of Dynomite's C nodes: `mbuf_size` - 64.
   Gossip(Membership& members, std::size_t payload_bytes_max) noexcept
       : members_(members), payload_bytes_max_(payload_bytes_max) {}
 
-  /// Addresses behind which there are nodes of the ring, of which nothing else is known yet
-  /// (answers of DNS). They are told of this node while it joins or sees nobody alive.
+  /// Sets the addresses of nodes about which nothing else is known, such as DNS results. They
+  /// receive gossip while this node is joining or sees no live peer.
   void set_contacts(std::vector<GossipAddress> contacts) { contacts_ = std::move(contacts); }
 
-  /// Once an interval. `random` is a fresh random word.
+  /// Call this once per gossip interval, with a fresh `random` number.
   GossipRound on_round(const Moment& now, std::uint64_t random);
-  /// A payload of another node. Returns how many of its records were damaged.
+  /// Merges a payload from a peer, and returns the number of malformed records in it.
   std::size_t on_payload(std::string_view payload, const Moment& now);
 
  private:
-  /// Of nodes that wait for an answer; more are found by chance.
+  /// The limit on nodes that await an answer. Further nodes are reached by the random choice.
   static constexpr std::size_t kNewcomersMax = 16;
 
   void choose_one(const MembershipSnapshot& known, std::uint64_t random, GossipRound& round);

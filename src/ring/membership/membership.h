@@ -1,23 +1,25 @@
-// Membership: what one node knows of the ring, and what it says of itself.
+// Membership holds one node's view of the ring, and produces the records that the node gossips. A
+// seat is one token of one rack (membership_seats.h).
 //
-//   records of others --merge()--> seats --snapshot()--> readers
-//        seed lists --merge_seeds()--^  |
-//   once an interval --on_round()----^  +--own_records(), all_records()--> others
+//     peers' records --merge()--> seats --snapshot()--> readers
+//      seed lists --merge_seeds()--^  |
+//   each interval --on_round()-----^  +--own_records(), all_records()--> peers
 //
-// Merging is commutative, associative and idempotent: of all records of a seat the greatest holds
-// (rank_of() in membership_seats.h), so nodes that have heard the same know the same. A node never
-// takes from others what it is itself; it answers older news of itself with a later time.
+// Merging is commutative, associative and idempotent, because the highest record of a seat wins
+// (rank_of()). Nodes that have received the same records therefore agree. A node never accepts a
+// peer's record about itself, and answers an outdated one with a later timestamp.
 //
-// Two nodes may claim one token. Whoever joins last takes it over, as a replacement does for a node
-// that died; the other one notices, gives the seat up, and says so in counts(). Nobody has to
-// compare clocks for that: the one that joins dates itself far enough ahead.
-// Records outlive their nodes, so the winner may be dead already. Whoever gave way therefore claims
-// the token once more when it has not heard of the winner for kSilentRounds, dated just past the
-// winner's last record: a winner that lives is far ahead by then, and keeps the token for good.
+// If two nodes claim one token, the node that joined last takes it, as when it replaces a dead
+// node. The loser gives up the seat and reports that in counts(). This needs no synchronized
+// clocks, because the joining node advances its own timestamps far enough.
 //
-// Source:    the gossip of Netflix Dynomite, of which the records are. Unlike there a node that is
-//            in state STANDBY goes on with gossip, or nobody would hear of it.
-// Threads:   one (control's); snapshots may be read by all. Time is handed in.
+// Records outlive their nodes, so the winner may already be dead. After kSilentRounds without news
+// of the winner, the loser therefore claims the token once more, with a timestamp just after the
+// winner's last record. A live winner is far ahead by then, and keeps the token permanently.
+//
+// Source: Netflix Dynomite's gossip records. Unlike Dynomite, a node keeps gossiping in STANDBY,
+// because its peers would otherwise not learn of that state.
+// Threads: the control thread; any thread may read a snapshot. The caller supplies the time.
 #pragma once
 
 #include <chrono>
@@ -40,93 +42,93 @@
 
 namespace kvferry::ring {
 
-/// So many intervals without news of a node, and it is said to be down; so many, and a token that
-/// its node has left behind is out of the ring. The number is that of the C implementation.
+/// After this many intervals without news, a node is gossiped as DOWN, and a token that its node no
+/// longer announces leaves the ring. Dynomite's C implementation uses the same number.
 inline constexpr int kSilentRounds = 40;
-/// A node that joins and hears nobody for so many intervals is on its own, and starts. As long it
-/// counts as new: it takes tokens over from others, not they from it.
+/// A joining node that hears from no peer starts alone after this many intervals. For the same time
+/// it counts as new, and wins token conflicts against older nodes.
 inline constexpr int kJoiningRoundsMax = 10;
-/// A node that claims lost tokens again by itself waits so many intervals for the winner to object.
+/// A node that reclaims lost tokens by itself waits this many intervals for the winner to object.
 inline constexpr int kReclaimRounds = 20;
-/// Records that are dated later than this after now are refused.
+/// A record whose timestamp is further in the future than this is rejected.
 inline constexpr std::chrono::hours kAheadMax{24};
-/// Tokens of the whole ring.
+/// The limit on tokens in the whole ring.
 inline constexpr std::size_t kSeatsMax = dnode::kGossipRecordsMax;
 
 struct MembershipOptions {
   base::Millis interval{1000};
-  /// Without it nobody is told anything, and nodes count as alive until they say goodbye.
+  /// If false, the node sends no gossip, and peers count as alive until they announce DOWN.
   bool is_gossiping = true;
-  /// False in a ring with C nodes: they die when they hear of a datacenter that is not in their
-  /// files.
+  /// False in a ring with C nodes, which crash on gossip about a datacenter that their files lack.
   bool accepts_datacenters = true;
-  /// True in a ring with C nodes: they never forget a token, so its keys must go the same way here.
+  /// True in a ring with C nodes. They never forget a token, and this node must route as they do.
   bool keeps_left_tokens = false;
 };
 
 struct SelfNode {
   std::string datacenter;
   std::string rack;
-  std::string host;  // As others reach it.
+  std::string host;  // The address at which peers reach this node.
   std::uint16_t port = 0;
   std::vector<Token> tokens;
 };
 
 struct MembershipCounts {
-  std::uint64_t records = 0;       // All that came.
-  std::uint64_t seats_added = 0;   // Tokens that were not known.
-  std::uint64_t seats_moved = 0;   // A known token has another host now.
-  std::uint64_t seats_lost = 0;    // Own tokens that another node has taken over.
+  std::uint64_t records = 0;       // All records received.
+  std::uint64_t seats_added = 0;   // Tokens that were new.
+  std::uint64_t seats_moved = 0;   // Known tokens that moved to another host.
+  std::uint64_t seats_lost = 0;    // This node's tokens that another node took over.
   std::uint64_t refused_late = 0;  // Records dated more than kAheadMax ahead.
-  std::uint64_t refused_full = 0;  // New tokens above kSeatsMax.
+  std::uint64_t refused_full = 0;  // New tokens beyond kSeatsMax.
   std::uint64_t refused_datacenter = 0;
 };
 
 class Membership {
  public:
-  /// A port that a record does not say is that of this node (records have none).
+  /// Gossip records carry no port, so a node that is known only from gossip gets the port of
+  /// `self`.
   Membership(SelfNode self, const MembershipOptions& options, const Moment& now);
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
 
-  // What others say.
+  // Input from peers and seed providers.
 
-  /// `records` are those of one message of another node.
+  /// Merges the records of one gossip message.
   void merge(std::span<const dnode::GossipRecord> records, const Moment& now);
-  /// Configured nodes, or a new answer of a provider. What a node says of itself goes before it.
+  /// Merges the configured seeds or a provider's list. A node's own records take precedence.
   void merge_seeds(std::span<const Seed> seeds, const Moment& now);
-  /// `member` was heard directly: a connection stands, a reply came. As good as a heartbeat.
+  /// Reports direct contact with `member`, such as a connection or a reply. It counts as a
+  /// heartbeat.
   void on_contact(const Member& member, const Moment& now);
-  /// The same, by a node that says nothing but where it is.
+  /// Reports direct contact with a node that is identified only by its host.
   void on_contact(std::string_view host, const Moment& now);
 
-  // What this node does.
+  // Actions of this node.
 
-  /// Once an interval: dates own records, looks for silent nodes, ends JOINING. `has_contacts`:
-  /// there are addresses of others of which nothing else is known yet.
+  /// Call this once per interval. It timestamps this node's records, detects silent nodes and ends
+  /// JOINING. `has_contacts` means that Gossip has addresses of nodes that are otherwise unknown.
   void on_round(const Moment& now, bool has_contacts = false);
-  /// For operators, and DOWN as the last word. NORMAL also claims tokens again that were lost.
+  /// Sets the state that an operator chose, or DOWN at shutdown. NORMAL also reclaims lost tokens.
   void set_state(NodeState state, const Moment& now);
-  /// An operator says that the nodes at `host` are down, or no longer so. Returns how many there
-  /// are.
+  /// Marks the nodes at `host` as down for an operator, or clears the mark. Returns their number.
   std::size_t hold_down(std::string_view host, bool is_down);
 
-  // What is known.
+  // Queries.
 
   NodeState state() const noexcept { return state_; }
-  /// Whether other nodes hold all tokens of this one, or did so less than kReclaimRounds ago.
+  /// Whether other nodes hold all of this node's tokens, or did less than kReclaimRounds ago.
   bool has_lost_tokens() const noexcept;
   const SelfNode& self() const noexcept { return self_; }
   const MembershipOptions& options() const noexcept { return options_; }
   const MembershipCounts& counts() const noexcept { return counts_; }
   std::shared_ptr<const MembershipSnapshot> snapshot();
-  /// What is known of the token of `record`, or null. Lives as long as this does.
+  /// Returns the seat of the record's token, or null. The seat lives as long as this object.
   const Seat* seat_of(const dnode::GossipRecord& record) const;
-  /// A host that has lately claimed a token of this node, while that is not settled; or empty.
+  /// Returns a host with a recent, unsettled claim on one of this node's tokens, or "".
   std::string_view rival() const noexcept;
-  /// Views of what is known: they live until the next call that changes something.
+  /// The records contain views, which are valid until the next call that changes this object.
   std::vector<dnode::GossipRecord> own_records() const;
-  /// Own ones first, then all others by datacenter and rack.
+  /// Returns this node's records first, then the others by datacenter and rack.
   std::vector<dnode::GossipRecord> all_records(const Moment& now) const;
 
  private:
@@ -156,7 +158,8 @@ class Membership {
   void lose_seat(OwnSeat& own, const dnode::GossipRecord& record, const Moment& now);
   void revive(Seat& seat, const Moment& now);
 
-  /// kSilentRounds intervals, in which times of whole seconds can tell something.
+  /// Returns the length of kSilentRounds intervals, each rounded up to whole seconds like
+  /// timestamps.
   std::chrono::seconds silence_max() const noexcept;
   bool is_silent(const Seat& seat, const Moment& now) const noexcept;
   dnode::GossipRecord record_of(const SeatMap::value_type& entry, const Moment& now) const;
@@ -165,10 +168,10 @@ class Membership {
   SelfNode self_;
   MembershipOptions options_;
   StampClock clock_;
-  std::chrono::sys_seconds as_of_{};  // Of the own records.
+  std::chrono::sys_seconds as_of_{};  // The timestamp of this node's records.
   NodeState state_ = NodeState::Joining;
-  int rounds_ = 0;          // Since it claims its tokens, up to kJoiningRoundsMax.
-  bool has_heard_ = false;  // Of another node, since then.
+  int rounds_ = 0;          // Rounds since the node claimed its tokens, up to kJoiningRoundsMax.
+  bool has_heard_ = false;  // A peer was heard from since that claim.
   int reclaim_rounds_left_ = 0;
   std::uint32_t seed_answers_ = 0;
 
@@ -177,8 +180,8 @@ class Membership {
   std::vector<std::string> held_down_;  // Hosts.
   MembershipCounts counts_;
 
-  bool is_changed_ = true;        // Since the last snapshot.
-  bool has_left_tokens_ = false;  // Some node may have tokens that it has left: time will tell.
+  bool is_changed_ = true;        // The snapshot may be out of date.
+  bool has_left_tokens_ = false;  // A node may have abandoned tokens that are yet to expire.
   std::shared_ptr<const MembershipSnapshot> snapshot_;
 };
 

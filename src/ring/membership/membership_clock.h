@@ -1,9 +1,10 @@
-// StampClock: the times that a node puts on what it says of itself.
+// StampClock supplies the timestamps of a node's own gossip records.
 //
-// Others believe the latest time that they have heard, so it must never go back, whatever the clock
-// of the machine does, and must go on at the pace of real time, or the node seems silent. After a
-// restart, or against another node with the same token, it is put ahead of what others have heard.
-// Threads:   values; time is handed in.
+// Peers keep the record with the latest timestamp, so this clock never goes back, whatever the
+// system clock does. It also advances at the pace of real time, or the node would seem silent.
+// After a restart or a token conflict, pass() moves it past the timestamps that peers have seen.
+//
+// Threads: one at a time. The caller supplies the time.
 #pragma once
 
 #include <algorithm>
@@ -24,7 +25,8 @@ class StampClock {
   explicit StampClock(const Moment& start) noexcept
       : origin_(start.steady), at_origin_(start.wall) {}
 
-  /// At least the time of the calendar while it follows that, and never less than before.
+  /// Never returns less than before, nor less than the wall clock until ignore_calendar() is
+  /// called.
   std::chrono::sys_seconds read(const Moment& now) noexcept {
     const auto went = at_origin_ + std::chrono::floor<std::chrono::seconds>(now.steady - origin_);
     const auto least = follows_calendar_ ? std::max(now.wall, least_) : least_;
@@ -35,11 +37,11 @@ class StampClock {
     }
     return went;
   }
-  /// From now on it is later than `time`.
+  /// Makes all later readings greater than `time`.
   void pass(std::chrono::sys_seconds time) noexcept {
     least_ = std::max(least_, time + std::chrono::seconds(1));
   }
-  /// From now on it keeps its pace, also when the clock of the machine is set ahead.
+  /// Stops following the wall clock when that jumps forward.
   void ignore_calendar() noexcept { follows_calendar_ = false; }
 
  private:

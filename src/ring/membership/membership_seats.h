@@ -1,8 +1,10 @@
-// Seats: what a node knows of each token of each rack. Internal to Membership.
+// Seats are the entries of Membership's table, and are internal to it.
 //
-// A seat is one token of one rack of one datacenter; the node that claims it sits there, and
-// another one may take it over. That is how nodes are known to each other on the wire, too: a node
-// with several tokens is several records with one host. Threads:   values.
+// A seat is one token of one rack of one datacenter. The node that claims the token holds the seat,
+// and another node may take it over. Gossip identifies nodes in the same way: a node with several
+// tokens sends several records with the same host.
+//
+// Threads: plain values.
 #pragma once
 
 #include <chrono>
@@ -34,7 +36,7 @@ struct SeatName {
   SeatView view() const noexcept { return {datacenter, rack, token}; }
 };
 
-/// Finds names by views of them.
+/// Lets a SeatMap be searched with a SeatView.
 struct SeatLess {
   using is_transparent = void;
   bool operator()(const SeatName& left, const SeatName& right) const noexcept {
@@ -54,17 +56,17 @@ struct Seat {
   dnode::NodeState state = dnode::NodeState::Unknown;
   bool is_alive = false;
   bool is_own = false;
-  std::chrono::sys_seconds as_of{};  // When its node said so, by that node's clock.
+  std::chrono::sys_seconds as_of{};  // The record's timestamp, by its node's clock.
   PhiDetector pulse;
 };
 
 using SeatMap = std::map<SeatName, Seat, SeatLess>;
 
-/// Of two records of one seat the greater one holds. A total order over all that they say, so that
-/// it does not matter in which order, or how often, records come.
+/// Of two records for one seat, the one with the higher rank wins. The order is total, so the
+/// result does not depend on the order or the repetition of records.
 ///
-/// DOWN is the least of equally old ones: nodes of the C implementation repeat the last time of a
-/// node that they do not hear any more, with that state, and others may hear it well.
+/// DOWN ranks lowest among equal timestamps. A C node that loses contact with a peer repeats the
+/// peer's last timestamp with the state DOWN, although other nodes may still reach that peer.
 inline auto rank_of(std::chrono::sys_seconds as_of, dnode::NodeState state,
                     std::string_view host) noexcept {
   return std::tuple(as_of, state != dnode::NodeState::Down, state, host);

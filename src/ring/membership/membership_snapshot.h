@@ -1,8 +1,9 @@
-// MembershipSnapshot: who is in the ring, for everybody who only reads.
+// MembershipSnapshot is a read-only list of the ring's members.
 //
-// Two nodes that have heard the same make the same nodes in the same order of it, whatever the
-// order in which they heard it; only what each sees for itself (is_alive, is_self) differs.
-// Threads:   immutable; shared by whoever holds it.
+// Two nodes that have received the same records, in any order, list the same members in the same
+// order. Only the local observations is_alive and is_self differ.
+//
+// Threads: any; a snapshot is immutable.
 #pragma once
 
 #include <cstddef>
@@ -18,12 +19,12 @@ namespace kvferry::ring {
 struct Member {
   std::string datacenter;
   std::string rack;
-  std::string host;  // A name or an address, as the node says it.
+  std::string host;  // A name or an address, as the node announces it.
   std::uint16_t port = 0;
   std::vector<Token> tokens;  // Ascending, at least one.
   NodeState state = NodeState::Unknown;
-  /// False when its heartbeats stay away, when it said goodbye, or when an operator says so. It
-  /// keeps its place in the ring nevertheless.
+  /// False if the node's heartbeats have stopped, it announced DOWN, or an operator marked it as
+  /// down. It keeps its tokens in all these cases.
   bool is_alive = false;
   bool is_self = false;
 
@@ -31,12 +32,12 @@ struct Member {
 };
 
 struct MembershipSnapshot {
-  /// By datacenter, rack and first token.
+  /// Sorted by datacenter, rack and first token.
   std::vector<Member> members;
-  /// Grows with each change of `members`.
+  /// Increases with each change of `members`.
   std::uint64_t version = 0;
 
-  /// Nothing when another node has taken over all tokens of this one.
+  /// Returns null if other nodes have taken over all of this node's tokens.
   const Member* self() const noexcept {
     for (const Member& member : members) {
       if (member.is_self) {

@@ -1,13 +1,14 @@
-// What a node in each state does with requests, and the states that an operator may choose.
+// These functions define how a node treats requests in each state, and which states an operator may
+// set.
 //
-//   start --> JOINING --(heard of others, or is alone)--> NORMAL
-//   an operator moves a node at any time between NORMAL, STANDBY, WRITES_ONLY and RESUMING; to warm
-//   up a new copy: STANDBY (copy the data), WRITES_ONLY (writes gather), RESUMING (they are
-//   applied), NORMAL. DOWN is the last thing that a node says of itself.
+//   start --> JOINING --(heard from a peer, or is alone)--> NORMAL
 //
-// Source:    the states of Netflix Dynomite; a node that joins refuses instead of keeping clients
-//            waiting.
-// Threads:   pure functions.
+// An operator may switch between NORMAL, STANDBY, WRITES_ONLY and RESUMING at any time. The
+// sequence that warms up a new replica is STANDBY (copy the data), WRITES_ONLY (writes are queued),
+// RESUMING (they are applied), NORMAL. A node announces DOWN when it shuts down.
+//
+// Source: Netflix Dynomite's states. Here a joining node refuses requests instead of delaying them.
+// Threads: pure functions.
 #pragma once
 
 #include <cstdint>
@@ -22,11 +23,10 @@ using dnode::NodeState;
 
 enum class Admission : std::uint8_t {
   Serve,
-  Keep,    // A write waits in the node's backlog until the state changes; nothing is answered.
-  Refuse,  // With the error of the ring for a state that does not allow a request.
+  Keep,    // The write waits in the node's backlog, unanswered, until the state changes.
+  Refuse,  // The client gets the ring's error that the state does not allow the request.
 };
 
-/// What a node in `state` does with a client's request.
 constexpr Admission admission_of(NodeState state, bool is_write) noexcept {
   switch (state) {
     case NodeState::Normal:
@@ -40,7 +40,7 @@ constexpr Admission admission_of(NodeState state, bool is_write) noexcept {
   }
 }
 
-/// The state that the admin port's word names: "standby", "writes_only", "resuming" or "normal".
+/// Parses the name of a state in a console path.
 constexpr std::optional<NodeState> parse_admin_state(std::string_view word) noexcept {
   if (word == "standby") {
     return NodeState::Standby;

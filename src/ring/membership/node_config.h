@@ -1,10 +1,10 @@
-// NodeConfig: what the file of one node says of it and of the ring, with all defaults filled in.
+// NodeConfig holds the settings of one ring node's file, with all defaults filled in.
 //
-// Keys and defaults are those of Netflix Dynomite's files; docs/cluster-reference.md tells where
-// what is made of them differs. The configuration room reads it (config/ring/dynomite_reader.h).
+// The keys and defaults are Netflix Dynomite's, and docs/cluster-reference.md lists where their
+// meaning differs. config/ring/dynomite_reader.h parses the file.
 //
-// Units:     times in milliseconds unless their type says more, sizes in bytes.
-// Threads:   plain value, not changed once it is read.
+// Units: times are in milliseconds unless their type says otherwise, and sizes are in bytes.
+// Threads: a plain value that does not change after parsing.
 #pragma once
 
 #include <cstdint>
@@ -24,28 +24,28 @@
 
 namespace kvferry::ring {
 
-/// Where to listen, or where the store is: host and port, or the path of a Unix socket.
+/// The address of a listener or a store: a host and a port, or the path of a Unix socket.
 struct NodeAddress {
   std::string host{};
   std::uint16_t port = 0;
-  std::string path{};  // Not empty: a Unix socket.
+  std::string path{};  // Set only for a Unix socket.
 
   bool is_set() const noexcept { return !host.empty() || !path.empty(); }
-  /// Whether it is that of one machine: neither a wildcard nor a path.
+  /// Whether the address identifies one machine, so it is neither a wildcard nor a path.
   bool names_host() const noexcept { return !host.empty() && host != "0.0.0.0" && host != "::"; }
   std::string to_string() const;
 
   friend bool operator==(const NodeAddress&, const NodeAddress&) = default;
 };
 
-/// What the store of a node, and its clients, speak.
+/// The protocol of a node's store and clients.
 enum class StoreProtocol : std::uint8_t { Redis, Memcache };
 
-/// Which connections to peers are encrypted the way of the original: to other racks, other
-/// datacenters, all.
+/// Which peer connections use Dynomite's own encryption: none, those to other racks, those to other
+/// datacenters, or all.
 enum class SecureOption : std::uint8_t { None, Rack, Datacenter, All };
 
-/// Certificates for connections to peers; empty paths: none.
+/// The certificate files for peer connections. Empty paths mean no TLS.
 struct PeerTls {
   std::string cert{};
   std::string key{};
@@ -55,33 +55,33 @@ struct PeerTls {
 };
 
 struct NodeConfig {
-  std::string name{};  // Of the pool: the key at the root of the file.
+  std::string name{};  // The pool's name, which is the top-level key of the file.
 
   // Addresses.
   NodeAddress listen{};       // For clients.
-  NodeAddress peer_listen{};  // For peers; not set: none.
-  NodeAddress advertised{};   // Where peers reach that; not set: at peer_listen.
+  NodeAddress peer_listen{};  // For peers; optional.
+  NodeAddress advertised{};   // The address that peers connect to; defaults to peer_listen.
   NodeAddress admin_listen{};
-  NodeAddress store{};       // Not set: store_pool names it.
-  std::string store_pool{};  // A pool of the same file; empty: the one server at `store`.
+  NodeAddress store{};       // Unset if store_pool names the store.
+  std::string store_pool{};  // A pool in the same file; if empty, the server at `store` is used.
   StoreProtocol protocol = StoreProtocol::Redis;
   std::uint32_t backlog = 512;
   std::uint32_t clients_max = 0;  // 0: no limit.
 
-  // Its place.
+  // The node's position in the ring.
   std::string datacenter = "localdc";
   std::string rack = "localrack";
   std::vector<Token> tokens{};
   RingOptions ring{};
-  std::optional<Distribution> shadow_distribution{};  // Only counted where it would differ.
+  std::optional<Distribution> shadow_distribution{};  // Only used to count keys that would move.
 
-  // The others.
+  // Peers.
   SeedProvider seed_provider = SeedProvider::Simple;
   SeedOptions seed_options{};
   std::vector<Seed> seeds{};
-  std::uint16_t peer_port = 0;  // Of peers that a provider names without one; 0: none.
+  std::uint16_t peer_port = 0;  // The port of peers that a provider lists without one, or 0.
   bool has_gossip = false;
-  bool has_c_nodes = false;  // Requests are limited to what those accept.
+  bool has_c_nodes = false;  // Limits requests to those that Dynomite's C nodes accept.
   base::Millis gossip_interval{30'000};
   std::string environment = "aws";
 
@@ -90,8 +90,8 @@ struct NodeConfig {
   Consistency write_consistency = Consistency::DcOne;
   std::vector<BucketType> bucket_types{};
   std::string default_bucket_type{};
-  base::Millis timeout{5000};                       // Of the store; peers get more.
-  std::optional<base::Millis> peer_read_timeout{};  // None: it follows from `timeout`.
+  base::Millis timeout{5000};                       // For the store; requests to peers get longer.
+  std::optional<base::Millis> peer_read_timeout{};  // If unset, it is derived from `timeout`.
   std::optional<base::Millis> peer_write_timeout{};
   std::uint32_t remote_messages_per_second = 0;  // 0: no limit.
   base::Millis client_idle_timeout{0};           // 0: never.
@@ -106,30 +106,31 @@ struct NodeConfig {
   base::Millis retry_timeout{10'000};
   std::uint32_t failure_limit = 3;
 
-  // Secrets between nodes.
+  // Authentication and encryption between nodes.
   bool has_strict_peer_auth = false;
   SecureOption secure = SecureOption::None;
   std::string pem_key_file = "conf/dynomite.pem";
   PeerTls peer_tls{};
-  /// For peers of one datacenter each, in the order of the file.
+  /// Certificates by datacenter, in the order of the file.
   std::vector<std::pair<std::string, PeerTls>> peer_tls_profiles{};
-  std::uint32_t buffer_bytes = 16'384;  // mbuf_size: encrypted peers cut messages into such pieces.
+  std::uint32_t buffer_bytes = 16'384;  // mbuf_size: the chunk size of encrypted messages.
 
-  // What a copy has missed.
+  // Repair of missed writes.
   ConvergenceOptions convergence{};
 
-  /// Where other nodes reach this one.
+  /// Returns the address at which peers reach this node.
   const NodeAddress& peer_address() const noexcept {
     return advertised.is_set() ? advertised : peer_listen;
   }
 
-  /// Whether peers have to encrypt with the key of the ring, for want of certificates.
+  /// Whether peers must encrypt with the ring key, because no certificates authenticate them.
   bool refuses_plain_frames() const;
 
-  /// "10.0.0.1:8101": what others know the node by; the address for clients when it has no other.
+  /// Returns the node's name, such as "10.0.0.1:8101": its peer address, or else its client
+  /// address.
   std::string label() const;
 
-  /// The pool that has the keys of this node.
+  /// Returns the name of the pool that stores this node's keys.
   const std::string& store_name() const noexcept { return store_pool.empty() ? name : store_pool; }
 
   friend bool operator==(const NodeConfig&, const NodeConfig&) = default;
@@ -143,16 +144,15 @@ bool has_same_key_rules(const NodeConfig& left, const NodeConfig& right);
 /// effect.
 bool changes_convergence(const NodeConfig& running, const NodeConfig& wanted);
 
-/// Whether a node that runs with `running` can go on with `wanted`: they differ only in levels,
-/// bucket types, the store, gossip_compat and the limit of clients, and changes_convergence() is
-/// false.
+/// Whether a running node can switch to `wanted` without a restart. Only consistency levels, bucket
+/// types, the store, gossip_compat and the client limit may differ, and changes_convergence() must
+/// be false.
 bool is_reloadable(const NodeConfig& running, NodeConfig wanted);
 
-/// `seed` as the ring sees it.
 RingNode node_of(const Seed& seed);
 
-/// The nodes that the file of `node` names: itself first, then its seeds in their order. A seed
-/// that is the node itself is left out.
+/// Returns `node` itself, followed by its seeds in order. A seed that is the node itself is
+/// omitted.
 std::vector<RingNode> nodes_of(const NodeConfig& node);
 
 }  // namespace kvferry::ring

@@ -1,12 +1,13 @@
-// PhiDetector: how sure we are that a node has gone silent, from the rhythm of its heartbeats.
+// PhiDetector estimates from the intervals between a node's heartbeats whether the node has failed.
 //
-// Phi is the negative decimal logarithm of the chance that a node that lives would be silent for so
-// long, if its heartbeats came at random with the mean distance seen so far: 1 is one chance in
-// ten, 8 one in a hundred million. Unlike a fixed time-out it follows the size of the ring and the
-// quality of the network.
-// Source:    N. Hayashibara and others, "The phi accrual failure detector" (2004), with
-//            exponentially distributed distances.
-// Threads:   values; time is handed in.
+// Phi is the negative decimal logarithm of the probability that a live node stays silent for this
+// long, given the mean interval so far. So 1 means one chance in ten, and 8 one in a hundred
+// million. Unlike a fixed timeout, it adapts to the size of the ring and the quality of the
+// network.
+//
+// Source: N. Hayashibara and others, "The phi accrual failure detector" (2004), with exponentially
+// distributed intervals.
+// Threads: one at a time. The caller supplies the time.
 #pragma once
 
 #include <algorithm>
@@ -17,21 +18,22 @@
 
 namespace kvferry::ring {
 
-/// From here on a node counts as down.
+/// A node counts as down at this phi or above.
 inline constexpr double kPhiDown = 8.0;
-/// The mean follows about this many of the last distances.
+/// The mean covers roughly this many recent intervals.
 inline constexpr std::uint32_t kPhiWindow = 100;
-/// The mean never counts as shorter: times of heartbeats are whole seconds.
+/// The lower bound of the mean. Heartbeat timestamps have a resolution of one second.
 inline constexpr base::Millis kPhiMeanMin{1000};
 
 class PhiDetector {
  public:
-  /// The node became known at `now`; `expected` is a first guess of the distance of its heartbeats.
+  /// `now` is when the node became known, and `expected` is an initial guess of its heartbeat
+  /// interval.
   PhiDetector(base::SteadyTime now, base::Millis expected) noexcept
       : last_(now), mean_ms_(static_cast<float>(expected.count())) {}
 
   void on_heartbeat(base::SteadyTime now) noexcept {
-    // A node that was away says nothing of its rhythm: one long gap would hide the next failure.
+    // An outage is left out of the mean, because one long gap would hide the next failure.
     if (phi(now) < kPhiDown) {
       seen_ = std::min(seen_ + 1, kPhiWindow);
       mean_ms_ += (silent_ms(now) - mean_ms_) / static_cast<float>(seen_);
@@ -45,7 +47,7 @@ class PhiDetector {
     return static_cast<double>(silent_ms(now)) / (mean * std::numbers::ln10);
   }
   bool is_down(base::SteadyTime now) const noexcept { return phi(now) >= kPhiDown; }
-  /// Of the last heartbeat; before the first one, when the node became known.
+  /// Returns the time of the last heartbeat or, before the first, when the node became known.
   base::SteadyTime last() const noexcept { return last_; }
 
  private:
@@ -55,7 +57,7 @@ class PhiDetector {
 
   base::SteadyTime last_;
   float mean_ms_;
-  std::uint32_t seen_ = 1;  // The guess counts as one distance.
+  std::uint32_t seen_ = 1;  // The initial guess counts as one interval.
 };
 
 }  // namespace kvferry::ring

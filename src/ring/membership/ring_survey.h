@@ -1,6 +1,7 @@
-// RingSurvey: the ring that the files of its nodes describe together, and where they disagree.
+// survey_ring() combines the configuration files of several nodes into one ring, and reports where
+// they disagree.
 //
-// Each node goes by its own file, so files that differ send one key to different nodes.
+// Each node routes by its own file, so files that differ send the same key to different nodes.
 //
 // Threads: pure functions.
 #pragma once
@@ -20,15 +21,15 @@ struct NamedNode {
 };
 
 struct RingSurvey {
-  RingOptions options{};          // Of the first file.
-  std::vector<RingNode> nodes{};  // Those with files first, in their order; then seeds without one.
+  RingOptions options{};          // Taken from the first file.
+  std::vector<RingNode> nodes{};  // Nodes with a file, in order, then the remaining seeds.
   std::vector<std::string> faults{};
 };
 
-/// `files` are at least one.
+/// `files` must not be empty.
 RingSurvey survey_ring(std::span<const NamedNode> files);
 
-/// What operators should know of `ring`: parts that are far from even, keys with few copies.
+/// Returns warnings about uneven key shares and about datacenters with only one replica.
 std::vector<std::string> find_weak_points(const Ring& ring);
 
 }  // namespace kvferry::ring

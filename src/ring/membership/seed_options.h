@@ -1,5 +1,5 @@
-// SeedOptions: where a seed provider is and how it is asked: `dyn_seed_options` of a node's file,
-// with all defaults filled in. docs/seeds.md explains the keys.
+// SeedOptions holds a node's `dyn_seed_options`, with all defaults filled in. They say where the
+// seed provider is and how to query it. docs/seeds.md explains the keys.
 //
 // Threads:   plain values.
 #pragma once
@@ -13,11 +13,11 @@
 
 namespace kvferry::ring {
 
-/// Tokens of a node that uses etcd. They are claimed in one transaction, with up to two comparisons
-/// each, and etcd takes 128.
+/// The limit on a node's tokens with etcd. One transaction claims them all, with up to two
+/// comparisons each, and etcd allows 128 comparisons.
 inline constexpr std::size_t kEtcdTokensMax = 64;
 
-/// A server that speaks HTTP.
+/// An HTTP server.
 struct SeedEndpoint {
   std::string host{};
   std::uint16_t port = 0;
@@ -27,9 +27,9 @@ struct SeedEndpoint {
 };
 
 struct SeedOptions {
-  base::Millis interval{30'000};  // Between two polls.
-  base::Millis timeout{5000};     // Of one request.
-  std::string name_servers{};     // Empty: those of the system.
+  base::Millis interval{30'000};  // The time between polls.
+  base::Millis timeout{5000};     // The timeout of one request.
+  std::string name_servers{};     // If empty, the system's name servers are used.
 
   std::string file{};
   std::string dns_name{};
@@ -42,7 +42,7 @@ struct SeedOptions {
 
   // Florida.
   std::string path{};
-  std::string request{};  // Not empty: sent as it is, instead of a GET of `path`.
+  std::string request{};  // If set, it is sent verbatim instead of a GET of `path`.
 
   // etcd.
   std::string prefix{};  // Ends with "/".

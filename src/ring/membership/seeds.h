@@ -1,17 +1,18 @@
-// Seeds: the nodes that a node is told of before it has heard of any, and the texts that tell them.
+// These functions parse seeds, which are the peers that a node knows without gossip. Their sources
+// are:
 //
-//   simple_provider    `dyn_seeds` of the configuration, one seed an item
-//   florida_provider   an HTTP service; the body of its answer is a seed list
-//   dns_provider       TXT records that make a seed list together
-//   file_provider      a file with a seed, or a seed list, a line
-//   etcd_provider      keys in etcd, a seed each
+//   simple_provider    `dyn_seeds` in the configuration, with one seed per item
+//   florida_provider   an HTTP service whose response body is a seed list
+//   dns_provider       TXT records that together form a seed list
+//   file_provider      a file with a seed or a seed list on each line
+//   etcd_provider      keys in etcd, with one seed each
 //
-// A seed list is seeds with "|" between them. Fetching is the business of the room `discovery`.
+// A seed list is seeds separated by "|". ring/discovery fetches the texts.
 //
-// Source:    the providers of Netflix Dynomite. TXT answers of several strings or records count
-//            whole here; there only the first string of the last record does.
-// Errors:    say which seed is wrong, and why. One bad seed refuses the whole text.
-// Threads:   values and pure functions.
+// Source: Netflix Dynomite's providers. Dynomite uses only the first string of the last TXT record,
+// whereas kvferry uses all strings of all records.
+// Errors: one bad seed rejects the whole text. The error names the seed and the reason.
+// Threads: values and pure functions.
 #pragma once
 
 #include <cstddef>
@@ -26,35 +27,35 @@
 
 namespace kvferry::ring {
 
-/// Seeds of one text.
+/// The limit on seeds in one text.
 inline constexpr std::size_t kSeedsMax = 10'000;
-/// Bytes of one text, before it is looked at.
+/// The limit on the size of one text, which is checked before parsing.
 inline constexpr std::size_t kSeedTextBytesMax = std::size_t{1} << 20;
 
 struct Seed {
-  std::string host;  // An IPv6 address is without brackets.
+  std::string host;  // An IPv6 address has no brackets.
   std::uint16_t port = 0;
   std::string rack;
   std::string datacenter;
   std::vector<Token> tokens;
-  std::string name;  // Empty unless it is written.
+  std::string name;  // Optional.
 
   friend bool operator==(const Seed&, const Seed&) = default;
 };
 
-/// "host:port:rack:dc:token[,token...] [name]", read from the right, so that a host may have
+/// Parses "host:port:rack:dc:token[,token...] [name]" from the right, so the host may contain
 /// colons.
 base::Result<Seed> parse_seed(std::string_view text);
 
-/// Seeds with "|" between them. Empty ones are left out, an empty text has none.
+/// Parses seeds separated by "|", and skips empty ones. An empty text gives an empty list.
 base::Result<std::vector<Seed>> parse_seed_list(std::string_view text);
 
-/// A seed list a line; "#" begins a comment. Errors name the line.
+/// Parses one seed list per line, where "#" starts a comment. An error names the line.
 base::Result<std::vector<Seed>> parse_seed_file(std::string_view text);
 
 enum class SeedProvider : std::uint8_t { Simple, Florida, Dns, File, Etcd };
 
-/// The seed list that TXT records make: the strings of a record are one text, records are items.
+/// Builds a seed list from TXT records. The strings of each record are concatenated into one item.
 std::string join_txt_records(std::span<const std::vector<std::string>> records);
 
 }  // namespace kvferry::ring

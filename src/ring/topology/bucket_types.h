@@ -1,10 +1,10 @@
-// BucketTypes: consistency levels and numbers of copies by key prefix.
+// BucketTypes looks up the consistency levels and the replica count of a key by its prefix.
 //
-// The bucket of a key is what stands before its first "/". Keys without one, and those of a bucket
-// that has no type, get the default type, if there is one.
+// The bucket of a key is the text before its first "/". A key that has no "/", or whose bucket has
+// no type, gets the default type if there is one.
 //
-// Source:    the keys `bucket_types` and `default_bucket_type` of Dynomite's rewrite.
-// Threads:   constant once made.
+// Source: the keys `bucket_types` and `default_bucket_type` of Dynomite's rewrite.
+// Threads: any; the object is immutable.
 #pragma once
 
 #include <cstddef>
@@ -19,12 +19,12 @@
 
 namespace kvferry::ring {
 
-/// What holds for keys that begin with "name/".
+/// The settings for keys with the prefix "name/".
 struct BucketType {
   std::string name{};
   LevelOverride levels{};
-  std::uint32_t copies_max = 0;       // 0: all.
-  std::string ordering_datacenter{};  // If empty, that of ConvergenceOptions holds.
+  std::uint32_t copies_max = 0;       // The replica count; 0 means all.
+  std::string ordering_datacenter{};  // If empty, ConvergenceOptions supplies it.
 
   friend bool operator==(const BucketType&, const BucketType&) = default;
 };
@@ -32,10 +32,10 @@ struct BucketType {
 class BucketTypes {
  public:
   BucketTypes() = default;
-  /// `default_name` is empty, or the name of one of `types`.
+  /// `default_name` must be empty or the name of one of `types`.
   BucketTypes(std::vector<BucketType> types, std::string_view default_name);
 
-  /// The type of `key`, which lives as long as this; null: it has none.
+  /// Returns the type of `key`, or null if it has none. The type lives as long as this object.
   const BucketType* find(std::string_view key) const noexcept {
     return types_.empty() ? nullptr : search(key);
   }

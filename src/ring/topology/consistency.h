@@ -1,7 +1,7 @@
-// Consistency: how many copies of a key have to agree before a client is answered.
+// The consistency level sets how many replicas of a key must agree before the client gets a reply.
 //
-// Source:    Netflix Dynomite's names and their meaning; quorum.h says what differs.
-// Threads:   pure functions.
+// Source: Netflix Dynomite's levels; quorum.h describes the differences.
+// Threads: pure functions.
 #pragma once
 
 #include <array>
@@ -14,13 +14,13 @@
 namespace kvferry::ring {
 
 enum class Consistency : std::uint8_t {
-  DcOne,             // The copy in the own rack.
-  DcQuorum,          // Most copies of the own datacenter; when no two agree, the first reply.
-  DcSafeQuorum,      // The same; when too few agree, an error.
-  DcEachSafeQuorum,  // Most copies of each datacenter.
+  DcOne,             // The replica in the local rack.
+  DcQuorum,          // A majority in the local datacenter, or else the first reply.
+  DcSafeQuorum,      // A majority in the local datacenter, or else an error.
+  DcEachSafeQuorum,  // A majority in every datacenter.
 };
 
-/// Levels that override others; what is not set stays as it is.
+/// Overrides the consistency levels. A level that is not set keeps its value.
 struct LevelOverride {
   std::optional<Consistency> read{};
   std::optional<Consistency> write{};
@@ -36,7 +36,7 @@ constexpr std::string_view name_of(Consistency level) noexcept {
   return kConsistencyWords.at(static_cast<std::size_t>(level));
 }
 
-/// The level called `word`, in any letter case.
+/// Returns the level named `word`, ignoring case.
 std::optional<Consistency> find_consistency(std::string_view word) noexcept;
 
 }  // namespace kvferry::ring

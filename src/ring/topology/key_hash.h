@@ -1,11 +1,12 @@
-// From a key to its place on the ring, as Netflix Dynomite computes it.
+// These functions hash a key to its position on the ring, as Netflix Dynomite does.
 //
-// Most functions are those of twemproxy, which pools use (placement/key_hash.h). What differs is
-// how bytes above 0x7f are read, so `fnv1a_64` of a ring and of a pool are two functions. murmur3
-// and murmur3_x64_64 come from Dynomite's rewrite: the original knows the first by name, and then
-// sends every key to the lowest token of each rack. Source:    observed on running nodes
-// (tests/data/ring/tokens.csv). Lifetime:  returned views point into the key. Threads:   pure
-// functions.
+// Most are the twemproxy hashes that pools use (placement/key_hash.h), but they read bytes above
+// 0x7f differently, so `fnv1a_64` gives different results in a ring and in a pool. murmur3 and
+// murmur3_x64_64 come from Dynomite's rewrite. The original accepts the name murmur3, but then
+// sends every key to the lowest token of each rack.
+//
+// Source: observed on running nodes (tests/data/ring/tokens.csv).
+// Threads: pure functions.
 #pragma once
 
 #include <cstdint>
@@ -30,18 +31,18 @@ enum class KeyHash : std::uint8_t {
   Murmur3X64,
 };
 
-/// The place of `key` among tokens.
+/// Returns the position of `key` in the token space.
 std::uint32_t hash_for_tokens(KeyHash hash, std::string_view key) noexcept;
 
-/// The place of `key` among slices of 2^64 numbers. Needs a hash that is_wide().
+/// Returns the 64-bit position of `key` for random slicing. `hash` must satisfy is_wide().
 std::uint64_t hash_for_slices(KeyHash hash, std::string_view key) noexcept;
 
-/// Whether the function gives 64 bits; the places of others would all be in the first slice.
+/// Whether `hash` has 64 bits. A narrower hash would put all keys into the first slice.
 constexpr bool is_wide(KeyHash hash) noexcept {
   return hash == KeyHash::Murmur3 || hash == KeyHash::Murmur3X64;
 }
 
-/// The largest place that keys can have among tokens.
+/// Returns the largest position that hash_for_tokens() can produce.
 constexpr std::uint32_t largest_place(KeyHash hash) noexcept {
   return hash == KeyHash::Crc32 ? 0x7fffU : 0xffffffffU;
 }

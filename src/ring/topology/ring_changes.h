@@ -1,7 +1,6 @@
-// What another set of nodes means for the keys: which part of them changes its owner, from whom to
-// whom.
+// find_moves() reports which keys change their owner when the nodes of a ring change.
 //
-// Threads: pure functions, for people and tools.
+// Threads: pure functions.
 #pragma once
 
 #include <string>
@@ -11,19 +10,19 @@
 
 namespace kvferry::ring {
 
-/// A part of the keys of one rack that gets another owner.
+/// A fraction of one rack's keys that moves from one node to another.
 struct RingMove {
   std::string datacenter{};
   std::string rack{};
-  std::string from{};  // Empty: the rack is new, and takes its copies from other racks.
-  std::string to{};    // Empty: the rack is gone.
-  double share = 0;    // Of all keys.
+  std::string from{};  // Empty if the rack is new, and gets its data from other racks.
+  std::string to{};    // Empty if the rack is removed.
+  double share = 0;    // The fraction of all keys.
 
   friend bool operator==(const RingMove&, const RingMove&) = default;
 };
 
-/// All moves between two rings that hash alike; nodes are known by their names. Sorted by
-/// datacenter, rack, from and to.
+/// Returns the moves sorted by datacenter, rack, from and to. Both rings must hash keys in the same
+/// way. Nodes are matched by name.
 std::vector<RingMove> find_moves(const Ring& before, const Ring& after);
 
 }  // namespace kvferry::ring

@@ -1,15 +1,16 @@
-// Token: a place on the ring. Nodes claim tokens, keys hash to them.
+// A Token is a position on the ring. Nodes claim tokens, and keys hash to them.
 //
-// A configuration may name 0 to 4294967295. Nodes of Netflix Dynomite take any text, and what they
-// make of it decides where keys are in a ring that has such texts; read_token_as_dynomite() follows
-// them, so that a ring can be understood before it is mended.
+// A configuration may give 0 to 4294967295. Netflix Dynomite accepts any text as a token, and the
+// way it parses that text decides where keys are stored. read_token_as_dynomite() reproduces the
+// parsing, so that an operator can inspect such a ring before correcting it.
 //
 //   order   Zero (only the text "0")  <  Plus 0 ... Plus 4294967295  <  Minus 0 ...
 //
-// The sign comes first, and a negative one counts as the largest: its bits are compared as those of
-// a number without a sign. Keys always hash to Plus.
-// Source:    observed on running nodes of Netflix Dynomite 0.6 (tests/data/ring/token-text.csv).
-// Threads:   values and pure functions.
+// The sign is compared first. Dynomite compares it as an unsigned number, so Minus sorts last. Keys
+// always hash to Plus.
+//
+// Source: observed on running nodes of Netflix Dynomite 0.6 (tests/data/ring/token-text.csv).
+// Threads: values and pure functions.
 #pragma once
 
 #include <compare>
@@ -29,11 +30,11 @@ struct Token {
   friend auto operator<=>(const Token&, const Token&) = default;
 };
 
-/// The token that a configuration or a user names: decimal digits without a sign, blanks or leading
-/// zeros, up to 4294967295. Nothing for any other text.
+/// Parses a decimal number up to 4294967295 without a sign, spaces or leading zeros. Returns
+/// nothing for any other text.
 std::optional<Token> parse_token(std::string_view text) noexcept;
 
-/// What a node of Netflix Dynomite makes of `text`, whatever that is.
+/// Returns the token that Netflix Dynomite derives from `text`, which may be any string.
 Token read_token_as_dynomite(std::string_view text) noexcept;
 
 }  // namespace kvferry::ring
