@@ -23,6 +23,10 @@ function(kvferry_batched target)
   endif()
 endfunction()
 
+# These modules start, configure and report on a server, and no data request passes through their code, apart from forwarding
+# calls. A release build compiles them with -O1, which takes two thirds of the time of -O2.
+set(KVFERRY_CONTROL_MODULES takeover topology ring_membership ring_discovery config admin stats runtime cli)
+
 function(kvferry_library module)
   cmake_parse_arguments(arg "" "" "GENERATED;EXCLUDE;DEPS;LIBS;TEST_DEPS" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" *.cc)
@@ -42,6 +46,9 @@ function(kvferry_library module)
       kvferry_precompiled(${target} kvf_request_path_headers)
     else()
       kvferry_precompiled(${target} kvf_common_headers)
+    endif()
+    if(module IN_LIST KVFERRY_CONTROL_MODULES)
+      target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
     endif()
     kvferry_batched(${target})
     set_property(GLOBAL APPEND PROPERTY KVFERRY_COMPILED_LIBRARIES ${target})
