@@ -1,5 +1,7 @@
 #include "protocol/redis_commands/command_errors.h"
 
+#include "protocol/redis_commands/command_ids.h"
+
 namespace kvferry::redis {
 namespace {
 
@@ -42,7 +44,7 @@ void append_unknown_subcommand(std::span<const std::string_view> args, std::stri
 
 void append_wrong_count(const Command& command, std::string& text) {
   // An EXEC that cannot run ends its transaction, and says so.
-  text.append(command.name == "exec"
+  text.append(command.id == Id::Exec
                   ? "EXECABORT Transaction discarded because of: wrong number of arguments for '"
                   : "ERR wrong number of arguments for '")
       .append(command.name)
@@ -52,8 +54,9 @@ void append_wrong_count(const Command& command, std::string& text) {
 std::string_view key_error(const Command& command, KeyOutcome outcome) noexcept {
   switch (outcome) {
     case KeyOutcome::BadCount:
-      return command.name.starts_with("fcall") ? "ERR Bad number of keys provided"
-                                               : "ERR value is not an integer or out of range";
+      return command.id == Id::Fcall || command.id == Id::FcallRo
+                 ? "ERR Bad number of keys provided"
+                 : "ERR value is not an integer or out of range";
     case KeyOutcome::CountTooLarge:
       return "ERR Number of keys can't be greater than number of args";
     case KeyOutcome::CountNegative:

@@ -8,6 +8,7 @@
 
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_help.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/key_places.h"
@@ -348,7 +349,7 @@ void Composer::compose() {
   } else if (equal_letters(word, "getkeysandflags")) {
     keys(true);
   } else {
-    compose_help(*find_command("command"), reply_);
+    compose_help(command(Id::Command), reply_);
   }
 }
 

@@ -7,6 +7,8 @@
 #include <span>
 #include <string_view>
 
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/key_spec.h"
 #include "protocol/redis_commands/packed_word.h"
@@ -29,11 +31,6 @@ constexpr KnownOption kReadingSortOptions[] = {{"BY", 1}, {"LIMIT", 2}, {"GET", 
                                                {"ASC"},   {"DESC"},     {"ALPHA"}};
 constexpr KnownOption kReadingGeoOptions[] = {
     {"WITHCOORD"}, {"WITHDIST"}, {"WITHHASH"}, {"COUNT", 1}, {"ANY"}, {"ASC"}, {"DESC"}};
-
-/// Commands whose further arguments are all keys, members, fields or values. A later server cannot
-/// give them an option, because it could not tell the option from data.
-constexpr std::string_view kCommandsWithoutOptions[] = {"del",   "hdel", "hmset", "hset",   "mset",
-                                                        "pfadd", "sadd", "srem",  "unlink", "zrem"};
 
 /// Returns the number of mandatory arguments, including the name. Options follow them.
 std::size_t mandatory_count(const Command& command) {
@@ -74,18 +71,16 @@ bool is_idempotent_form(const Request& request) {
   if (command.key_rule == KeyRule::Set) {
     return has_only_options(request, kPlainSetOptions);
   }
-  if (command.name == "zadd") {
+  if (command.id == Id::Zadd) {
     return has_numbers(request.args, 2, 2);
   }
-  if (command.name == "geoadd") {
+  if (command.id == Id::Geoadd) {
     return has_numbers(request.args, 2, 3);
   }
-  if (command.name == "xack" || command.name == "xdel") {
+  if (command.id == Id::Xack || command.id == Id::Xdel) {
     return has_numbers(request.args, mandatory_count(command) - 1, 1);
   }
-  return request.args.size() <= mandatory_count(command) ||
-         std::ranges::find(kCommandsWithoutOptions, command.name) !=
-             std::end(kCommandsWithoutOptions);
+  return request.args.size() <= mandatory_count(command) || command.has(Trait::NoOptions);
 }
 
 /// Whether `request` is a read although its command has the write flag, like SORT without STORE.
@@ -112,6 +107,16 @@ base::Effect effect_of(const Request& request) {
   return request.command.retry == Retry::Idempotent && is_idempotent_form(request)
              ? base::Effect::IdempotentWrite
              : base::Effect::Write;
+}
+
+bool reads_old_value(const Request& request) {
+  constexpr std::size_t kSetOptionsAt = 3;
+  if (request.command.key_rule != KeyRule::Set) {
+    return !request.command.has(Trait::IgnoresOldValue);
+  }
+  return request.args.size() > kSetOptionsAt &&
+         std::ranges::any_of(request.args.subspan(kSetOptionsAt),
+                             [](std::string_view word) { return equal_letters(word, "get"); });
 }
 
 bool changes_data(const Request& request) {

@@ -19,6 +19,9 @@ inline bool is_always_read(const Command& command) noexcept {
   return command.retry == Retry::Read;
 }
 
+/// Whether `request` may need the bytes of the values that are stored under its keys.
+bool reads_old_value(const Request& request);
+
 /// Whether `request` is a write that changes stored data. Commands such as PUBLISH and SCRIPT LOAD
 /// are not reads, but leave the data alone.
 bool changes_data(const Request& request);

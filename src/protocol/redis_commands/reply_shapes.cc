@@ -2,9 +2,8 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <vector>
 
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/packed_word.h"
 #include "protocol/resp/integer.h"
 
@@ -53,59 +52,60 @@ constexpr Field kRunningFields[] = {{"running_script", &kMap}, {"engines", &kMap
 constexpr ReplyShape kRunning{.form = Form::Map, .fields = kRunningFields};
 
 constexpr ShapeRule kRules[] = {
-    {"bzmpop", &kKeyAndScored},
-    {"bzpopmax", &kScored},
-    {"bzpopmin", &kScored},
-    {"client|info", &kText},
-    {"client|list", &kText},
-    {"cluster|info", &kText},
-    {"cluster|nodes", &kText},
-    {"config|get", &kMap},
-    {"function|list", &kLibraries},
-    {"function|stats", &kRunning},
-    {"geopos", &kPositions},
-    {"georadius", &kPlaces},
-    {"georadius_ro", &kPlaces},
-    {"georadiusbymember", &kPlaces},
-    {"georadiusbymember_ro", &kPlaces},
-    {"geosearch", &kPlaces},
-    {"hgetall", &kMap},
-    {"hrandfield", &kPairs, When::Count, 3},  // Then the fourth can only be WITHVALUES.
-    {"info", &kText},
-    {"latency|doctor", &kText},
-    {"lcs", &kMap},
-    {"lolwut", &kText},
-    {"memory|doctor", &kText},
-    {"memory|malloc-stats", &kText},
-    {"memory|stats", &kMapOfMaps},
-    {"sdiff", &kSet},
-    {"sinter", &kSet},
-    {"smembers", &kSet},
-    {"spop", &kSet},
-    {"sunion", &kSet},
-    {"xinfo|consumers", &kMaps},
-    {"xinfo|groups", &kMaps},
-    {"xinfo|stream", &kStream},
-    {"xread", &kStreams},
-    {"xreadgroup", &kStreams},
-    {"zadd", &kNumber},
-    {"zdiff", &kScores, When::WordLast, 2, "withscores"},
-    {"zincrby", &kNumber},
-    {"zinter", &kScores, When::WordLast, 2, "withscores"},
-    {"zmpop", &kKeyAndScored},
-    {"zmscore", &kNumbers},
-    {"zpopmax", &kScores, When::Count, 2},
-    {"zpopmax", &kScored},
-    {"zpopmin", &kScores, When::Count, 2},
-    {"zpopmin", &kScored},
-    {"zrandmember", &kScores, When::Count, 3},  // Then the fourth can only be WITHSCORES.
-    {"zrange", &kScores, When::Word, 4, "withscores"},
-    {"zrangebyscore", &kScores, When::Word, 4, "withscores"},
-    {"zrevrange", &kScores, When::Word, 4, "withscores"},
-    {"zrevrangebyscore", &kScores, When::Word, 4, "withscores"},
-    {"zscore", &kNumber},
-    {"zunion", &kScores, When::WordLast, 2, "withscores"},
+    {Id::Bzmpop, &kKeyAndScored},
+    {Id::Bzpopmax, &kScored},
+    {Id::Bzpopmin, &kScored},
+    {Id::ClientInfo, &kText},
+    {Id::ClientList, &kText},
+    {Id::ClusterInfo, &kText},
+    {Id::ClusterNodes, &kText},
+    {Id::ConfigGet, &kMap},
+    {Id::FunctionList, &kLibraries},
+    {Id::FunctionStats, &kRunning},
+    {Id::Geopos, &kPositions},
+    {Id::Georadius, &kPlaces},
+    {Id::GeoradiusRo, &kPlaces},
+    {Id::Georadiusbymember, &kPlaces},
+    {Id::GeoradiusbymemberRo, &kPlaces},
+    {Id::Geosearch, &kPlaces},
+    {Id::Hgetall, &kMap},
+    {Id::Hrandfield, &kPairs, When::Count, 3},  // Then the fourth can only be WITHVALUES.
+    {Id::Info, &kText},
+    {Id::LatencyDoctor, &kText},
+    {Id::Lcs, &kMap},
+    {Id::Lolwut, &kText},
+    {Id::MemoryDoctor, &kText},
+    {Id::MemoryMallocStats, &kText},
+    {Id::MemoryStats, &kMapOfMaps},
+    {Id::Sdiff, &kSet},
+    {Id::Sinter, &kSet},
+    {Id::Smembers, &kSet},
+    {Id::Spop, &kSet},
+    {Id::Sunion, &kSet},
+    {Id::XinfoConsumers, &kMaps},
+    {Id::XinfoGroups, &kMaps},
+    {Id::XinfoStream, &kStream},
+    {Id::Xread, &kStreams},
+    {Id::Xreadgroup, &kStreams},
+    {Id::Zadd, &kNumber},
+    {Id::Zdiff, &kScores, When::WordLast, 2, "withscores"},
+    {Id::Zincrby, &kNumber},
+    {Id::Zinter, &kScores, When::WordLast, 2, "withscores"},
+    {Id::Zmpop, &kKeyAndScored},
+    {Id::Zmscore, &kNumbers},
+    {Id::Zpopmax, &kScores, When::Count, 2},
+    {Id::Zpopmax, &kScored},
+    {Id::Zpopmin, &kScores, When::Count, 2},
+    {Id::Zpopmin, &kScored},
+    {Id::Zrandmember, &kScores, When::Count, 3},  // Then the fourth can only be WITHSCORES.
+    {Id::Zrange, &kScores, When::Word, 4, "withscores"},
+    {Id::Zrangebyscore, &kScores, When::Word, 4, "withscores"},
+    {Id::Zrevrange, &kScores, When::Word, 4, "withscores"},
+    {Id::Zrevrangebyscore, &kScores, When::Word, 4, "withscores"},
+    {Id::Zscore, &kNumber},
+    {Id::Zunion, &kScores, When::WordLast, 2, "withscores"},
 };
+static_assert(std::ranges::is_sorted(kRules, {}, &ShapeRule::command));
 
 bool has_word(std::span<const std::string_view> args, std::size_t from, std::string_view word) {
   return from < args.size() &&
@@ -140,21 +140,10 @@ std::span<const ShapeRule> shape_rules() noexcept {
 
 const ReplyShape& shape_of(const Command& command,
                            std::span<const std::string_view> args) noexcept {
-  /// By the id of the command: its first row; others of it follow.
-  static const std::vector<const ShapeRule*> kById = [] {
-    std::vector<const ShapeRule*> by_id(command_count() + 1, nullptr);
-    for (const ShapeRule& rule : kRules) {
-      const ShapeRule*& first = by_id[find_full_name(rule.command)->id];
-      first = first == nullptr ? &rule : first;
-    }
-    return by_id;
-  }();
-  const ShapeRule* const first = kById[command.id];
-  const ShapeRule* const end = std::end(kRules);
-  for (const ShapeRule* rule = first;
-       rule != nullptr && rule != end && rule->command == first->command; ++rule) {
-    if (rule_fits(*rule, args)) {
-      return *rule->shape;
+  for (const ShapeRule& rule :
+       std::ranges::equal_range(kRules, command.id, {}, &ShapeRule::command)) {
+    if (rule_fits(rule, args)) {
+      return *rule.shape;
     }
   }
   return kPlain;

@@ -48,7 +48,7 @@ struct ShapeRule {
     WordLast,  // As Word, behind the keys, whose number is argument 1.
   };
 
-  std::string_view command;  // As the command table has it.
+  CommandId command;
   const ReplyShape* shape;
   When when = When::Always;
   std::uint8_t at = 0;

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/key_spec.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
@@ -90,8 +90,8 @@ Waiting waiting_of(const Command& command, Args args) {
   if (command.routing != Routing::Blocked) {
     return {};
   }
-  if (command.id >= command_count()) {
-    return {.is_possible = true};  // Nobody knows where its time stands.
+  if (command.id == Id::Unknown) {
+    return {.is_possible = true};  // The position of its timeout is unknown.
   }
   if (command.key_specs.empty()) {  // WAIT and WAITAOF.
     return read_millis(args.back());

@@ -103,15 +103,15 @@ TEST(ReplyLifter, LeavesVersionThreeAsItIs) {
 TEST(ReplyShapes, EachRuleHasAReplyThatItChanges) {
   const std::vector<RecordedReply> replies = all_replies();
   for (const ShapeRule& rule : shape_rules()) {
-    ASSERT_NE(find_full_name(rule.command), nullptr) << rule.command;
+    ASSERT_LT(rule.command, command_count());
     bool is_seen = false;
     for (const RecordedReply& reply : replies) {
       const Command& command = *resolve(views_of(reply.words)).command;
       is_seen =
-          is_seen || (command.name == rule.command && &shape_for(reply) == rule.shape &&
+          is_seen || (command.id == rule.command && &shape_for(reply) == rule.shape &&
                       lift(ReplyLifter(ReplyShape{}), {reply.version_two}) != reply.version_three);
     }
-    EXPECT_TRUE(is_seen) << rule.command << " " << rule.word;
+    EXPECT_TRUE(is_seen) << command(rule.command).name << " " << rule.word;
   }
 }
 
