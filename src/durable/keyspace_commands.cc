@@ -14,6 +14,8 @@
 #include "protocol/memcache/base64.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/resp/glob.h"
 #include "store/key.h"
 #include "watch/streams.h"
@@ -131,17 +133,17 @@ void append_meta_line(std::string_view key, const Item& item, std::int64_t now_m
 
 }  // namespace
 
-bool run_keyspace_command(Keyspace& keyspace, std::string_view name, CommandArgs args,
+bool run_keyspace_command(Keyspace& keyspace, const redis::Command& command, CommandArgs args,
                           resp::ReplyWriter& reply) {
-  if (name == "scan") {
+  if (command.id == redis::Id::Scan) {
     run_scan(keyspace, args, reply);
-  } else if (name == "keys") {
+  } else if (command.id == redis::Id::Keys) {
     run_keys(keyspace, args, reply);
-  } else if (name == "dbsize") {
+  } else if (command.id == redis::Id::Dbsize) {
     reply.integer(static_cast<std::int64_t>(keyspace.item_count()));
-  } else if (name == "randomkey") {
+  } else if (command.id == redis::Id::Randomkey) {
     run_random_key(keyspace, reply);
-  } else if (name == "flushall" || name == "flushdb") {
+  } else if (command.has(redis::Trait::Flushes)) {
     run_flush(keyspace, args, reply);
   } else {
     return false;

@@ -10,13 +10,14 @@
 
 #include "durable/keyspace.h"
 #include "protocol/memcache/request.h"
+#include "protocol/redis_commands/command.h"
 #include "protocol/resp/reply_writer.h"
 
 namespace kvferry::durable {
 
-/// Runs SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL or FLUSHDB, whose arity has been checked. `name` is
-/// in small letters. Returns false, and does nothing, for any other command.
-bool run_keyspace_command(Keyspace& keyspace, std::string_view name,
+/// Runs SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL or FLUSHDB, whose arity has been checked. Returns
+/// false, and does nothing, for any other command.
+bool run_keyspace_command(Keyspace& keyspace, const redis::Command& command,
                           std::span<const std::string_view> args, resp::ReplyWriter& reply);
 
 /// Runs memcached's flush_all, and returns its reply.

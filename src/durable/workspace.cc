@@ -1,6 +1,5 @@
 #include "durable/workspace.h"
 
-#include <algorithm>
 #include <array>
 #include <limits>
 
@@ -9,6 +8,8 @@
 #include "protocol/memcache/request_parser.h"
 #include "protocol/memcache/token_walker.h"
 #include "protocol/redis_commands/command_errors.h"
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 
 namespace kvferry::durable {
 namespace {
@@ -25,12 +26,14 @@ constexpr resp::ParserLimits kWholeRedisCommands{
 /// The job's outcome gives the reason.
 constexpr std::string_view kNotRunError = "ERR kvferry: the command was not run";
 
-Scratch::Need need_of(std::string_view name, std::size_t arg_count) {
-  constexpr std::array<std::string_view, 10> kBlind = {"del",   "unlink", "mset", "setex", "psetex",
-                                                       "touch", "exists", "type", "ttl",   "pttl"};
-  const bool is_blind =
-      (name == "set" && arg_count == 3) || std::ranges::find(kBlind, name) != kBlind.end();
-  return is_blind ? Scratch::Need::Attributes : Scratch::Need::Values;
+bool is_plain_set(const redis::Command& command, std::span<const std::string_view> args) {
+  return command.id == redis::Id::Set && args.size() == 3;
+}
+
+Scratch::Need need_of(const redis::Command& command, std::span<const std::string_view> args) {
+  return command.has(redis::Trait::NeedsOnlyAttributes) || is_plain_set(command, args)
+             ? Scratch::Need::Attributes
+             : Scratch::Need::Values;
 }
 
 Scratch::Need need_of(Command command) {
@@ -85,12 +88,12 @@ bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyW
                             const std::string& text) {
   using Outcome = local::StoreCommands::Outcome;
   keys_.clear();
-  const std::string_view name = local::StoreCommands::list_keys(args, keys_);
-  if (keys_.empty() && run_keyspace_command(*this, name, args, reply)) {
+  const redis::Command& command = local::StoreCommands::list_keys(args, keys_);
+  if (keys_.empty() && run_keyspace_command(*this, command, args, reply)) {
     return true;
   }
   // A SET without options needs no scratch store, unless that has to refuse the value.
-  if (name == "set" && args.size() == 3 && put_item(args[1], {.value = args[2]})) {
+  if (is_plain_set(command, args) && put_item(args[1], {.value = args[2]})) {
     if (has_fault()) {
       reply.error(kNotRunError);
     } else {
@@ -98,13 +101,14 @@ bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyW
     }
     return !has_fault();
   }
-  if (!scratch_.load(keys_, need_of(name, args.size()), base::Instant::from_millis(now_ms()))) {
+  if (!scratch_.load(keys_, need_of(command, args), base::Instant::from_millis(now_ms()))) {
     reply.error(kNotRunError);
     return false;
   }
   const std::size_t reply_at = text.size();
   const Outcome outcome = redis_.run(args, now_ms(), reply);
-  if (outcome == Outcome::Answered && text[reply_at] != '-' && name != "get" && name != "mget") {
+  if (outcome == Outcome::Answered && text[reply_at] != '-' && command.id != redis::Id::Get &&
+      command.id != redis::Id::Mget) {
     scratch_.save();
   } else {
     scratch_.discard();

@@ -4,7 +4,7 @@
 
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_errors.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/request.h"
 #include "request/redis_answers.h"
 
@@ -28,8 +28,7 @@ class StorePin final : public call::RedisPin {
 
   bool is_lost() const override { return false; }
   void send(call::Call& call, const redis::Request& request) override {
-    static const redis::Command* const kWatch = redis::find_command("watch");
-    if (&request.command == kWatch) {
+    if (request.command.id == redis::Id::Watch) {
       target_.watch(request, watches_);
       call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
     } else {

@@ -3,6 +3,8 @@
 #include <array>
 #include <utility>
 
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/resp/glob.h"
 #include "protocol/resp/request_writer.h"
 #include "pubsub/pubsub_replies.h"
@@ -30,9 +32,9 @@ StoreHub::~StoreHub() {
 
 call::Failure StoreHub::run(const redis::Command& command, std::span<const std::string_view> args,
                             resp::ReplyWriter& reply) {
-  if (command.name == "publish" || command.name == "spublish") {
-    return publish(command.name == "publish" ? ChannelKind::Channel : ChannelKind::Shard, args[1],
-                   args[2], reply);
+  if (command.has(redis::Trait::Publishes)) {
+    return publish(command.id == redis::Id::Publish ? ChannelKind::Channel : ChannelKind::Shard,
+                   args[1], args[2], reply);
   }
   if (const std::string error = pubsub::pubsub_error(args); !error.empty()) {
     reply.error(error);

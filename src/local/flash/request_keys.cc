@@ -1,37 +1,13 @@
 #include "local/flash/request_keys.h"
 
-#include <algorithm>
-
-#include "local/redis/store_commands.h"
 #include "protocol/memcache/meta_flags.h"
 #include "protocol/redis_commands/block_requests.h"
 #include "protocol/redis_commands/command_errors.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/key_spec.h"
 
 namespace kvferry::local {
 namespace {
-
-bool needs_redis_values(const redis::Request& request) {
-  static const std::vector<bool> kIgnoresValues = [] {
-    std::vector<bool> by_id(redis::command_count(), false);
-    for (const std::string_view name :
-         {"del",     "exists",  "expire",    "expireat",    "expiretime", "mset",   "msetnx",
-          "persist", "pexpire", "pexpireat", "pexpiretime", "psetex",     "pttl",   "setex",
-          "setnx",   "strlen",  "touch",     "ttl",         "type",       "unlink", "watch"}) {
-      by_id[redis::find_command(name)->id] = true;
-    }
-    return by_id;
-  }();
-  static const redis::Command* const kSet = redis::find_command("set");
-  constexpr std::size_t kSetOptionsAt = 3;
-  if (request.command.id == kSet->id) {
-    return request.args.size() > kSetOptionsAt &&
-           std::ranges::any_of(request.args.subspan(kSetOptionsAt),
-                               [](std::string_view word) { return is_word(word, "get"); });
-  }
-  return request.command.id >= kIgnoresValues.size() || !kIgnoresValues[request.command.id];
-}
 
 bool may_grow(const redis::Request& request) {
   return (request.command.flags & redis::kDenyOom) != 0;
@@ -59,7 +35,7 @@ bool needs_values(const memcache::Request& request) {
 }
 
 std::span<const std::string_view> RedisKeyFinder::with_needed_values(const request::RedisAsk& ask) {
-  return find(ask, needs_redis_values, false);
+  return find(ask, redis::reads_old_value, false);
 }
 
 std::span<const std::string_view> RedisKeyFinder::growing(const request::RedisAsk& ask) {

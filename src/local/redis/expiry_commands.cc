@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "local/redis/store_commands.h"
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 
 namespace kvferry::local {
 
@@ -72,8 +74,9 @@ void StoreCommands::expire(Request& request) {
     request.reply.error(error);
     return;
   }
-  const ExpiryForm form{.is_in_seconds = !request.command.starts_with('p'),
-                        .is_relative = !request.command.ends_with("at")};
+  const ExpiryForm form{.is_in_seconds = !request.command.has(redis::Trait::Milliseconds),
+                        .is_relative = request.command.id == redis::Id::Expire ||
+                                       request.command.id == redis::Id::Pexpire};
   const Expiry expiry = read_expiry(request.args[2], form, true, request.now_ms);
   if (expiry.error != ExpiryError::None) {
     write_error(request, expiry.error);
@@ -105,7 +108,8 @@ void StoreCommands::time_to_live(Request& request) {
   }
   const std::int64_t left_ms =
       std::max<std::int64_t>(milliseconds_of(look.exptime, request.offset) - request.now_ms, 0);
-  request.reply.integer(request.command == "ttl" ? seconds_of(left_ms) : left_ms);
+  request.reply.integer(request.command.has(redis::Trait::Milliseconds) ? left_ms
+                                                                        : seconds_of(left_ms));
 }
 
 void StoreCommands::expire_time(Request& request) {
@@ -115,7 +119,8 @@ void StoreCommands::expire_time(Request& request) {
     return;
   }
   const std::int64_t at_ms = milliseconds_of(look.exptime, request.offset);
-  request.reply.integer(request.command == "expiretime" ? seconds_of(at_ms) : at_ms);
+  request.reply.integer(request.command.has(redis::Trait::Milliseconds) ? at_ms
+                                                                        : seconds_of(at_ms));
 }
 
 void StoreCommands::persist(Request& request) {

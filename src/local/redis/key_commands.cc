@@ -5,6 +5,7 @@
 
 #include "local/redis/scan_options.h"
 #include "local/redis/store_commands.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/glob.h"
 #include "protocol/resp/integer.h"
 #include "store/store_hold.h"
@@ -96,7 +97,7 @@ void StoreCommands::remove(Request& request) {
 }
 
 void StoreCommands::count_existing(Request& request) {
-  const Access access = request.command == "touch" ? Access::Counts : Access::DoesNot;
+  const Access access = request.command.id == redis::Id::Touch ? Access::Counts : Access::DoesNot;
   std::int64_t count = 0;
   for (const std::string_view key : request.args.subspan(1)) {
     count += look_at(request, key, access).is_found ? 1 : 0;
@@ -127,7 +128,7 @@ StoreCommands::Duplication StoreCommands::duplicate(Request& request, bool may_r
 }
 
 void StoreCommands::rename(Request& request) {
-  const bool may_replace = request.command == "rename";
+  const bool may_replace = request.command.id == redis::Id::Rename;
   const Duplication result = duplicate(request, may_replace);
   if (result == Duplication::Done && request.args[1] != request.args[2]) {
     store_.remove(store::Key(request.args[1]), {}, request.now);

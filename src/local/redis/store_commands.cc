@@ -4,10 +4,14 @@
 #include <array>
 #include <cstddef>
 #include <fmt/format.h>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
+#include "protocol/redis_commands/command_errors.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_traits.h"
 
 namespace kvferry::local {
 
@@ -17,109 +21,15 @@ char small(char byte) {
   return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte | 0x20) : byte;
 }
 
-}  // namespace
-
-bool is_word(std::string_view word, std::string_view lower) noexcept {
-  return std::ranges::equal(word, lower,
-                            [](char byte, char wanted) { return small(byte) == wanted; });
+bool has_good_count(const redis::Command& command, std::span<const std::string_view> args) {
+  return redis::has_good_count(command, static_cast<std::uint32_t>(args.size()));
 }
 
-std::span<const StoreCommands::Command> StoreCommands::commands() {
-  using C = StoreCommands;
-  // In the order of their names.
-  static constexpr std::array kCommands = {
-      Command{"append", 3, &C::append},
-      Command{"bitcount", -2, &C::count_bits},
-      Command{"bitop", -4, &C::combine_bits, 2, -1, 1, true},
-      Command{"bitpos", -3, &C::find_bit},
-      Command{"copy", -3, &C::copy, 1, 2, 1, true},
-      Command{"dbsize", 1, &C::count_all, 0},
-      Command{"decr", 2, &C::decrement},
-      Command{"decrby", 3, &C::decrement_by},
-      Command{"del", -2, &C::remove, 1, -1},
-      Command{"echo", 2, &C::echo, -1},
-      Command{"exists", -2, &C::count_existing, 1, -1},
-      Command{"expire", -3, &C::expire},
-      Command{"expireat", -3, &C::expire},
-      Command{"expiretime", 2, &C::expire_time},
-      Command{"flushall", -1, &C::flush, 0},
-      Command{"flushdb", -1, &C::flush, 0},
-      Command{"get", 2, &C::get},
-      Command{"getbit", 3, &C::get_bit},
-      Command{"getdel", 2, &C::get_delete},
-      Command{"getex", -2, &C::get_expire},
-      Command{"getrange", 4, &C::get_range},
-      Command{"getset", 3, &C::get_set},
-      Command{"incr", 2, &C::increment},
-      Command{"incrby", 3, &C::increment_by},
-      Command{"incrbyfloat", 3, &C::increment_by_float},
-      Command{"keys", 2, &C::keys, 0},
-      Command{"lolwut", -1, &C::lolwut, -1},
-      Command{"mget", -2, &C::get_many, 1, -1},
-      Command{"mset", -3, &C::set_many, 1, -1, 2},
-      Command{"msetnx", -3, &C::set_many_if_absent, 1, -1, 2, true},
-      Command{"persist", 2, &C::persist},
-      Command{"pexpire", -3, &C::expire},
-      Command{"pexpireat", -3, &C::expire},
-      Command{"pexpiretime", 2, &C::expire_time},
-      Command{"ping", -1, &C::ping, -1},
-      Command{"psetex", 4, &C::set_expire},
-      Command{"pttl", 2, &C::time_to_live},
-      Command{"randomkey", 1, &C::random_key, 0},
-      Command{"rename", 3, &C::rename, 1, 2, 1, true},
-      Command{"renamenx", 3, &C::rename, 1, 2, 1, true},
-      Command{"scan", -2, &C::scan, 0},
-      Command{"select", 2, &C::select, -1},
-      Command{"set", -3, &C::set},
-      Command{"setbit", 4, &C::set_bit},
-      Command{"setex", 4, &C::set_expire},
-      Command{"setnx", 3, &C::set_if_absent},
-      Command{"setrange", 4, &C::set_range},
-      Command{"strlen", 2, &C::length},
-      Command{"substr", 4, &C::get_range},
-      Command{"time", 1, &C::time, -1},
-      Command{"touch", -2, &C::count_existing, 1, -1},
-      Command{"ttl", 2, &C::time_to_live},
-      Command{"type", 2, &C::type},
-      Command{"unlink", -2, &C::remove, 1, -1},
-      Command{"unwatch", 1, &C::unwatch, -1},
-  };
-  static_assert(std::ranges::is_sorted(kCommands, {}, &Command::name));
-  return kCommands;
-}
-
-namespace {
-
-redis::CommandId listed_id(std::string_view name) {
-  const redis::Command* const listed = redis::find_command(name);
-  KVF_CHECK(listed != nullptr);
-  return listed->id;
-}
-
-}  // namespace
-
-const StoreCommands::Command* StoreCommands::find(std::string_view word) {
-  static const std::vector<const Command*> kById = [] {
-    std::vector<const Command*> by_id(redis::command_count(), nullptr);
-    for (const Command& command : commands()) {
-      by_id[listed_id(command.name)] = &command;
-    }
-    return by_id;
-  }();
-  const redis::Command* const named = redis::find_command(word);
-  return named == nullptr ? nullptr : kById[named->id];
-}
-
-bool StoreCommands::has_good_count(const Command& command, std::size_t count) {
-  const auto given = static_cast<int>(std::min<std::size_t>(count, 1U << 30U));
-  return command.arity >= 0 ? given == command.arity : given >= -command.arity;
-}
-
-/// Whether `use(key)` for each key of a request with a good count.
+/// Whether `use` returns true for every key of a request whose arity is correct. The legacy key
+/// positions suffice, because the store has no command with movable keys.
 template <typename Use>
-bool StoreCommands::all_keys(const Command& command, std::span<const std::string_view> args,
-                             Use use) {
-  if (command.first_key <= 0) {
+bool all_keys(const redis::Command& command, std::span<const std::string_view> args, Use use) {
+  if (command.first_key == 0) {
     return true;
   }
   const std::size_t last =
@@ -133,19 +43,102 @@ bool StoreCommands::all_keys(const Command& command, std::span<const std::string
   return true;
 }
 
-bool StoreCommands::has_good_keys(const Command& command, std::span<const std::string_view> args) {
+bool has_good_keys(const redis::Command& command, std::span<const std::string_view> args) {
   return all_keys(command, args, [](std::string_view key) {
     return !key.empty() && key.size() <= store::kKeyBytesMax;
   });
 }
 
+}  // namespace
+
+bool is_word(std::string_view word, std::string_view lower) noexcept {
+  return std::ranges::equal(word, lower,
+                            [](char byte, char wanted) { return small(byte) == wanted; });
+}
+
+StoreCommands::Handler StoreCommands::handler_of(const redis::Command& command) {
+  using C = StoreCommands;
+  using redis::Id;
+  static constexpr std::pair<redis::CommandId, Handler> kRows[] = {
+      {Id::Append, &C::append},
+      {Id::Bitcount, &C::count_bits},
+      {Id::Bitop, &C::combine_bits},
+      {Id::Bitpos, &C::find_bit},
+      {Id::Copy, &C::copy},
+      {Id::Dbsize, &C::count_all},
+      {Id::Decr, &C::decrement},
+      {Id::Decrby, &C::decrement_by},
+      {Id::Del, &C::remove},
+      {Id::Echo, &C::echo},
+      {Id::Exists, &C::count_existing},
+      {Id::Expire, &C::expire},
+      {Id::Expireat, &C::expire},
+      {Id::Expiretime, &C::expire_time},
+      {Id::Flushall, &C::flush},
+      {Id::Flushdb, &C::flush},
+      {Id::Get, &C::get},
+      {Id::Getbit, &C::get_bit},
+      {Id::Getdel, &C::get_delete},
+      {Id::Getex, &C::get_expire},
+      {Id::Getrange, &C::get_range},
+      {Id::Getset, &C::get_set},
+      {Id::Incr, &C::increment},
+      {Id::Incrby, &C::increment_by},
+      {Id::Incrbyfloat, &C::increment_by_float},
+      {Id::Keys, &C::keys},
+      {Id::Lolwut, &C::lolwut},
+      {Id::Mget, &C::get_many},
+      {Id::Mset, &C::set_many},
+      {Id::Msetnx, &C::set_many_if_absent},
+      {Id::Persist, &C::persist},
+      {Id::Pexpire, &C::expire},
+      {Id::Pexpireat, &C::expire},
+      {Id::Pexpiretime, &C::expire_time},
+      {Id::Ping, &C::ping},
+      {Id::Psetex, &C::set_expire},
+      {Id::Pttl, &C::time_to_live},
+      {Id::Randomkey, &C::random_key},
+      {Id::Rename, &C::rename},
+      {Id::Renamenx, &C::rename},
+      {Id::Scan, &C::scan},
+      {Id::Select, &C::select},
+      {Id::Set, &C::set},
+      {Id::Setbit, &C::set_bit},
+      {Id::Setex, &C::set_expire},
+      {Id::Setnx, &C::set_if_absent},
+      {Id::Setrange, &C::set_range},
+      {Id::Strlen, &C::length},
+      {Id::Substr, &C::get_range},
+      {Id::Time, &C::time},
+      {Id::Touch, &C::count_existing},
+      {Id::Ttl, &C::time_to_live},
+      {Id::Type, &C::type},
+      {Id::Unlink, &C::remove},
+      {Id::Unwatch, &C::unwatch},
+  };
+  static constexpr auto kById = [] {
+    std::array<Handler, Id::Unknown> by_id{};
+    for (const auto& [id, handler] : kRows) {
+      by_id[id] = handler;
+    }
+    return by_id;
+  }();
+  return kById[command.id];
+}
+
+const redis::Command* StoreCommands::find_runnable(std::span<const std::string_view> args) {
+  const redis::Command* const command = redis::find_command(args.front());
+  const bool is_runnable = command != nullptr && handler_of(*command) != nullptr &&
+                           has_good_count(*command, args) && has_good_keys(*command, args);
+  return is_runnable ? command : nullptr;
+}
+
 void StoreCommands::add_shards(std::span<const std::string_view> args, store::ShardSet& shards) {
-  const Command* const command = find(args.front());
-  if (command == nullptr || !has_good_count(*command, args.size()) ||
-      !has_good_keys(*command, args)) {
-    return;  // It will be refused.
+  const redis::Command* const command = find_runnable(args);
+  if (command == nullptr) {
+    return;
   }
-  if (command->first_key == 0) {
+  if (command->has(redis::Trait::AllKeys)) {
     shards.add_all();
   }
   all_keys(*command, args, [&shards](std::string_view key) {
@@ -154,27 +147,27 @@ void StoreCommands::add_shards(std::span<const std::string_view> args, store::Sh
   });
 }
 
-std::string_view StoreCommands::list_keys(std::span<const std::string_view> args,
-                                          std::vector<std::string_view>& keys) {
-  const Command* const command = find(args.front());
-  if (command == nullptr || !has_good_count(*command, args.size()) ||
-      !has_good_keys(*command, args)) {
-    return {};
+const redis::Command& StoreCommands::list_keys(std::span<const std::string_view> args,
+                                               std::vector<std::string_view>& keys) {
+  const redis::Command* const command = find_runnable(args);
+  if (command == nullptr) {
+    return redis::unknown_command();
   }
   all_keys(*command, args, [&keys](std::string_view key) {
     keys.push_back(key);
     return true;
   });
-  return command->name;
+  return *command;
 }
 
 StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args,
                                           std::int64_t now_ms, resp::ReplyWriter& reply) {
-  const Command* const command = args.empty() ? nullptr : find(args.front());
-  if (command == nullptr) {
+  const redis::Command* const command = args.empty() ? nullptr : redis::find_command(args.front());
+  const Handler handler = command == nullptr ? nullptr : handler_of(*command);
+  if (handler == nullptr) {
     return Outcome::Unknown;
   }
-  if (!has_good_count(*command, args.size())) {
+  if (!has_good_count(*command, args)) {
     reply.error(fmt::format("ERR wrong number of arguments for '{}' command", command->name));
     return Outcome::Answered;
   }
@@ -183,19 +176,20 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
     return Outcome::Refused;
   }
   const base::WallOffset offset = store_.wall_offset();
-  Request request{.command = command->name,
+  Request request{.command = *command,
                   .args = args,
                   .now_ms = now_ms + offset.ahead_ms,
                   .now = base::Instant::from_millis(now_ms),
                   .offset = offset,
                   .reply = reply};
-  if (command->is_atomic) [[unlikely]] {
+  // A command that a proxy may not split among shards must be atomic here too.
+  if (command->routing == redis::Routing::SameSlotKeys) [[unlikely]] {
     store::ShardSet shards;
     add_shards(args, shards);
     const store::StoreHold hold(store_, shards);
-    (this->*command->handler)(request);
+    (this->*handler)(request);
   } else {
-    (this->*command->handler)(request);
+    (this->*handler)(request);
   }
   for (std::string* const scratch : {&value_, &old_value_}) {
     if (scratch->capacity() > kScratchBytesKept) [[unlikely]] {
@@ -250,7 +244,8 @@ void StoreCommands::write_error(Request& request, ExpiryError error) {
   if (error == ExpiryError::NoInteger) {
     request.reply.error(kNoIntegerError);
   } else {
-    request.reply.error(fmt::format("ERR invalid expire time in '{}' command", request.command));
+    request.reply.error(
+        fmt::format("ERR invalid expire time in '{}' command", request.command.name));
   }
 }
 

@@ -14,6 +14,7 @@
 
 #include "local/redis/expiry.h"
 #include "local/store_command_stats.h"
+#include "protocol/redis_commands/command.h"
 #include "protocol/resp/reply_writer.h"
 #include "store/store.h"
 
@@ -49,15 +50,15 @@ class StoreCommands {
               resp::ReplyWriter& reply);
   /// Adds where the items are that run() would touch.
   static void add_shards(std::span<const std::string_view> args, store::ShardSet& shards);
-  /// Appends the keys that run() would touch, and returns the command's name in small letters. The
-  /// name is empty if run() would refuse the command for its name, its arity or its keys.
-  static std::string_view list_keys(std::span<const std::string_view> args,
-                                    std::vector<std::string_view>& keys);
+  /// Appends the keys that run() would touch, and returns the command. Returns
+  /// redis::unknown_command() if run() would refuse the request for its name, arity or keys.
+  static const redis::Command& list_keys(std::span<const std::string_view> args,
+                                         std::vector<std::string_view>& keys);
 
  private:
   /// A request that is being run.
   struct Request {
-    std::string_view command;  // In small letters.
+    const redis::Command& command;
     std::span<const std::string_view> args;
     std::int64_t now_ms;  // By the wall clock.
     base::Instant now;    // By the store's clock.
@@ -66,24 +67,10 @@ class StoreCommands {
     Outcome outcome = Outcome::Answered;
   };
   using Handler = void (StoreCommands::*)(Request&);
-  struct Command {
-    std::string_view name;
-    int arity;  // With the name; negative: at least so many.
-    Handler handler;
-    // Which arguments are keys, as COMMAND tells it; first 0: none, it is about all items; -1:
-    // about none.
-    int first_key = 1;
-    int last_key = 1;
-    int key_step = 1;
-    bool is_atomic = false;  // Whether the shards of its keys are held while it runs.
-  };
-  static std::span<const Command> commands();
-  /// Null when it is none of them.
-  static const Command* find(std::string_view word);
-  static bool has_good_count(const Command& command, std::size_t count);
-  template <typename Use>
-  static bool all_keys(const Command& command, std::span<const std::string_view> args, Use use);
-  static bool has_good_keys(const Command& command, std::span<const std::string_view> args);
+  /// Returns null if the store lacks `command`, which must be built in.
+  static Handler handler_of(const redis::Command& command);
+  /// Returns null if run() would refuse the request for its name, arity or keys.
+  static const redis::Command* find_runnable(std::span<const std::string_view> args);
 
   // Values.
   void get(Request& request);

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "local/redis/store_commands.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/resp/integer.h"
 
 namespace kvferry::local {
@@ -252,7 +253,8 @@ void StoreCommands::get_set(Request& request) {
 }
 
 void StoreCommands::set_expire(Request& request) {
-  const ExpiryForm form{.is_in_seconds = request.command == "setex", .is_relative = true};
+  const ExpiryForm form{.is_in_seconds = !request.command.has(redis::Trait::Milliseconds),
+                        .is_relative = true};
   const Expiry expiry = read_expiry(request.args[2], form, false, request.now_ms);
   if (expiry.error != ExpiryError::None) {
     write_error(request, expiry.error);
