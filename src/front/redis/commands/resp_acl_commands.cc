@@ -7,6 +7,7 @@
 #include "front/redis/client_registry.h"
 #include "front/redis/resp_access.h"
 #include "front/redis/resp_client.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/words.h"
 
 namespace kvferry::front {
@@ -97,19 +98,19 @@ void acl_load_or_save(const CommandContext& context, CommandArgs args, ReplyWrit
 }
 
 constexpr CommandHandler kAclHandlers[] = {
-    {"acl|cat", acl_command, HookAccess::Allowed},
-    {"acl|deluser", acl_delete_users},
-    {"acl|dryrun", acl_command},
-    {"acl|genpass", acl_command},
-    {"acl|getuser", acl_command},
-    {"acl|help", acl_command},
-    {"acl|list", acl_command},
-    {"acl|load", acl_load_or_save},
-    {"acl|log", acl_command},
-    {"acl|save", acl_load_or_save},
-    {"acl|setuser", acl_set_user},
-    {"acl|users", acl_command, HookAccess::Allowed},
-    {"acl|whoami", acl_command, HookAccess::Allowed},
+    {redis::Id::AclCat, acl_command, HookAccess::Allowed},
+    {redis::Id::AclDeluser, acl_delete_users},
+    {redis::Id::AclDryrun, acl_command},
+    {redis::Id::AclGenpass, acl_command},
+    {redis::Id::AclGetuser, acl_command},
+    {redis::Id::AclHelp, acl_command},
+    {redis::Id::AclList, acl_command},
+    {redis::Id::AclLoad, acl_load_or_save},
+    {redis::Id::AclLog, acl_command},
+    {redis::Id::AclSave, acl_load_or_save},
+    {redis::Id::AclSetuser, acl_set_user},
+    {redis::Id::AclUsers, acl_command, HookAccess::Allowed},
+    {redis::Id::AclWhoami, acl_command, HookAccess::Allowed},
 };
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "front/redis/console.h"
 #include "front/redis/resp_client.h"
 #include "front/redis/unblocking.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
 
@@ -259,20 +260,20 @@ void client_unpause(const CommandContext& context, CommandArgs /*args*/, ReplyWr
 }
 
 constexpr CommandHandler kClientHandlers[] = {
-    {"client|capa", client_capabilities},
-    {"client|getname", client_get_name, HookAccess::Allowed},
-    {"client|id", client_id, HookAccess::Allowed},
-    {"client|info", client_info},
-    {"client|kill", client_kill},
-    {"client|list", client_list},
-    {"client|no-evict", client_switch},
-    {"client|no-touch", client_switch},
-    {"client|pause", client_pause, HookAccess::Allowed},
-    {"client|reply", client_reply},
-    {"client|setinfo", client_set_info},
-    {"client|setname", client_set_name},
-    {"client|unblock", client_unblock},
-    {"client|unpause", client_unpause, HookAccess::Allowed},
+    {redis::Id::ClientCapa, client_capabilities},
+    {redis::Id::ClientGetname, client_get_name, HookAccess::Allowed},
+    {redis::Id::ClientId, client_id, HookAccess::Allowed},
+    {redis::Id::ClientInfo, client_info},
+    {redis::Id::ClientKill, client_kill},
+    {redis::Id::ClientList, client_list},
+    {redis::Id::ClientNoEvict, client_switch},
+    {redis::Id::ClientNoTouch, client_switch},
+    {redis::Id::ClientPause, client_pause, HookAccess::Allowed},
+    {redis::Id::ClientReply, client_reply},
+    {redis::Id::ClientSetinfo, client_set_info},
+    {redis::Id::ClientSetname, client_set_name},
+    {redis::Id::ClientUnblock, client_unblock},
+    {redis::Id::ClientUnpause, client_unpause, HookAccess::Allowed},
 };
 
 }  // namespace

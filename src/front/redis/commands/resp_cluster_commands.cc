@@ -11,6 +11,7 @@
 #include "front/redis/commands/cluster_face.h"
 #include "front/redis/commands/slot_scan.h"
 #include "front/redis/redis_host.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
 
@@ -234,19 +235,19 @@ void cluster_get_keys_in_slot(const CommandContext& context, CommandArgs args, R
 }
 
 constexpr CommandHandler kClusterHandlers[] = {
-    {"asking", asking, HookAccess::Allowed},
-    {"cluster|countkeysinslot", cluster_count_keys_in_slot},
-    {"cluster|getkeysinslot", cluster_get_keys_in_slot},
-    {"cluster|info", cluster_info, HookAccess::Allowed},
-    {"cluster|keyslot", cluster_key_slot, HookAccess::Allowed},
-    {"cluster|links", cluster_links, HookAccess::Allowed},
-    {"cluster|myid", cluster_my_id, HookAccess::Allowed},
-    {"cluster|myshardid", cluster_my_id, HookAccess::Allowed},
-    {"cluster|nodes", cluster_nodes, HookAccess::Allowed},
-    {"cluster|replicas", cluster_replicas, HookAccess::Allowed},
-    {"cluster|shards", cluster_shards, HookAccess::Allowed},
-    {"cluster|slaves", cluster_replicas, HookAccess::Allowed},
-    {"cluster|slots", cluster_slots, HookAccess::Allowed},
+    {redis::Id::Asking, asking, HookAccess::Allowed},
+    {redis::Id::ClusterCountkeysinslot, cluster_count_keys_in_slot},
+    {redis::Id::ClusterGetkeysinslot, cluster_get_keys_in_slot},
+    {redis::Id::ClusterInfo, cluster_info, HookAccess::Allowed},
+    {redis::Id::ClusterKeyslot, cluster_key_slot, HookAccess::Allowed},
+    {redis::Id::ClusterLinks, cluster_links, HookAccess::Allowed},
+    {redis::Id::ClusterMyid, cluster_my_id, HookAccess::Allowed},
+    {redis::Id::ClusterMyshardid, cluster_my_id, HookAccess::Allowed},
+    {redis::Id::ClusterNodes, cluster_nodes, HookAccess::Allowed},
+    {redis::Id::ClusterReplicas, cluster_replicas, HookAccess::Allowed},
+    {redis::Id::ClusterShards, cluster_shards, HookAccess::Allowed},
+    {redis::Id::ClusterSlaves, cluster_replicas, HookAccess::Allowed},
+    {redis::Id::ClusterSlots, cluster_slots, HookAccess::Allowed},
 };
 
 }  // namespace

@@ -18,6 +18,7 @@
 #include "call/target.h"
 #include "front/redis/later_reply.h"
 #include "front/service.h"
+#include "protocol/redis_commands/command.h"
 #include "protocol/resp/reply_writer.h"
 
 namespace kvferry::front {
@@ -84,10 +85,9 @@ struct CommandContext {
 /// handler that defers its reply or changes the connection must not allow that.
 enum class HookAccess : std::uint8_t { Denied, Allowed };
 
-/// Binds a command name to the function that answers it.
+/// Binds a command to the function that answers it.
 struct CommandHandler {
-  /// The full name in the command table, such as "client|list".
-  std::string_view name;
+  redis::CommandId command;
   /// Writes one reply or defers it. The caller has checked the arity and the permissions.
   void (*run)(const CommandContext& context, CommandArgs args, resp::ReplyWriter& reply);
   HookAccess hook_access = HookAccess::Denied;

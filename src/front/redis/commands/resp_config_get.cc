@@ -14,6 +14,7 @@
 #include "front/redis/redis_host.h"
 #include "front/redis/resp_access.h"
 #include "front/redis/server_settings.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/glob.h"
 #include "protocol/resp/reply_cursor.h"
@@ -25,7 +26,7 @@ namespace {
 /// CONFIG GET as a pool has to treat it: each server is asked, and the replies are concatenated.
 const redis::Command& broadcast_config_get() {
   static const redis::Command kCommand = [] {
-    redis::Command command = *redis::find_full_name("config|get");
+    redis::Command command = redis::command(redis::Id::ConfigGet);
     command.routing = redis::Routing::Broadcast;
     command.merge = redis::Merge::Concatenated;
     return command;

@@ -16,19 +16,14 @@ namespace kvferry::front {
 
 namespace {
 
-void add_handler(const CommandHandler& handler, std::vector<const CommandHandler*>& by_id) {
-  const redis::Command* const command = redis::find_full_name(handler.name);
-  KVF_CHECK(command != nullptr && by_id[command->id] == nullptr);
-  by_id[command->id] = &handler;
-}
-
 std::vector<const CommandHandler*> index_handlers_by_id() {
   std::vector<const CommandHandler*> by_id(redis::command_count() + 1, nullptr);
   for (const auto group :
        {acl_handlers(), client_handlers(), cluster_handlers(), key_report_handlers(),
         latency_handlers(), operator_handlers(), server_handlers()}) {
     for (const CommandHandler& handler : group) {
-      add_handler(handler, by_id);
+      KVF_CHECK(by_id[handler.command] == nullptr);
+      by_id[handler.command] = &handler;
     }
   }
   return by_id;

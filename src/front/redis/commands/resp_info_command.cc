@@ -10,7 +10,7 @@
 
 #include "front/redis/commands/resp_operator_commands.h"
 #include "front/redis/redis_host.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 #include "protocol/resp/words.h"
@@ -66,11 +66,10 @@ class StoreInfoCall final : public call::ReplySink {
   /// The client receives `own_text` if the store fails or refuses the command.
   static void start(const CommandContext& context, RedisHost& host, CommandArgs args,
                     std::string own_text) {
-    static const redis::CommandId kInfo = redis::find_command("info")->id;
     // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): on_reply() deletes it
     auto* const self = new StoreInfoCall(context, std::move(own_text));
     call::Call& call = self->calls_.acquire_child(self->parent_, *self);
-    call.redis_command = kInfo;
+    call.redis_command = redis::Id::Info;
     std::string request;
     resp::append_request(args, request);
     host.ask_store_server(context.options, call, request);

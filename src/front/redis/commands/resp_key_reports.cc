@@ -13,6 +13,7 @@
 #include "front/redis/resp_access.h"
 #include "observe/key_tracker.h"
 #include "observe/sampler.h"
+#include "protocol/redis_commands/command_ids.h"
 
 namespace kvferry::front {
 namespace {
@@ -115,8 +116,8 @@ void kvferry_big_keys(const CommandContext& context, CommandArgs args, resp::Rep
 }
 
 constexpr CommandHandler kKeyReportHandlers[] = {
-    {"kvferry|bigkeys", kvferry_big_keys},
-    {"kvferry|hotkeys", kvferry_hot_keys},
+    {redis::Id::KvferryBigkeys, kvferry_big_keys},
+    {redis::Id::KvferryHotkeys, kvferry_hot_keys},
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 
 #include "front/redis/console.h"
 #include "front/redis/redis_host.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
 
@@ -167,15 +168,15 @@ void latency_reset(const CommandContext& context, CommandArgs args, ReplyWriter&
 }
 
 constexpr CommandHandler kLatencyHandlers[] = {
-    {"latency|doctor", latency_doctor, HookAccess::Allowed},
-    {"latency|graph", latency_show_graph, HookAccess::Allowed},
-    {"latency|histogram", latency_histogram, HookAccess::Allowed},
-    {"latency|history", latency_history, HookAccess::Allowed},
-    {"latency|latest", latency_latest, HookAccess::Allowed},
-    {"latency|reset", latency_reset, HookAccess::Allowed},
-    {"slowlog|get", slow_log_get, HookAccess::Allowed},
-    {"slowlog|len", slow_log_length, HookAccess::Allowed},
-    {"slowlog|reset", slow_log_reset, HookAccess::Allowed},
+    {redis::Id::LatencyDoctor, latency_doctor, HookAccess::Allowed},
+    {redis::Id::LatencyGraph, latency_show_graph, HookAccess::Allowed},
+    {redis::Id::LatencyHistogram, latency_histogram, HookAccess::Allowed},
+    {redis::Id::LatencyHistory, latency_history, HookAccess::Allowed},
+    {redis::Id::LatencyLatest, latency_latest, HookAccess::Allowed},
+    {redis::Id::LatencyReset, latency_reset, HookAccess::Allowed},
+    {redis::Id::SlowlogGet, slow_log_get, HookAccess::Allowed},
+    {redis::Id::SlowlogLen, slow_log_length, HookAccess::Allowed},
+    {redis::Id::SlowlogReset, slow_log_reset, HookAccess::Allowed},
 };
 
 }  // namespace

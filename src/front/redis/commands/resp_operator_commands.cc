@@ -1,13 +1,14 @@
 #include "front/redis/commands/resp_operator_commands.h"
 
-#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "front/redis/redis_host.h"
 #include "front/redis/resp_lookup.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/waiting.h"
 #include "protocol/resp/request_writer.h"
 
@@ -20,20 +21,9 @@ using resp::ReplyWriter;
 
 namespace {
 
-/// These commands change the state of their connection or get no ordinary reply, so they must not
-/// be sent on a backend connection that clients share.
-constexpr std::string_view kStatefulCommands[] = {
-    "asking",       "auth",           "client|caching", "client|no-evict", "client|no-touch",
-    "client|reply", "client|setinfo", "client|setname", "client|tracking", "discard",
-    "exec",         "hello",          "monitor",        "multi",           "psubscribe",
-    "psync",        "punsubscribe",   "quit",           "readonly",        "readwrite",
-    "replconf",     "reset",          "select",         "ssubscribe",      "subscribe",
-    "sunsubscribe", "sync",           "unsubscribe",    "unwatch",         "wait",
-    "waitaof",      "watch"};
-
 bool may_share_connection(const Command& command, std::span<const std::string_view> args) {
   return command.routing != Routing::Blocked && !redis::waiting_of(command, args).is_possible &&
-         std::ranges::find(kStatefulCommands, command.name) == std::end(kStatefulCommands);
+         !command.has(redis::Trait::ChangesConnection);
 }
 
 /// Returns what EXPLAIN shows as the server of a command that is never forwarded, or an empty
@@ -143,12 +133,12 @@ void kvferry_backend(const CommandContext& context, CommandArgs args, ReplyWrite
 }
 
 constexpr CommandHandler kOperatorHandlers[] = {
-    {"kvferry|admit", kvferry_operate},    {"kvferry|backend", kvferry_backend},
-    {"kvferry|backends", kvferry_operate}, {"kvferry|config", kvferry_operate},
-    {"kvferry|drain", kvferry_operate},    {"kvferry|eject", kvferry_operate},
-    {"kvferry|explain", kvferry_explain},  {"kvferry|lanes", kvferry_operate},
-    {"kvferry|pools", kvferry_operate},    {"kvferry|reload", kvferry_operate},
-    {"kvferry|topology", kvferry_operate}, {"kvferry|version", kvferry_operate},
+    {redis::Id::KvferryAdmit, kvferry_operate},    {redis::Id::KvferryBackend, kvferry_backend},
+    {redis::Id::KvferryBackends, kvferry_operate}, {redis::Id::KvferryConfig, kvferry_operate},
+    {redis::Id::KvferryDrain, kvferry_operate},    {redis::Id::KvferryEject, kvferry_operate},
+    {redis::Id::KvferryExplain, kvferry_explain},  {redis::Id::KvferryLanes, kvferry_operate},
+    {redis::Id::KvferryPools, kvferry_operate},    {redis::Id::KvferryReload, kvferry_operate},
+    {redis::Id::KvferryTopology, kvferry_operate}, {redis::Id::KvferryVersion, kvferry_operate},
 };
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "front/redis/commands/resp_info_command.h"
 #include "front/redis/redis_host.h"
 #include "protocol/redis_commands/command_help.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_replies.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/words.h"
@@ -107,37 +108,37 @@ void config_rewrite(const CommandContext& /*context*/, CommandArgs /*args*/, Rep
 }
 
 constexpr CommandHandler kServerHandlers[] = {
-    {"client|help", subcommand_help, HookAccess::Allowed},
-    {"cluster|help", subcommand_help, HookAccess::Allowed},
-    {"command", command_info, HookAccess::Allowed},
-    {"command|count", command_info, HookAccess::Allowed},
-    {"command|docs", command_info, HookAccess::Allowed},
-    {"command|getkeys", command_info, HookAccess::Allowed},
-    {"command|getkeysandflags", command_info, HookAccess::Allowed},
-    {"command|help", command_info},
-    {"command|info", command_info, HookAccess::Allowed},
-    {"command|list", command_info, HookAccess::Allowed},
-    {"config|get", answer_config_get, HookAccess::Allowed},
-    {"config|help", subcommand_help, HookAccess::Allowed},
-    {"config|resetstat", config_reset, HookAccess::Allowed},
-    {"config|rewrite", config_rewrite, HookAccess::Allowed},
-    {"config|set", config_set, HookAccess::Allowed},
-    {"echo", echo, HookAccess::Allowed},
-    {"function|help", subcommand_help, HookAccess::Allowed},
-    {"info", answer_info},
-    {"kvferry|help", subcommand_help, HookAccess::Allowed},
-    {"latency|help", subcommand_help, HookAccess::Allowed},
-    {"memory|help", subcommand_help, HookAccess::Allowed},
-    {"module|help", subcommand_help, HookAccess::Allowed},
-    {"object|help", subcommand_help, HookAccess::Allowed},
-    {"ping", ping, HookAccess::Allowed},
-    {"pubsub|help", subcommand_help, HookAccess::Allowed},
-    {"role", server_role, HookAccess::Allowed},
-    {"script|help", subcommand_help, HookAccess::Allowed},
-    {"slowlog|help", subcommand_help, HookAccess::Allowed},
-    {"time", server_time, HookAccess::Allowed},
-    {"xgroup|help", subcommand_help, HookAccess::Allowed},
-    {"xinfo|help", subcommand_help, HookAccess::Allowed},
+    {redis::Id::ClientHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::ClusterHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::Command, command_info, HookAccess::Allowed},
+    {redis::Id::CommandCount, command_info, HookAccess::Allowed},
+    {redis::Id::CommandDocs, command_info, HookAccess::Allowed},
+    {redis::Id::CommandGetkeys, command_info, HookAccess::Allowed},
+    {redis::Id::CommandGetkeysandflags, command_info, HookAccess::Allowed},
+    {redis::Id::CommandHelp, command_info},
+    {redis::Id::CommandInfo, command_info, HookAccess::Allowed},
+    {redis::Id::CommandList, command_info, HookAccess::Allowed},
+    {redis::Id::ConfigGet, answer_config_get, HookAccess::Allowed},
+    {redis::Id::ConfigHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::ConfigResetstat, config_reset, HookAccess::Allowed},
+    {redis::Id::ConfigRewrite, config_rewrite, HookAccess::Allowed},
+    {redis::Id::ConfigSet, config_set, HookAccess::Allowed},
+    {redis::Id::Echo, echo, HookAccess::Allowed},
+    {redis::Id::FunctionHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::Info, answer_info},
+    {redis::Id::KvferryHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::LatencyHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::MemoryHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::ModuleHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::ObjectHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::Ping, ping, HookAccess::Allowed},
+    {redis::Id::PubsubHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::Role, server_role, HookAccess::Allowed},
+    {redis::Id::ScriptHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::SlowlogHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::Time, server_time, HookAccess::Allowed},
+    {redis::Id::XgroupHelp, subcommand_help, HookAccess::Allowed},
+    {redis::Id::XinfoHelp, subcommand_help, HookAccess::Allowed},
 };
 
 }  // namespace

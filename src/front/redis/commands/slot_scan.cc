@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/line_end.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/integer.h"
@@ -50,14 +51,13 @@ void SlotScan::start(Setup setup, call::Call& call) {
 }
 
 void SlotScan::ask(call::Target& target) {
-  static const redis::Command* const kScan = redis::find_command("scan");
   const std::string_view words[] = {"scan", cursor_, "count", kStepCount};
   std::string bytes;
   resp::append_request(words, bytes);
   call::Call& call = setup_.calls.acquire_child(call_, *this);
-  call.redis_command = kScan->id;
+  call.redis_command = redis::Id::Scan;
   reply_.clear();
-  target.send(call, redis::Request{.command = *kScan,
+  target.send(call, redis::Request{.command = redis::command(redis::Id::Scan),
                                    .args = words,
                                    .arg_count = static_cast<std::uint32_t>(std::size(words)),
                                    .bytes = bytes,

@@ -1,10 +1,11 @@
 #include "front/redis/tracking/key_use.h"
 
-#include <algorithm>
 #include <cstddef>
 #include <span>
 #include <string_view>
 
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/waiting.h"
 #include "protocol/resp/words.h"
 
@@ -12,13 +13,9 @@ namespace kvferry::front {
 
 namespace {
 
-constexpr std::string_view kCertainWrites[] = {
-    "append", "decr",   "decrby",      "getset", "hincrby", "hincrbyfloat", "hmset", "hset",
-    "incr",   "incrby", "incrbyfloat", "lpush",  "mset",    "psetex",       "rpush", "setex"};
-
 bool is_unconditional_set(const redis::Request& request) {
   constexpr std::size_t kFirstOption = 3;
-  if (request.command.name != "set" || request.arg_count < kFirstOption) {
+  if (request.command.id != redis::Id::Set || request.arg_count < kFirstOption) {
     return false;
   }
   if (!request.is_complete()) {
@@ -41,12 +38,12 @@ KeyUse key_use_of(const redis::Request& request) {
                ? KeyUse::BlockingRead
                : KeyUse::Read;
   }
-  if (command.name == "flushall" || command.name == "flushdb") {
+  if (command.has(redis::Trait::Flushes)) {
     return KeyUse::Flush;
   }
-  const bool is_certain =
-      std::ranges::find(kCertainWrites, command.name) != std::end(kCertainWrites);
-  return is_certain || is_unconditional_set(request) ? KeyUse::CertainWrite : KeyUse::Write;
+  return command.has(redis::Trait::AlwaysWrites) || is_unconditional_set(request)
+             ? KeyUse::CertainWrite
+             : KeyUse::Write;
 }
 
 }  // namespace kvferry::front
