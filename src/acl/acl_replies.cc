@@ -9,6 +9,7 @@
 #include "acl/rule_words.h"
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_help.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/key_places.h"
@@ -41,7 +42,7 @@ class Answer {
   void dry_run();
   void generate();
   void get_user();
-  void help() { redis::compose_help(*redis::find_command("acl"), reply_); }
+  void help() { redis::compose_help(redis::command(redis::Id::Acl), reply_); }
   void list();
   void log();
   void set_user();

@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
 
@@ -75,16 +76,16 @@ Denial DatabaseRules::check(const redis::Command& command, Args args,
   if (has_all_) [[likely]] {
     return {};
   }
-  if (command.name == "select") {
+  if (command.id == redis::Id::Select) {
     return check_argument(args, 1);
   }
-  if (command.name == "flushall" || (uses_selected_database(command) && !has(database))) {
+  if (command.id == redis::Id::Flushall || (uses_selected_database(command) && !has(database))) {
     return {.kind = Denial::Kind::Database};
   }
-  if (command.name == "move") {
+  if (command.id == redis::Id::Move) {
     return check_argument(args, 2);
   }
-  for (std::size_t at = 3; command.name == "copy" && at < args.size(); ++at) {
+  for (std::size_t at = 3; command.id == redis::Id::Copy && at < args.size(); ++at) {
     const Denial denial = resp::is_word(args[at], "db") ? check_argument(args, at + 1) : Denial{};
     if (denial) {
       return denial;

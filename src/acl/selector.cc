@@ -4,7 +4,9 @@
 #include <optional>
 
 #include "acl/rule_words.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/key_spec.h"
 #include "protocol/resp/glob.h"
 #include "protocol/resp/words.h"
@@ -52,13 +54,13 @@ std::optional<ChannelUse> channel_use(const Command& command) noexcept {
   if ((command.flags & redis::kPubSub) == 0) {
     return std::nullopt;
   }
-  if (command.name == "publish" || command.name == "spublish") {
+  if (command.has(redis::Trait::Publishes)) {
     return ChannelUse{};
   }
-  if (command.name == "subscribe" || command.name == "ssubscribe") {
+  if (command.id == redis::Id::Subscribe || command.id == redis::Id::Ssubscribe) {
     return ChannelUse{.has_many = true};
   }
-  if (command.name == "psubscribe") {
+  if (command.id == redis::Id::Psubscribe) {
     return ChannelUse{.has_many = true, .are_patterns = true};
   }
   return std::nullopt;  // Leaving a channel needs no permission.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "acl/rule_words.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/key_spec.h"
 #include "protocol/resp/words.h"
 
@@ -21,7 +22,7 @@ constexpr std::string_view kRoleWords[] = {"", "read", "write", "admin"};  // In
 bool changes_data(const Command& command) noexcept {
   const auto is_changed = [](const redis::KeySpec& spec) { return redis::is_written(spec.access); };
   return command.is_write() || std::ranges::any_of(command.key_specs, is_changed) ||
-         command.name == "publish" || command.name == "spublish";
+         command.has(redis::Trait::Publishes);
 }
 
 RuleError read_number(std::string_view text, std::uint32_t& number) {

@@ -6,6 +6,7 @@
 #include "backend/link.h"
 #include "base/check.h"
 #include "base/prefetch.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::backend {
@@ -32,13 +33,6 @@ bool starts_error(const RespChunk& chunk) {
   return chunk.is_first && chunk.code == memcache::ReplyCode::ServerError;
 }
 
-const redis::CommandId kLookupGet = redis::find_command("get")->id;
-const redis::CommandId kLookupGetdel = redis::find_command("getdel")->id;
-const redis::CommandId kLookupGetex = redis::find_command("getex")->id;
-const redis::CommandId kLookupHget = redis::find_command("hget")->id;
-const redis::CommandId kLookupHmget = redis::find_command("hmget")->id;
-const redis::CommandId kLookupMget = redis::find_command("mget")->id;
-
 /// Counts a complete reply if `command` is one for which a null value means a miss. An error, and
 /// QUEUED inside a transaction, count as nothing.
 void count_lookups(redis::CommandId command, const RespChunk& chunk,
@@ -47,10 +41,10 @@ void count_lookups(redis::CommandId command, const RespChunk& chunk,
   if (!chunk.is_last || (!is_value && chunk.code != memcache::ReplyCode::NotFound)) {
     return;
   }
-  if (command == kLookupGet || command == kLookupHget || command == kLookupGetex ||
-      command == kLookupGetdel) {
+  if (command == redis::Id::Get || command == redis::Id::Hget || command == redis::Id::Getex ||
+      command == redis::Id::Getdel) {
     (is_value ? counts.hits : counts.misses).add(1);
-  } else if (is_value && (command == kLookupMget || command == kLookupHmget)) {
+  } else if (is_value && (command == redis::Id::Mget || command == redis::Id::Hmget)) {
     const std::uint32_t keys = scanner.element_count();
     counts.add(keys, keys - std::min(keys, scanner.null_count()));
   }

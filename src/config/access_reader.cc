@@ -11,6 +11,7 @@
 #include "config/reader.h"
 #include "config/syntax/secret.h"
 #include "config/syntax/suggest.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 
@@ -208,10 +209,10 @@ std::string shown_names(const std::vector<std::string>& names) {
 
 /// Whether `user` has limits and may run scripts, inside of which a server does not know the user.
 bool escapes_by_script(const acl::User& user) {
-  static const redis::Command* const kEval = redis::find_command("eval");
   constexpr std::array<std::string_view, 3> kArgs{"eval", "", "0"};
   const redis::KeyPlaces none;
-  const acl::Denial denial = user.check({.command = *kEval, .args = kArgs, .keys = none});
+  const acl::Denial denial =
+      user.check({.command = redis::command(redis::Id::Eval), .args = kArgs, .keys = none});
   return user.is_on() && !user.has_everything() &&
          (!denial || denial.kind == acl::Denial::Kind::Database);
 }

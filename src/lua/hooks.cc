@@ -8,7 +8,7 @@
 #include "call/wide_get.h"
 #include "fanout/redis_parts.h"
 #include "fanout/split_get.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "request/redis_answers.h"
 #include "request/route_command.h"
 
@@ -33,21 +33,17 @@ constexpr std::string_view kNoFlushRoute =
 constexpr std::array kWholeCacheCommands = {Command::FlushAll, Command::Verbosity,
                                             Command::CacheMemlimit, Command::LruCrawler};
 
-bool is_redis_flush(const redis::Command& command) {
-  return command.name == "flushall" || command.name == "flushdb";
-}
-
 /// Whether `ask` is FLUSHALL or FLUSHDB, or a transaction that contains one.
 bool has_redis_flush(const request::RedisAsk& ask) {
   if (!ask.is_block()) {
-    return is_redis_flush(ask.command());
+    return ask.command().has(redis::Trait::Flushes);
   }
   request::RouteCommand whole;
   whole.borrow(ask);
   request::RouteCommand queued;
   for (std::size_t i = 0; i < whole.queued().size(); ++i) {
     whole.show_queued(i, queued);
-    if (is_redis_flush(queued.command())) {
+    if (queued.command().has(redis::Trait::Flushes)) {
       return true;
     }
   }
@@ -179,12 +175,10 @@ call::Target* Hooks::TagTarget::next_target(const redis::Command& command, std::
 /// Where a script wants the messages of the channel that `ask` publishes to; null: it does not
 /// publish, or no script says.
 call::Target* Hooks::channel_pool_of(const request::RedisAsk& ask) const {
-  static const redis::Command* const kPublishToShard = redis::find_command("spublish");
   if (channels_.is_empty() || ask.is_block()) [[likely]] {
     return nullptr;
   }
-  const redis::Command& command = ask.command();
-  const bool publishes = &command == &request::publish_command() || &command == kPublishToShard;
+  const bool publishes = ask.command().has(redis::Trait::Publishes);
   return publishes && ask.request->args.size() > 1 ? channels_.find(ask.request->args[1]) : nullptr;
 }
 

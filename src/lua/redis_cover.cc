@@ -5,6 +5,7 @@
 #include "lua/stack.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "request/redis_ask.h"
 #include "route/command_choice.h"
 
@@ -36,10 +37,8 @@ bool is_routed(const redis::Command& command) {
 
 /// They change what the session is, so it runs them itself.
 bool is_of_session(const redis::Command& command) {
-  constexpr std::string_view kNames[] = {"auth", "client|reply", "hello",
-                                         "quit", "reset",        "select"};
   return (command.routing == Routing::Session && &command != &request::exec_command()) ||
-         std::ranges::find(kNames, command.name) != std::end(kNames);
+         command.has(redis::Trait::ChangesSession);
 }
 
 }  // namespace

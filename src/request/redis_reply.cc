@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/integer.h"
 #include "request/remote_failure.h"
 #include "request/route_reply.h"
@@ -57,7 +58,7 @@ bool is_miss(std::string_view reply, const redis::Command& command) {
     return command.merge == redis::Merge::KeyedArray && has_only_nulls(reply);
   }
   return (command.flags & redis::kReadonly) != 0 &&
-         (command.sole_key != 0 || command.name == "keys");
+         (command.sole_key != 0 || command.id == redis::Id::Keys);
 }
 
 }  // namespace

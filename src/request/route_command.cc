@@ -158,15 +158,8 @@ std::string_view RouteCommand::name() const {
 }
 
 std::string_view RouteCommand::value() const {
-  struct Row {
-    std::string_view name;
-    std::size_t place;
-  };
-  constexpr Row kRows[] = {{"append", 2}, {"echo", 1},  {"getset", 2}, {"psetex", 3},
-                           {"set", 2},    {"setex", 3}, {"setnx", 2}};
-  const auto* const row = std::ranges::find(kRows, command().name, &Row::name);
-  return row == std::end(kRows) || row->place >= words().size() ? std::string_view()
-                                                                : words()[row->place];
+  const std::size_t at = command().value_at;
+  return at == 0 || at >= words().size() ? std::string_view() : words()[at];
 }
 
 const KeyPlaces& RouteCommand::find_keys() const {

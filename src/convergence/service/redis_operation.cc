@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <optional>
 #include <string_view>
 
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/request_writer.h"
 #include "protocol/resp/words.h"
@@ -24,15 +27,15 @@ struct TimedSet {
 };
 
 std::optional<TimedSet> timed_set_of(const redis::Request& request) {
-  const std::string_view name = request.command.name;
+  const redis::Command& command = request.command;
   const auto args = request.args;
   TimedSet set;
   std::string_view time;
-  bool is_seconds = name == "setex";
-  if ((name == "setex" || name == "psetex") && args.size() == 4) {
+  bool is_seconds = !command.has(redis::Trait::Milliseconds);
+  if (command.has(redis::Trait::SetsWithTtl) && args.size() == 4) {
     time = args[2];
     set.value = args[3];
-  } else if (name == "set" && args.size() == 5) {
+  } else if (command.id == redis::Id::Set && args.size() == 5) {
     const auto is = [&](std::string_view word) { return resp::is_word(args[3], word); };
     is_seconds = is("ex") || is("exat");
     set.is_relative = is("ex") || is("px");
@@ -51,15 +54,14 @@ std::optional<TimedSet> timed_set_of(const redis::Request& request) {
 }  // namespace
 
 bool is_overwrite(const redis::Request& request) {
-  const std::string_view name = request.command.name;
-  switch (request.args.size()) {
-    case 2:
-      return name == "del" || name == "unlink";
-    case 3:
-      return name == "set" || name == "mset";
-    default:
-      return timed_set_of(request).has_value();
+  const redis::Command& command = request.command;
+  if (!command.has(redis::Trait::Overwrites)) {
+    return false;
   }
+  // The shortest form has one key and no options. A TTL needs a check, because it can be rejected.
+  const bool is_shortest = std::ssize(request.args) == std::abs(command.arity);
+  return (is_shortest && !command.has(redis::Trait::SetsWithTtl)) ||
+         timed_set_of(request).has_value();
 }
 
 std::string overwrite_command(const redis::Request& request, std::int64_t unix_ms) {
@@ -77,11 +79,11 @@ std::string overwrite_command(const redis::Request& request, std::int64_t unix_m
 }
 
 std::string_view refusal_of(const redis::Request& request) {
-  const std::string_view name = request.command.name;
+  const redis::CommandId id = request.command.id;
   const auto is_db = [](std::string_view word) { return resp::is_word(word, "db"); };
   // Even DB 0 would name another database in a pool with a db_base.
-  if (name == "move" || (name == "copy" && request.args.size() > 3 &&
-                         std::ranges::any_of(request.args.subspan(3), is_db))) {
+  if (id == redis::Id::Move || (id == redis::Id::Copy && request.args.size() > 3 &&
+                                std::ranges::any_of(request.args.subspan(3), is_db))) {
     return "ERR kvferry: a ring has database 0 alone; use RENAME, or COPY without DB";
   }
   if (request.command.key_rule == redis::KeyRule::Sort) {
@@ -96,7 +98,7 @@ std::string_view refusal_of(const redis::Request& request) {
 
 bool is_flush(const redis::Request& request) {
   const auto args = request.args;
-  return (request.command.name == "flushall" || request.command.name == "flushdb") &&
+  return (request.command.has(redis::Trait::Flushes)) &&
          (args.size() == 1 || (args.size() == 2 && (resp::is_word(args[1], "async") ||
                                                     resp::is_word(args[1], "sync"))));
 }
@@ -118,30 +120,31 @@ std::vector<std::string> distinct_keys(const redis::Request& request, redis::Key
 }
 
 void note_scripts(const redis::Request& request, pool::ScriptCache& scripts) {
-  const std::string_view name = request.command.name;
-  if (name == "script|flush") {
+  const redis::CommandId id = request.command.id;
+  if (id == redis::Id::ScriptFlush) {
     scripts.clear();
-  } else if ((name == "eval" || name == "eval_ro" || name == "script|load") &&
+  } else if ((id == redis::Id::Eval || id == redis::Id::EvalRo || id == redis::Id::ScriptLoad) &&
              request.args.size() > 2) {
-    const std::string_view body = request.args[name == "script|load" ? 2 : 1];
+    const std::string_view body = request.args[id == redis::Id::ScriptLoad ? 2 : 1];
     scripts.put(pool::ScriptDigest::of(body), body);
   }
 }
 
 std::string self_contained_command(const redis::Request& request, pool::ScriptCache& scripts) {
-  const std::string_view name = request.command.name;
+  const redis::CommandId id = request.command.id;
   if (request.command.key_rule != redis::KeyRule::Script) {
     return std::string(request.bytes);
   }
   note_scripts(request, scripts);
-  const auto digest =
-      name.starts_with("evalsha") ? pool::ScriptDigest::parse(request.args[1]) : std::nullopt;
+  const auto digest = id == redis::Id::Evalsha || id == redis::Id::EvalshaRo
+                          ? pool::ScriptDigest::parse(request.args[1])
+                          : std::nullopt;
   const auto body = digest ? scripts.find(*digest) : nullptr;
   if (body == nullptr) {
     return std::string(request.bytes);
   }
   std::vector<std::string_view> words(request.args.begin(), request.args.end());
-  words[0] = name == "evalsha" ? "EVAL" : "EVAL_RO";
+  words[0] = id == redis::Id::Evalsha ? "EVAL" : "EVAL_RO";
   words[1] = *body;
   std::string bytes;
   resp::append_request(words, bytes);

@@ -1,14 +1,12 @@
 #include "pool/redis/database_numbers.h"
 
-#include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <string_view>
 #include <vector>
 
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/request_writer.h"
 #include "protocol/resp/words.h"
@@ -32,8 +30,8 @@ constexpr std::string_view kFlushRangeScript =
 
 /// Returns the positions of the arguments that are database numbers.
 std::vector<std::size_t> find_database_args(const redis::Request& request) {
-  if (request.command.name != "copy") {
-    return {request.command.name == "move" ? std::size_t{2} : std::size_t{1}};
+  if (request.command.id != redis::Id::Copy) {
+    return {request.command.id == redis::Id::Move ? std::size_t{2} : std::size_t{1}};
   }
   constexpr std::size_t kFirstOption = 3;
   std::vector<std::size_t> positions;
@@ -66,15 +64,14 @@ std::vector<std::string> flush_range_words(const redis::Request& request,
 }  // namespace
 
 bool reaches_other_databases(const redis::Command& command) noexcept {
-  static const std::array<redis::CommandId, 4> kIds = {
-      redis::find_command("select")->id, redis::find_command("move")->id,
-      redis::find_command("copy")->id, redis::find_command("flushall")->id};
-  return std::ranges::find(kIds, command.id) != kIds.end();
+  using redis::Id;
+  return command.id == Id::Select || command.id == Id::Move || command.id == Id::Copy ||
+         command.id == Id::Flushall;
 }
 
 std::string translate_databases(const redis::Request& request,
                                 const backend::RedisOptions& options) {
-  const bool is_flush = request.command.name == "flushall";
+  const bool is_flush = request.command.id == redis::Id::Flushall;
   if (!reaches_other_databases(request.command) || !request.is_complete() ||
       (is_flush && options.db_base == 0)) {
     return {};

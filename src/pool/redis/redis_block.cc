@@ -9,7 +9,7 @@
 #include "pool/redis/database_numbers.h"
 #include "pool/redis/redis_pin.h"
 #include "protocol/redis_commands/block_requests.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::pool {
@@ -27,8 +27,7 @@ constexpr std::string_view kExec = "*1\r\n$4\r\nEXEC\r\n";
 constexpr std::string_view kQueued = "+QUEUED\r\n";
 
 bool is_select(const QueuedCommand& queued) {
-  static const redis::Command* const kSelect = redis::find_command("select");
-  return queued.command == kSelect;
+  return queued.command->id == redis::Id::Select;
 }
 
 std::string select_request(std::uint32_t database) {

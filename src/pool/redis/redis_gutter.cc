@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/key_places.h"
@@ -79,7 +80,7 @@ class ShortLife final : public call::ReplySink {
 
   /// Servers before 7.0 know no LT: there a write gives its keys new time.
   void shorten(std::size_t index, bool is_conditional) {
-    static const redis::Command& pexpire = *redis::find_command("pexpire");
+    const redis::Command& pexpire = redis::command(redis::Id::Pexpire);
     const std::string time = std::to_string(way_.ttl.count());
     const std::array<std::string_view, 4> all = {"PEXPIRE", keys_[index], time, "LT"};
     const std::span<const std::string_view> words(all.data(),

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 
 namespace kvferry::pool {
 
@@ -68,7 +68,6 @@ RedisKeyspace::RedisKeyspace(const PoolContext& context, const backend::PoolOpti
       missing_(backends) {}
 
 void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done done) {
-  static const redis::CommandId kInfo = redis::find_command("info")->id;
   const backend::PoolOptions& options = kept.options();
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself, see leave_if_over()
   auto* const asker = new RedisKeyspace(context, options, kept.primaries().size(), std::move(done));
@@ -78,7 +77,7 @@ void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done don
     Call& call = context.calls.acquire();
     call.sink = asker;
     call.origin.started = loop.now();
-    call.redis_command = kInfo;
+    call.redis_command = redis::Id::Info;
     ++asker->left_;
     backend->control_lane(resp::Version::Two).forward(call, kInfoKeyspaceRequest);
   }

@@ -10,7 +10,7 @@
 #include "pool/redis/redis_pins.h"
 #include "pool/redis/redis_scripts.h"
 #include "pool/redis/resp3_upgrader.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/request_writer.h"
@@ -29,18 +29,6 @@ namespace {
 constexpr std::string_view kAskId = "*2\r\n$6\r\nCLIENT\r\n$2\r\nID\r\n";
 constexpr std::string_view kUnwatch = "*1\r\n$7\r\nUNWATCH\r\n";
 constexpr std::string_view kDiscard = "*1\r\n$7\r\nDISCARD\r\n";
-
-/// The commands that leave something behind on a connection.
-struct Effects {
-  redis::CommandId watch = redis::find_command("watch")->id;
-  redis::CommandId multi = redis::find_command("multi")->id;
-  redis::CommandId exec = redis::find_command("exec")->id;
-  redis::CommandId select = redis::find_command("select")->id;
-};
-const Effects& effects() {
-  static const Effects kEffects;
-  return kEffects;
-}
 
 }  // namespace
 
@@ -120,20 +108,20 @@ std::string RedisPin::spell_out(const Request& request) {
 
 void RedisPin::note_effect(const Request& request) {
   const redis::CommandId command = request.command.id;
-  const bool is_watch = command == effects().watch;
+  const bool is_watch = command == redis::Id::Watch;
   if (is_watch || use_ == PinUse::Waiting || keys_.empty()) {
     keep_keys(request);
   }
-  if (is_watch || command == effects().multi) {
+  if (is_watch || command == redis::Id::Multi) {
     is_counted_on_ = true;
   }
-  if (command == effects().select) {
+  if (command == redis::Id::Select) {
     debt_ = Debt::Close;
   } else if (debt_ == Debt::Close) {
     return;
-  } else if (command == effects().multi) {
+  } else if (command == redis::Id::Multi) {
     debt_ = Debt::Discard;
-  } else if (command == effects().exec) {
+  } else if (command == redis::Id::Exec) {
     is_counted_on_ = false;
     debt_ = Debt::Unwatch;  // It may have failed.
   } else if (is_watch && debt_ == Debt::Nothing) {

@@ -9,6 +9,7 @@
 
 #include "pool/redis/redis_script_call.h"
 #include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/request_writer.h"
 
@@ -23,9 +24,7 @@ namespace {
 
 /// EVAL in the place of EVALSHA.
 const redis::Command& eval_for(const redis::Command& command) {
-  static const redis::Command* const kEval = redis::find_command("eval");
-  static const redis::Command* const kEvalRo = redis::find_command("eval_ro");
-  return command.name == "evalsha_ro" ? *kEvalRo : *kEval;
+  return redis::command(command.id == redis::Id::EvalshaRo ? redis::Id::EvalRo : redis::Id::Eval);
 }
 
 void append_eval(const redis::Command& command, std::span<const std::string_view> args,
@@ -47,18 +46,20 @@ std::uint64_t epoch_of(RedisBackend& backend, const RedisShared& shared) {
 }  // namespace
 
 ScriptUse script_use(const redis::Command& command) noexcept {
-  static const redis::CommandId kIds[] = {
-      redis::find_command("eval")->id,          redis::find_command("eval_ro")->id,
-      redis::find_command("evalsha")->id,       redis::find_command("evalsha_ro")->id,
-      redis::find_full_name("script|load")->id, redis::find_full_name("script|flush")->id};
-  constexpr ScriptUse kUses[] = {ScriptUse::Eval,    ScriptUse::Eval, ScriptUse::EvalSha,
-                                 ScriptUse::EvalSha, ScriptUse::Load, ScriptUse::Flush};
-  for (std::size_t i = 0; i < std::size(kIds); ++i) {
-    if (kIds[i] == command.id) {
-      return kUses[i];
-    }
+  switch (command.id) {
+    case redis::Id::Eval:
+    case redis::Id::EvalRo:
+      return ScriptUse::Eval;
+    case redis::Id::Evalsha:
+    case redis::Id::EvalshaRo:
+      return ScriptUse::EvalSha;
+    case redis::Id::ScriptLoad:
+      return ScriptUse::Load;
+    case redis::Id::ScriptFlush:
+      return ScriptUse::Flush;
+    default:
+      return ScriptUse::None;
   }
-  return ScriptUse::None;
 }
 
 void RedisScripts::note(const Request& request) {

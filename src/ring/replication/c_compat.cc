@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "protocol/memcache/token_walker.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/resp/words.h"
@@ -12,78 +13,42 @@
 namespace kvferry::ring {
 namespace {
 
-struct CCommand {
-  std::string_view name;
-  std::size_t arguments;  // Behind the first word.
-};
-constexpr std::size_t kAnyCount = 0;
-
-// clang-format off
-constexpr CCommand kCCommands[] = {
-    {"append", 2}, {"bitcount", kAnyCount}, {"decr", 1}, {"decrby", 2}, {"del", kAnyCount},
-    {"dump", 1}, {"eval", kAnyCount}, {"evalsha", kAnyCount}, {"exists", kAnyCount},
-    {"expire", 2}, {"expireat", 2}, {"geoadd", kAnyCount}, {"geodist", kAnyCount},
-    {"geohash", kAnyCount}, {"geopos", kAnyCount}, {"georadius", kAnyCount},
-    {"georadiusbymember", kAnyCount}, {"get", 1}, {"getbit", 2}, {"getrange", 3}, {"getset", 2},
-    {"hdel", kAnyCount}, {"hexists", 2}, {"hget", 2}, {"hgetall", 1}, {"hincrby", 3},
-    {"hincrbyfloat", 3}, {"hkeys", 1}, {"hlen", 1}, {"hmget", kAnyCount}, {"hmset", kAnyCount},
-    {"hscan", kAnyCount}, {"hset", 3}, {"hsetnx", 3}, {"hvals", 1}, {"incr", 1}, {"incrby", 2},
-    {"incrbyfloat", 2}, {"json.arrappend", kAnyCount}, {"json.arrinsert", kAnyCount},
-    {"json.arrlen", kAnyCount}, {"json.del", kAnyCount}, {"json.get", kAnyCount},
-    {"json.mget", kAnyCount}, {"json.objkeys", kAnyCount}, {"json.objlen", kAnyCount},
-    {"json.set", kAnyCount}, {"json.type", kAnyCount}, {"lindex", 2}, {"linsert", 4}, {"llen", 1},
-    {"lpop", 1}, {"lpush", kAnyCount}, {"lpushx", 2}, {"lrange", 3}, {"lrem", 3}, {"lset", 3},
-    {"ltrim", 3}, {"mget", kAnyCount}, {"mset", kAnyCount}, {"persist", 1}, {"pexpire", 2},
-    {"pexpireat", 2}, {"pfadd", kAnyCount}, {"pfcount", 1}, {"psetex", 3}, {"pttl", 1},
-    {"restore", 3}, {"rpop", 1}, {"rpoplpush", 2}, {"rpush", kAnyCount}, {"rpushx", 2},
-    {"sadd", kAnyCount}, {"scard", 1}, {"script|flush", 1}, {"script|kill", 1},
-    {"script|load", 2}, {"sdiff", kAnyCount}, {"sdiffstore", kAnyCount}, {"set", kAnyCount},
-    {"setbit", 3}, {"setex", 3}, {"setnx", 2}, {"setrange", 3}, {"sinter", kAnyCount},
-    {"sinterstore", kAnyCount}, {"sismember", 2}, {"smembers", 1}, {"smove", 3},
-    {"sort", kAnyCount}, {"spop", kAnyCount}, {"srandmember", 1}, {"srem", kAnyCount},
-    {"sscan", kAnyCount}, {"strlen", 1}, {"sunion", kAnyCount}, {"sunionstore", kAnyCount},
-    {"ttl", 1}, {"type", 1}, {"zadd", kAnyCount}, {"zcard", 1}, {"zcount", 3}, {"zincrby", 3},
-    {"zinterstore", kAnyCount}, {"zlexcount", 3}, {"zrange", kAnyCount},
-    {"zrangebylex", kAnyCount}, {"zrangebyscore", kAnyCount}, {"zrank", 2}, {"zrem", kAnyCount},
-    {"zremrangebylex", 3}, {"zremrangebyrank", 3}, {"zremrangebyscore", 3},
-    {"zrevrange", kAnyCount}, {"zrevrangebylex", kAnyCount}, {"zrevrangebyscore", kAnyCount},
-    {"zrevrank", 2}, {"zscan", kAnyCount}, {"zscore", 2}, {"zunionstore", kAnyCount},
-};
-// clang-format on
-static_assert(std::ranges::is_sorted(kCCommands, {}, &CCommand::name));
+/// C nodes also accept these commands, with any arguments. The command table lacks them, because
+/// they belong to a module.
+constexpr std::string_view kCModuleCommands[] = {
+    "json.arrappend", "json.arrinsert", "json.arrlen", "json.del", "json.get",
+    "json.mget",      "json.objkeys",   "json.objlen", "json.set", "json.type"};
 
 /// A key has to fit into one buffer of a C node, less this.
 constexpr std::size_t kCKeyMarginBytes = 74;
 
-const CCommand* find_c_command(const redis::Request& request) {
-  // The table does not have the commands of modules.
-  const std::string_view name =
-      request.command.id < redis::command_count() ? request.command.name : request.args.front();
-  const auto is_before = [](std::string_view left, std::string_view right) {
-    return std::ranges::lexicographical_compare(left, right, {}, resp::small_letter,
-                                                resp::small_letter);
-  };
-  const CCommand* const found =
-      std::ranges::lower_bound(kCCommands, name, is_before, &CCommand::name);
-  return found != std::end(kCCommands) && resp::is_word(name, found->name) ? found : nullptr;
+bool is_c_command(const redis::Request& request) {
+  if (request.command.id != redis::Id::Unknown) {
+    return redis::facts(request.command).dynomite_arity != 0;
+  }
+  return std::ranges::any_of(kCModuleCommands, [&request](std::string_view name) {
+    return resp::is_word(request.args.front(), name);
+  });
 }
 
-bool has_c_arguments(const CCommand& command, const redis::Request& request) {
+bool has_c_arguments(const redis::Request& request) {
+  const redis::Command& command = request.command;
   const std::size_t count = request.args.size() - 1;
-  if (command.name == "mset") {
+  if (command.id == redis::Id::Mset) {
     return count % 2 == 0;
   }
   // A C node cuts a reply behind its first inner array, and mixes up those that follow.
-  if (command.name == "geopos") {
+  if (command.id == redis::Id::Geopos) {
     return count <= 2;
   }
-  if (command.name.starts_with("georadius")) {
+  if (command.key_rule == redis::KeyRule::GeoStore) {
     return std::ranges::none_of(request.args, [](std::string_view word) {
       return resp::is_word(word, "withdist") || resp::is_word(word, "withcoord") ||
              resp::is_word(word, "withhash");
     });
   }
-  return command.arguments == kAnyCount || command.arguments == count;
+  const int arity = redis::facts(command).dynomite_arity;
+  return arity <= 0 || arity == std::ssize(request.args);
 }
 
 /// How many numbers follow the keys; nothing for commands that a C node does not know.
@@ -137,11 +102,10 @@ bool is_c_line(const memcache::Request& request, int number_count) {
 }  // namespace
 
 std::string_view c_node_refusal(const redis::Request& request, std::size_t buffer_bytes) {
-  const CCommand* const command = find_c_command(request);
-  if (command == nullptr) {
+  if (!is_c_command(request)) {
     return "ERR kvferry: Dynomite's C nodes do not know this command (gossip_compat: c)";
   }
-  if (!has_c_arguments(*command, request)) {
+  if (!has_c_arguments(request)) {
     return "ERR kvferry: Dynomite's C nodes do not take this command with these arguments; use "
            "its shortest form (gossip_compat: c)";
   }

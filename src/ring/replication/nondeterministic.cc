@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <span>
 
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/words.h"
 
 namespace kvferry::ring {
@@ -66,19 +67,19 @@ std::string_view read_group_refusal(std::span<const std::string_view> args) {
 }  // namespace
 
 std::string_view divergence_refusal(const redis::Request& request) {
-  const std::string_view name = request.command.name;
+  const redis::CommandId id = request.command.id;
   const std::span<const std::string_view> args = request.args;
-  if (name == "xadd" || name == "xtrim") {
+  if (id == redis::Id::Xadd || id == redis::Id::Xtrim) {
     return stream_refusal(args);
   }
-  if ((name == "xclaim" || name == "xautoclaim") && args.size() > kMinIdleTimeWord &&
+  if ((id == redis::Id::Xclaim || id == redis::Id::Xautoclaim) && args.size() > kMinIdleTimeWord &&
       args[kMinIdleTimeWord] != "0") {
     return kIdleTimeRefusal;
   }
-  if (name == "xreadgroup") {
+  if (id == redis::Id::Xreadgroup) {
     return read_group_refusal(args);
   }
-  if (name == "spop" && args.size() > 2 && args[2].size() > kPopCountDigitsMax) {
+  if (id == redis::Id::Spop && args.size() > 2 && args[2].size() > kPopCountDigitsMax) {
     return "ERR kvferry: in a ring the count of SPOP must be a number below 1000000";
   }
   return {};

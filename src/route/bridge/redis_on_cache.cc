@@ -1,13 +1,14 @@
 #include "route/bridge/redis_on_cache.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <limits>
 #include <utility>
 
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/request.h"
+#include "protocol/redis_commands/command_ids.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/reply_writer.h"
 #include "protocol/resp/words.h"
@@ -27,29 +28,32 @@ constexpr std::int64_t kTimeMax = std::numeric_limits<std::int32_t>::max();
 
 enum class CacheVerb : std::uint8_t { None, Get, Set, SetNx, Delete, Exists, Count, Expire };
 
-struct Row {
-  std::string_view name;
-  CacheVerb kind;
-};
-constexpr std::array<Row, 15> kVerbRows = {{{"get", CacheVerb::Get},
-                                            {"mget", CacheVerb::Get},
-                                            {"set", CacheVerb::Set},
-                                            {"setex", CacheVerb::Set},
-                                            {"psetex", CacheVerb::Set},
-                                            {"setnx", CacheVerb::SetNx},
-                                            {"del", CacheVerb::Delete},
-                                            {"unlink", CacheVerb::Delete},
-                                            {"exists", CacheVerb::Exists},
-                                            {"incr", CacheVerb::Count},
-                                            {"decr", CacheVerb::Count},
-                                            {"incrby", CacheVerb::Count},
-                                            {"decrby", CacheVerb::Count},
-                                            {"expire", CacheVerb::Expire},
-                                            {"mset", CacheVerb::Set}}};
-
 CacheVerb kind_of(const request::RouteCommand& command) {
-  const auto* const row = std::ranges::find(kVerbRows, command.command().name, &Row::name);
-  return row == kVerbRows.end() ? CacheVerb::None : row->kind;
+  using redis::Id;
+  switch (command.command().id) {
+    case Id::Get:
+    case Id::Mget:
+      return CacheVerb::Get;
+    case Id::Set:
+    case Id::Mset:
+      return CacheVerb::Set;
+    case Id::Setnx:
+      return CacheVerb::SetNx;
+    case Id::Del:
+    case Id::Unlink:
+      return CacheVerb::Delete;
+    case Id::Exists:
+      return CacheVerb::Exists;
+    case Id::Incr:
+    case Id::Decr:
+    case Id::Incrby:
+    case Id::Decrby:
+      return CacheVerb::Count;
+    case Id::Expire:
+      return CacheVerb::Expire;
+    default:
+      return command.command().has(redis::Trait::SetsWithTtl) ? CacheVerb::Set : CacheVerb::None;
+  }
 }
 
 bool is_cache_key(std::string_view key) {
@@ -130,18 +134,19 @@ CommandRefusal read_set_options(const request::RouteCommand& command, base::Wall
 CommandRefusal write_store(const request::RouteCommand& command, base::WallTime now,
                            std::string& line, std::string& value) {
   const Words words = command.words();
-  const std::string_view name = command.command().name;
+  const redis::CommandId id = command.command().id;
   StoreOptions options;
   std::string_view stored = words[2];
-  if (name == "set") {
+  if (id == redis::Id::Set) {
     if (CommandRefusal refusal = read_set_options(command, now, options); !refusal.error.empty()) {
       return refusal;
     }
-  } else if (name == "setnx") {
+  } else if (id == redis::Id::Setnx) {
     options.verb = "add";
-  } else if (name == "setex" || name == "psetex") {
+  } else if (command.command().has(redis::Trait::SetsWithTtl)) {
     stored = words[3];
-    if (!read_exptime(words[2], name == "psetex", false, now, options.exptime)) {
+    if (!read_exptime(words[2], command.command().has(redis::Trait::Milliseconds), false, now,
+                      options.exptime)) {
       return expire_error(command);
     }
   }
@@ -160,7 +165,8 @@ CommandRefusal write_count(const request::RouteCommand& command, std::string& li
                            change == std::numeric_limits<std::int64_t>::min())) {
     return {std::string(kNotANumber)};
   }
-  const bool is_less = command.command().name.starts_with("decr") != (change < 0);
+  const redis::CommandId id = command.command().id;
+  const bool is_less = (id == redis::Id::Decr || id == redis::Id::Decrby) != (change < 0);
   const std::string amount = std::to_string(change < 0 ? -change : change);
   line.assign("ma ").append(words[1]).append(" v N0 J").append(is_less ? "0" : amount);
   line.append(" D").append(amount).append(is_less ? " MD\r\n" : " MI\r\n");
@@ -248,7 +254,7 @@ void append_success(const request::RouteCommand& command, const request::RouteRe
   std::int64_t number = 0;
   switch (kind_of(command)) {
     case CacheVerb::Get:
-      if (command.command().name == "mget") {
+      if (command.command().id == redis::Id::Mget) {
         writer.array(1);
       }
       if (reply.has_value()) {

@@ -9,13 +9,14 @@
 #include <utility>
 
 #include "protocol/redis_commands/command.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "route/near_copies.h"
 
 namespace kvferry::route {
 
 /// Returns whether `command` can change keys that it does not name.
 inline bool changes_all_keys(const redis::Command& command) {
-  return command.name == "flushall" || command.name == "flushdb" || command.name == "swapdb";
+  return command.is_write() && command.has(redis::Trait::AllKeys);
 }
 
 class RedisNearEntries {

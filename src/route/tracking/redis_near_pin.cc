@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/key_places.h"
 #include "request/redis_ask.h"
 
@@ -56,10 +57,10 @@ class NearPin final : public call::RedisPin {
 
   bool is_lost() const override { return pin_ == nullptr || pin_->is_lost(); }
   void send(call::Call& call, const redis::Request& request) override {
-    const std::string_view name = request.command.name;
-    if (name == "multi" || name == "exec") {
-      is_queueing_ = name == "multi";
-    } else if (name != "watch") {
+    const redis::CommandId id = request.command.id;
+    if (id == redis::Id::Multi || id == redis::Id::Exec) {
+      is_queueing_ = id == redis::Id::Multi;
+    } else if (id != redis::Id::Watch) {
       note(request);
     }
     if (!is_queueing_) {

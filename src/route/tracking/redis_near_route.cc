@@ -2,34 +2,16 @@
 
 #include <functional>
 #include <utility>
-#include <vector>
 
 #include "base/check.h"
 #include "protocol/redis_commands/block_requests.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_traits.h"
 #include "route/tracking/cached_replies.h"
 #include "route/tracking/redis_near_pin.h"
 
 namespace kvferry::route {
 
 namespace {
-
-/// Returns whether the reply to `command` depends only on the value of its first argument.
-bool is_pure_read(const redis::Command& command) {
-  static const std::vector<bool> kById = [] {
-    std::vector<bool> by_id(redis::command_count(), false);
-    for (const std::string_view name :
-         {"bitcount",   "get",           "getbit", "getrange",  "hexists",   "hget",
-          "hgetall",    "hkeys",         "hlen",   "hmget",     "hstrlen",   "hvals",
-          "lindex",     "llen",          "lrange", "scard",     "sismember", "smembers",
-          "smismember", "strlen",        "type",   "zcard",     "zcount",    "zmscore",
-          "zrange",     "zrangebyscore", "zrank",  "zrevrange", "zrevrank",  "zscore"}) {
-      by_id[redis::find_command(name)->id] = true;
-    }
-    return by_id;
-  }();
-  return command.id < kById.size() && kById[command.id];
-}
 
 request::RedisAsk ask_of(RouteRun& run) {
   const request::RouteCommand* const command = run.request().redis();
@@ -74,8 +56,8 @@ void RedisNearRoute::serve(call::Call& call, const request::RedisAsk& ask) {
 }
 
 bool RedisNearRoute::is_cacheable(const request::RedisAsk& ask) {
-  if (ask.is_block() || !is_pure_read(ask.command()) || ask.request->args.size() < 2 ||
-      ask.bytes().size() > kNearRequestBytesMax) {
+  if (ask.is_block() || !ask.command().has(redis::Trait::Cacheable) ||
+      ask.request->args.size() < 2 || ask.bytes().size() > kNearRequestBytesMax) {
     return false;
   }
   const std::string_view key = ask.request->args[1];

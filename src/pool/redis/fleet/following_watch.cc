@@ -1,6 +1,5 @@
 #include "pool/redis/fleet/following_watch.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "backend/failure_text.h"
@@ -8,6 +7,7 @@
 #include "call/relay.h"
 #include "pool/redis/fleet/displacement.h"
 #include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/effect.h"
 
 namespace kvferry::pool {
@@ -148,19 +148,19 @@ FollowingWatch::FollowingWatch(FleetPins& home, pool::RedisPin& pin, const Redis
       shard_(shard) {}
 
 void FollowingWatch::send(Call& call, const Request& request) {
-  const std::string_view name = request.command.name;
+  const redis::CommandId id = request.command.id;
   const bool is_first = std::exchange(is_first_request_, false);
   Sent::Role role = is_queueing_ ? Sent::Role::Queued : Sent::Role::Other;
-  if (name == "watch") {
+  if (id == redis::Id::Watch) {
     role = Sent::Role::Watch;
     is_watching_ = true;
     if (!is_first) {
       home_.copy_keys(request, keys_);
     }
-  } else if (name == "multi") {
+  } else if (id == redis::Id::Multi) {
     role = Sent::Role::Watch;  // Its reply is OK too.
     is_queueing_ = true;
-  } else if (name == "exec") {
+  } else if (id == redis::Id::Exec) {
     role = Sent::Role::Exec;
   }
   const bool is_write = role == Sent::Role::Exec || redis::may_change_data(request.command);

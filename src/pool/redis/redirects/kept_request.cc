@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "pool/redis/redis_scripts.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/effect.h"
 #include "protocol/resp/request_writer.h"
 
@@ -26,7 +27,7 @@ KeptRequest KeptRequest::parse(std::string bytes, redis::KeyPlaces& scratch) {
         for_each_key(request, scratch, add_key);
         const std::size_t keys = kept.key_hashes.size() - keys_before;
         ++kept.reply_count;
-        kept.exec_left += kept.is_block() || command.name == "exec" ? 1 : 0;
+        kept.exec_left += kept.is_block() || command.id == redis::Id::Exec ? 1 : 0;
         kept.last_begin = static_cast<std::size_t>(request.bytes.data() - bytes.data());
         kept.is_read = !kept.is_block() && redis::effect_of(request) == base::Effect::Read;
         kept.writes_all_keys = kept.writes_all_keys || (command.is_write() && keys == 0);
