@@ -1,31 +1,14 @@
-// The small types of base that need a line or two each: Strong, Delegate, Counter, checks.
-#include <cstdint>
-#include <type_traits>
-
+// The small types of base that need a line or two each: Delegate, Counter, checks.
 #include <gtest/gtest.h>
 
 #include "base/check.h"
 #include "base/counter.h"
 #include "base/delegate.h"
-#include "base/strong.h"
 
 namespace kvferry::base::vocabulary_test {
 namespace {
 
-using CasUnique = Strong<struct CasUniqueTag, std::uint64_t>;
-using Opaque = Strong<struct OpaqueTag, std::uint64_t>;
-
-static_assert(!std::is_convertible_v<std::uint64_t, CasUnique>);
-static_assert(!std::is_convertible_v<CasUnique, std::uint64_t>);
-static_assert(!std::is_constructible_v<CasUnique, Opaque>);
-static_assert(sizeof(CasUnique) == sizeof(std::uint64_t));
 static_assert(sizeof(Delegate<void()>) == 2 * sizeof(void*));
-
-TEST(Strong, ComparesByValue) {
-  EXPECT_EQ(CasUnique(3), CasUnique(3));
-  EXPECT_LT(CasUnique(3), CasUnique(4));
-  EXPECT_EQ(CasUnique().get(), 0U);
-}
 
 struct Adder {
   int total = 0;
