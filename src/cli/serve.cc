@@ -1,9 +1,14 @@
 #include "cli/serve.h"
 
+#include <csignal>
 #include <cstdio>
+#include <cstdlib>
+#include <fstream>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <sstream>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -14,9 +19,9 @@
 #include "cli/process/service_manager.h"
 #include "cli/process/signals.h"
 #include "cli/process/standard_error.h"
-#include "cli/process/takeover_hooks.h"
 #include "cli/process/watchdog.h"
 #include "embed/program_hooks.h"
+#include "runtime/takeover/takeover_context.h"
 
 namespace kvferry::cli {
 namespace {
@@ -39,6 +44,49 @@ void report_ready(base::Log& log) {
   if (const auto sent = notify_service_manager("READY=1"); !sent) {
     log.write(base::LogLevel::Error, "app", "cannot notify the service manager",
               {{"error", sent.error().text()}});
+  }
+}
+
+bool variable_equals(const char* name, std::string_view expected) {
+  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): never changed
+  return value != nullptr && value == expected;
+}
+
+/// Returns nothing if the process is hidden from this one.
+std::string control_groups_of(const std::string& process) {
+  std::ostringstream text;
+  text << std::ifstream("/proc/" + process + "/cgroup").rdbuf();
+  return text.str();
+}
+
+/// A service manager stops the unit when its main process is replaced by one outside the unit.
+bool is_in_own_unit(pid_t pid) {
+  return std::getenv("NOTIFY_SOCKET") == nullptr ||  // NOLINT(concurrency-mt-unsafe): never changed
+         control_groups_of(std::to_string(pid)) == control_groups_of("self");
+}
+
+/// Lets an upgrade pass the pid file and the main PID to the successor. A notification socket that
+/// does not work was logged at the start. With KVFERRY_TEST_HOOKS=1, a new process stops itself
+/// with SIGSTOP after the step of the handover that KVFERRY_TAKEOVER_STOP names.
+void connect_takeover(runtime::TakeoverOptions& options, std::optional<PidFile>& pid_file) {
+  options.accepts_successor = is_in_own_unit;
+  options.on_replaced = [&pid_file](pid_t pid) {
+    if (pid_file) {
+      pid_file->leave();
+    }
+    [[maybe_unused]] const auto sent = notify_service_manager("MAINPID=" + std::to_string(pid));
+  };
+  if (watchdog_timeout()) {
+    options.on_progress = [] {
+      [[maybe_unused]] const auto sent = notify_service_manager("WATCHDOG=1");
+    };
+  }
+  if (variable_equals("KVFERRY_TEST_HOOKS", "1")) {
+    options.on_step_for_test = [](std::string_view step) {
+      if (variable_equals("KVFERRY_TAKEOVER_STOP", step)) {
+        static_cast<void>(std::raise(SIGSTOP));
+      }
+    };
   }
 }
 

@@ -1,11 +1,14 @@
 #include "cli/memcached/memcached_mode.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
+#include <fstream>
 #include <iterator>
 #include <netdb.h>
+#include <span>
 #include <string_view>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,15 +16,34 @@
 #include <variant>
 
 #include "cli/memcached/memcached_command_line.h"
-#include "cli/memcached/memcached_port_file.h"
 #include "cli/process/change_user.h"
 #include "cli/serve.h"
 #include "net/socket.h"
 #include "net/tls_context.h"
 #include "runtime/reload/config_source.h"
+#include "runtime/reload/plan.h"
 
 namespace kvferry::cli {
 namespace {
+
+/// Atomically writes the file that MEMCACHED_PORT_FILENAME names, with a line for each TCP
+/// listener. Test harnesses start the server with `-p -1` and wait for this file to appear.
+base::Result<void> write_port_file(const std::string& path,
+                                   std::span<const runtime::ListenerPlan> listeners) {
+  const std::string temporary = path + ".lck";
+  std::ofstream file(temporary);
+  for (const runtime::ListenerPlan& listener : listeners) {
+    if (!listener.address.is_unix()) {
+      file << (listener.address.family() == AF_INET6 ? "TCP INET6: " : "TCP INET: ")
+           << listener.address.port() << '\n';
+    }
+  }
+  file.close();
+  if (!file || std::rename(temporary.c_str(), path.c_str()) != 0) {
+    return base::Error::from_errno("cannot write the port file " + path, errno);
+  }
+  return {};
+}
 
 /// Whether this machine has the numeric address `host`.
 bool can_bind(const std::string& host) {
