@@ -16,7 +16,7 @@ constexpr std::string_view kCheckUsage =
     "usage: kvferry check [--json] [--strict] FILE|DIRECTORY...\n"
     "Reads the files as one configuration and reports what is wrong with it.\n"
     "It also reads the secrets and runs the Lua scripts that the files name.\n"
-    "One that this machine lacks is a warning, and with --strict an error.\n";
+    "A secret or script that is missing here is a warning, or an error with --strict.\n";
 
 /// The result has a model only if no problem is an error.
 config::Loaded load_and_check(const CheckOptions& options) {

@@ -44,7 +44,7 @@ constexpr const char* kUsage =
     "  -d, --daemonize        run in the background\n"
     "  -o, --output FILE      write the log to FILE\n"
     "  -v, --verbose N        log level: 0 to 4 errors and warnings, 5 notices, 6 information, "
-    "more: everything\n"
+    "7 or more debug\n"
     "  -p, --pid-file FILE    write the process id to FILE\n"
     "  -s, --stats-port PORT  serve nutcracker's statistics on PORT (22222)\n"
     "  -a, --stats-addr HOST  serve them on this address (127.0.0.1)\n"

@@ -80,7 +80,8 @@ Result<EncodedRequest> encode_memcached(const Request& request) {
   // An error line ends a pool's reply, but stands for one key in the reply of a route or a ring.
   if (parsed.value().key_count > 1) {
     return Error{ErrorCode::Unsupported,
-                 "a get of several keys has no certain end after an error; send one get per key"};
+                 "the end of a multi-key get's reply cannot be detected after an error; send one "
+                 "get per key"};
   }
   const ReplyShape reply{Protocol::Memcached, memcache::reply_kind_of(parsed.value().command)};
   return EncodedRequest{std::move(bytes), reply};

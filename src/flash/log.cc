@@ -20,7 +20,7 @@ base::Result<void> check_options(const LogOptions& options) {
   using std::to_string;
   if (options.page_bytes < kPageBytesMin || options.page_bytes > kPageBytesMax) {
     return invalid_option("the flash page size is " + to_string(options.page_bytes) +
-                          " bytes; allowed are " + to_string(kPageBytesMin) + " to " +
+                          " bytes; it must be from " + to_string(kPageBytesMin) + " to " +
                           to_string(kPageBytesMax));
   }
   if (options.write_buffer_bytes < kWriteBufferBytesMin) {
@@ -29,7 +29,7 @@ base::Result<void> check_options(const LogOptions& options) {
   }
   if (options.read_threads == 0 || options.read_threads > kReadThreadsMax) {
     return invalid_option("the flash tier has " + to_string(options.read_threads) +
-                          " threads; allowed are 1 to " + to_string(kReadThreadsMax));
+                          " threads; it must be from 1 to " + to_string(kReadThreadsMax));
   }
   if (options.files.empty()) {
     return invalid_option("the flash tier has no file; name one");

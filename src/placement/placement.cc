@@ -54,10 +54,10 @@ base::Result<void> check_options(const PlacementOptions& options,
   }
   for (const ServerOptions& server : servers) {
     if (server.weight == 0) {
-      return invalid("server '" + label_of(server) + "' has weight 0; weights begin at 1");
+      return invalid("server '" + label_of(server) + "' has weight 0; weights must be at least 1");
     }
     if (options.distribution == DistributionKind::Jump && server.weight != 1) {
-      return invalid("distribution jump knows no weights, but server '" + label_of(server) +
+      return invalid("distribution jump does not support weights, but server '" + label_of(server) +
                      "' has weight " + std::to_string(server.weight) +
                      "; use distribution rendezvous for weights");
     }
@@ -69,7 +69,7 @@ base::Result<void> check_options(const PlacementOptions& options,
     if (std::uint64_t{options.ring_points} * servers.size() > kRingPointsMax) {
       return invalid("a ring has at most " + std::to_string(kRingPointsMax) + " points; " +
                      std::to_string(options.ring_points) + " for each of " +
-                     std::to_string(servers.size()) + " servers are more");
+                     std::to_string(servers.size()) + " servers exceed that");
     }
   }
   return {};
@@ -364,8 +364,7 @@ std::string Placement::reason_of(std::uint64_t hash) const {
       return server_count_ == 1 ? "the pool has one server, so keys are not hashed"
                                 : "one server is live, so keys are not hashed";
     case Rule::Random:
-      return "random: every request chooses anew among " + std::to_string(order_.size()) +
-             " servers";
+      return "random: every request chooses one of " + std::to_string(order_.size()) + " servers";
     case Rule::Modula:
       return "modula: slot " + rank_text(hash % slot_count_, slot_count_);
     case Rule::Jump:

@@ -42,7 +42,7 @@ bool SnapshotReader::take(std::string_view bytes) {
       return false;
     }
     if (phase_ == Phase::Done) {
-      return fail(taken_bytes_, "there are bytes behind the end of the snapshot");
+      return fail(taken_bytes_, "unexpected bytes after the end of the snapshot");
     }
     const std::size_t wanted = wanted_bytes();
     if (piece_.empty() && bytes.size() >= wanted) {
@@ -89,7 +89,7 @@ bool SnapshotReader::on_piece(std::string_view piece) {
 
 bool SnapshotReader::on_header(std::string_view header) {
   if (!header.starts_with(kSnapshotMagic)) {
-    return fail(0, "this is no snapshot of kvferry, which begins with KVFSNAP");
+    return fail(0, "not a kvferry snapshot: it does not begin with KVFSNAP");
   }
   const auto version = get_number<std::uint32_t>(header.data() + 8);
   if (version < kSnapshotVersionMin || version > kSnapshotVersionWithFlash) {
@@ -99,12 +99,12 @@ bool SnapshotReader::on_header(std::string_view header) {
   }
   const auto header_bytes = get_number<std::uint32_t>(header.data() + 12);
   if (header_bytes != kSnapshotHeaderBytes) {
-    return fail(12, "the header says that it has " + number(header_bytes) + " bytes; allowed are " +
+    return fail(12, "the header declares " + number(header_bytes) + " bytes; expected " +
                         number(kSnapshotHeaderBytes));
   }
   if (get_number<std::uint64_t>(header.data() + kHeaderChecksumAt) !=
       snapshot_header_checksum(header.substr(0, kHeaderChecksumAt))) {
-    return fail(kHeaderChecksumAt, "the header is damaged: its checksum does not fit");
+    return fail(kHeaderChecksumAt, "the header is damaged: its checksum does not match");
   }
   head_ = {.written_at = base::Instant{get_number<std::uint32_t>(header.data() + 16)},
            .last_cas = get_number<std::uint64_t>(header.data() + 24)};
@@ -132,14 +132,14 @@ bool SnapshotReader::on_block_head(std::string_view head) {
   const bool is_end = kind_ == static_cast<std::uint32_t>(SnapshotBlock::End);
   if (!is_end && kind_ != static_cast<std::uint32_t>(SnapshotBlock::Items)) {
     return fail(taken_bytes_, "block " + number(blocks_) + " is of kind " + number(kind_) +
-                                  "; allowed are 1 (items) and 2 (the end)");
+                                  "; expected 1 (items) or 2 (the end)");
   }
   const std::size_t least = is_end ? kSnapshotEndBytes : 1;
   const std::size_t most = is_end ? kSnapshotEndBytes : kSnapshotPayloadBytesMax;
   if (payload_bytes_ < least || payload_bytes_ > most) {
-    return fail(taken_bytes_ + 4, "block " + number(blocks_) + " says that it has " +
-                                      number(payload_bytes_) + " bytes; allowed are " +
-                                      number(least) + " to " + number(most));
+    return fail(taken_bytes_ + 4, "block " + number(blocks_) + " declares " +
+                                      number(payload_bytes_) + " bytes; expected " + number(least) +
+                                      " to " + number(most));
   }
   phase_ = Phase::Payload;
   return true;
@@ -148,7 +148,7 @@ bool SnapshotReader::on_block_head(std::string_view head) {
 bool SnapshotReader::on_payload(std::string_view payload) {
   if (snapshot_block_checksum(kind_, blocks_, payload) != checksum_) {
     return fail(taken_bytes_ - 8,
-                "block " + number(blocks_) + " is damaged: its checksum does not fit");
+                "block " + number(blocks_) + " is damaged: its checksum does not match");
   }
   const bool is_end = kind_ == static_cast<std::uint32_t>(SnapshotBlock::End);
   if (kind_ == static_cast<std::uint32_t>(SnapshotBlock::Flash)) {
@@ -180,8 +180,8 @@ bool SnapshotReader::on_end(std::string_view payload) {
     return fail(taken_bytes_, "the snapshot ends within item " + number(items_));
   }
   if (items != items_ || item_bytes != item_bytes_) {
-    return fail(taken_bytes_, "the end says " + number(items) + " items of " + number(item_bytes) +
-                                  " bytes; there were " + number(items_) + " of " +
+    return fail(taken_bytes_, "the end block declares " + number(items) + " items of " +
+                                  number(item_bytes) + " bytes; found " + number(items_) + " of " +
                                   number(item_bytes_));
   }
   return true;
@@ -232,25 +232,25 @@ bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
   key_bytes_ = static_cast<unsigned char>(head[1]);
   value_left_ = get_number<std::uint32_t>(head.data() + 4);
   if ((marks & ~(kSnapshotMarks | (has_flash_ ? kSnapshotOnFlash : 0))) != 0) {
-    return fail(at, "item " + number(items_) + " has marks that this program does not know");
+    return fail(at, "item " + number(items_) + " has unknown flags");
   }
   if ((marks & kSnapshotOnFlash) != 0 && value_left_ != kSnapshotTicketBytes) {
     return fail(at + 4, "the flash ticket of item " + number(items_) + " has " +
-                            number(value_left_) + " bytes; allowed are " +
+                            number(value_left_) + " bytes; expected " +
                             number(kSnapshotTicketBytes));
   }
   if (key_bytes_ == 0 || key_bytes_ > kKeyBytesMax) {
     return fail(at + 1, "the key of item " + number(items_) + " has " + number(key_bytes_) +
-                            " bytes; allowed are 1 to " + number(kKeyBytesMax));
+                            " bytes; expected 1 to " + number(kKeyBytesMax));
   }
   if (value_left_ > kSnapshotValueBytesMax) {
     return fail(at + 4, "the value of item " + number(items_) + " has " + number(value_left_) +
-                            " bytes; allowed are up to " + number(kSnapshotValueBytesMax));
+                            " bytes; expected at most " + number(kSnapshotValueBytesMax));
   }
   const auto millis = get_number<std::uint16_t>(head.data() + 2);
   if (millis >= base::kMillisPerSecond) {
     return fail(at + 2, "the exptime of item " + number(items_) + " has " + number(millis) +
-                            " milliseconds; allowed are up to 999");
+                            " milliseconds; expected at most 999");
   }
   item_ =
       SnapshotItem{.key = {},
@@ -275,7 +275,8 @@ bool SnapshotReader::finish() {
   }
   if (phase_ != Phase::Done) {
     const std::uint64_t end = taken_bytes_ + piece_.size();
-    return fail(end, "the snapshot is cut off: it has " + number(end) + " bytes and no end");
+    return fail(end,
+                "the snapshot is truncated: it has " + number(end) + " bytes and no end block");
   }
   return true;
 }

@@ -147,7 +147,7 @@ def test_explain_follows_routes_in_the_file_of_a_ring_node(write):
                  "ring: {listen: '127.0.0.1:8102', dyn_listen: '127.0.0.1:8101', tokens: '0', servers: ['127.0.0.1:1:1']}\n"
                  "side: {protocol: redis, servers: ['127.0.0.1:2']}\n")
     assert pools_of(file, "a:1") == ["ring", "side"]  # The ring has a listener of its own.
-    assert run("explain", "-c", file, "b:1").stdout.count("  copy     127.0.0.1:8101") == 2
+    assert run("explain", "-c", file, "b:1").stdout.count("  replica  127.0.0.1:8101") == 2
 
 
 def test_show_prints_values_that_load_again(write):

@@ -28,12 +28,13 @@ constexpr std::string_view kExplainUsage =
     "Shows for each key the bytes that are hashed, the hash, the point on the ring and the "
     "backend.\n"
     "Keys follow `routes` to each pool that they can reach, unless --pool names a pool.\n"
-    "Files of nodes of a ring (Dynomite's): the nodes that have a copy of it.\n"
-    "  -           read keys from standard input, one a line\n"
+    "For the files of ring nodes (Dynomite's format), shows the nodes that hold the key's "
+    "replicas.\n"
+    "  -           read keys from standard input, one per line\n"
     "  --hex       keys are written in hexadecimal digits\n"
-    "  --tsv       one line a key: key in hex, hashed bytes in hex, hash in decimal, index of the\n"
-    "              server in the file from 0, its label, separated by tabs; - where there is none\n"
-    "              (of a ring: key, hashed bytes, place, nodes)\n"
+    "  --tsv       one line per key: key in hex, hashed bytes in hex, hash in decimal, index of\n"
+    "              the server in the file from 0, its label, separated by tabs; - for none\n"
+    "              (for a ring: key, hashed bytes, place, nodes)\n"
     "  --keys FILE count the keys of a file by backend\n";
 
 int digit_value(char digit) {

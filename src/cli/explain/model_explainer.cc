@@ -100,7 +100,7 @@ class PoolExplainer final : public KeyExplainer {
     if (placement_ == nullptr || !placement_->is_stable()) {
       fmt::print(out_, "  {}\n",
                  placement_ == nullptr ? "all of them in the embedded store"
-                                       : "each request chooses its backend anew");
+                                       : "each request picks a random backend");
       return;
     }
     const std::vector<placement::Placement::Share> shares = placement_->shares();

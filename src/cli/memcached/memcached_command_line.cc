@@ -428,7 +428,7 @@ bool Reader::take_suboption(std::string_view name, std::string_view value) {
 
 bool Reader::take_lua_files(std::string_view text) {
   if (!made_.lua_files.empty()) {
-    return refuse("-o proxy_config is there twice; put colons between several files");
+    return refuse("-o proxy_config is given twice; separate several files with colons");
   }
   made_.lua_files = config::split_script_files(text);
   return !made_.lua_files.empty() || refuse("-o proxy_config names no file");

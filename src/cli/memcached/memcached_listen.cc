@@ -225,7 +225,7 @@ base::Result<void> place_listeners(const ListenOptions& listen, MemcachedOptions
       usual_protocol = options.protocol;
     } else if (options.protocol == ClientProtocol::Binary) {
       return base::Error(base::ErrorCode::InvalidInput,
-                         "-B binary and -o proxy_config do not go together, unless an address of "
+                         "-B binary and -o proxy_config cannot be combined, unless an address of "
                          "-l begins with proto[proxy]:");
     } else {
       options.warnings.emplace_back("-B has no effect, because the scripts serve every listener");

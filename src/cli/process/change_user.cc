@@ -18,7 +18,7 @@ base::Result<void> change_user(const std::string& user) {
     return {};
   }
   if (setgroups(0, nullptr) != 0 || setgid(entry->pw_gid) != 0 || setuid(entry->pw_uid) != 0) {
-    return base::Error(base::ErrorCode::System, "cannot become user '" + user + "'");
+    return base::Error(base::ErrorCode::System, "cannot switch to user '" + user + "'");
   }
   return {};
 }

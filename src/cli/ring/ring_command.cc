@@ -26,10 +26,10 @@ constexpr std::string_view kSigns =
 constexpr std::size_t kTokensShown = 4;
 constexpr std::string_view kRingUsage =
     "usage: kvferry ring [--add SEED]... [--remove NODE]... FILE...\n"
-    "Shows the ring that the files of its nodes describe (one file a node, as Dynomite has them):\n"
-    "who has which part of the keys, where files disagree, and what a change would move.\n"
-    "  --add SEED     a node that joins, as dyn_seeds writes it: host:port:rack:datacenter:tokens\n"
-    "  --remove NODE  a node that leaves, by the address for its peers: host:port\n";
+    "Shows the ring that the files of its nodes describe (one Dynomite-style file per node):\n"
+    "which node owns which share of the keys, where files disagree, and what a change would move.\n"
+    "  --add SEED     a node that joins, in dyn_seeds form: host:port:rack:datacenter:tokens\n"
+    "  --remove NODE  a node that leaves, by its peer address: host:port\n";
 
 base::Result<std::shared_ptr<const Ring>> make_ring(const ring::RingSurvey& survey) {
   return Ring::make(survey.options, survey.nodes);
@@ -72,9 +72,9 @@ class RingPicture {
                count_text(ring_.racks().size(), "rack"),
                count_text(datacenters.size(), "datacenter"));
     for (const Ring::Datacenter& datacenter : datacenters) {
-      fmt::print(
-          out_, "\ndatacenter {}: {} of each key\n", datacenter.name,
-          datacenter.rack_count == 1 ? "1 copy" : fmt::format("{} copies", datacenter.rack_count));
+      fmt::print(out_, "\ndatacenter {}: {} of each key\n", datacenter.name,
+                 datacenter.rack_count == 1 ? "1 replica"
+                                            : fmt::format("{} replicas", datacenter.rack_count));
       for (std::uint32_t at = 0; at < datacenter.rack_count; ++at) {
         print_rack(datacenter.first_rack + at);
       }
@@ -121,15 +121,15 @@ class RingPicture {
 
 void print_moves(const Ring& before, const Ring& after, std::FILE* out) {
   const std::vector<ring::RingMove> moves = ring::find_moves(before, after);
-  fmt::print(out, "\nwhat the change moves, in parts of all keys:\n");
+  fmt::print(out, "\nwhat the change moves, as a share of all keys:\n");
   for (const ring::RingMove& move : moves) {
     const std::string rack = fmt::format("rack {} of {}", move.rack, move.datacenter);
     if (move.from.empty()) {
       fmt::print(out, "  {:>6.2f} %  {}, which is new: copied to {}\n", move.share * 100, rack,
                  move.to);
     } else if (move.to.empty()) {
-      fmt::print(out, "  {:>6.2f} %  {}, which is gone: the copy of {}\n", move.share * 100, rack,
-                 move.from);
+      fmt::print(out, "  {:>6.2f} %  {}, which is removed: the replica on {}\n", move.share * 100,
+                 rack, move.from);
     } else {
       fmt::print(out, "  {:>6.2f} %  {}: from {} to {}\n", move.share * 100, rack, move.from,
                  move.to);
@@ -145,10 +145,9 @@ bool change_nodes(const RingCommandOptions& options, std::vector<RingNode>& node
   for (const std::string& name : options.removed) {
     const auto node = std::ranges::find(nodes, name, &RingNode::name);
     if (node == nodes.end()) {
-      fmt::print(err,
-                 "kvferry ring: no node '{}' to remove; nodes are called by the address for "
-                 "their peers\n",
-                 name);
+      fmt::print(
+          err, "kvferry ring: no node '{}' to remove; name a node by its peer address, host:port\n",
+          name);
       return false;
     }
     nodes.erase(node);
@@ -198,7 +197,7 @@ class RingExplainer final : public KeyExplainer {
     fmt::print(out_, "  place    {}\n", place);
     for (const std::uint32_t owner : owners) {
       const RingNode& node = ring_->nodes()[owner];
-      fmt::print(out_, "  copy     {} (rack {} of {})\n", node.name, node.rack, node.datacenter);
+      fmt::print(out_, "  replica  {} (rack {} of {})\n", node.name, node.rack, node.datacenter);
     }
   }
 

@@ -18,7 +18,7 @@ inline constexpr std::string_view kRingOperatorUsage =
     "  repair     compares the node's versions with every peer, and copies what is newer\n"
     "  scrub      compares the content of the node's keys with the other replicas\n"
     "  leave      hands the node's keys over, and takes it out of the ring\n"
-    "  join       makes the node a member if it is none, and waits until it serves\n"
+    "  join       adds the node to the ring if necessary, and waits until it serves\n"
     "  force      ends a blocked recovery; acknowledged writes may be lost\n"
     "  remove     takes the unreachable member NODE, as status names it, out of the ring\n"
     "  --json     prints the node's report as JSON\n"

@@ -111,11 +111,11 @@ TEST_F(SnapshotFileTest, ReadingStopsWhenItIsTold) {
 
 TEST_F(SnapshotFileTest, WhatDoesNotFitIsNamedAndLeft) {
   folder_.write("snap", "hello");
-  EXPECT_EQ(refusal(),
-            "snapshot " + path() + ": byte 5: the snapshot is cut off: it has 5 bytes and no end");
+  EXPECT_EQ(refusal(), "snapshot " + path() +
+                           ": byte 5: the snapshot is truncated: it has 5 bytes and no end block");
   folder_.write("snap", std::string(50, 'x'));
   EXPECT_EQ(refusal(), "snapshot " + path() +
-                           ": byte 0: this is no snapshot of kvferry, which begins with KVFSNAP");
+                           ": byte 0: not a kvferry snapshot: it does not begin with KVFSNAP");
   EXPECT_TRUE(exists("snap"));
   fs::remove(path());
   fs::create_directory(path());

@@ -146,7 +146,7 @@ TEST_F(FlashSnapshot, Version3NeedsItsFirstBlockAndWholeTickets) {
   SnapshotWriter writer(sink, {.flash_identity = 1});
   writer.add({.key = "k", .marks = kSnapshotOnFlash});
   writer.finish();
-  EXPECT_EQ(error_of(sink.text), "the flash ticket of item 0 has 0 bytes; allowed are 24");
+  EXPECT_EQ(error_of(sink.text), "the flash ticket of item 0 has 0 bytes; expected 24");
 }
 
 TEST(FlashSnapshotFixture, Format3IsLoadedWithItsFlashFile) {

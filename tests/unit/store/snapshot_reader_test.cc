@@ -152,8 +152,8 @@ TEST(Snapshot, CutOffAnywhereIsRefused) {
   const std::string bytes = snapshot_of({{"key", "value"}, {"other", "text"}});
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     const Outcome outcome = read(bytes.substr(0, size));
-    EXPECT_EQ(outcome.error,
-              "the snapshot is cut off: it has " + std::to_string(size) + " bytes and no end");
+    EXPECT_EQ(outcome.error, "the snapshot is truncated: it has " + std::to_string(size) +
+                                 " bytes and no end block");
     EXPECT_EQ(outcome.at, size);
   }
 }
@@ -179,11 +179,11 @@ TEST(Snapshot, BlocksCannotChangePlacesOrBeLeftOut) {
   EXPECT_EQ(read(header() + block(SnapshotBlock::Items, 1, other) +
                  block(SnapshotBlock::Items, 0, item) + block(SnapshotBlock::End, 2, end))
                 .error,
-            "block 0 is damaged: its checksum does not fit");
+            "block 0 is damaged: its checksum does not match");
   EXPECT_EQ(
       read(header() + block(SnapshotBlock::Items, 0, item) + block(SnapshotBlock::End, 1, end))
           .error,
-      "the end says 2 items of 50 bytes; there were 1 of 25");
+      "the end block declares 2 items of 50 bytes; found 1 of 25");
 }
 
 TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
@@ -204,25 +204,25 @@ TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
     std::uint64_t at;
     std::string error;
   } cases[] = {
-      {std::string(100, 'x'), 0, "this is no snapshot of kvferry, which begins with KVFSNAP"},
+      {std::string(100, 'x'), 0, "not a kvferry snapshot: it does not begin with KVFSNAP"},
       {old, 8, "the snapshot has version 4; this program reads versions 1 to 3"},
-      {long_header, 12, "the header says that it has 41 bytes; allowed are 40"},
-      {header() + kind, 40, "block 0 is of kind 3; allowed are 1 (items) and 2 (the end)"},
-      {header() + huge, 44, "block 0 says that it has 262145 bytes; allowed are 1 to 262144"},
-      {header() + empty, 44, "block 0 says that it has 0 bytes; allowed are 1 to 262144"},
+      {long_header, 12, "the header declares 41 bytes; expected 40"},
+      {header() + kind, 40, "block 0 is of kind 3; expected 1 (items) or 2 (the end)"},
+      {header() + huge, 44, "block 0 declares 262145 bytes; expected 1 to 262144"},
+      {header() + empty, 44, "block 0 declares 0 bytes; expected 1 to 262144"},
       {header() + block(SnapshotBlock::End, 0, "x"), 44,
-       "block 0 says that it has 1 bytes; allowed are 16 to 16"},
+       "block 0 declares 1 bytes; expected 16 to 16"},
       {items(item_head(0, 1, 0).replace(2, 2, "\xe8\x03") + "k"), 58,
-       "the exptime of item 0 has 1000 milliseconds; allowed are up to 999"},
-      {items(item_head(16, 1, 0) + "k"), 56, "item 0 has marks that this program does not know"},
+       "the exptime of item 0 has 1000 milliseconds; expected at most 999"},
+      {items(item_head(16, 1, 0) + "k"), 56, "item 0 has unknown flags"},
       {items(item_head(0, 1, 0) + "k" + item_head(0, 0, 0)), 82,
-       "the key of item 1 has 0 bytes; allowed are 1 to 250"},
-      {items(item_head(0, 251, 0)), 57, "the key of item 0 has 251 bytes; allowed are 1 to 250"},
+       "the key of item 1 has 0 bytes; expected 1 to 250"},
+      {items(item_head(0, 251, 0)), 57, "the key of item 0 has 251 bytes; expected 1 to 250"},
       {items(item_head(0, 1, kSnapshotValueBytesMax + 1)), 60,
-       "the value of item 0 has 1073741825 bytes; allowed are up to 1073741824"},
+       "the value of item 0 has 1073741825 bytes; expected at most 1073741824"},
       {items(item_head(0, 9, 0)) + block(SnapshotBlock::End, 1, end_of(0, 24)), 96,
        "the snapshot ends within item 0"},
-      {snapshot_of({}) + "x", 72, "there are bytes behind the end of the snapshot"},
+      {snapshot_of({}) + "x", 72, "unexpected bytes after the end of the snapshot"},
   };
   for (const auto& each : cases) {
     const Outcome outcome = read(each.bytes);

@@ -236,7 +236,7 @@ TEST(MemcachedCommandLine, RefusesAndSaysWhy) {
       {{"-I", "1025m"}, "-I must be a size from 1k to 1024m"},
       {{"-m", "64", "-I", "33m"}, "at most half of -m"},
       {{"-D", ""}, "-D must be one character"},
-      {{"-B", "binary", "-o", "proxy_config=a"}, "do not go together"},
+      {{"-B", "binary", "-o", "proxy_config=a"}, "cannot be combined"},
       {{"-B", "x"}, "-B must be auto"},
       {{"-S", "-B", "ascii"}, "-S needs the binary protocol"},
       {{"-Z"}, "-o ssl_chain_cert=FILE"},
