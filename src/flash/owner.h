@@ -1,11 +1,11 @@
-// Owner: a store, as the log's writer thread sees it. Owners: the stores that share one log.
+// Owner is the interface through which the log's writer thread uses a store. Owners lists the
+// stores that share one log.
 //
 // A value moves in two phases. The owner copies it into a batch and keeps it in memory. After the
 // write, the owner replaces it with a stub if it is still the same. Reads therefore never need the
 // write buffer, and a failed write loses nothing.
 //
-// Threads: The writer thread calls an owner while it holds Owners::mutex, and does no I/O
-// meanwhile.
+// Threads: The writer thread calls an owner under Owners::mutex, and does no I/O meanwhile.
 #pragma once
 
 #include <cstddef>

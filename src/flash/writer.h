@@ -1,8 +1,8 @@
-// Writer: the thread that does all writing. Each round compacts, and then moves one batch of
+// Writer is the thread that does all writing. Each round compacts, and then moves one batch of
 // values.
 //
-// Locks are taken in this order: round_mutex_, Owners::mutex, a shard, then mutex_ or the page
-// table. Threads: Any.
+// Lock order: round_mutex_, Owners::mutex, a shard, then mutex_ or the page table.
+// Threads: any.
 #pragma once
 
 #include <atomic>

@@ -1,5 +1,5 @@
-// Hub: what the workers and the control thread share for sampling: the settings, the key tracker
-// and the span queues.
+// Hub holds the sampling state that the workers and the control thread share: the settings, the key
+// tracker and the span queues.
 //
 // Lifetime: It outlives the workers.
 // Threads:  any. Workers use it when they adopt a plan, not for each request.

@@ -1,6 +1,6 @@
 // AddressPattern: selects servers by host, by host and port, or by network.
 //
-// Threads: a value; control thread, because it allocates.
+// Threads: any, but it allocates and does not belong on the request path.
 #pragma once
 
 #include <array>

@@ -1,5 +1,5 @@
-// Hashes that read a key in words: MurmurHash2, MurmurHash3, Hsieh's SuperFastHash and Jenkins'
-// lookup3, with the start values that twemproxy and Dynomite use.
+// These hashes read a key in words: MurmurHash2, MurmurHash3, Hsieh's SuperFastHash and Jenkins'
+// lookup3. They use the seeds of twemproxy and Dynomite.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace kvferry::placement {
 
-/// MurmurHash2 with twemproxy's start value. Inline, because it is a common choice on the hot path.
+/// MurmurHash2 with twemproxy's seed. It is inline because many pools use it for every request.
 inline std::uint32_t hash_murmur(std::string_view key) noexcept {
   constexpr std::uint32_t kMultiplier = 0x5bd1e995U;
   const auto size = static_cast<std::uint32_t>(key.size());
@@ -36,18 +36,18 @@ inline std::uint32_t hash_murmur(std::string_view key) noexcept {
 /// The seed of Dynomite's rewrite for all forms of MurmurHash3.
 inline constexpr std::uint32_t kMurmur3Seed = 0xc0a1e5ceU;
 
-/// The first two words of MurmurHash3 x86_128, the first one in the low half.
+/// Returns the first two words of MurmurHash3 x86_128, with the first in the low half.
 std::uint64_t hash_murmur3_pair(std::string_view key) noexcept;
 
-/// The first word of it.
+/// Returns the first word of MurmurHash3 x86_128.
 inline std::uint32_t hash_murmur3(std::string_view key) noexcept {
   return static_cast<std::uint32_t>(hash_murmur3_pair(key));
 }
 
-/// SuperFastHash with start value 0; of the tail bytes the third has the sign, a single one never.
+/// SuperFastHash with seed 0. `sign` applies only to the last byte of a three-byte tail.
 std::uint32_t hash_hsieh(std::string_view key, ByteSign sign = ByteSign::Signed) noexcept;
 
-/// Result c of lookup3's hashlittle with start value 13.
+/// Returns the result `c` of lookup3's hashlittle() with seed 13.
 std::uint32_t hash_jenkins(std::string_view key) noexcept;
 
 }  // namespace kvferry::placement

@@ -1,8 +1,7 @@
-// Hashes that take a key byte by byte: the FNV family and Jenkins' one-at-a-time.
+// These hashes read a key byte by byte: the FNV family and Jenkins' one-at-a-time.
 //
-// Twemproxy reads keys as signed characters, so a byte above 0x7f is sign-extended to the width of
-// the register before it is mixed in. Keys of other than plain ASCII land elsewhere without this.
-// Dynomite does so for one-at-a-time only; the others come in both forms.
+// twemproxy sign-extends bytes above 0x7f, which affects where non-ASCII keys are placed. Dynomite
+// does so only for one-at-a-time, so the FNV hashes have a signed and an unsigned form.
 #pragma once
 
 #include <cstdint>
@@ -15,15 +14,13 @@ inline constexpr std::uint64_t kFnv64Prime = 0x100000001b3U;
 inline constexpr std::uint32_t kFnv32Offset = 0x811c9dc5U;
 inline constexpr std::uint32_t kFnv32Prime = 0x01000193U;
 
-/// How a program reads the bytes of a key: as twemproxy does, or as Dynomite.
+/// How the bytes of a key are read: signed as in twemproxy, or unsigned as in Dynomite.
 enum class ByteSign : std::uint8_t { Signed, Unsigned };
 
-/// The byte as twemproxy sees it: signed, widened to 64 bits.
 constexpr std::uint64_t signed_byte64(char byte) noexcept {
   return static_cast<std::uint64_t>(static_cast<std::int64_t>(static_cast<signed char>(byte)));
 }
 
-/// The byte as twemproxy sees it: signed, widened to 32 bits.
 inline std::uint32_t signed_byte32(char byte) noexcept {
   return static_cast<std::uint32_t>(static_cast<std::int32_t>(static_cast<signed char>(byte)));
 }
@@ -57,8 +54,8 @@ std::uint32_t hash_fnv1_64(std::string_view key) noexcept {
   return static_cast<std::uint32_t>(hash);
 }
 
-/// Despite its name a 32-bit hash: twemproxy and libmemcached keep only the low halves of the
-/// 64-bit constants.
+/// This is a 32-bit hash despite its name, because twemproxy and libmemcached keep only the low
+/// halves of the 64-bit constants.
 template <ByteSign Sign = ByteSign::Signed>
 std::uint32_t hash_fnv1a_64(std::string_view key) noexcept {
   constexpr auto kPrime = static_cast<std::uint32_t>(kFnv64Prime);

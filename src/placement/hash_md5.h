@@ -1,7 +1,5 @@
-// MD5 (RFC 1321) of short texts, for placement only.
-//
-// Ours, because hashing a key must not allocate, and the contexts of crypto libraries do. MD5 is
-// broken as a signature; here it only spreads keys and points as other proxies spread them.
+// This is MD5 (RFC 1321) for placing keys and ring points as other proxies do. It must not be used
+// for security. Crypto libraries allocate a context, which hashing a key must not do.
 #pragma once
 
 #include <array>
@@ -15,7 +13,7 @@ using Md5Words = std::array<std::uint32_t, 4>;
 
 Md5Words md5_words(std::string_view text) noexcept;
 
-/// First word of the digest: the hash `md5` of keys.
+/// Returns the first word of the digest, which is the key hash `md5`.
 inline std::uint32_t hash_md5(std::string_view key) noexcept {
   return md5_words(key)[0];
 }

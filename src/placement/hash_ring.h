@@ -1,17 +1,17 @@
-// Points on a circle of 2^32 numbers; each belongs to an owner, and so does the arc that ends in
-// it.
+// HashRing is a consistent-hash ring over 32 bits. Each point's owner gets the arc that ends there.
 //
-// A look-up is on the path of every request, so it does not search: a table on the top bits of the
-// hash names the first point that can be the answer, and with two to four table entries a point the
-// answer is nearly always that point or the next one.
+// Every request does a lookup, so there is no binary search. A table indexed by the top bits of the
+// hash gives the first candidate point. It has two to four entries per point, so the result is
+// nearly always that point or the next.
 //
 //   first_   | 0 | 0 | 1 | 3 | ...        one entry for each equal slice of the circle
 //              |       |   |
 //   points_  | p0 |  p1 | p2 | p3 | ... | 2^32 - 1, owner of p0 |
 //
-// The last entry of points_ is no point: it ends every walk, and wraps the circle around.
+// The last entry of points_ is a sentinel, which ends every scan and wraps around to the first
+// point.
 //
-// Threads:   immutable after construction.
+// Threads: any, because it is immutable after construction.
 #pragma once
 
 #include <cstddef>
@@ -30,16 +30,16 @@ class HashRing {
     friend bool operator==(const Point&, const Point&) = default;
   };
 
-  /// A ring without points; owner_of must not be called.
+  /// Creates an empty ring, on which owner_of() must not be called.
   HashRing() = default;
 
-  /// Sorts `points`; of equal ones the first given is found.
+  /// Sorts `points`. Among equal points, lookups find the one that was given first.
   explicit HashRing(std::vector<Point> points);
 
   bool empty() const noexcept { return points_.empty(); }
   std::span<const Point> points() const noexcept;
 
-  /// Owner of the first point that is not before `hash`; past the last point, of the first one.
+  /// Returns the owner of the first point at or after `hash`, wrapping around at the end.
   std::uint32_t owner_of(std::uint32_t hash) const noexcept {
     const Point* point = points_.data() + first_[hash >> shift_];
     point += static_cast<std::ptrdiff_t>(point->value < hash);
@@ -49,15 +49,15 @@ class HashRing {
     return point->owner;
   }
 
-  /// The same point itself, for people. Needs a ring with points.
+  /// Returns the point that owner_of() uses. The ring must not be empty.
   Point point_at(std::uint32_t hash) const noexcept;
 
-  /// How much of the circle each owner in [0, owner_count) has; the parts add up to 1.
+  /// Returns the share of the ring of each owner below `owner_count`. The shares add up to 1.
   std::vector<double> arcs(std::size_t owner_count) const;
 
  private:
-  std::vector<Point> points_;         // Sorted, and the end mark.
-  std::vector<std::uint32_t> first_;  // Index of the first point of a slice or after it.
+  std::vector<Point> points_;         // Sorted, followed by the sentinel.
+  std::vector<std::uint32_t> first_;  // For each slice, the first point in or after it.
   int shift_ = 31;
 };
 

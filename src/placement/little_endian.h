@@ -1,7 +1,5 @@
-// Reads of little-endian words from the bytes of a key.
-//
-// The published hashes that read several bytes at once are defined on little-endian machines, so
-// these give the same words on every machine. Callers check that the bytes are there.
+// These functions read little-endian words from a key, so that hashes are the same on every CPU.
+// The caller must ensure that the bytes exist.
 #pragma once
 
 #include <bit>

@@ -1,27 +1,24 @@
-// Which server of a pool a key belongs to.
+// Placement maps each key of a pool to a server.
 //
-// A Placement is made from the pool's options, its servers and which of them are live, and never
-// changes after that: a server that goes down or comes back makes a new one, on the control thread,
-// and workers take it over as a snapshot. So a look-up has no lock, and reads a few cache lines.
-//
-// A key takes three steps, each in files of its own:
+// It is built from the pool's options, its servers and their liveness, and is immutable. When a
+// server goes down or returns, the control thread builds a new one and sends it to the workers, so
+// lookups take no lock. A returned index is a position in the original list of servers.
 //
 //   key --filter--> hashed part --hash--> number --distribution--> server
-//       key_hash            key_hash, hash_*      hash_ring (ketama), spread_hash (jump,
-//       rendezvous),
-//                                                 here (modula, random)
 //
-// Everything that twemproxy has is bit-exact with twemproxy 0.5.0, and that decides odd details:
-// - Servers are sorted by length and then bytes of their names before anything is counted, so the
-//   order in the file does not matter. Jump has no twin there and keeps the order of the file, as
-//   do modula under the hashes crc16_slot and atol, which are predixy's.
-// - Servers that are not live leave the computation, their weights and their number included.
-// - One live server is selected without hashing; of none, nothing is selected.
+// key_hash.h has the filters and hashes, hash_ring.h has ketama, and spread_hash.h has jump and
+// rendezvous. Modula and random are implemented here.
 //
-// Indexes that come out are positions in the list of servers that went in.
+// Every option that twemproxy 0.5.0 has gives the same placement as there, which explains these
+// rules:
+// - Servers are sorted by the length and then the bytes of their names, so their order in the file
+//   does not matter. Jump keeps the file's order, as does modula with predixy's hashes crc16_slot
+//   and atol.
+// - Servers that are not live count towards neither the total weight nor the number of servers.
+// - A single live server is selected without hashing.
 //
-// Errors:    make() refuses options that cannot be served; everything else cannot fail.
-// Threads:   select() and explain() from any thread; make() and shares() allocate.
+// Errors: only make() can fail, on unsupported options.
+// Threads: any thread may call select() and explain(). make() and shares() allocate.
 #pragma once
 
 #include <cstdint>
@@ -42,35 +39,35 @@
 
 namespace kvferry::placement {
 
-/// Instead of an index: no server is live, or (explain only) every request chooses anew.
+/// Means that no server is live or, from explain(), that each request picks a random one.
 inline constexpr std::uint32_t kNoServer = std::numeric_limits<std::uint32_t>::max();
 
-/// All points of one ring; more are refused.
+/// make() refuses a ring with more points than this.
 inline constexpr std::uint64_t kRingPointsMax = std::uint64_t{1} << 24;
 
 class Placement {
  public:
-  /// How a key was placed, for people.
+  /// Describes how a key was placed, for `kvferry explain`.
   struct Explained {
     std::string_view hashed_part;  // View into the key.
-    std::uint64_t hash = 0;        // Of the hashed part, even when the placement does not need it.
+    std::uint64_t hash = 0;        // Set even if the placement does not use it.
     std::optional<std::uint32_t> ring_point;
     std::uint32_t index = kNoServer;
-    std::string reason;  // Half a sentence, without a full stop.
+    std::string reason;  // A phrase without a final period.
   };
 
-  /// What one server gets. Fractions are of all keys.
+  /// One server's share, as fractions of all keys.
   struct Share {
     std::uint64_t points = 0;  // Ring points, or slots of modula.
-    double expected = 0;       // What its weight asks for.
-    double actual = 0;         // What the distribution gives on average.
+    double expected = 0;       // According to its weight.
+    double actual = 0;         // According to the distribution, on average.
   };
 
-  /// What becomes of keys whose server is not live.
+  /// Selects where the keys of a server go while it is not live.
   enum class Absent : std::uint8_t {
     LeftOut,    // Keys are placed as if it did not exist.
     Succeeded,  // They go to the next live server, and all other keys stay where they are.
-    Vacant,     // They have none (kNoServer), and all other keys stay where they are.
+    Vacant,     // They get kNoServer, and all other keys stay where they are.
   };
 
   /// `is_live` has one entry for each server. An empty list of servers is allowed.
@@ -89,27 +86,27 @@ class Placement {
     return shard == kUnassigned ? kNoServer : shard;
   }
 
-  /// Index of the server of `key`, or kNoServer. `random_state` is any number that the worker keeps
-  /// between calls; only random reads and changes it.
+  /// Returns the index of the server of `key`, or kNoServer. Only the random distribution uses
+  /// `random_state`, which is any number that the worker keeps between calls.
   std::uint32_t select(std::string_view key, std::uint64_t& random_state) const noexcept;
 
   /// Sets `indexes[i]` to select() of `words[i * stride]`, which is faster than one call per key.
   void select_each(std::span<const std::string_view> words, std::size_t stride,
                    std::span<std::uint32_t> indexes, std::uint64_t& random_state) const noexcept;
 
-  /// Whether the key decides: false for random.
+  /// Returns whether a key always gets the same server, which is false only for random.
   bool is_stable() const noexcept { return rule_ != Rule::Random; }
 
-  /// What of `key` decides; a view into it.
+  /// Returns the part of `key` that is hashed.
   std::string_view hashed_part(std::string_view key) const noexcept { return part_of(key); }
 
   Explained explain(std::string_view key) const;
 
-  /// One entry for each server, in the order of the list; zeros for those that are not live.
+  /// Returns one entry for each server in list order, with zeros for servers that are not live.
   std::vector<Share> shares() const;
 
  private:
-  /// What is left to do for a key once the live servers are known.
+  /// The lookup method, which depends on the distribution and the number of live servers.
   enum class Rule : std::uint8_t {
     Nothing,
     OnlyOne,
@@ -124,7 +121,7 @@ class Placement {
 
   struct LiveServer {
     const ServerOptions* options = nullptr;
-    std::string name;  // What sorts it.
+    std::string name;  // The sort key.
     std::uint32_t index = 0;
   };
 
@@ -153,9 +150,9 @@ class Placement {
   Rendezvous rendezvous_;
   // Live servers: in the order of the file for jump and predixy's modula, else by name.
   std::vector<std::uint32_t> order_;
-  std::vector<std::uint32_t> weights_;  // Beside order_.
+  std::vector<std::uint32_t> weights_;  // Parallel to order_.
   std::vector<std::uint64_t>
-      slots_end_;                     // Beside order_: modula gives a server the slots up to it.
+      slots_end_;                     // Parallel to order_: the end of each server's modula slots.
   std::vector<std::uint32_t> slots_;  // Owner of each slot when there are few; else empty.
   std::vector<std::uint16_t> cluster_slots_;  // The shard of each slot of a Redis Cluster.
   std::uint64_t slot_count_ = 0;

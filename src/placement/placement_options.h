@@ -6,7 +6,7 @@
 
 namespace kvferry::placement {
 
-/// Key hashes: twemproxy's twelve, then ours.
+/// The key hashes. The first twelve are twemproxy's.
 enum class HashKind : std::uint8_t {
   OneAtATime,
   Md5,
@@ -36,31 +36,30 @@ enum class DistributionKind : std::uint8_t {
   RingMemcached
 };
 
-/// Which text makes the points of a server without a name on the ketama ring.
+/// Selects the text from which an unnamed server's ketama points are computed.
 enum class KetamaNaming : std::uint8_t {
   Twemproxy,     // host:port, host alone when the port is 11211.
   Libmemcached,  // host:port-<k>, host-<k> for port 11211; points per hash as libmemcached's
                  // (un)weighted ketama makes them.
 };
 
-/// Which bytes of a key are hashed; hash_tag is the filter's text. HashTag is twemproxy's rule; the
-/// others are those of memcached's built-in proxy (placement/key_hash.h).
+/// Selects the bytes of a key that are hashed, with `hash_tag` as the parameter. HashTag is
+/// twemproxy's rule, and the others come from memcached's built-in proxy (see key_hash.h).
 enum class KeyFilter : std::uint8_t { HashTag, MemcachedTags, MemcachedStop };
 
-/// Which text makes the points of a server on the ring of memcached's built-in proxy.
+/// Selects the text from which a server's points on the RingMemcached ring are computed.
 enum class RingNaming : std::uint8_t { Default, Ketama, Twemproxy, Evcache };
 
 struct PlacementOptions {
   HashKind hash = HashKind::Fnv1a_64;
   DistributionKind distribution = DistributionKind::Ketama;
   KetamaNaming naming = KetamaNaming::Twemproxy;
-  std::string hash_tag;  // Empty, or exactly two bytes; two to five for MemcachedStop.
-  bool weights_given =
-      true;  // False: no entry of the file has a weight (libmemcached's weight-less points).
+  std::string hash_tag;       // Empty, or exactly two bytes; two to five for MemcachedStop.
+  bool weights_given = true;  // If false, libmemcached naming uses unweighted ketama.
   KeyFilter filter = KeyFilter::HashTag;
-  std::uint64_t hash_seed = 0;                   // Of HashKind::Xxh3 only.
-  RingNaming ring_naming = RingNaming::Default;  // Of RingMemcached only, as is the next.
-  std::uint32_t ring_points = 160;               // Points per server.
+  std::uint64_t hash_seed = 0;                   // Only for HashKind::Xxh3.
+  RingNaming ring_naming = RingNaming::Default;  // Only for RingMemcached.
+  std::uint32_t ring_points = 160;               // Per server, only for RingMemcached.
 
   friend bool operator==(const PlacementOptions&, const PlacementOptions&) = default;
 };

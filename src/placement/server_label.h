@@ -1,6 +1,6 @@
-// Texts that stand for a server: in statistics and logs, and on the ring.
+// These functions return the names of a server in statistics, in logs and on the hash ring.
 //
-// Threads:   pure functions; control thread, as they allocate.
+// Threads: any, but they allocate and do not belong on the request path.
 #pragma once
 
 #include <cstdint>
@@ -11,23 +11,22 @@
 
 namespace kvferry::placement {
 
-/// Port that texts leave out, so that rings agree with those of old memcached clients.
+/// Labels omit this port, so that rings match those of old memcached clients.
 inline constexpr std::uint16_t kPortLeftOut = 11211;
 
-/// What people read: the name; without one host:port, the host alone when the port is 11211, or the
-/// path of a Unix socket. Twemproxy's statistics use the same words.
+/// Returns the display name, as in twemproxy's statistics: the configured name, or else host:port
+/// (only the host for port 11211) or the path of a Unix socket.
 std::string label_of(const ServerOptions& server);
 
-/// What twemproxy sorts servers by and makes points from: as label_of, but the path of an unnamed
-/// Unix socket is followed by a colon.
+/// Returns the text by which twemproxy sorts servers and computes points. It equals label_of(),
+/// except that a colon follows the path of an unnamed Unix socket.
 std::string point_label_of(const ServerOptions& server);
 
-/// Libmemcached's text for the same: the path of an unnamed Unix socket is followed by ":0", as it
-/// prints port 0.
+/// Returns libmemcached's equivalent, in which ":0" follows the path of an unnamed Unix socket.
 std::string libmemcached_label_of(const ServerOptions& server);
 
-/// Text of memcached's proxy, which knows no names: host and port as given, in the form of
-/// `naming`.
+/// Returns the text that memcached's proxy hashes: host and port in the form `naming`, never a
+/// name.
 std::string memcached_ring_label_of(const ServerOptions& server, RingNaming naming);
 
 /// Sets label and point_label from the other members.

@@ -15,9 +15,9 @@ struct ServerOptions {
   std::uint16_t port = 0;  // 0 for a Unix socket.
   std::uint32_t weight = 1;
   std::string name;         // As given; empty when the file names none.
-  std::string label;        // What people read in stats, logs and explain: the name, or host:port.
-  std::string point_label;  // What ketama points are made from.
-  std::uint32_t line = 0;   // Where the file says so.
+  std::string label;        // The display name in statistics and logs: the name, or host:port.
+  std::string point_label;  // The input for ketama points.
+  std::uint32_t line = 0;   // Its line in the configuration file.
   bool is_unix = false;
   Discovery discovery = Discovery::None;
   std::string zone{};  // Empty if it is unknown.

@@ -1,6 +1,6 @@
-// Distributions that compute a server from the hash without a table of points: jump and rendezvous.
+// Jump and rendezvous hashing compute a server from a key's hash without a table of points.
 //
-// Threads:   immutable after construction; nothing here allocates after that.
+// Threads: any. Nothing changes or allocates after construction.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@
 
 namespace kvferry::placement {
 
-/// Jump consistent hash: bucket in [0, buckets) of a 64-bit `hash`. `buckets` is at least 1.
-/// The quotient is computed in doubles, as memcached's proxy and the paper's authors do.
+/// Returns the jump consistent hash bucket, which is below `buckets`. That must be at least 1. The
+/// quotient is computed in doubles, as in memcached's proxy and the original paper.
 inline std::uint32_t jump_bucket(std::uint64_t hash, std::uint32_t buckets) noexcept {
   constexpr std::uint64_t kMultiplier = 2862933555777941757U;
   constexpr double kTwoTo31 = 2147483648.0;
@@ -34,8 +34,7 @@ class Rendezvous {
     std::uint32_t index = 0;
   };
 
-  /// `servers` in the order in which equal scores are decided: the first wins. At least one when
-  /// index_of is called.
+  /// The earlier server wins a tie. index_of() requires at least one server.
   explicit Rendezvous(std::vector<Server> servers);
   Rendezvous() = default;
 

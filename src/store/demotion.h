@@ -11,10 +11,10 @@ namespace kvferry::store {
 
 struct DemotionScan {
   base::Instant now{};
-  std::optional<std::uint32_t> age_seconds{};  // Values that were idle for so long move anyway.
-  std::size_t room_bytes = 0;                  // What the next key and value together may have.
+  std::optional<std::uint32_t> age_seconds{};  // Values idle for this long always move.
+  std::size_t room_bytes = 0;                  // The size limit for the next key and value.
   std::size_t wanted_bytes = 0;                // The memory that is still to be freed.
-  std::size_t records = 0;                     // Those that the search has looked at.
+  std::size_t records = 0;                     // The number of records examined.
   bool is_done = false;
   bool is_out_of_room = false;
 };

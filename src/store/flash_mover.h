@@ -1,5 +1,5 @@
-// FlashMover: a store's side of its flash log. It offers values to the log's thread, and answers
-// the questions of compaction.
+// FlashMover connects a store to its flash log. It offers values to the log's thread, and tells
+// compaction which entries are live.
 //
 // Each step locks one shard for one item. The pieces of a large value are copied without the lock,
 // and stay pinned until the batch ends, so that a commit can tell that the value is still the same.

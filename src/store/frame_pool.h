@@ -1,8 +1,9 @@
-// Frames: the pieces of memory that everything in the store is made of.
+// FramePool allocates frames, the fixed-size blocks that hold all of the store's data.
 //
-// A frame is kFrameBytes long and aligned to that, so whatever lies in it finds the frame's header
-// by masking its own address. Frames are cut from larger mappings; a frame that is given back loses
-// its pages to the system at once and keeps its address for the next user.
+// A frame is aligned to its size, so masking any address in it gives its header. Frames are cut
+// from larger mappings. Releasing a frame returns its pages to the system at once, and keeps its
+// address for reuse.
+//
 // Threads: any.
 #pragma once
 
@@ -14,7 +15,7 @@
 namespace kvferry::store {
 
 inline constexpr std::size_t kFrameBytes = std::size_t{64} * 1024;
-/// What one mapping covers: a huge page on most systems.
+/// The size of one mapping, which is a huge page on most systems.
 inline constexpr std::size_t kExtentBytes = std::size_t{2} * 1024 * 1024;
 static_assert(kExtentBytes % kFrameBytes == 0);
 
@@ -23,12 +24,11 @@ class FramePool {
   FramePool() = default;
   FramePool(const FramePool&) = delete;
   FramePool& operator=(const FramePool&) = delete;
-  /// Every byte of every frame goes back to the system, whoever still holds it.
+  /// Unmaps all frames, including those that are still in use.
   ~FramePool();
 
-  /// A frame of unspecified content, or null when the system gives no more memory.
+  /// Returns an uninitialised frame, or null if the system has no memory.
   void* acquire() noexcept;
-  /// Gives the pages of `frame` back to the system.
   void release(void* frame) noexcept;
 
  private:
@@ -39,7 +39,7 @@ class FramePool {
   std::vector<void*> extents_;  // What to unmap at the end.
 };
 
-/// Start of the frame in which `address` lies.
+/// Returns the start of the frame that contains `address`.
 inline void* frame_of(const void* address) noexcept {
   // NOLINTNEXTLINE(performance-no-int-to-ptr): frames are aligned to their size
   return reinterpret_cast<void*>(reinterpret_cast<std::uintptr_t>(address) & ~(kFrameBytes - 1));

@@ -1,9 +1,10 @@
-// Fingerprints of items that were evicted lately, so that an item which comes back soon is not
-// taken for a new one.
+// Ghost is the ghost queue of S3-FIFO. It keeps fingerprints of recently evicted keys, so that a
+// key that returns soon goes straight to the main queue.
 //
-// A direct-mapped table: a newer fingerprint overwrites an older one in its place, which forgets at
-// about the rate of the evictions. A false match costs nothing but a place in the main queue.
-// Threads: guarded by the lock of the shard.
+// The table is direct-mapped: a new fingerprint overwrites an old one, so entries are forgotten at
+// about the rate of evictions. A false match only wastes a place in the main queue.
+//
+// Threads: the caller holds the shard's lock.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +21,7 @@ class Ghost {
   explicit Ghost(std::size_t places) : prints_(std::max<std::size_t>(places, 1)) {}
 
   void add(const Key& key) noexcept { place_of(key) = print_of(key); }
-  /// Whether `key` was evicted lately; forgets it.
+  /// Returns whether `key` was evicted recently, and forgets it.
   bool take(const Key& key) noexcept {
     std::uint16_t& place = place_of(key);
     if (place != print_of(key)) {
@@ -36,7 +37,7 @@ class Ghost {
   static std::uint16_t print_of(const Key& key) noexcept {
     return static_cast<std::uint16_t>(key.hash >> 32) | 1;
   }
-  /// By the bits of the hash that the print has not.
+  /// Uses bits of the hash that are not in the fingerprint.
   std::uint16_t& place_of(const Key& key) noexcept {
     const std::uint64_t low = key.hash & 0xffffffff;
     return prints_[static_cast<std::size_t>(low * prints_.size() >> 32)];

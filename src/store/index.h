@@ -1,19 +1,19 @@
-// Index of a shard: from a key to its record, 6 bytes a slot, by linear hashing.
+// Index maps the keys of a shard to their records, by linear hashing with 6 bytes per slot.
 //
-// Buckets are one cache line: ten slots and a link to an overflow bucket. When there are more items
-// than slots in the buckets proper, an insertion splits the one bucket whose turn it is, so there
-// is no rehash pause and no second table. A slot is a place (segment_table.h) and a word
+// A bucket is one cache line, with ten slots and a link to an overflow bucket. When the items
+// outnumber the slots of the primary buckets, an insertion splits the next bucket, so there is no
+// rehash pause and no second table. A slot consists of a Place (segment_table.h) and this word:
 //
 //   15         3      2    1    0
 //   +----------+-------+------+
 //   | tag      | spare | uses |
 //   +----------+-------+------+
 //
-// The tag is 13 bits of the hash. The uses (0..3) are what eviction goes by; they lie here so that
-// a read does not have to write into the record for them.
+// The tag is 13 bits of the hash. The use count (0 to 3) drives eviction. It is stored here so that
+// a read need not update it in the record.
 //
-// Memory:    frames that add_frame() brings; never given back while the index lives.
-// Threads:   guarded by the lock of the shard.
+// Memory: the owner supplies frames through add_frame(). The index never gives one back.
+// Threads: the caller holds the shard's lock.
 #pragma once
 
 #include <array>
@@ -41,7 +41,7 @@ struct alignas(64) IndexBucket {
   std::array<std::uint16_t, kSlots> words{};
   std::uint32_t overflow = 0;  // Number of the next bucket of the chain, plus one; 0: none.
 
-  /// Of a key, in the bits where the words have theirs.
+  /// Returns the key's tag, shifted to its position in a slot's word.
   static std::uint16_t tag_of(const Key& key) noexcept {
     return static_cast<std::uint16_t>(key.tag() << kTagShift);
   }
@@ -55,8 +55,7 @@ struct alignas(64) IndexBucket {
 };
 static_assert(sizeof(IndexBucket) == 64);
 
-/// Where the index has an item, with its record; empty when there is none. Good until the index
-/// changes.
+/// Refers to an item's index entry and record, or is empty. It is valid until the index changes.
 class Slot {
  public:
   Slot() = default;
@@ -91,30 +90,28 @@ class Index {
   Index(const Index&) = delete;
   Index& operator=(const Index&) = delete;
 
-  /// Whether insertions want another frame. They go on without one for a while (longer chains),
-  /// until can_insert() is false.
+  /// Returns whether the owner should call add_frame(). Until then, insertions make longer chains,
+  /// and they may continue while can_insert() is true.
   bool wants_frame() const noexcept;
   bool can_insert() const noexcept { return !buckets_.empty() && spare_count_ > 0; }
   void add_frame(void* frame);
 
-  /// The slot of `key`, or an empty one.
+  /// Returns the slot of `key`, or an empty slot.
   Slot find(const Key& key) noexcept;
   /// Prefetches what find() reads after `step` dependent loads: first the bucket of `key`, then the
   /// record or the next bucket of the chain. Returns whether there is a further step.
   bool prefetch(const Key& key, unsigned step) const noexcept;
-  /// The slot that holds `record`, which has `key` and is in the index.
+  /// Returns the slot of `record`, which must have `key` and be in the index.
   Slot find_record(const Key& key, Record& record) noexcept;
-  /// Adds a record whose key is not there. Needs can_insert(). Slots found before are no longer
-  /// valid.
+  /// Adds a record, and invalidates all slots. `key` must be absent, and can_insert() must be true.
   Slot insert(const Key& key, Record& record) noexcept;
-  /// Puts another record with the same key in its place; the uses stay.
+  /// Points `slot` at another record with the same key, and keeps its use count.
   void set_record(Slot& slot, Record& record) noexcept;
   /// Removes `slot`, which holds a record with `key`. Other slots of its bucket may move.
   void erase(const Key& key, const Slot& slot) noexcept;
 
-  /// Calls `visit` with each record of bucket `number`, which is below bucket_count(); it may
-  /// change nothing. An item is in one bucket; when buckets are split in between it may be met
-  /// twice.
+  /// Calls `visit`, which must change nothing, for each record of bucket `number`. That must be
+  /// below bucket_count(). A scan of all buckets may see an item twice if a split intervenes.
   template <typename Visit>
   void for_each_in(std::size_t number, const Visit& visit) noexcept {
     for (IndexBucket* bucket = &bucket_at(number); bucket != nullptr; bucket = next_of(*bucket)) {
@@ -134,9 +131,9 @@ class Index {
   static constexpr std::size_t kBucketsPerFrame = kFrameBytes / sizeof(IndexBucket);
   /// Buckets of an empty index; a power of two.
   static constexpr std::size_t kBucketsMin = 64;
-  /// Items for each ten slots of the buckets proper at which buckets are split. A bucket whose turn
-  /// is still to come holds up to twice that, so the last ones have an overflow bucket, which is
-  /// what the memory goes for: 9 bytes an item at 10, where 8.5 takes 9.6 and 12 takes 8.7.
+  /// The load, in items per ten primary slots, above which buckets are split. A bucket that is not
+  /// yet split holds up to twice that, and may need an overflow bucket. The index takes 9 bytes per
+  /// item at a load of 10, 9.6 bytes at 8.5, and 8.7 bytes at 12.
   static constexpr std::size_t kLoadMaxTenths = 10;
   /// Below this many spare overflow buckets another frame is wanted.
   static constexpr std::size_t kSparesLow = 16;
@@ -169,13 +166,13 @@ class Index {
   void release_spare(std::uint32_t link) noexcept;
 
   const SegmentTable& segments_;
-  Frames buckets_;                 // One entry a frame of buckets proper.
-  Frames overflows_;               // One entry a frame of overflow buckets.
+  Frames buckets_;                 // The frames of primary buckets.
+  Frames overflows_;               // The frames of overflow buckets.
   std::size_t bucket_count_ = 0;   // Buckets in use: level_buckets_ + split_at_.
   std::size_t level_buckets_ = 0;  // Power of two; buckets before split_at_ are already split.
   std::size_t split_at_ = 0;
   std::size_t size_ = 0;
-  std::uint32_t spares_ = 0;  // Overflow buckets that nobody uses, as a chain.
+  std::uint32_t spares_ = 0;  // The chain of unused overflow buckets.
   std::size_t spare_count_ = 0;
 };
 

@@ -1,12 +1,12 @@
-// ItemCopy: an item as it was at one moment, so that a new value can be made of it without the lock
-// of its shard. What is then stored is refused when the item has changed meanwhile.
+// ItemCopy supports optimistic updates. The caller computes a new value from the copy without
+// holding the shard's lock, and the store refuses that value if the item has changed meanwhile.
 //
 //   copy() -> look, make the new value -> replace(), remove_copied() or set_exptime()
 //     ^                                        |
 //     +------------- Changed ------------------+
 //
-// Lifetime: pins the pieces of a large value; does not outlive the store.
-// Threads:  a value; one user at a time.
+// Lifetime: it pins the pieces of a large value, and must not outlive the store.
+// Threads: one at a time.
 #pragma once
 
 #include <array>
@@ -34,7 +34,7 @@ struct ItemCopy {
   std::string_view lent_value{};
   Piece* first_piece = nullptr;  // Of a large value; pinned by `pieces`.
   ItemRef pieces;
-  std::array<char, kInlineBytesMax> rest;  // The bytes that lie in the record; the others unset.
+  std::array<char, kInlineBytesMax> rest;  // The record's inline bytes; the tail is uninitialised.
 
   std::string_view rest_view() const noexcept {
     if (is_on_flash) [[unlikely]] {
@@ -45,7 +45,7 @@ struct ItemCopy {
   bool lacks_value() const noexcept { return is_on_flash && lent_value.size() != value_bytes; }
 };
 
-/// What is stored in the place of a copied item, besides the value.
+/// The metadata of the item that replaces a copied one.
 struct EditOptions {
   std::uint32_t client_flags = 0;
   base::Instant exptime = base::kNever;
@@ -53,7 +53,7 @@ struct EditOptions {
 
 enum class EditStatus : std::uint8_t {
   Done,
-  Changed,  // The item is not what the copy says; nothing was done.
+  Changed,  // The item no longer matches the copy, so nothing was done.
   TooLarge,
   NoMemory,
 };

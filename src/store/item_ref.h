@@ -1,8 +1,8 @@
-// ItemRef: keeps the pieces of a large value while they are being sent, whatever happens to the
-// item.
+// ItemRef pins the pieces of a large value while they are sent, even if the item is replaced or
+// removed.
 //
-// Threads: made under the lock of the shard, released anywhere (it takes the lock); the bytes are
-// read without it.
+// Threads: it is created under the shard's lock, and its bytes are read without it. Any thread may
+// release it, which takes that lock.
 #pragma once
 
 #include <string_view>
@@ -17,7 +17,7 @@ class Shard;
 class ItemRef {
  public:
   ItemRef() = default;
-  /// Takes over one reader of the chain that begins with `first`.
+  /// Adopts one reader count of the chain that starts at `first`.
   ItemRef(Shard& shard, Piece* first) noexcept : shard_(&shard), first_(first), at_(first) {}
   ItemRef(ItemRef&& other) noexcept
       : shard_(std::exchange(other.shard_, nullptr)),
@@ -37,7 +37,7 @@ class ItemRef {
   ~ItemRef() { release(); }
 
   explicit operator bool() const noexcept { return first_ != nullptr; }
-  /// The next bytes of the value; empty behind the last piece.
+  /// Returns the next piece, or an empty view after the last.
   std::string_view take() noexcept {
     if (at_ == nullptr) {
       return {};

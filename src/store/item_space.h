@@ -1,16 +1,16 @@
-// The memory of a shard: index, log of records, pieces of large values, and who has to go when it
-// is full.
+// ItemSpace manages a shard's memory: the index, the log of records, the pieces of large values,
+// and eviction.
 //
-// Eviction is S3-FIFO on a log. New items are appended to the Small queue; when space is needed the
-// oldest segment of Small is walked: items used meanwhile are copied to Main, the others leave and
-// are remembered by the ghost, which sends them to Main directly when they come back. Items of Main
-// get another round for each recorded use. Since both queues are logs, walking is also what
-// defrags: there are no size classes between which memory would have to move. Overwrites leave dead
-// records; before anything good is evicted, segments that are mostly dead are compacted.
+// Eviction is S3-FIFO on a log. New items are appended to the Small queue. To free space, a walk
+// over Small's oldest segment copies the items that were used to Main, and evicts the rest. The
+// Ghost remembers those, so they go straight to Main if they return. An item in Main survives one
+// walk for each recorded use. Walks also defragment, so there are no size classes to rebalance.
+// Overwrites leave dead records, and mostly dead segments are compacted before any live item is
+// evicted.
 //
-// Limits:    every frame (records, pieces, index) and the ghost count against frames_max. Work per
-// call is bounded: after kWalkMax records a walk drops what it meets. Threads:   guarded by the
-// lock of the shard.
+// Limits: all frames (records, pieces, index) and the ghost count against frames_max. After
+// kWalkMax records a walk evicts whatever it meets, which bounds the work per call.
+// Threads: the caller holds the shard's lock.
 #pragma once
 
 #include <cstddef>
@@ -36,16 +36,15 @@ namespace kvferry::store {
 
 class ItemSpace {
  public:
-  /// `frames` must outlive the space. `is_evicting` false: good items stay and new ones are
-  /// refused.
+  /// `frames` must outlive the space. Without `is_evicting`, a full space refuses new items.
   ItemSpace(FramePool& frames, std::size_t frames_max, bool is_evicting);
   ItemSpace(const ItemSpace&) = delete;
   ItemSpace& operator=(const ItemSpace&) = delete;
   ~ItemSpace();
 
-  /// Finds an item that is neither dead, expired nor flushed; one that is leaves now.
+  /// Returns the slot of a live item. An expired or flushed item is removed instead.
   Slot find(const Key& key, base::Instant now) noexcept;
-  /// Removes the item of `slot` when it has expired or was flushed; returns whether it had.
+  /// Removes the item of `slot` if it has expired or was flushed, and returns whether it did so.
   bool remove_if_gone(const Key& key, const Slot& slot, base::Instant now) noexcept;
   bool is_expired(const Record& record, base::Instant now) const noexcept {
     return record.has(kHasExptime) && base::has_passed(record.exptime(), now);
@@ -58,11 +57,11 @@ class ItemSpace {
     return record.is_stub() && has_lost_value(record);
   }
   Index& index() noexcept { return index_; }
-  /// Those who want to know what becomes of a key. Removals are told here, other changes by whoever
-  /// makes them.
+  /// This class notifies the watches of removals. The caller must notify them of other changes.
   KeyWatches& watches() noexcept { return watches_; }
 
-  /// Where an item has to go that replaces `old`, which may be empty; forgets that it was evicted.
+  /// Returns the queue for an item that replaces `old`, which may be empty. It may clear the key's
+  /// ghost entry.
   QueueName queue_for(const Key& key, const Slot& old, std::uint64_t value_bytes) noexcept {
     if (is_movable(value_bytes)) {
       return QueueName::Movable;
@@ -71,20 +70,20 @@ class ItemSpace {
         old ? Segment::of(old.record()).queue != QueueName::Small : ghost_.take(key);
     return is_proven ? QueueName::Main : QueueName::Small;
   }
-  /// Whether a record of `bytes` can be appended, and added to the index, without anything moving.
+  /// Returns whether a record of `bytes` can be appended and indexed without moving anything.
   bool has_room(QueueName queue, std::size_t bytes) const noexcept;
-  /// Makes has_room() true by whatever it takes; every slot and record found before may have moved
-  /// or gone. False: there is no memory.
+  /// Compacts or evicts until has_room() is true, which invalidates all slots and records. Returns
+  /// false if there is no memory.
   bool make_room(QueueName queue, std::size_t bytes, base::Instant now) noexcept;
-  /// Appends an empty record with the lengths of `shape`; needs has_room(). The caller fills in the
-  /// rest, then calls add() or replace().
+  /// Appends an uninitialised record, which the caller fills in and passes to add() or replace().
+  /// REQUIRES: has_room().
   Record& append(QueueName queue, const RecordShape& shape) noexcept;
   Slot add(const Key& key, Record& record) noexcept;
-  /// Puts `record` in the place of the item of `slot`, which dies.
+  /// Makes `record` the item of `slot`, and marks the old record as dead.
   void replace(Slot& slot, Record& record) noexcept;
   void remove(const Key& key, const Slot& slot) noexcept;
-  /// Moves the item of `slot` to a record of `shape`, which has more fields. Returns its slot, an
-  /// empty one when there is no memory or the item went to make some.
+  /// Moves the item of `slot` to a record of `shape`, which has more fields. Returns the new slot,
+  /// or an empty one if there is no memory or the item itself was evicted.
   Slot reshape(const Key& key, Slot slot, const RecordShape& shape, base::Instant now) noexcept;
   /// Moves the item of `slot` to a record for a value of `value_bytes`, which the caller fills in,
   /// and releases its old value. REQUIRES: `queue` has room.
@@ -104,20 +103,20 @@ class ItemSpace {
     ++counts_.total_items;
   }
 
-  /// A piece, or null when there is no memory for it.
+  /// Returns null if there is no memory.
   Piece* acquire_piece(base::Instant now) noexcept;
   void release_chain(Piece* first) noexcept;
-  /// Releases the chain when its item is gone and `first` has no reader any more.
+  /// Removes one reader from the chain, and frees the chain if it has neither readers nor an item.
   void drop_reader(Piece* first) noexcept;
 
   /// Hides everything stored so far.
   void flush() noexcept;
-  /// Frees what is dead, within a bound; gives frames above the limit back.
+  /// Does a bounded amount of reclaiming, and releases frames above the limit.
   void maintain(base::Instant now) noexcept;
   void set_frames_max(std::size_t frames_max);
   std::size_t frames_max() const noexcept { return frames_max_; }
 
-  /// Null: nobody is told of evictions.
+  /// `observer` may be null.
   void set_observer(EvictionObserver* observer) noexcept { observer_ = observer; }
 
   // The flash tier, in item_demotion.cc.
@@ -147,9 +146,9 @@ class ItemSpace {
   };
   /// One search for memory.
   struct Walk {
-    std::size_t records = 0;  // Looked at so far.
+    std::size_t records = 0;  // The number examined so far.
   };
-  /// What a frame is taken for; the last ones are kept for moving records.
+  /// The last free frames are reserved for Moving records.
   enum class Purpose : std::uint8_t { Growth, Moving };
 
   SegmentQueue& queue(QueueName name) noexcept { return queues_[static_cast<std::size_t>(name)]; }
@@ -167,7 +166,7 @@ class ItemSpace {
   }
 
   // Frames.
-  /// What the ghost takes from the limit; a small one is not worth a frame.
+  /// Returns the ghost's share of the limit, rounded to the nearest frame.
   std::size_t frames_of_ghost() const noexcept {
     return (ghost_.size_bytes() + kFrameBytes / 2) / kFrameBytes;
   }
@@ -206,7 +205,7 @@ class ItemSpace {
   /// Like relocate(), but leaves the reserved frames to the stubs of the selected values.
   bool relocate_without_reserve(const Slot& slot, QueueName name, unsigned uses) noexcept;
 
-  // Who has to go.
+  // Eviction, compaction and expiry.
   SegmentQueue* queue_to_evict() noexcept;
   bool walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noexcept;
   void judge(Record& record, bool is_forced, base::Instant now) noexcept;
@@ -227,8 +226,8 @@ class ItemSpace {
   EvictionObserver* observer_ = nullptr;
   KeyWatches watches_;
   std::uint16_t generation_ = 1;
-  std::size_t flushed_segments_ = 0;  // Those of an older generation.
-  std::size_t hidden_items_ = 0;      // What is in them.
+  std::size_t flushed_segments_ = 0;  // Segments of an older generation.
+  std::size_t hidden_items_ = 0;      // The items in those segments.
   std::size_t expiring_items_ = 0;    // Items with an exptime, except the hidden ones.
 
   SegmentTable segments_;
@@ -237,7 +236,7 @@ class ItemSpace {
   PieceSet pieces_;
   SegmentQueue queues_[kQueueCount];
   LivenessIndex liveness_;
-  Segment* crawled_ = nullptr;  // Where the crawl goes on, in crawled_queue_.
+  Segment* crawled_ = nullptr;  // Where the expiry crawl resumes, in crawled_queue_.
   QueueName crawled_queue_ = QueueName::Main;
 
   flash::Log* log_ = nullptr;
@@ -245,8 +244,8 @@ class ItemSpace {
   std::uint64_t movable_bytes_max_ = 0;
   std::size_t flash_items_ = 0;
   std::size_t demand_frames_ = 0;  // What the largest recent write needs, on top of the headroom.
-  Segment* demoted_ = nullptr;     // Where the search for values to move goes on.
-  std::size_t demoted_bytes_ = 0;  // How far it has got there.
+  Segment* demoted_ = nullptr;     // Where the search for values to move resumes.
+  std::size_t demoted_bytes_ = 0;  // The offset in that segment.
   std::uint32_t maintained_at_ = 0;
 
   StoreStats counts_;

@@ -9,8 +9,7 @@ namespace kvferry::store {
 
 inline constexpr std::size_t kKeyBytesMax = 250;
 
-/// Hash of a key. Where its bits go: 0..31 bucket of the index, 32..47 tag in the slot, 48..63
-/// shard.
+/// Bits 0 to 31 of the hash select the index bucket, 32 to 47 give the tag, and 48 to 63 the shard.
 std::uint64_t hash_of(std::string_view key) noexcept;
 
 struct Key {

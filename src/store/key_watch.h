@@ -1,11 +1,10 @@
-// KeyWatch: tells whether anything has become of one key since a moment: its item was stored,
-// edited, given another exptime, removed or evicted, or its time has come. An item that is put back
-// as it was has changed, too.
+// KeyWatch detects changes to one key, as Redis's WATCH does. Storing, editing, touching, removing,
+// evicting and expiring all count, even if the old value is written back.
 //
 //   Store::watch() -> others write -> Store::has_changed() -> Store::unwatch()
 //
-// Lifetime:  unwatched before it dies, and before the store does.
-// Threads:   guarded by the lock of the key's shard.
+// Lifetime: Store::unwatch() must be called before the watch or the store is destroyed.
+// Threads: the lock of the key's shard guards it.
 #pragma once
 
 #include <array>
@@ -24,7 +23,7 @@ struct KeyWatchTag;
 
 class KeyWatch : private base::ListHook<KeyWatchTag> {
  public:
-  /// `key` is one that the store can have.
+  /// `key` must have 1 to kKeyBytesMax bytes.
   explicit KeyWatch(std::string_view key) : bytes_(key), key_(bytes_) {}
   KeyWatch(const KeyWatch&) = delete;
   KeyWatch& operator=(const KeyWatch&) = delete;
@@ -41,13 +40,13 @@ class KeyWatch : private base::ListHook<KeyWatchTag> {
   bool has_changed_ = false;
 };
 
-/// Those of one shard. Empty they cost a write one comparison.
+/// The watches of one shard. While there are none, a write pays one comparison.
 class KeyWatches {
  public:
   void add(KeyWatch& watch);
   void remove(KeyWatch& watch) noexcept;
   static bool has_changed(const KeyWatch& watch) noexcept { return watch.has_changed_; }
-  /// The item of `key` is no longer what it was.
+  /// Marks every watch of `key` as changed.
   void note_change(const Key& key) noexcept {
     if (count_ != 0) [[unlikely]] {
       tell(key);
@@ -62,7 +61,7 @@ class KeyWatches {
   void tell(const Key& key) noexcept;
 
   std::size_t count_ = 0;
-  std::unique_ptr<std::array<List, kLists>> lists_;  // Made for the first one.
+  std::unique_ptr<std::array<List, kLists>> lists_;  // Allocated for the first watch.
 };
 
 }  // namespace kvferry::store

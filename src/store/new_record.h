@@ -1,4 +1,4 @@
-// What a shard is about to write: an item before it has its place.
+// NewRecord describes an item that a shard is about to write.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ struct Shard::NewRecord {
   std::uint64_t cas = 0;
   std::uint8_t marks = 0;  // Of kItemMarks.
   std::uint64_t value_bytes = 0;
-  std::string_view inline_value{};  // All of the value, or what the pieces leave.
+  std::string_view inline_value{};  // The whole value, or the rest after the pieces.
   Piece* pieces = nullptr;
 
   RecordShape shape(const Key& key) const noexcept {

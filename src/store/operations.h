@@ -1,5 +1,5 @@
-// What the store can be asked, and what it answers. No wire format: exptimes are instants, tokens
-// are bools.
+// These are the options and results of the store's operations. They are independent of any wire
+// protocol.
 #pragma once
 
 #include <cstdint>
@@ -18,24 +18,24 @@ class Record;
 /// Why nothing was found.
 enum class Miss : std::uint8_t { Absent, Expired, Flushed };
 
-/// An item as a reader sees it, while the shard is locked: copy what you need, fast, and pin() what
-/// is large.
+/// An item as a visitor sees it while the shard is locked. The visitor should quickly copy what it
+/// needs, and pin() a large value.
 struct ItemView {
   std::string_view key{};
-  std::string_view value{};  // All of it, or what lies behind the pieces when is_large.
+  std::string_view value{};  // The whole value, or with is_large the rest after the pieces.
   std::uint64_t cas = 0;
   std::uint32_t value_bytes = 0;  // Pieces included.
   std::uint32_t client_flags = 0;
   std::uint32_t idle_seconds = 0;  // Since the access before this one.
-  base::Instant exptime{};         // After this read; exptime_before: before it.
+  base::Instant exptime{};         // After this read.
   base::Instant exptime_before{};
   bool is_large = false;
-  bool is_new = false;       // This read has made it.
+  bool is_new = false;       // This read has created the item.
   bool was_fetched = false;  // Before this read.
   bool is_base64_key = false;
   bool is_stale = false;
-  bool was_won = false;  // Another reader has been told to recache.
-  bool has_won = false;  // This one is told now.
+  bool was_won = false;  // An earlier reader has won the right to recache.
+  bool has_won = false;  // This reader wins it.
   /// With ReadOptions::needs_value, `value` is then the whole lent value, of any size, and the
   /// visitor runs after the shard is unlocked. Otherwise `value` is empty.
   bool is_on_flash = false;
@@ -54,12 +54,12 @@ using ItemVisitor = base::Delegate<void(const ItemView&)>;
 
 struct ReadOptions {
   bool is_use = true;                      // Counts for eviction, marks the item as fetched.
-  bool is_leasing = false;                 // Takes part in stale and win; plain reads do not.
+  bool is_leasing = false;                 // Sets and reports the stale and win flags.
   bool recache_sees_exptime = false;       // recache_below compares with the new exptime.
   bool needs_value = true;                 // If false, an item on flash is a hit too.
-  std::optional<base::Instant> exptime{};  // Set it.
+  std::optional<base::Instant> exptime{};  // The new exptime.
   std::optional<base::Instant> vivify{};   // On a miss: create an empty item with this exptime.
-  std::optional<base::Instant> recache_below{};  // Win when the item would be gone before.
+  std::optional<base::Instant> recache_below{};  // Win if the item expires before this.
   std::uint64_t vivify_cas = 0;                  // 0: the next one.
   bool is_base64_key = false;                    // Of an item made by vivify.
 };
@@ -74,8 +74,8 @@ struct ReadResult {
 enum class StoreMode : std::uint8_t { Set, Add, Replace, Append, Prepend, Cas };
 struct StoreOptions {
   StoreMode mode = StoreMode::Set;
-  bool has_compare_cas = false;  // Always with Cas; Append and Prepend heed it too.
-  bool may_invalidate = false;   // Cas with a lower number stores, and marks as stale.
+  bool has_compare_cas = false;  // Required with Cas; optional with Append and Prepend.
+  bool may_invalidate = false;   // Cas with an older CAS value stores a stale item.
   bool is_base64_key = false;
   std::uint32_t client_flags = 0;
   base::Instant exptime = base::kNever;
@@ -93,7 +93,7 @@ struct StoreResult {
   bool is_base64_key = false;
   bool is_on_flash = false;       // With NotStored: the old value is on flash and was not lent.
   std::uint64_t cas = 0;          // Of the stored item; 0 when nothing was stored.
-  std::uint64_t value_bytes = 0;  // Of the stored item, or of the value that was not.
+  std::uint64_t value_bytes = 0;  // Of the stored item, or of the refused value.
 };
 
 struct DeleteOptions {
@@ -109,7 +109,7 @@ enum class DeleteStatus : std::uint8_t { Done, NotFound, Exists, NoMemory };
 struct DeleteResult {
   DeleteStatus status = DeleteStatus::NotFound;
   bool is_base64_key = false;
-  std::uint32_t value_bytes = 0;  // Of what was deleted.
+  std::uint32_t value_bytes = 0;  // Of the deleted value.
 };
 
 struct ArithOptions {
@@ -120,7 +120,7 @@ struct ArithOptions {
   std::uint64_t initial = 0;
   std::uint64_t compare_cas = 0;
   std::uint64_t new_cas = 0;               // 0: the next one.
-  std::optional<base::Instant> exptime{};  // Set it, on a hit.
+  std::optional<base::Instant> exptime{};  // The new exptime, on a hit.
   std::optional<base::Instant> vivify{};   // On a miss: create with `initial` and this exptime.
 };
 enum class ArithStatus : std::uint8_t { Done, Created, NotFound, Exists, NonNumeric, NoMemory };
@@ -142,7 +142,7 @@ enum class RestoreStatus : std::uint8_t {
   NoMemory,
 };
 
-/// An item that has to go although it is good.
+/// A live item that is being evicted.
 struct EvictedItem {
   std::string_view key;
   std::uint32_t value_bytes = 0;
@@ -151,7 +151,7 @@ struct EvictedItem {
   bool was_fetched = false;
 };
 
-/// Told of evictions while a shard is locked: quick, and not a user of the store.
+/// Receives evictions while a shard is locked, so it must be fast and must not call the store.
 class EvictionObserver {
  public:
   virtual bool wants() const noexcept = 0;

@@ -1,7 +1,7 @@
-// PendingValue: a large value that is still being filled, in pieces that no item has yet.
+// PendingValue collects a large value in pieces while it arrives, before it belongs to an item.
 //
-// Threads: one at a time; takes the lock of its shard when it needs another batch of pieces.
-// Lifetime: not linked to an item, its pieces go back when it dies.
+// Lifetime: the destructor frees the pieces unless an item has taken them.
+// Threads: one at a time. It takes the shard's lock to get each batch of pieces.
 #pragma once
 
 #include <cstddef>
@@ -32,26 +32,26 @@ class PendingValue {
 
   /// Begins a value of `value_bytes` (more than kInlineBytesMax) for an item of `shard`.
   void begin(Shard& shard, std::uint64_t value_bytes) noexcept;
-  /// Takes the next bytes, at most missing_bytes(). False: no memory; what was taken is kept until
-  /// drop().
+  /// Appends at most missing_bytes(). Returns false if there is no memory, and then keeps the
+  /// earlier bytes until drop().
   bool append(std::string_view bytes, base::Instant now);
   void drop() noexcept;
 
   std::uint64_t value_bytes() const noexcept { return value_bytes_; }
   std::uint64_t missing_bytes() const noexcept { return value_bytes_ - filled_bytes_; }
 
-  /// For the shard, of a filled value: the full pieces, and the bytes that belong into the record.
+  /// For the shard: these return the full pieces of a complete value, and the rest for the record.
   Piece* first() const noexcept { return first_; }
   std::string_view rest() const noexcept {
     return has_rest() ? std::string_view(last_->bytes, last_bytes_) : std::string_view{};
   }
-  /// The piece that rest() lies in, or null: the end of the full pieces.
+  /// Returns the piece that holds rest(), or null. The full pieces end there.
   const Piece* rest_piece() const noexcept { return has_rest() ? last_ : nullptr; }
-  /// For the shard: an item has taken the full pieces. Returns the piece with the rest, or null.
+  /// For the shard: gives up the full pieces to an item. Returns rest_piece().
   [[nodiscard]] Piece* release_to_item() noexcept;
 
  private:
-  /// Pieces taken from the shard at a time.
+  /// The number of pieces that are taken from the shard at once.
   static constexpr std::size_t kBatch = 16;
 
   bool has_rest() const noexcept { return value_bytes_ % kPieceBytes != 0; }

@@ -1,14 +1,13 @@
-// Pieces: where the bytes of large values live, eight in a frame.
+// PieceSet allocates the pieces that hold large values, eight to a frame.
 //
-// A value above kInlineBytesMax is a chain of full pieces; what is left of it lies in the item's
-// record, so no piece is ever half empty. The chain belongs to one item. Readers that send it count
-// themselves in its first piece; an item that goes away meanwhile leaves the chain to the last of
-// them.
+// A value above kInlineBytesMax is a chain of full pieces, and its remainder is in the item's
+// record. A chain belongs to one item, and its first piece counts the readers that are sending it.
+// If the item is removed meanwhile, the last reader frees the chain.
 //
 //   frame: | carrier header | piece | piece | ... | piece |
 //
-// Threads: guarded by the lock of the shard; the bytes of a pinned or not yet linked chain may be
-// used without it.
+// Threads: the caller holds the shard's lock, except to access the bytes of a chain that is pinned
+// or has no item yet.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +26,7 @@ inline constexpr std::size_t kPieceBytes = kPieceTotalBytes - 16;
 
 struct Piece {
   Piece* next;
-  std::uint32_t readers;    // In the first piece of a chain only: who pins it.
+  std::uint32_t readers;    // In the first piece only: the number of pins.
   std::uint32_t is_orphan;  // In the first piece only: its item is gone.
   char bytes[kPieceBytes];
 
@@ -35,7 +34,7 @@ struct Piece {
 };
 static_assert(sizeof(Piece) == kPieceTotalBytes);
 
-/// Values up to this lie in their record and are copied while the shard is locked.
+/// Values up to this size are stored in their record, and are copied under the shard's lock.
 inline constexpr std::size_t kInlineBytesMax = kPieceBytes;
 
 class PieceSet {
@@ -43,14 +42,13 @@ class PieceSet {
   PieceSet() = default;
   PieceSet(const PieceSet&) = delete;
   PieceSet& operator=(const PieceSet&) = delete;
-  /// Forgets its frames; the pool unmaps them.
+  /// Does not release the frames. The FramePool unmaps them.
   ~PieceSet();
 
-  /// A piece, or null when there is none: add_frame() then.
+  /// Returns null if no piece is free. The caller should then call add_frame().
   Piece* try_acquire() noexcept;
   void add_frame(void* frame) noexcept;
-  /// Gives `piece` back. Returns its frame when nothing else lies in it: the frame is the caller's
-  /// again.
+  /// Frees `piece`. If that empties its frame, it returns the frame, which the caller then owns.
   [[nodiscard]] void* release(Piece* piece) noexcept;
 
  private:

@@ -1,4 +1,4 @@
-// Layout of an item in memory.
+// Record is the layout of an item in memory.
 //
 //   0     5         8        10          11      12
 //   +-----+---------+--------+-----------+-------+------+
@@ -7,19 +7,19 @@
 //   body: [CAS, its top 4] [client flags 4] [exptime 4] [its milliseconds 2] key
 //         [value bytes 4, first piece 8] value (or what the pieces leave of it)
 //
-// What stands in brackets is there only when an item needs it, and marks say so: client flags and
-// exptime when they are not 0, the top of a CAS above 2^40, the last two when a value has pieces.
-// Only an exptime that is not a whole second needs the milliseconds.
-// The length is that of the bytes here, with marks in its top bits. The time of the last access is
-// kept modulo 2^24 seconds, so one that is half a year ago is forgotten.
+// The fields in brackets are optional, and marks record their presence. Client flags and exptime
+// are stored unless they are 0, the top of the CAS from 2^40 on, the milliseconds unless the
+// exptime is a whole second, and the last two fields if the value has pieces. The length counts the
+// inline bytes of the value, and has further marks in its top bits. The time of the last access is
+// kept modulo 2^24 seconds, about half a year.
 //
-// Records are multiples of kRecordAlignBytes long and lie one behind the other in the segments of a
-// log, without any link or allocator word; nothing in the head but the marks is something that the
-// protocol does not ask for.
+// Records are padded to kRecordAlignBytes and are adjacent in the segments of a log, with no links
+// or allocator headers.
 //
 // A stub is the record of an item whose value is on flash. It has a mark in the top bits of the
 // length, and holds the value's checksum, location and size in place of the value.
-// Threads: guarded by the lock of the shard.
+//
+// Threads: the caller holds the shard's lock.
 #pragma once
 
 #include <array>
@@ -38,18 +38,18 @@ namespace kvferry::store {
 enum Mark : std::uint8_t {
   kFetched = 1,      // Was read since it was stored.
   kStale = 2,        // Marked by md I or an old CAS.
-  kWon = 4,          // A reader was told to recache it.
+  kWon = 4,          // A reader has won the right to recache it.
   kBase64Key = 8,    // Was stored with the key in base64.
   kLarge = 16,       // Its value begins in pieces.
   kHasFlags = 32,    // The body has client flags.
   kHasExptime = 64,  // The body has an exptime.
-  kDead = 128,       // No longer in the index; the space is waiting for the segment's end.
+  kDead = 128,       // Not in the index; its space is freed with the segment.
 };
-/// Marks that say what an item is, not how its record looks.
+/// The marks that describe the item rather than the layout of its record.
 inline constexpr std::uint8_t kItemMarks = kFetched | kStale | kWon | kBase64Key;
 
 inline constexpr std::size_t kRecordAlignBytes = 4;
-/// Where a CAS unique stops fitting into the head.
+/// CAS values from this one on need the optional field.
 inline constexpr std::uint64_t kWideCasMin = std::uint64_t{1} << 40;
 
 /// What determines the length of a record.
@@ -65,7 +65,7 @@ struct RecordShape {
 class Record {
  public:
   static constexpr std::size_t kHeadBytes = 12;
-  /// In front of the first piece.
+  /// The size of the fields "value bytes" and "first piece".
   static constexpr std::size_t kLargeBytes = sizeof(std::uint32_t) + sizeof(Piece*);
 
   /// What a stub holds in place of its value: the start of a flash::Entry.
@@ -74,7 +74,7 @@ class Record {
   static constexpr bool is_large_value(std::size_t bytes) noexcept {
     return bytes > kInlineBytesMax;
   }
-  /// Bytes of a value of `bytes` that lie in the record.
+  /// Returns how much of a value of `bytes` is stored in the record.
   static constexpr std::size_t inline_bytes_of(std::size_t bytes) noexcept {
     return is_large_value(bytes) ? bytes % kPieceBytes : bytes;
   }
@@ -91,7 +91,7 @@ class Record {
     return (bytes + kRecordAlignBytes - 1) & ~(kRecordAlignBytes - 1);
   }
 
-  /// Makes this a record of `shape` with no other marks; what its fields hold is still to be said.
+  /// Lays the record out for `shape`, and clears all other marks. The caller must fill the fields.
   void begin(const RecordShape& shape) noexcept {
     key_bytes_ = static_cast<std::uint8_t>(shape.key_bytes);
     const bool is_large = is_large_value(shape.value_bytes);
@@ -109,14 +109,13 @@ class Record {
   bool has(std::uint8_t mark) const noexcept { return (marks_ & mark) != 0; }
   void set(std::uint8_t mark) noexcept { marks_ = static_cast<std::uint8_t>(marks_ | mark); }
   void clear(std::uint8_t mark) noexcept { marks_ = static_cast<std::uint8_t>(marks_ & ~mark); }
-  /// Those of kItemMarks.
   std::uint8_t item_marks() const noexcept { return marks_ & kItemMarks; }
 
   std::uint64_t cas() const noexcept {
     const std::uint64_t low = std::uint64_t{cas_high_} << 32 | cas_low_;
     return has_wide_cas() ? std::uint64_t{word_at(0)} << 40 | low : low;
   }
-  /// Whether set_cas() may be given `cas`; a record has the field for its top or not.
+  /// Returns whether the record has the fields that set_cas() needs for `cas`.
   bool fits_cas(std::uint64_t cas) const noexcept { return has_wide_cas() || cas < kWideCasMin; }
   void set_cas(std::uint64_t cas) noexcept {
     cas_low_ = static_cast<std::uint32_t>(cas);
@@ -126,7 +125,7 @@ class Record {
     }
   }
 
-  /// Seconds since the last access. 0 also when the clock has been set back, by up to a day.
+  /// Returns the time since the last access, or 0 if the clock was set back by up to a day.
   std::uint32_t idle_seconds(base::Instant now) const noexcept {
     constexpr std::uint32_t kBackMax = 86'400;
     const std::uint32_t used_at =
@@ -170,7 +169,7 @@ class Record {
   std::size_t pieces_bytes() const noexcept {
     return has(kLarge) ? pieces_of(held_value_bytes()) * kPieceTotalBytes : 0;
   }
-  /// Memory that goes with this item, pieces included.
+  /// Returns the item's memory, including its pieces.
   std::size_t footprint_bytes() const noexcept { return total_bytes() + pieces_bytes(); }
 
   std::uint32_t client_flags() const noexcept { return has(kHasFlags) ? word_at(flags_at()) : 0; }
@@ -211,12 +210,12 @@ class Record {
       set_exptime(old.exptime());
     }
   }
-  /// Takes over everything that `old` has, which is of the same key and value; this one may have
+  /// Copies all of `old`. This record must be laid out for the same key and value, and may have
   /// more fields.
   void copy_from(const Record& old) noexcept {
     copy_metadata_from(old);
     length_ |= old.length_ & kStub;
-    // First piece and value lie behind each other in both.
+    // The value follows the pointer to the first piece in both records.
     std::memcpy(body() + large_at(), old.body() + old.large_at(),
                 old.inline_at() + old.inline_bytes() - old.large_at());
   }
@@ -232,7 +231,7 @@ class Record {
   void set_first_piece(Piece* piece) noexcept {
     std::memcpy(body() + large_at() + sizeof(std::uint32_t), &piece, sizeof(piece));
   }
-  /// The bytes of the value that lie here: all, or what the pieces leave.
+  /// Returns the whole value, or the rest after the pieces.
   std::string_view inline_value() const noexcept { return {body() + inline_at(), inline_bytes()}; }
   char* inline_value_begin() noexcept { return body() + inline_at(); }
 

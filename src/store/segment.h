@@ -1,12 +1,13 @@
-// Segments: frames that records are appended to, and the queues they form.
+// A Segment is a frame to which records are appended.
 //
 //   frame: | segment header | record | record | ... | unused |
 //                                                   ^ end_bytes
 //
-// A queue is a FIFO of segments, the newest one being open for records. Eviction walks the oldest
-// one record by record. Records die in place; a closed segment is filed by how much of it still
-// lives, so that compaction finds the emptiest at once, and goes away when nothing lives in it.
-// Threads: guarded by the lock of the shard.
+// A queue is a FIFO of segments, of which only the newest is open. Eviction walks the oldest.
+// Removed records stay in place as dead space. Closed segments are indexed by their live share, so
+// that compaction finds the emptiest at once, and are freed when they have no live record.
+//
+// Threads: the caller holds the shard's lock.
 #pragma once
 
 #include <array>
@@ -20,7 +21,7 @@
 
 namespace kvferry::store {
 
-/// Which queue of S3-FIFO: new items enter Small, those that proved useful live in Main.
+/// The queues of S3-FIFO. New items enter Small, and items that were used again move to Main.
 /// With a flash log, values that can move to it wait in Movable, and their stubs live in Main.
 enum class QueueName : std::uint8_t { Small, Main, Movable };
 inline constexpr std::size_t kQueueCount = 3;
@@ -31,7 +32,7 @@ inline constexpr std::uint32_t kNoExptime = std::numeric_limits<std::uint32_t>::
 struct FifoTag;
 struct LiveTag;
 
-/// Can be in the list of its queue, and in one list by liveness.
+/// A segment is in its queue's list and, once closed, in one list of the LivenessIndex.
 struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
   Segment(QueueName name, std::uint16_t segment_generation) noexcept
       : generation(segment_generation), queue(name) {}
@@ -43,7 +44,7 @@ struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
     return reinterpret_cast<Record*>(reinterpret_cast<char*>(this) + at);
   }
   std::size_t room_bytes() const noexcept { return kFrameBytes - end_bytes; }
-  /// Keeps the bound when a record gets an exptime.
+  /// Lowers exptime_min if necessary. Call it when a record gets an exptime.
   void note_exptime(base::Instant exptime) noexcept {
     if (exptime != base::kNever && exptime.get() < exptime_min) {
       exptime_min = exptime.get();
@@ -59,8 +60,8 @@ struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
   std::uint16_t generation = 0;            // Of every record here: the number of flushes before it.
   QueueName queue;
   bool is_open = true;
-  bool is_walked = false;       // Eviction has begun on it: compaction keeps away.
-  std::uint8_t live_class = 0;  // Which list by liveness, while closed.
+  bool is_walked = false;       // Eviction has started here, so compaction skips it.
+  std::uint8_t live_class = 0;  // Its list in the LivenessIndex, while closed.
 
   static constexpr std::uint32_t kSegmentHeadBytes = 64;
 };
@@ -74,17 +75,17 @@ struct SegmentQueue {
   SegmentFifo segments;
   Segment* open = nullptr;       // Where records are appended; the newest.
   Segment* walked = nullptr;     // Where eviction is, if that is still the oldest.
-  std::size_t walked_bytes = 0;  // How far it has got there.
+  std::size_t walked_bytes = 0;  // The offset in that segment.
   std::size_t segment_count = 0;
-  std::size_t piece_bytes = 0;  // Of pieces of the items in here.
-  std::size_t live_bytes = 0;   // Of those items' records and pieces.
+  std::size_t piece_bytes = 0;  // The size of the items' pieces.
+  std::size_t live_bytes = 0;   // The size of the live records and pieces.
   std::size_t item_count = 0;
 
-  /// Memory that eviction from this queue can win.
+  /// Returns the memory that evicting the whole queue would free.
   std::size_t footprint_bytes() const noexcept { return segment_count * kFrameBytes + piece_bytes; }
 };
 
-/// Closed segments by eighths of a frame that live.
+/// Groups closed segments by their live share, in eighths of a frame.
 class LivenessIndex {
  public:
   ~LivenessIndex() {
@@ -108,7 +109,8 @@ class LivenessIndex {
   static void remove(Segment& segment) noexcept {
     static_cast<base::ListHook<LiveTag>&>(segment).unlink();
   }
-  /// The emptiest closed segment with at most `eighths_max` eighths alive, or null.
+  /// Returns a segment of the emptiest group, if it is less than `eighths_max` eighths live, or
+  /// null.
   Segment* emptiest(std::size_t eighths_max) noexcept {
     for (std::size_t i = 0; i < eighths_max; ++i) {
       if (Segment* segment = lists_[i].front(); segment != nullptr) {

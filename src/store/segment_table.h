@@ -1,4 +1,4 @@
-// SegmentTable: numbers for the segments of a shard, so that the place of a record takes 32 bits.
+// SegmentTable numbers the segments of a shard, so that a record's location fits in 32 bits.
 //
 //   31                   14  13                       0
 //   +----------------------+---------------------------+
@@ -6,7 +6,7 @@
 //   +----------------------+---------------------------+
 //
 // Limits:    kSegmentsMax segments: 16 GiB of records in a shard.
-// Threads:   guarded by the lock of the shard.
+// Threads:   the caller holds the shard's lock.
 #pragma once
 
 #include <bit>
@@ -20,9 +20,9 @@
 
 namespace kvferry::store {
 
-/// Where a record lies in its shard.
+/// The location of a record in its shard.
 using Place = std::uint32_t;
-/// No record lies there: segments begin with their header.
+/// No record has this place, because a segment begins with its header.
 inline constexpr Place kNowhere = 0;
 
 inline constexpr unsigned kOffsetBits = std::countr_zero(kFrameBytes / kRecordAlignBytes);
@@ -62,7 +62,7 @@ class SegmentTable {
   }
 
  private:
-  std::vector<Segment*> segments_;   // By number; those of free numbers mean nothing.
+  std::vector<Segment*> segments_;   // By number. The entries of free numbers are stale.
   std::vector<std::uint32_t> free_;  // Numbers that are not used.
 };
 

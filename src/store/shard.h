@@ -1,6 +1,7 @@
-// Shard: the operations of the store on the keys that hash to it, each atomic under one short lock.
+// Shard implements the store's operations for the keys that hash to it. Each operation is atomic
+// under one short lock, and copies at most kInlineBytesMax while it holds that lock.
 //
-// Threads: any; nothing larger than kInlineBytesMax is copied while the lock is held.
+// Threads: any.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +23,7 @@ struct LoanCounts;
 struct ShardOptions {
   std::size_t frames_max = 0;
   bool is_evicting = true;
-  std::uint64_t cas_first = 1;  // CAS uniques of a shard: this, then steps of cas_step.
+  std::uint64_t cas_first = 1;  // The first CAS value. Later ones follow in steps of cas_step.
   std::uint64_t cas_step = 1;
 };
 
@@ -32,17 +33,17 @@ class alignas(64) Shard {
 
   ReadResult read(const Key& key, const ReadOptions& options, base::Instant now, ItemVisitor visit);
   TouchStatus touch(const Key& key, base::Instant exptime, base::Instant now);
-  /// `value` is at most kInlineBytesMax long; nullopt when old and new value together are longer
-  /// (append, prepend): the caller joins them without the lock.
+  /// `value` must not exceed kInlineBytesMax. Returns nothing if an append or prepend would exceed
+  /// it; the caller must then use begin_join() and finish_join().
   std::optional<StoreResult> store(const Key& key, const StoreOptions& options,
                                    std::string_view value, base::Instant now);
-  /// Stores a large value, which is filled; takes its pieces when it does. nullopt: as above.
+  /// Stores a complete large value, and takes its pieces on success. Returns nothing as above.
   std::optional<StoreResult> store(const Key& key, const StoreOptions& options, PendingValue& value,
                                    base::Instant now);
   DeleteResult remove(const Key& key, const DeleteOptions& options, base::Instant now);
   ArithResult add_delta(const Key& key, const ArithOptions& options, base::Instant now);
 
-  // For store/store.h, which says more.
+  // store.h describes these.
 
   /// Calls Index::prefetch(). It returns false instead of waiting for the lock.
   bool prefetch(const Key& key, unsigned step);
@@ -50,43 +51,44 @@ class alignas(64) Shard {
   /// `value` is at most kInlineBytesMax long.
   EditStatus replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
                      std::string_view value, base::Instant now);
-  /// Takes the pieces of `value`, which is filled, when it is Done.
+  /// `value` must be complete. With Done, the item has taken its pieces.
   EditStatus replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
                      PendingValue& value, base::Instant now);
   EditStatus remove_copied(const Key& key, const ItemCopy& copy, base::Instant now);
   EditStatus set_exptime(const Key& key, const ItemCopy& copy, base::Instant exptime,
                          base::Instant now);
 
-  /// What append and prepend to a large value start from.
+  /// The old item, for an append or prepend that joins the values outside the lock.
   struct JoinBase {
-    StoreStatus status = StoreStatus::Stored;  // Not Stored: the operation ends with this.
+    StoreStatus status = StoreStatus::Stored;  // Any other status ends the operation.
     ItemCopy item;
   };
   void begin_join(const Key& key, const StoreOptions& options, base::Instant now, JoinBase& base);
-  /// Stores `joined` if the item still is what `base` says; nullopt: it is not, begin again.
+  /// Stores `joined`. Returns nothing if the item has changed since begin_join(); the caller
+  /// retries.
   std::optional<StoreResult> finish_join(const Key& key, const StoreOptions& options,
                                          const JoinBase& base, PendingValue& joined,
                                          base::Instant now);
 
-  /// A chain of up to `count` pieces, or null when there is no memory.
+  /// Returns a chain of up to `count` pieces, or null if there is no memory.
   Piece* acquire_pieces(std::size_t count, base::Instant now);
   void release_pieces(Piece* first);
   void drop_reader(Piece* first);
-  /// Called under the lock, by a visitor.
+  /// Only a visitor, which runs under the lock, may call this.
   static ItemRef pin(Shard& shard, Piece* first) noexcept;
 
-  /// Shows the live items of bucket `number` of the index; false when there is no such bucket.
+  /// Visits the live items of index bucket `number`. Returns false if there is no such bucket.
   bool visit_bucket(std::size_t number, base::Instant now, ItemVisitor visit);
   std::size_t bucket_count();
   void watch(KeyWatch& watch, base::Instant now);
   void unwatch(KeyWatch& watch);
   bool has_changed(const KeyWatch& watch, base::Instant now);
-  /// Keeps all but this thread out until let_go(). Returns false if it does so already.
+  /// Locks other threads out until let_go(). Returns false if this thread already holds the shard.
   bool hold() { return lock_.hold(); }
   void let_go() { lock_.let_go(); }
   void set_observer(EvictionObserver* observer);
 
-  /// Hides everything stored so far, at `when`; kNever or what has passed: now.
+  /// Invalidates all items at `when`, or now if that is kNever or in the past.
   void flush(base::Instant when, base::Instant now);
   base::Instant pending_flush(base::Instant now);
   void maintain(base::Instant now);
@@ -94,9 +96,9 @@ class alignas(64) Shard {
   std::size_t frames_max();
   StoreStats stats();
   void reset_counters();
-  /// The CAS unique that comes next.
+  /// Returns the CAS value that the next write will get.
   std::uint64_t next_cas();
-  /// Goes on above `cas`.
+  /// Ensures that all later CAS values are above `cas`.
   void raise_cas(std::uint64_t cas);
 
   // The flash tier, in shard_flash.cc. Store, flash::Owner and ItemSpace describe these.
@@ -108,7 +110,7 @@ class alignas(64) Shard {
   ReadResult read_or_borrow(const Key& key, const ReadOptions& options, base::Instant now,
                             ItemVisitor visit);
   void discard(const Key& key, const flash::Entry& entry);
-  /// `rest` is what lies in the record. A large value also has `pieces`, which Done takes.
+  /// `rest` is the inline part of the value. A large value also has `pieces`, which Done takes.
   RestoreStatus restore(const Key& key, const flash::Entry& entry, std::string_view rest,
                         PendingValue* pieces, base::Instant now);
   bool adopt(const Key& key, const ItemView& item, const flash::Entry& entry, base::Instant now);
@@ -121,7 +123,7 @@ class alignas(64) Shard {
   enum class Demotion : std::uint8_t { Done, Refused, OnLoan };
   bool compact_before_demotion(base::Instant now);
   void begin_demotion(DemotionScan& scan);
-  /// Shows the next value if it should move.
+  /// Visits the next value if it should move.
   void step_demotion(DemotionScan& scan, ItemVisitor visit);
   /// Replaces the value of `key` with a stub, if it is still the one that was written.
   Demotion demote(const Key& key, const WrittenValue& value, const LoanCounts& loans,
@@ -144,8 +146,8 @@ class alignas(64) Shard {
   std::uint64_t cas_or_next(std::uint64_t wanted) KVF_REQUIRES(lock_);
   void use(Slot& slot, base::Instant now) KVF_REQUIRES(lock_);
   static Decision decide(const Record* old, const StoreOptions& options);
-  /// Puts `item` in the place of what `slot` holds, or anew; empty: no memory. Nothing of `item`
-  /// may lie in the store.
+  /// Stores `item`, replacing the item of `slot` if there is one. Returns an empty slot if there is
+  /// no memory. `item` must not point into a record.
   Slot put(const Key& key, Slot slot, const NewRecord& item, base::Instant now) KVF_REQUIRES(lock_);
   static void fill(Record& record, const Key& key, const NewRecord& item, base::Instant now);
   Slot give_exptime(const Key& key, Slot slot, base::Instant exptime, base::Instant now)
@@ -158,7 +160,7 @@ class alignas(64) Shard {
   static bool is_same(const Slot& slot, const ItemCopy& copy);
   EditStatus edit(const Key& key, const ItemCopy& copy, const EditOptions& options, NewRecord item,
                   base::Instant now);
-  /// What is stored when `decision` says so: the options, and what is kept of `old`.
+  /// Combines `options` with the fields of `old` that the operation keeps.
   static NewRecord new_record(const Record* old, const StoreOptions& options,
                               const Decision& decision);
   StoreResult finish(const Key& key, Slot slot, NewRecord& item, const StoreOptions& options,

@@ -1,4 +1,4 @@
-// The lock of a shard, with the annotations that let clang prove who holds it.
+// ShardLock is a shard's mutex, with annotations for clang's thread-safety analysis.
 #pragma once
 
 #include <atomic>
@@ -32,7 +32,7 @@ class KVF_CAPABILITY("mutex") ShardLock {
       mutex_.unlock();
     }
   }
-  /// Keeps others out until let_go(), while this thread may lock and unlock it (store_hold.h).
+  /// Keeps the mutex until let_go(). Meanwhile, this thread's lock() and unlock() do nothing.
   /// Returns false, and does nothing, if this thread already holds it.
   bool hold() {
     if (is_held_here()) {
@@ -52,7 +52,7 @@ class KVF_CAPABILITY("mutex") ShardLock {
     static thread_local const char kPlace = 0;
     return &kPlace;
   }
-  /// Whatever another thread writes meanwhile, it is not this one.
+  /// A relaxed load suffices, because no other thread ever stores this thread's address.
   bool is_held_here() const noexcept {
     const void* const holder = holder_.load(std::memory_order_relaxed);
     return holder != nullptr && holder == this_thread();

@@ -75,7 +75,7 @@ struct SnapshotItem {
 
 struct SnapshotHead {
   base::Instant written_at{};
-  std::uint64_t last_cas = 0;        // No CAS unique that a client may know is above it.
+  std::uint64_t last_cas = 0;        // The highest CAS value that a client may have seen.
   std::uint64_t flash_identity = 0;  // 0: no item is on flash.
 };
 
@@ -105,7 +105,7 @@ SnapshotBlockHead compose_snapshot_block_head(SnapshotBlock kind, std::uint64_t 
 SnapshotTicket compose_snapshot_ticket(const flash::Entry& entry) noexcept;
 /// REQUIRES: `ticket` has kSnapshotTicketBytes.
 flash::Entry parse_snapshot_ticket(std::string_view ticket, std::size_t key_bytes) noexcept;
-/// Of the bytes of a header before its checksum.
+/// `header` is the part of the header before its checksum.
 std::uint64_t snapshot_header_checksum(std::string_view header) noexcept;
 std::uint64_t snapshot_block_checksum(std::uint32_t kind, std::uint64_t number,
                                       std::string_view payload) noexcept;

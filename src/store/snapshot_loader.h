@@ -1,9 +1,10 @@
-// SnapshotLoader: puts the items of a snapshot into a store.
+// SnapshotLoader inserts the items of a snapshot into a store.
 //
-// What has expired, and what is larger than the store takes, is left out and counted. When there is
-// more than fits, the store evicts as it always does; items that had been read before stay longer.
-// Items on flash are kept only if the store's log is paused and has the snapshot's files.
-// Threads: one user; the store is anybody's.
+// It skips and counts items that have expired or are too large. If the snapshot does not fit, the
+// store evicts as usual, and keeps longer those items that had been read. Items on flash are kept
+// only if the store's log is paused and has the snapshot's files.
+//
+// Threads: one. Other threads may use the store meanwhile.
 #pragma once
 
 #include <array>
@@ -52,10 +53,10 @@ class SnapshotLoader final : public SnapshotHandler {
   SnapshotCounts counts_;
   bool adopts_stubs_ = false;
   Way way_ = Way::Dropped;
-  SnapshotItem item_;  // Its key lies in key_.
+  SnapshotItem item_;  // Its key points into key_.
   std::array<char, kKeyBytesMax> key_{};
-  std::string value_;     // Of an item that goes in whole.
-  PendingValue pending_;  // Of one that goes in by parts.
+  std::string value_;     // A value that is stored in one call.
+  PendingValue pending_;  // A value that is stored in pieces.
 };
 
 }  // namespace kvferry::store

@@ -1,13 +1,15 @@
-// SnapshotReader: the bytes of a snapshot in, its items out.
+// SnapshotReader parses a snapshot incrementally, and passes its items to a handler.
 //
-//   Header --40 bytes--> BlockHead --16 bytes--> Payload --all of it, checked--> BlockHead ...
-//   --End--> Done
-//      any of them --something does not fit--> Failed
+//   Header --> BlockHead --> Payload --end block--> Done      any state --error--> Failed
+//                  ^------------+
 //
-// No byte of a block is looked at before its checksum fits. Items are told to a handler as they
-// come; when the snapshot turns out to be broken later, what was told stays told. Lifetime: views
-// that the handler gets die with its call. Errors:   SnapshotError: the byte, what is there and
-// what is allowed. Nothing is read after it. Threads:  one user.
+// It verifies a block's checksum before it parses the payload. It delivers items at once, and does
+// not take them back if a later block is damaged.
+//
+// Lifetime: the views that the handler receives are valid only during the call.
+// Errors: SnapshotError gives the offset, what was found and what was expected. Parsing stops
+// there.
+// Threads: one.
 #pragma once
 
 #include <cstddef>
@@ -20,15 +22,15 @@
 
 namespace kvferry::store {
 
-/// Who takes the items of a snapshot.
+/// Receives the items of a snapshot.
 class SnapshotHandler {
  public:
-  /// Comes once, before all items.
+  /// The reader calls this once, before any item.
   virtual void on_head(const SnapshotHead& head) = 0;
   virtual void on_item(const SnapshotItem& item) = 0;
-  /// The next bytes of the value of the last item.
+  /// Delivers the next part of the current item's value.
   virtual void on_value(std::string_view bytes) = 0;
-  /// The value is whole.
+  /// Reports that the value is complete.
   virtual void on_item_end() = 0;
 
  protected:
@@ -36,7 +38,7 @@ class SnapshotHandler {
 };
 
 struct SnapshotError {
-  std::uint64_t at = 0;  // Byte of the snapshot.
+  std::uint64_t at = 0;  // The byte offset in the snapshot.
   std::string text;
 
   friend bool operator==(const SnapshotError&, const SnapshotError&) = default;
@@ -46,9 +48,9 @@ class SnapshotReader {
  public:
   explicit SnapshotReader(SnapshotHandler& handler) : handler_(handler) {}
 
-  /// Takes the next bytes, cut anywhere. False: it has failed.
+  /// Parses the next bytes, which may be split anywhere. Returns false after an error.
   bool take(std::string_view bytes);
-  /// There are no more bytes. False: it has failed, or an end is missing.
+  /// Ends the input. Returns false after an error, or if the snapshot is truncated.
   bool finish();
 
   const std::optional<SnapshotError>& error() const noexcept { return error_; }
@@ -76,13 +78,13 @@ class SnapshotReader {
   ItemPhase item_phase_ = ItemPhase::Head;
   SnapshotHead head_;
   bool has_flash_ = false;         // The version is kSnapshotVersionWithFlash.
-  std::string piece_;              // The begun header, head of a block, or payload.
-  std::uint64_t taken_bytes_ = 0;  // Of pieces that are done with.
+  std::string piece_;              // A partial header, block head or payload.
+  std::uint64_t taken_bytes_ = 0;  // Excludes piece_.
   std::uint64_t blocks_ = 0;
-  std::uint32_t kind_ = 0;  // Of the block that has begun.
+  std::uint32_t kind_ = 0;  // Of the current block.
   std::uint32_t payload_bytes_ = 0;
   std::uint64_t checksum_ = 0;
-  std::string item_piece_;  // The begun head or key of an item, when a block ended in it.
+  std::string item_piece_;  // A partial item head or key that spans blocks.
   SnapshotItem item_;
   std::size_t key_bytes_ = 0;
   std::uint32_t value_left_ = 0;

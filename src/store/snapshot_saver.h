@@ -1,11 +1,10 @@
-// SnapshotSaver: walks a store and writes what lives in it as a snapshot, a few items a step.
+// SnapshotSaver writes the live items of a store as a snapshot, a few items per step.
 //
-// The store may be in use meanwhile: each item is whole, as it was when the walk came to it. Shards
-// are locked for a bucket's items at a time, and never while something is written. Threads: one
-// user; the store is anybody's.
+// Each item is saved whole, as it was when the scan reached it. A shard is locked for one bucket at
+// a time, and never during a write to the sink. The saver pauses the store's flash log for its own
+// lifetime, and saves tickets for values on flash.
 //
-// The saver pauses the store's flash log for its own lifetime, and saves tickets for values on
-// flash.
+// Threads: one. Other threads may use the store meanwhile.
 #pragma once
 
 #include <cstddef>
@@ -26,20 +25,20 @@ class SnapshotSaver {
   SnapshotSaver& operator=(const SnapshotSaver&) = delete;
   ~SnapshotSaver();
 
-  /// Writes some items, and the end after the last one. False: it is done, or the sink takes no
-  /// more.
+  /// Writes some items, and the end block after the last. Returns false when done or after a
+  /// failure.
   bool step();
 
   bool has_failed() const noexcept { return writer_.has_failed(); }
   std::uint64_t items() const noexcept { return writer_.items(); }
 
  private:
-  /// An item that was copied out of its shard, large values aside.
+  /// An item that was copied out of its shard. The pieces of a large value are only pinned.
   struct Staged {
     SnapshotItem item;
     std::size_t key_at = 0;
     std::size_t key_bytes = 0;
-    std::size_t rest_at = 0;  // What lies behind the pieces, or all of the value.
+    std::size_t rest_at = 0;  // The whole value, or the rest after the pieces.
     std::size_t rest_bytes = 0;
     ItemRef pieces;
   };

@@ -1,9 +1,8 @@
-// SnapshotWriter: items in, the bytes of a snapshot out, block by block.
+// SnapshotWriter encodes items as a snapshot, and passes it to a sink block by block. Call add()
+// and add_value() for each item, then finish().
 //
-//   begin --add() and add_value() for each item--> ... --finish()--> done
-//
-// Errors:   when the sink takes no more, everything after is dropped and has_failed() says so.
-// Threads:  one user.
+// Errors: once the sink fails, all further output is dropped and has_failed() returns true.
+// Threads: one.
 #pragma once
 
 #include <cstddef>
@@ -15,10 +14,10 @@
 
 namespace kvferry::store {
 
-/// Where a snapshot goes.
+/// Receives the bytes of a snapshot.
 class SnapshotSink {
  public:
-  /// False: it could not be taken, and nothing more will be.
+  /// Returns false on failure, after which the writer does not call it again.
   virtual bool write(std::string_view bytes) = 0;
 
  protected:
@@ -29,10 +28,10 @@ class SnapshotWriter {
  public:
   SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head);
 
-  /// Begins an item, whose value follows in parts of together item.value_bytes.
+  /// Starts an item. The following add_value() calls must supply exactly item.value_bytes.
   void add(const SnapshotItem& item);
   void add_value(std::string_view bytes);
-  /// Writes what is left, and the end.
+  /// Writes the buffered items and the end block.
   void finish();
 
   bool has_failed() const noexcept { return has_failed_; }

@@ -1,16 +1,16 @@
-// Store: a cache in memory that all workers share: get, set and their relatives with exptime, CAS,
-// leases, eviction, and a memory limit that covers everything.
+// Store is the in-memory cache that all workers share. It has memcached's operations, with expiry,
+// CAS, leases and eviction, and its memory limit includes the index.
 //
-// Keys are spread over shards by hash; each operation takes one short lock. Values up to
-// kInlineBytesMax are copied under it, larger ones are pinned (ItemRef) or filled in beforehand
-// (PendingValue). `now` comes from the caller and should never go back.
+// Keys are sharded by hash, and each operation takes one short lock. Values up to kInlineBytesMax
+// are copied under that lock. Larger ones are pinned for reading (ItemRef) and filled before
+// storing (PendingValue). The caller supplies `now`, which should never decrease.
 //
 // With a flash log, large values move to it instead of being evicted, and their items stay in
 // memory as stubs. The store never reads the disk: an operation that needs such a value borrows it
 // from the caller (loan.h). If it cannot, it changes nothing and sets `is_on_flash` in its result.
 //
 // Source:    Operations follow memcached; docs/protocols.md lists the differences.
-// Threads:   any. maintain() from one thread, about every 100 ms.
+// Threads:   any. One thread must call maintain() about every 100 ms.
 #pragma once
 
 #include <atomic>
@@ -57,7 +57,7 @@ struct StoreConfig {
   flash::Log* flash = nullptr;                        // Outlives the store; several may share it.
 };
 
-/// Where a walk over all items goes on.
+/// The cursor of walk().
 struct WalkPlace {
   std::size_t shard = 0;
   std::size_t bucket = 0;
@@ -68,7 +68,7 @@ class Store {
   explicit Store(const StoreConfig& config);
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
-  /// No ItemRef and no PendingValue may be left.
+  /// Every ItemRef and PendingValue must have been released.
   ~Store();
 
   /// Loads the items of `keys` into the CPU cache, for operations that follow at once. The cache
@@ -79,29 +79,28 @@ class Store {
   /// Looks up `key`; `visit` sees the item while it is locked.
   ReadResult read(const Key& key, const ReadOptions& options, base::Instant now, ItemVisitor visit);
   TouchStatus touch(const Key& key, base::Instant exptime, base::Instant now);
-  /// Stores `value`. A refused Set for lack of space, or for its size, removes the item that was
-  /// there.
+  /// A Set that fails with NoMemory or TooLarge removes the old item.
   StoreResult store(const Key& key, const StoreOptions& options, std::string_view value,
                     base::Instant now);
   DeleteResult remove(const Key& key, const DeleteOptions& options, base::Instant now);
   ArithResult add_delta(const Key& key, const ArithOptions& options, base::Instant now);
 
-  /// Begins a value that will come in parts; is not needed for values up to kInlineBytesMax.
-  /// Returns Stored, TooLarge or NoMemory.
+  /// Starts a value that arrives in parts. Values up to kInlineBytesMax do not need this. Returns
+  /// Stored, TooLarge or NoMemory.
   StoreStatus begin_value(const Key& key, std::uint64_t value_bytes, PendingValue& value);
-  /// Stores a filled value; `value` is empty afterwards.
+  /// Stores a complete value, and leaves `value` empty.
   StoreResult store(const Key& key, const StoreOptions& options, PendingValue& value,
                     base::Instant now);
 
-  // For operations that decide by the old value: see item_copy.h.
+  // These implement read-modify-write operations; see item_copy.h.
 
   /// Copies the item of `key`, as a read would.
   void copy(const Key& key, base::Instant now, ItemCopy& copy);
-  /// Stores `value` in the place of what `copy` says, which may be nothing.
+  /// Stores `value` if the key still matches `copy`, which may describe a missing item.
   EditStatus replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
                      std::string_view value, base::Instant now);
   EditStatus remove_copied(const Key& key, const ItemCopy& copy, base::Instant now);
-  /// Of an item that was found.
+  /// REQUIRES: `copy.is_found`.
   EditStatus set_exptime(const Key& key, const ItemCopy& copy, base::Instant exptime,
                          base::Instant now);
 
@@ -123,27 +122,26 @@ class Store {
   /// the log refuses the entry.
   bool adopt(const ItemView& item, const flash::Entry& entry, base::Instant now);
 
-  /// From now on `watch` learns what becomes of its key.
+  /// Starts recording changes to the key of `watch`.
   void watch(KeyWatch& watch, base::Instant now);
   void unwatch(KeyWatch& watch);
-  /// Whether anything has, since watch().
+  /// Returns whether the key has changed since watch().
   bool has_changed(const KeyWatch& watch, base::Instant now);
 
-  /// Shows the live items of some bucket that has any; false when there is none. Where the search
-  /// begins is decided by `random`.
+  /// Visits the live items of one non-empty bucket, searching from a position that `random`
+  /// selects. Returns false if there is no live item.
   bool visit_any(std::uint64_t random, base::Instant now, ItemVisitor visit);
-  /// Shows a few live items, each while it is locked, and moves `place` on; false at the end. Items
-  /// stored meanwhile may be missing, others may be met twice.
+  /// Visits a few live items under their lock, and advances `place`. Returns false at the end. A
+  /// scan may miss items that are stored during it, and may visit others twice.
   bool walk(WalkPlace& place, base::Instant now, ItemVisitor visit);
 
-  /// Hides everything stored so far, now or at `when` (kNever: now). A later call replaces an
-  /// earlier one that has not happened yet.
+  /// Invalidates all items at `when`, or now if that is kNever. It replaces a pending flush.
   void flush(base::Instant when, base::Instant now);
   /// Returns the time of a flush() that has not happened yet, or kNever.
   base::Instant pending_flush(base::Instant now);
-  /// Frees what has expired, gives memory above the limit back; bounded work.
+  /// Does a bounded amount of work to free expired items and to release memory above the limit.
   void maintain(base::Instant now);
-  /// Takes effect as operations and maintain() go on. Returns what was set (at least the minimum).
+  /// Returns the new limit, which is at least the minimum. Later calls shrink the store gradually.
   std::size_t set_memory_limit(std::size_t limit_bytes);
 
   /// The store keeps the offset for its users, who convert absolute times with it.
@@ -154,14 +152,14 @@ class Store {
     wall_ahead_ms_.store(offset.ahead_ms, std::memory_order_relaxed);
   }
 
-  /// Whether an item of this size is refused whatever the memory.
+  /// Returns whether an item of this size is refused even when memory is free.
   bool is_too_large(std::size_t key_bytes, std::uint64_t value_bytes) const noexcept;
-  /// As given; see limit_bytes() for the limit that holds now.
+  /// Returns the initial configuration. limit_bytes() has the current limit.
   const StoreConfig& config() const noexcept { return config_; }
   std::size_t limit_bytes() const noexcept { return limit_bytes_.load(std::memory_order_relaxed); }
   std::size_t shard_count() const noexcept { return shard_count_; }
-  /// No CAS unique that the store has chosen is above it; and none that it chooses from now on is
-  /// `cas` or below.
+  /// last_cas() is an upper bound of the CAS values that the store has assigned. After raise_cas(),
+  /// it assigns only values above `cas`.
   std::uint64_t last_cas();
   void raise_cas(std::uint64_t cas);
   StoreStats snapshot();

@@ -1,10 +1,11 @@
-// StoreHold: the items of some keys for one thread alone: what it does with the store meanwhile
-// happens at one moment to all others, who wait.
+// StoreHold locks a set of shards for one thread, so that several operations are atomic to all
+// other threads.
 //
-// The holder uses the store as always, and touches no shard that is not in its set. Shards are
-// locked in one order, so holders do not wait for each other in a circle. A nested hold must name
-// only shards of the outer one, and then has no effect.
-// Threads: made, used and ended by one thread, within one piece of work.
+// The holder uses the store as usual, but must not touch a shard outside its set. Shards are locked
+// in a fixed order, so holders cannot deadlock. A nested hold must name only shards of the outer
+// one, and then has no effect.
+//
+// Threads: one thread creates, uses and destroys it, without returning to its event loop.
 #pragma once
 
 #include <bitset>
@@ -18,7 +19,7 @@ class Store;
 
 inline constexpr std::size_t kShardsMax = 256;
 
-/// Shards of a store, by the keys in them.
+/// The set of shards that hold some keys.
 class ShardSet {
  public:
   void add(const Key& key) noexcept { bits_.set(key.shard_bits() % kShardsMax); }
@@ -26,7 +27,7 @@ class ShardSet {
 
  private:
   friend class StoreHold;
-  std::bitset<kShardsMax> bits_;  // As if there were kShardsMax of them.
+  std::bitset<kShardsMax> bits_;  // Indexed as if the store had kShardsMax shards.
 };
 
 class StoreHold {

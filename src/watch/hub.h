@@ -1,11 +1,11 @@
-// Hub: carries log lines from whoever reports to the clients that watch.
+// Hub delivers log lines to the clients that have sent `watch` or MONITOR.
 //
 //   producer --write()--> Feed of each watcher of the stream --take()--> its session
 //                            \--was empty: wake()--> the loop of that session
 //
-// Source:  memcached's `watch` command. A line is "ts=S.U gid=N <fields>\n"; microseconds are
-//          not padded, gid counts all lines of the process, and the order of lines is that of gid.
-// Threads: any. A lock is taken only when somebody watches the stream.
+// Source: memcached's `watch` command. A line is "ts=S.U gid=N <fields>\n". The microseconds are
+// not padded, and gid numbers all lines of the process in delivery order.
+// Threads: any. A lock is taken only if the stream has a watcher.
 #pragma once
 
 #include <atomic>
@@ -24,25 +24,25 @@
 namespace kvferry::watch {
 
 inline constexpr std::size_t kWatchersMax = 20;
-/// Bytes that one watcher may leave untaken; lines that do not fit are skipped and counted.
+/// Limits the unread bytes of one watcher. Further lines are skipped and counted.
 inline constexpr std::size_t kFeedBytesMax = std::size_t{256} * 1024;
-/// Longer fields are cut.
+/// Longer fields are truncated.
 inline constexpr std::size_t kFieldsBytesMax = 4096;
 
-/// The lines of one watcher.
+/// Buffers the lines of one watcher.
 class Feed {
  public:
   using Wake = std::function<void()>;
   Feed(StreamMask mask, Wake wake) : mask_(mask), wake_(std::move(wake)) {}
 
-  /// What has come since the last time; begins with "skipped=<n>\n" when lines were lost.
+  /// Removes and returns the buffered lines, preceded by "skipped=<n>\n" if any were lost.
   std::string take();
-  /// The same without that line: `skipped` gets how many were lost.
+  /// Acts like take(), but reports the number of lost lines in `skipped`.
   std::string take(std::uint64_t& skipped);
 
  private:
   friend class Hub;
-  /// False when the line was skipped.
+  /// Returns false if the line was skipped.
   bool append(std::string_view line);
 
   const StreamMask mask_;
@@ -53,7 +53,7 @@ class Feed {
 };
 
 struct HubStats {
-  std::uint64_t written = 0;  // Lines that somebody watched.
+  std::uint64_t written = 0;  // Lines that had at least one watcher.
   std::uint64_t sent = 0;     // Copies of lines given to watchers.
   std::uint64_t skipped = 0;  // Copies that did not fit.
   std::uint64_t watchers = 0;
@@ -61,23 +61,23 @@ struct HubStats {
 
 class Hub {
  public:
-  /// `clock` gives the time of lines; called from any thread.
+  /// `clock` supplies the timestamps, and must be thread-safe.
   using Clock = base::WallTime (*)();
   explicit Hub(Clock clock) noexcept : clock_(clock) {}
 
-  /// Whether a line of `stream` would be read by anybody: ask before composing it.
+  /// Returns whether `stream` has a watcher. Check this before formatting a line.
   bool wants(Stream stream) const noexcept {
     return (mask_.load(std::memory_order_relaxed) & mask_of(stream)) != 0;
   }
   /// `fields` begin with "type=" and have no line end.
   void write(Stream stream, std::string_view fields);
-  /// Passes `line` on as it is, its end included.
+  /// Delivers `line`, which includes its line ending, unchanged.
   void write_line(Stream stream, std::string_view line);
 
-  /// A new watcher, or null when there are kWatchersMax. `wake` is called, on any thread and not
-  /// under a lock of its user's, when the feed has lines after it had none.
+  /// Adds a watcher, or returns null if there are already kWatchersMax. `wake` is called when the
+  /// feed stops being empty, on the writer's thread and without the feed's lock.
   std::shared_ptr<Feed> subscribe(StreamMask mask, Feed::Wake wake);
-  /// `feed` gets no more lines, and its wake() is not called any more.
+  /// After this call, `feed` receives no lines and its `wake` is not called.
   void unsubscribe(const std::shared_ptr<Feed>& feed);
 
   HubStats stats();

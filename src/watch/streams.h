@@ -32,11 +32,11 @@ constexpr StreamMask mask_of(Stream stream) noexcept {
   return StreamMask{1} << static_cast<unsigned>(stream);
 }
 
-/// The streams that `words` name; each word may be the beginning of a name. No word: fetchers.
-/// Nothing when a word is no stream.
+/// Parses the arguments of `watch`, each of which may be a prefix of a name. No argument means
+/// fetchers. Returns nothing if a word matches no stream.
 std::optional<StreamMask> find_streams(std::string_view words) noexcept;
 
-/// Appends `bytes` with everything but letters, digits and -._~ as %XX, as lines show keys.
+/// Appends `bytes` percent-encoded, except for letters, digits and -._~, as log lines show keys.
 void append_uri(std::string& out, std::string_view bytes);
 
 }  // namespace kvferry::watch
