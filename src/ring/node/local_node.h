@@ -1,14 +1,14 @@
-// LocalNode: this node of the ring, as one worker has it.
+// LocalNode is one worker's part of this ring node. It routes the requests of clients and peers:
 //
-//   clients ---send()---> Coordinator (all nodes) ----+--> own store
-//                                                     +--> PeerNode, one for each other node
-//   peers --peer_port()--> PeerService --> own store
-//                            \--> Coordinator (own datacenter): writes to be passed on
+//   clients ---send()---> Coordinator (all nodes) ----+--> local store
+//                                                     +--> PeerNode, one for each peer
+//   peers --peer_port()--> PeerService --> local store
+//                            \--> Coordinator (local datacenter), for forwarded writes
 //
-// Whatever version of the protocol a client speaks, the ring is asked in version 2, which all nodes
-// know, so that replies can be compared. The one that the client gets is turned into its version.
+// Requests within the ring always use RESP2, which all nodes know, so that replies can be compared.
+// The reply that the client receives is converted to the client's version.
 //
-// Threads:   one worker.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -36,19 +36,19 @@ namespace kvferry::ring {
 
 class LocalNodeHost {
  public:
-  /// A connection to `peer` stands, or is lost: then `reason` says why. For the log.
+  /// Reports for the log that a link to `peer` is up or, with a non-empty `reason`, has failed.
   virtual void on_ring_link(const PeerPlace& peer, std::string_view reason) = 0;
-  /// What another node tells of the ring: for dnode::parse_gossip().
+  /// Delivers a peer's gossip. `payload` is for dnode::parse_gossip().
   virtual void on_ring_gossip(std::string_view payload) = 0;
   /// A node has connected to this worker. The host calls LocalNode::retry_peers() on all workers.
   virtual void on_ring_peer_arrived() = 0;
-  /// Whether the client of this number (CLIENT ID) is still connected.
+  /// Whether the client with this CLIENT ID is still connected.
   virtual bool is_client_there(std::uint64_t client) = 0;
-  /// A node that had connected to this one is gone, and not in peace.
+  /// Reports that an incoming peer connection has ended abnormally.
   virtual void on_ring_session_lost(const net::Address& peer, std::string_view reason) = 0;
-  /// Whether on_ring_decision() is wanted; asked about once a second.
+  /// Whether the host wants on_ring_decision(). The node checks about once a second.
   virtual bool wants_ring_decisions() const = 0;
-  /// For the decision log. The copies are nodes of `ring`.
+  /// Reports a decision for the decision log. Its replicas refer to the nodes of `ring`.
   virtual void on_ring_decision(const Decision& decision, const Ring& ring) = 0;
 
  protected:
@@ -59,47 +59,49 @@ class LocalNode final : private PeerNodeHost,
                         private PeerServiceHost,
                         private convergence::OrderedTarget {
  public:
-  /// `store` is the own one. All outlive it.
+  /// `store` is the local store. The host, the context's objects and the store must outlive the
+  /// node.
   LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
             std::shared_ptr<const NodePlan> plan, const OwnStore& store);
-  /// is_over(), and nobody waits for a reply.
+  /// is_over() must be true, and no call may be outstanding.
   ~LocalNode();
   LocalNode(const LocalNode&) = delete;
   LocalNode& operator=(const LocalNode&) = delete;
 
-  /// Requests that come from now on go by `plan`; those on their way end by what held before.
+  /// Applies `plan` to future requests. Requests in flight finish under their old plan.
   void follow(std::shared_ptr<const NodePlan> plan);
 
-  /// Requests that come from now on find their own copy in `store`.
+  /// Replaces the local store for future requests.
   void set_store(const OwnStore& store) { store_.set_store(store); }
 
   /// With `convergence: on`, starts the node's engine on this worker, or moves it to another store.
   /// Only the first worker calls it.
   void run_engine(const convergence::StorePlace& store);
 
-  /// Takes a request of a client, as a target does; `wanted` are levels for it alone.
+  /// Accepts a client's request, like call::Target::send(). `wanted` overrides its consistency
+  /// levels.
   void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
-  /// Who takes the connections of other nodes.
+  /// Returns the handler for incoming peer connections.
   PeerService& peer_port() { return service_; }
 
-  /// Sends `payload` to the node at `host`; nothing when no connection leads there.
+  /// Sends `payload` to the node at `host`, or drops it if there is no connection to that node.
   void gossip(std::string_view host, std::string_view payload);
   /// Retries the links that are down without waiting for their back-off. The source address of a
   /// connection does not identify a node, so this applies to all peers.
   void retry_peers();
-  /// Hosts to which connections stand.
+  /// Returns the hosts to which a link is up.
   std::vector<std::string> contacts() const;
 
-  /// Connections of other nodes end when what they have asked is answered.
+  /// Makes incoming peer connections end once their requests are answered.
   void drain();
-  /// Closes all connections, and fails what waits for other nodes.
+  /// Closes all connections, and fails the calls that wait for peers.
   void shut();
-  /// No other node is connected to this one, and no request is on its way through the ring.
+  /// Whether no peer is connected to this worker, and no ring request is in flight.
   bool is_over() const;
 
-  /// Lets go of what held before and is not used any more; call about once a second. Puts what was
-  /// counted since the start into `figures`.
+  /// Frees idle epochs and unused peers, and copies the cumulative counters into `figures`. Call it
+  /// about once a second.
   void keep_house(RingFigures& figures);
   ClientLevels& client_levels() { return client_levels_; }
 
@@ -108,11 +110,11 @@ class LocalNode final : private PeerNodeHost,
   struct Peer {
     PeerPlace place;
     std::unique_ptr<PeerNode> node;
-    std::uint32_t resets = 0;  // Those of PeerTuning that were carried out.
+    std::uint32_t resets = 0;  // The number of PeerTuning::resets already carried out.
   };
   using Peers = std::vector<std::shared_ptr<Peer>>;
 
-  /// The ring, or a part of it, and who decides about requests there.
+  /// The whole ring or its local datacenter, with the coordinator that serves it.
   class RingScope final : public RingNodes {
    public:
     RingScope(LocalNode& node, const RingPart& part, const Peers& peers, const Levels& levels);
@@ -123,7 +125,7 @@ class LocalNode final : private PeerNodeHost,
     call::Target& target(std::uint32_t node, bool is_forward) override;
     bool wants_each_decision() const override { return node_.is_logging_decisions_; }
     void on_decided(const Decision& decision) override;
-    /// A connection was made or lost.
+    /// Refreshes failures() after a link went up or down.
     void renew();
 
    private:
@@ -133,7 +135,7 @@ class LocalNode final : private PeerNodeHost,
     OwnStoreTarget& store_;
     const RingPart& part_;
     const Peers& peers_;
-    // By number in the ring of part_.
+    // Indexed by the node's number in part_.ring.
     std::vector<Failure> for_reads_;
     std::vector<Failure> for_writes_;
 
@@ -141,19 +143,19 @@ class LocalNode final : private PeerNodeHost,
     Coordinator coordinator;  // Uses all of the above.
   };
 
-  /// What one plan has made. It lives until its last request is answered.
+  /// The routing state for one plan. It lives until its last request is answered.
   struct RingEpoch {
     RingEpoch(LocalNode& node, std::shared_ptr<const NodePlan> plan_in, Peers peers_in);
     bool is_idle() const { return whole.coordinator.is_idle() && datacenter.coordinator.is_idle(); }
 
     std::shared_ptr<const NodePlan> plan;
-    Peers peers;  // Beside the places of the plan; null: this node, or nobody knows where it is.
+    Peers peers;  // Parallel to plan->places; null for this node and for unresolved peers.
     std::unique_ptr<convergence::EnginePath> versioned;  // Null with `convergence: off`.
     RingScope whole;
     RingScope datacenter;
   };
 
-  /// Hands writes of other datacenters to the epoch that holds when they come.
+  /// Passes the writes that other datacenters forward to the current epoch.
   class DatacenterTarget final : public call::Target {
    public:
     explicit DatacenterTarget(LocalNode& node) : node_(node) {}
@@ -173,7 +175,7 @@ class LocalNode final : private PeerNodeHost,
     LocalNode& node_;
   };
 
-  /// Whether `request` is a word about the connection itself; then it is answered.
+  /// Answers `request` and returns true if it is ClientLevels::kCommand.
   bool take_level(call::Call& call, const redis::Request& request);
   /// Fails `call` and returns true unless NodePlan::is_member().
   bool refuse_if_not_member(call::Call& call) const;
@@ -210,9 +212,9 @@ class LocalNode final : private PeerNodeHost,
   RequestPlanner planner_;
   OwnStoreTarget store_;
   ClientLevels client_levels_;
-  Peers peers_;  // All that are connected to, or were a moment ago.
-  std::vector<std::unique_ptr<RingEpoch>> epochs_;  // The last one holds.
-  RingCounts ended_{};                              // Of epochs that are gone.
+  Peers peers_;  // Current peers, and recent ones that are not freed yet.
+  std::vector<std::unique_ptr<RingEpoch>> epochs_;  // The last one is current.
+  RingCounts ended_{};                              // The counts of freed epochs.
   MissedWrites missed_;
   bool is_logging_decisions_ = false;
   std::uint64_t gossip_id_ = 0;

@@ -1,11 +1,11 @@
-// NodeKeeper: control's side of the node of a ring that this server is: the ring itself, what the
-// names of other nodes resolve to, what nodes tell each other, and the port where they connect.
+// NodeKeeper is the control thread's part of this ring node. It tracks the members, resolves their
+// names, runs gossip, opens the peer port, and publishes the result as a NodePlan.
 //
 //   file --> places --> rings --> NodePlan --> workers
-//   gossip --> Membership --^        ^-- answers of the resolver, operators
-//   seed provider --> places, or Membership where there is gossip
+//   gossip --> Membership --^        ^-- DNS results, operators' commands
+//   seed provider --> places, or Membership if gossip is on
 //
-// Threads: control.
+// Threads: the control thread.
 #pragma once
 
 #include <cstddef>
@@ -41,13 +41,13 @@ using OpenProvider =
 
 class NodeKeeper {
  public:
-  /// What control lends it; all of it outlives the keeper.
+  /// Everything that the context refers to must outlive the keeper.
   struct Context {
     net::Loop& loop;
     net::Resolver& resolver;
     base::Log& log;
     std::function<void()> publish;  // Hands plan() to the workers.
-    /// Has a worker send gossip to the node at `host`.
+    /// Makes a worker send gossip to the node at `host`.
     std::function<void(std::string host, std::string payload)> gossip;
     net::TlsMonitor* tls_monitor = nullptr;
     std::shared_ptr<convergence::Hub> convergence{};  // Null with `convergence: off`.
@@ -62,15 +62,15 @@ class NodeKeeper {
   NodeKeeper(const NodeKeeper&) = delete;
   NodeKeeper& operator=(const NodeKeeper&) = delete;
 
-  /// Starts looking up names, and telling others of this node where the file wants that.
+  /// Starts resolving names and, if the file enables it, gossiping.
   void start();
   const std::shared_ptr<const NodePlan>& plan() const { return plan_; }
   const NodeConfig& config() const { return plan_->config; }
 
-  // What workers hear of other nodes.
+  // Reports from the workers.
 
   void on_gossip(std::string_view payload);
-  /// Connections stand to these hosts.
+  /// Reports that links to `hosts` are up.
   void on_contacts(const std::vector<std::string>& hosts);
   /// A connection to `peer` has failed. If its host is a name, the name is resolved again, and the
   /// peer moves to another of its addresses when the one in use accepts no connection.
@@ -80,33 +80,33 @@ class NodeKeeper {
   /// them.
   void set_departed(const std::vector<std::uint64_t>& ids);
 
-  // What operators change while the server runs.
+  // Operators' commands.
 
-  /// Takes over a file that was read again (ring::is_reloadable). A level that an operator has
-  /// set stays, unless the file has changed that one.
+  /// Applies a reloaded file, which must satisfy is_reloadable(). A consistency level that an
+  /// operator has set stays, unless the file changes that level.
   void reconfigure(const NodeConfig& wanted);
-  /// Decides what this node does with requests. With gossip, NORMAL also claims lost tokens again.
+  /// Sets the node's state (membership_states.h). With gossip, NORMAL also reclaims lost tokens.
   void set_state(NodeState state);
-  /// For the requests that follow.
+  /// Applies to future requests.
   void set_levels(const Levels& levels);
   void set_tuning(PeerTuning tuning);
-  /// Reads them again, for the connections that follow. After an error the old ones stay.
+  /// Reloads the certificates for future connections. After an error the old ones stay in use.
   base::Result<void> reload_certificates();
-  /// Nodes at `host`, or `all`, are asked nothing from now on, or may be asked again. False: there
+  /// Stops or resumes requests to the nodes at `host`, which may be "all". Returns false if there
   /// is no such node.
   bool hold_down(std::string_view host, bool is_down);
 
-  /// What worker `index` counts.
+  /// Returns the counters of worker `index`.
   const std::shared_ptr<RingFigures>& figures(std::size_t index) const { return figures_[index]; }
-  /// The sum over all workers.
+  /// Returns the sum over all workers.
   std::uint64_t sum(RingFigure figure) const;
-  /// Adds the figures of the seed provider, where there is one.
+  /// Adds the metrics of the seed provider, if there is one.
   void collect_seeds(admin::MetricsModel& model) const;
-  /// The listening socket of worker `index`, once; -1 when there is no peer port.
+  /// Hands over the listening socket of worker `index`, once. Returns -1 if there is no peer port.
   int take_socket(std::size_t index);
 
  private:
-  /// A node of the ring, and where it is said to be.
+  /// A node of the ring and its announced address.
   struct Place {
     RingNode node;
     std::string host;
@@ -124,21 +124,21 @@ class NodeKeeper {
     std::unique_ptr<backend::AddressSearch> search;  // Null until a connection fails.
   };
 
-  /// A node whose token another one has. Workers are not connected to it, yet it has to be told.
+  /// A node that has lost its token. Workers have no link to it, so the keeper sends it gossip.
   struct Outsider {
     std::unique_ptr<PeerGossipLink> link;
     std::uint64_t payloads = 0;
     int idle_rounds = 0;
   };
 
-  /// What nodes tell each other; there where the file wants gossip.
+  /// The gossip state, which exists only if the file enables gossip.
   struct Talk {
     Talk(NodeKeeper& keeper, const NodeConfig& config);
 
     Membership members;
     Gossip gossip;
     std::map<std::string, Outsider> outsiders;  // By host.
-    std::uint64_t version = 0;                  // Of the members that the plan has.
+    std::uint64_t version = 0;  // The MembershipSnapshot::version that the plan reflects.
     net::Timer timer;
   };
 
@@ -148,7 +148,7 @@ class NodeKeeper {
   base::Result<void> open_port(std::size_t workers);
   static std::vector<Place> places_of(const NodeConfig& config);
   static std::vector<Place> places_of(const MembershipSnapshot& known);
-  /// Makes the rings of `plan`.
+  /// Builds the rings of `plan` from `places`.
   base::Result<void> set_places(const std::vector<Place>& places, NodePlan& plan);
   void on_round();
   void follow_members();
@@ -180,7 +180,7 @@ class NodeKeeper {
   std::vector<Place> places_;  // As last reported, including departed nodes.
   std::vector<std::uint64_t> departed_;
   std::vector<std::unique_ptr<Name>> names_;
-  std::unique_ptr<Talk> talk_;          // Null: members are those of the file.
+  std::unique_ptr<Talk> talk_;          // Null if gossip is off.
   std::unique_ptr<Provider> provider_;  // Null: simple_provider.
   std::vector<int> sockets_;
   std::vector<std::shared_ptr<RingFigures>> figures_;  // By worker.

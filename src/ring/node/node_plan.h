@@ -1,7 +1,7 @@
-// NodePlan: what control tells workers of the ring that this node is in.
+// NodePlan is the description of the ring that the control thread publishes to the workers.
 //
-// Lifetime:  immutable; a new one replaces it when an address becomes known.
-// Threads:   any.
+// Lifetime: a plan is immutable. Any change, such as a resolved address, publishes a new one.
+// Threads: any.
 #pragma once
 
 #include <cstdint>
@@ -29,28 +29,28 @@ namespace kvferry::ring {
 
 class MessageRate;
 
-/// Where to reach a node of the ring.
+/// The address of a node of the ring.
 struct PeerPlace {
   std::string host{};  // As configured.
   std::uint16_t port = 0;
-  net::Address address{};     // Not set: its name has none yet; or it is this node.
-  bool is_held_down = false;  // An operator wants it to be asked nothing.
+  net::Address address{};     // Unset for this node, and until the name is resolved.
+  bool is_held_down = false;  // An operator has stopped requests to the node.
 
   friend bool operator==(const PeerPlace&, const PeerPlace&) = default;
 };
 
-/// Some nodes of the ring, as a ring of their own.
+/// A subset of the nodes, which forms a ring of its own.
 struct RingPart {
   std::shared_ptr<const Ring> ring{};
   std::uint32_t self = 0;
-  std::vector<std::uint32_t> members{};  // Of each node its place in NodePlan::places.
+  std::vector<std::uint32_t> members{};  // Each node's index in NodePlan::places.
 };
 
-/// TLS between nodes; null: none.
+/// The TLS contexts for peer connections. A null context means no TLS.
 struct PeerTlsContexts {
-  net::TlsContextPtr listener{};                         // For the connections of other nodes.
-  std::map<std::string, net::TlsContextPtr> profiles{};  // Towards the nodes of a datacenter.
-  net::TlsContextPtr others{};                           // Towards all other nodes.
+  net::TlsContextPtr listener{};                         // For incoming connections.
+  std::map<std::string, net::TlsContextPtr> profiles{};  // For outgoing ones, by datacenter.
+  net::TlsContextPtr others{};                           // For all other outgoing ones.
 
   const net::TlsContextPtr& towards(const std::string& datacenter) const {
     const auto profile = profiles.find(datacenter);
@@ -60,22 +60,22 @@ struct PeerTlsContexts {
 
 inline constexpr std::uint32_t kTimeoutFactorMax = 10;
 
-/// What operators have said of the connections to other nodes.
+/// Operators' adjustments to the peer links.
 struct PeerTuning {
   std::uint32_t timeout_factor = 1;
-  std::map<std::string, std::uint32_t> resets{};  // How often those to a host were to be made anew.
+  std::map<std::string, std::uint32_t> resets{};  // The number of requested reconnects, by host.
 };
 
 struct NodePlan {
   NodeConfig config{};
-  NodeState state = NodeState::Normal;  // As an operator has it.
-  Levels levels{};                      // Those of config, until an operator has changed them.
+  NodeState state = NodeState::Normal;  // An operator can change it.
+  Levels levels{};                      // From `config`, unless an operator has changed them.
   RingPart whole{};
-  RingPart datacenter{};  // That of this node, for writes that other datacenters pass on.
+  RingPart datacenter{};  // The local datacenter, for writes that other datacenters forward.
   std::shared_ptr<const Ring> shadow{};        // `whole` under distribution_shadow; null: none.
   std::shared_ptr<MessageRate> remote_rate{};  // To other datacenters; null: no limit.
   std::vector<PeerPlace> places{};
-  std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: nothing is encrypted the old way.
+  std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: no Dynomite encryption.
   PeerTlsContexts tls{};
   PeerTuning tuning{};
   std::shared_ptr<convergence::Hub> convergence{};  // Null with `convergence: off`.

@@ -1,14 +1,14 @@
 // OwnStoreTarget: the target for this node's own store. It reports an outage of the store with the
 // ring's error text, and admits requests according to the state of the node:
 //
-//   NORMAL        everything
-//   STANDBY       nothing
-//   WRITES_ONLY   writes wait here, unanswered, until the state changes; reads are refused
-//   RESUMING      writes, those that have waited first
+//   NORMAL        All requests are served.
+//   STANDBY       All requests are refused.
+//   WRITES_ONLY   Writes wait in a backlog until the state changes. Reads are refused.
+//   RESUMING      Writes are served, starting with the backlog. Reads are refused.
 //
-// Source:    ring/membership/membership_states.h
-// Lifetime:  calls that wait are answered by the latest in shut().
-// Threads:   one worker.
+// Source: ring/membership/membership_states.h.
+// Lifetime: calls in the backlog are answered in shut() at the latest.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@
 
 namespace kvferry::ring {
 
-/// Bytes of writes that wait; further ones are refused.
+/// The limit on the backlog. Further writes are refused.
 inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 
 /// This node's store, and the protocol that it and the ring speak.
@@ -38,14 +38,14 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
   /// The store must outlive this object, or be replaced by set_store().
   explicit OwnStoreTarget(const OwnStore& store);
 
-  /// For the requests that follow; it speaks the same protocol as the one before.
+  /// Applies to future requests. The new store must use the same protocol as the old one.
   void set_store(const OwnStore& store) noexcept { store_ = &store.target; }
   void set_state(NodeState state);
-  /// Whether the state of this node keeps reads, or writes, from it.
+  /// Whether the node's state refuses writes (if `is_write`) or reads.
   bool is_refused(bool is_write) const noexcept {
     return admission_of(state_, is_write) == Admission::Refuse;
   }
-  /// Fails what waits, and keeps nothing any more.
+  /// Fails the backlog, and queues no further writes.
   void shut();
 
   void send(call::Call& call, const redis::Request& request) override;
@@ -60,7 +60,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
     std::size_t bytes;
   };
 
-  /// Whether `request`, of so many bytes, was refused or has to wait.
+  /// Refuses or queues `request` if the state requires it, and returns whether it did.
   template <typename Request>
   bool hold(call::Call& call, const Request& request, std::size_t bytes);
   template <typename Request>

@@ -1,9 +1,9 @@
-// The certificates with which the nodes of a ring meet each other.
+// open_peer_tls() loads the certificates of peer connections.
 //
-// A profile is what all use who connect to a datacenter, and what the nodes there answer with; the
-// keys peer_tls_* stand for datacenters without one.
+// A datacenter's profile is used by all nodes that connect to it, and by the listeners of its own
+// nodes. The peer_tls_* keys apply to datacenters without a profile.
 //
-// Threads:   control; it reads files.
+// Threads: the control thread, because it reads files.
 #pragma once
 
 #include "base/result.h"
@@ -11,7 +11,8 @@
 
 namespace kvferry::ring {
 
-/// Reads all files that `config` names. `monitor` may be null, else outlives what is made.
+/// Reads all files that `config` names. `monitor` may be null; otherwise it must outlive the
+/// result.
 base::Result<PeerTlsContexts> open_peer_tls(const NodeConfig& config, net::TlsMonitor* monitor);
 
 }  // namespace kvferry::ring

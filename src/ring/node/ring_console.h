@@ -1,10 +1,11 @@
-// RingConsole: the port of a ring's node where Dynomite's tools ask and command (stats_listen).
+// The ring console is the HTTP port (stats_listen) where Dynomite's tools query and control a node.
 //
-// Paths and bodies are Dynomite's; HTTP itself is done right. What kvferry does not count is 0 in
-// /info. Changes may come as GET, as those tools send them, so web browsers are refused.
+// The paths and bodies are Dynomite's, but the HTTP follows the standard. /info reports 0 for what
+// kvferry does not count. Those tools send changes as GET, so the console refuses them from
+// browsers.
 //
-// Source:    the HTTP port of Netflix Dynomite.
-// Threads:   control.
+// Source: the HTTP port of Netflix Dynomite.
+// Threads: the control thread.
 #pragma once
 
 #include <functional>
@@ -19,8 +20,8 @@
 
 namespace kvferry::ring {
 
-/// Listens where the file of `node` says, on `loop`. All outlive it. `convergence` is null with
-/// `convergence: off`.
+/// Listens on the node's stats_listen address. The objects passed in must outlive the server.
+/// `convergence` is null with `convergence: off`.
 base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
     net::Loop& loop, base::Log& log, NodeKeeper& node,
     const std::function<admin::MetricsModel()>& collect, ConvergenceControl* convergence = nullptr);

@@ -1,8 +1,8 @@
-// MessageMeter: finds where a message of the store's protocol ends. Nodes of a ring need it, since
-// the length that stands before a message may be wrong (protocol/dnode/frame.h).
+// A MessageMeter finds the end of a Redis or memcached message. Ring nodes need it because the
+// length in a frame header may be wrong (protocol/dnode/frame.h).
 //
-// Lifetime:  keeps no bytes; what it tells of a request are views of those it was given.
-// Threads:   one user at a time.
+// Lifetime: a meter copies no bytes, so a parsed request points into the caller's input.
+// Threads: one at a time.
 #pragma once
 
 #include <cstddef>
@@ -22,20 +22,19 @@ class MessageMeter {
   enum class State : std::uint8_t { More, Complete, Bad };
   struct Measure {
     State state = State::More;
-    std::size_t size_bytes = 0;  // Of a message that is complete.
+    std::size_t size_bytes = 0;  // Set if the state is Complete.
   };
 
-  /// `bytes` begin with the message, and are as many as before or more. After anything but More the
-  /// next call begins another message.
+  /// `bytes` must start at the message, and include all bytes of the previous call. After Complete
+  /// or Bad, the next call starts a new message.
   virtual Measure measure(std::string_view bytes) = 0;
-  /// The next call begins another message.
+  /// Makes the next call start a new message.
   virtual void restart() = 0;
 
  protected:
   ~MessageMeter() = default;
 };
 
-/// Replies of Redis.
 class RedisReplyMeter final : public MessageMeter {
  public:
   Measure measure(std::string_view bytes) override;
@@ -46,7 +45,7 @@ class RedisReplyMeter final : public MessageMeter {
   std::size_t seen_bytes_ = 0;
 };
 
-/// Replies of memcached, to requests of all kinds but `stats` and `version`.
+/// Measures memcached's replies to all requests except `stats` and `version`.
 class MemcacheReplyMeter final : public MessageMeter {
  public:
   MemcacheReplyMeter() noexcept { parser_.start(true); }
@@ -58,14 +57,14 @@ class MemcacheReplyMeter final : public MessageMeter {
   std::size_t seen_bytes_ = 0;
 };
 
-/// Requests of Redis clients: arrays, and single lines of words.
+/// Measures Redis requests, both arrays and inline commands.
 class RedisRequestMeter final : public MessageMeter {
  public:
   RedisRequestMeter() noexcept : parser_(limits()) {}
   Measure measure(std::string_view bytes) override;
   void restart() override { parser_ = resp::RequestParser(limits()); }
 
-  /// Of the request that was complete last.
+  /// Returns the arguments of the last complete request.
   std::span<const std::string_view> args() const noexcept { return run_.args; }
   bool is_inline() const noexcept { return run_.is_inline; }
 
@@ -76,14 +75,14 @@ class RedisRequestMeter final : public MessageMeter {
   resp::RequestRun run_;
 };
 
-/// Requests of memcached clients, text and meta.
+/// Measures memcached requests, both text and meta.
 class MemcacheRequestMeter final : public MessageMeter {
  public:
   MemcacheRequestMeter() noexcept : parser_(limits()) {}
   Measure measure(std::string_view bytes) override;
   void restart() override { parser_ = memcache::RequestParser(limits()); }
 
-  /// The one that was complete last.
+  /// Returns the last complete request.
   const memcache::Request& request() const noexcept { return request_; }
 
  private:

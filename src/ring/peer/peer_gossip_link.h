@@ -1,10 +1,11 @@
-// PeerGossipLink: a connection for gossip alone, to a node whose requests are encrypted.
+// PeerGossipLink is a separate, gossip-only connection to a node whose requests are encrypted.
 //
-// Nodes of the C implementation take encrypted gossip for a request, and one encrypted frame
-// switches its connection for good. So gossip goes to them in the clear, apart from requests.
+// Dynomite's C nodes mistake encrypted gossip for a request, and one encrypted frame switches a
+// connection to encryption permanently. Gossip therefore needs its own connection without the ring
+// key.
 //
-// Source:    protocol/dnode; docs/cluster-wire.md.
-// Threads:   one worker.
+// Source: protocol/dnode; docs/cluster-wire.md.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -18,15 +19,17 @@
 
 namespace kvferry::ring {
 
-/// Payloads that wait for the connection. More are dropped: the next round says the same.
+/// The limit on payloads that wait for the connection. More are dropped; the next round repeats
+/// them.
 inline constexpr std::size_t kPendingGossipMax = 64;
 
 class PeerGossipLink final : private PeerLinkHost {
  public:
-  /// Connects to where `options` lead, without their ring key.
+  /// Connects to the address in `options`, and ignores their ring key.
   PeerGossipLink(net::Loop& loop, PeerLinkOptions options, std::uint64_t random_seed);
 
-  /// As PeerLink::gossip(), but waits for the next attempt to connect where it has to.
+  /// Works like PeerLink::gossip(), but queues the payload for the next connection attempt if
+  /// necessary.
   bool send(std::uint64_t id, std::string_view payload);
   void retry_soon() { link_.retry_soon(); }
 
@@ -34,7 +37,7 @@ class PeerGossipLink final : private PeerLinkHost {
   void on_peer_up(PeerLink& link) override;
   void on_peer_lost(PeerLink& /*link*/, std::string_view /*reason*/) override { pending_.clear(); }
 
-  PeerStats stats_;  // Kept apart: operators count on one connection for each worker and node.
+  PeerStats stats_;  // Separate, because operators expect one link per worker and node.
   PeerLink link_;
   std::vector<std::pair<std::uint64_t, std::string>> pending_;
 };

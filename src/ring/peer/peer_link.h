@@ -1,25 +1,24 @@
-// PeerLink: one connection to another node, and the requests that wait for its replies.
+// PeerLink is one outgoing connection to a peer, with the requests that await its replies.
 //
-//   Down --start(), timer--> Connecting --connected--> Up --lost, silent, damaged--> Down
-//     ^---- back-off ----- refused, late --/
+//   Down --start(), timer--> Connecting --connected--> Up --lost, silent, malformed--> Down
+//     ^---- back-off --- refused, timeout --/
 //
-// Replies are matched by the id of their request, so any order will do; nodes of the C
-// implementation keep to that of the requests. A request that runs out of time fails alone, and its
-// reply is dropped when it comes. When nothing at all has come for a while since, the connection is
-// given up. Whatever was sent on a lost connection fails: it may have run, and only who sent it
-// knows whether it may run again.
+// Replies are matched by request id, so they may arrive in any order (C nodes keep the request
+// order). A timeout fails only its own request, and the late reply is discarded. If the peer then
+// stays silent for silence_max, the link closes. All requests on a lost connection fail. They may
+// have run, so only the sender can decide whether to retry them.
 //
-// Replies are handed over whole. What asks several nodes has to keep them anyway, and nobody who
-// reads slowly can hold up the others that share the connection.
+// The link delivers whole replies. A quorum has to buffer them anyway, and a slow client cannot
+// cause head-of-line blocking on the shared connection.
 //
-// After `failure_limit` time-outs without a byte between them it is ejected, until something comes
-// or the connection is made anew: reads should go elsewhere at once. Writes still should go here,
-// since a node that was only slow then has them all.
+// After `failure_limit` timeouts with no data between them, the link is ejected until data arrives
+// or it reconnects. The caller should then send reads elsewhere, but keep sending writes here, so
+// that a peer that was only slow misses none.
 //
-// Source:    protocol/dnode; docs/cluster-wire.md.
-// Lifetime:  calls are pointed to until they are answered. The host outlives it, and does not
-//            destroy it from within a callback.
-// Threads:   one worker.
+// Source: protocol/dnode; docs/cluster-wire.md.
+// Lifetime: a call must stay alive until it is answered. The host must outlive the link, and must
+// not destroy it inside a callback.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -48,24 +47,24 @@ namespace kvferry::ring {
 
 struct PeerLinkOptions {
   net::Address address{};
-  std::string host{};  // As configured: what the peer's certificate is checked against.
+  std::string host{};  // The configured name, which the peer's certificate must match.
   bool is_same_dc = true;
-  bool is_redis = true;      // What the stores of the ring speak; memcached's text otherwise.
+  bool is_redis = true;      // False if the ring's stores speak memcached's text protocol.
   net::TlsContextPtr tls{};  // Null: no TLS.
-  std::shared_ptr<const dnode::RingKey> ring_key{};       // Null: nothing is encrypted their way.
+  std::shared_ptr<const dnode::RingKey> ring_key{};       // Null: no Dynomite encryption.
   std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
   base::Millis connect_timeout{2'000};
-  /// A connection whose bytes the other machine has not taken for so long, and for connect_timeout,
-  /// is cut. The kernel then drops them; else it would deliver old writes after newer ones once the
-  /// network is whole again.
+  /// The link aborts a connection whose output stays unacknowledged for this long, and for at least
+  /// connect_timeout. The kernel then drops that output, which it would otherwise deliver after
+  /// newer writes when the network recovers.
   base::Millis confirm_max{5'200};
   base::Millis backoff_min{1'000};
   base::Millis backoff_max{10'000};
-  /// A connection that owes a reply that is late, and has said nothing for so long, is given up.
+  /// The link closes when a reply is overdue and the peer has sent nothing for this long.
   base::Millis silence_max{10'000};
-  std::uint32_t failure_limit = 0;   // Time-outs in a row that eject it; 0: none do.
-  std::size_t waiting_max = 20'000;  // Requests without a reply.
-  std::size_t output_bytes_max = std::size_t{64} * 1024 * 1024;  // Not yet taken by the system.
+  std::uint32_t failure_limit = 0;   // Consecutive timeouts that eject the link; 0: never.
+  std::size_t waiting_max = 20'000;  // The limit on unanswered requests.
+  std::size_t output_bytes_max = std::size_t{64} * 1024 * 1024;  // The limit on unsent output.
   /// send() also takes frames of the convergence protocol. Their replies have the code Value.
   bool has_messages = false;
 };
@@ -75,10 +74,10 @@ class PeerLink;
 class PeerLinkHost {
  public:
   virtual void on_peer_up(PeerLink& link) = 0;
-  /// It is not connected any more, or could not be; `reason` is for the log. It tries again by
-  /// itself. Calls are answered after this.
+  /// Reports a lost connection or a failed attempt, with a `reason` for the log. The link then
+  /// fails its calls, and reconnects by itself.
   virtual void on_peer_lost(PeerLink& link, std::string_view reason) = 0;
-  /// PeerLink::is_ejected() has changed.
+  /// Reports that PeerLink::is_ejected() has changed.
   virtual void on_peer_ejection(PeerLink& /*link*/) {}
 
  protected:
@@ -94,25 +93,25 @@ class PeerLink final : public net::StreamHandler {
   /// No call may be outstanding.
   ~PeerLink();
 
-  /// Connects, and sees to it that the connection stands from now on.
+  /// Connects, and reconnects after each failure until stop().
   void start();
-  /// Closes, fails what is outstanding, and rests until start().
+  /// Closes the connection and fails outstanding calls. The link stays idle until start().
   void stop();
   /// Reports that the peer may be back. A link that is down tries again now, or backoff_min after
   /// its last attempt, and its back-off starts from the beginning.
   void retry_soon();
   void set_failure_limit(std::uint32_t limit) noexcept { options_.failure_limit = limit; }
-  /// For the connections that follow.
+  /// Applies to future connections.
   void set_tls(net::TlsContextPtr tls) { options_.tls = std::move(tls); }
 
-  /// Sends one whole request, as it goes to a store. It must ask for an answer: "noreply" is the
-  /// business of whoever has the client. `type` is Request or Forward. The call gets the whole
-  /// reply in one part, or a failure after `time_max`. A value: nothing was sent, and the call is
-  /// still the caller's.
+  /// Sends one complete request in the store's protocol, in a frame of `type` Request or Forward.
+  /// The call receives the whole reply in one part, or a failure after `time_max`. If this returns
+  /// a Failure, nothing was sent and the caller must answer the call.
+  /// The request must produce a reply, so the caller must remove "noreply".
   std::optional<Failure> send(call::Call& call, dnode::FrameType type, std::string_view request,
                               base::Millis time_max);
-  /// Sends a payload that dnode::compose_gossip() has made. `id` counts the gossip of this node.
-  /// False: there is no connection, or it is full.
+  /// Sends a payload from dnode::compose_gossip(). `id` is this node's gossip sequence number.
+  /// Returns false if the link is down or its output is full.
   bool gossip(std::uint64_t id, std::string_view payload);
 
   bool is_up() const noexcept { return phase_ == Phase::Up; }
@@ -135,7 +134,7 @@ class PeerLink final : public net::StreamHandler {
 
   /// A request that was sent.
   struct Waiting {
-    call::Call* call = nullptr;  // Null: answered.
+    call::Call* call = nullptr;  // Null once it is answered.
     base::SteadyTime sent_at{};
     base::SteadyTime deadline{};
   };
@@ -164,25 +163,25 @@ class PeerLink final : public net::StreamHandler {
   RedisReplyMeter redis_meter_;
   MemcacheReplyMeter memcache_meter_;
   net::StreamPtr stream_;
-  std::unique_ptr<PeerWire> wire_;  // Of the connection that stands, or is being made.
+  std::unique_ptr<PeerWire> wire_;  // The state of the current connection or attempt.
   base::CarryBuffer carry_;
-  SlotQueue<Waiting> waiting_{1};  // Numbers are the ids of requests.
-  /// Down: the next attempt. Connecting: its end. Up: the next deadline.
+  SlotQueue<Waiting> waiting_{1};  // Indexed by request id.
+  /// Fires for the next attempt (Down), the connect timeout (Connecting) or the next deadline (Up).
   net::Timer timer_;
   base::SteadyTime wakes_at_{};
   base::SteadyTime attempted_at_{};
   base::SteadyTime connected_at_{};
-  /// Since when nothing has come, though a reply is late.
+  /// The start of the peer's silence, set while a reply is overdue.
   std::optional<base::SteadyTime> silent_since_;
   backend::Backoff backoff_;
   net::QueueGauge gauge_;
   std::uint64_t random_state_;
-  std::uint64_t resyncs_ = 0;  // Of the connection, as far as counted.
+  std::uint64_t resyncs_ = 0;  // The connection's resyncs that stats_ already includes.
   std::uint32_t timeouts_in_row_ = 0;
   Phase phase_ = Phase::Rests;
   bool is_refused_ = false;
   bool is_delivering_ = false;
-  bool is_cut_ = false;  // The connection was closed while it was delivering.
+  bool is_cut_ = false;  // The connection was closed during deliver().
 };
 
 }  // namespace kvferry::ring

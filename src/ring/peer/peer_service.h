@@ -1,15 +1,15 @@
-// PeerService: the peer port of one worker: sessions of other nodes, and what becomes of their
-// requests.
+// PeerService is one worker's peer port. It accepts connections from peers and routes their
+// requests:
 //
-//   frame      goes to
-//   Request    the own store, whoever owns the key
-//   Forward    all racks of the own datacenter: a coordinator that asks nobody outside of it
+//   frame      target
+//   Request    the local store, whichever node owns the key
+//   Forward    a coordinator for all racks of the local datacenter, and no others
 //
-// PING, ECHO and QUIT are answered here: a store's connection belongs to all clients, and QUIT
-// would end it for them. What would change a connection, or wait at it, is refused.
+// The service answers PING, ECHO and QUIT itself, because all clients share the store's connection
+// and QUIT would close it. It refuses blocking commands and those that change connection state.
 //
-// Lifetime:  host and targets outlive it.
-// Threads:   one worker.
+// Lifetime: the host and the targets must outlive the service.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +26,7 @@
 
 namespace kvferry::ring {
 
-/// Connections of other nodes to one worker; more are closed at once.
+/// The limit on peer connections per worker. Further ones are closed immediately.
 inline constexpr std::size_t kPeerSessionsMax = 4096;
 
 class PeerServiceHost {
@@ -35,7 +35,7 @@ class PeerServiceHost {
   virtual void on_gossip(std::string_view payload) = 0;
   /// A connection was accepted, possibly from a node that has just started.
   virtual void on_peer_arrived() = 0;
-  /// For the log. No reason: the peer has closed the connection in peace.
+  /// `reason` is for the log, and is empty if the peer closed the connection normally.
   virtual void on_peer_left(const net::Address& peer, std::string_view reason) = 0;
 
  protected:
@@ -60,19 +60,19 @@ struct PeerTargets {
 
 class PeerService final : public PeerSessionHost, public net::AcceptHandler {
  public:
-  /// `tls` null: no TLS.
+  /// `tls` may be null, which disables TLS.
   PeerService(PeerServiceHost& host, net::Loop& loop, call::CallPool& calls, PeerStats& stats,
               const PeerTargets& targets, PeerSessionOptions options, net::TlsContextPtr tls);
-  /// All sessions are over.
+  /// All sessions must have ended.
   ~PeerService();
 
-  /// Sessions end when what they were asked is answered.
+  /// Makes each session end once its outstanding requests are answered.
   void drain();
-  /// The same, except for the sessions that carry messages of the convergence protocol.
+  /// Works like drain(), but keeps the sessions that carry messages of the convergence protocol.
   void drain_plain();
-  /// They are closed now, and are over once their calls are answered.
+  /// Closes all connections now. Each session ends once its calls are answered.
   void shut();
-  /// For the connections that follow.
+  /// Applies to future connections.
   void set_tls(const net::TlsContextPtr& tls) { tls_ = tls; }
   std::size_t session_count() const noexcept { return seats_.size(); }
 

@@ -1,9 +1,9 @@
-// PeerWire: one connection between two nodes as bytes: what is said there in frames, and encrypted
-// where whoever dialled has begun so.
+// PeerWire frames and parses the messages of one peer connection, without doing I/O. It encrypts
+// them if the connecting side started to encrypt.
 //
-// Lifetime:  `ring_key` and `meter` outlive it. One for each connection.
-// Errors:    a text for the log. The connection is out of step then: close it.
-// Threads:   one user at a time.
+// Lifetime: each connection needs its own object. `ring_key` and `meter` must outlive it.
+// Errors: problem() gives a text for the log. The framing is then lost, so close the connection.
+// Threads: one at a time.
 #pragma once
 
 #include <cstddef>
@@ -20,56 +20,56 @@
 
 namespace kvferry::ring {
 
-/// Of one message. Clients may send no more in one argument.
+/// The limit on one message. It equals the limit on one argument of a client.
 inline constexpr std::uint64_t kPeerMessageBytesMax = std::uint64_t{512} << 20;
 
-/// Session keys of one connection. One is usual, and each costs as much as many requests.
+/// The limit on session keys per connection. One is normal, and decrypting a key is expensive.
 inline constexpr std::uint32_t kPeerKeysMax = 16;
 
 class PeerWire {
  public:
-  /// Which frames are for it; others are skipped.
+  /// The role decides which frames are accepted. Other frames are skipped.
   enum class Role : std::uint8_t {
-    Dials,    // Sends requests, and gets replies.
-    Accepts,  // Gets requests and gossip, and sends replies.
+    Dials,    // Sends requests, and receives replies.
+    Accepts,  // Receives requests and gossip, and sends replies.
   };
   struct Terms {
     Role role = Role::Dials;
-    const dnode::RingKey* ring_key = nullptr;  // Null: encrypted frames are not understood.
+    const dnode::RingKey* ring_key = nullptr;               // Null: encrypted frames are an error.
     std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
-    bool refuses_plain_frames = false;                      // They end the connection.
+    bool refuses_plain_frames = false;                      // Unencrypted frames are an error.
     bool has_messages = false;  // Frames of the convergence protocol are taken, not skipped.
   };
 
   PeerWire(const Terms& terms, MessageMeter& meter) : terms_(terms), meter_(&meter) {}
 
-  /// From the next frame on all that is sent is encrypted. For who dials, and has a ring key.
+  /// Encrypts all later frames. It requires Role::Dials and a ring key.
   base::Result<void> start_encrypting();
 
   enum class Found : std::uint8_t {
-    More,     // What was not taken has to be given again, with more behind.
-    Message,  // `message` came in the frame that header() tells of.
-    Bad,      // problem() says why.
+    More,     // Pass the unconsumed bytes again when more have arrived.
+    Message,  // `message` is complete, and header() describes its frame.
+    Bad,      // problem() gives the reason.
   };
   struct Step {
     Found found = Found::More;
     std::size_t taken_bytes = 0;
-    std::string_view message{};  // Valid until the next call, and as long as the bytes.
+    std::string_view message{};  // Valid until the next call; may point into the input.
   };
-  /// Goes on with `bytes`, which begin where it has stopped taking.
+  /// Parses `bytes`, which must start at the first byte that was not consumed.
   Step next(std::string_view bytes);
   const dnode::FrameHeader& header() const noexcept { return frames_.header(); }
   std::string_view problem() const noexcept { return problem_; }
-  /// The request that was Bad came in a frame that was well: it may be told so.
+  /// Whether the Bad request came in a valid frame, so that the session can reply with an error.
   bool is_bad_message() const noexcept { return is_bad_message_; }
   /// See dnode::FrameParser::resync_count().
   std::uint64_t resync_count() const noexcept { return frames_.resync_count(); }
 
-  /// Appends a frame that says `message`; `header` needs no more than id, type and is_same_dc.
-  /// Only an unencrypted connection may be given other `data`.
+  /// Appends a frame with `message` to `output`. `header` needs only id, type and is_same_dc. Its
+  /// `data` may be set only on an unencrypted connection.
   void write(const dnode::FrameHeader& header, std::string_view message, base::BlockPool& blocks,
              base::ByteChain& output);
-  /// The same, and leaves `message` empty.
+  /// Works like the other overload, and leaves `message` empty.
   void write(const dnode::FrameHeader& header, base::ByteChain& message, base::BlockPool& blocks,
              base::ByteChain& output);
 
@@ -77,9 +77,9 @@ class PeerWire {
   /// Where the payload of the current frame goes.
   enum class Payload : std::uint8_t {
     None,      // Between two frames.
-    Skipped,   // Nowhere.
-    Gathered,  // To gathered_, until its announced length has come.
-    Measured,  // It stays with the caller, until the message has ended.
+    Skipped,   // It is discarded.
+    Gathered,  // It goes to gathered_, up to its announced length.
+    Measured,  // It stays with the caller until the meter finds its end.
   };
 
   bool is_wanted(dnode::FrameType type) const noexcept;
@@ -94,10 +94,10 @@ class PeerWire {
   Terms terms_;
   MessageMeter* meter_;
   dnode::FrameParser frames_;
-  std::optional<dnode::PayloadCipher> cipher_;  // Set: what is sent is encrypted.
-  std::string own_key_;                         // Goes with the first frame.
+  std::optional<dnode::PayloadCipher> cipher_;  // If set, output is encrypted.
+  std::string own_key_;                         // The session key, which the first frame carries.
   std::string gathered_;
-  std::string encrypted_;  // Of what is being written.
+  std::string encrypted_;  // Scratch space for the frame being written.
   std::string_view problem_;
   std::uint32_t key_count_ = 0;
   Payload payload_ = Payload::None;

@@ -1,8 +1,8 @@
-// SlotQueue: a queue whose members keep the number that they got when they entered. What waits for
-// an answer is found by it, wherever it stands.
+// SlotQueue is a FIFO queue that numbers its elements consecutively, and finds any of them by
+// number. Links and sessions use it to match replies to requests.
 //
-// Memory:    a ring that grows to the most that ever waited, and stays.
-// Threads:   one user at a time.
+// Memory: the circular buffer grows to the peak size, and never shrinks.
+// Threads: one at a time.
 #pragma once
 
 #include <cstddef>
@@ -19,15 +19,16 @@ namespace kvferry::ring {
 template <typename T>
 class SlotQueue {
  public:
-  /// The number that the first member gets; those behind count on.
+  /// `first` is the number of the first element.
   explicit SlotQueue(std::uint64_t first) : first_(first), end_(first), slots_(kSlotsMin) {}
 
   bool empty() const noexcept { return first_ == end_; }
   std::size_t size() const noexcept { return end_ - first_; }
 
-  /// The number that the next member gets.
+  /// Returns the number that the next element will get.
   std::uint64_t next_number() const noexcept { return end_; }
-  /// Adds a T{}, to be filled where it lies: a copy would wait for all stores before it.
+  /// Appends a T{} for the caller to fill in place, because a copy would stall on earlier CPU
+  /// stores.
   T& emplace_back() {
     if (size() == slots_.size()) [[unlikely]] {
       grow();
@@ -45,14 +46,14 @@ class SlotQueue {
     std::construct_at(&front());
     ++first_;
   }
-  /// Null: it has left, or never was.
+  /// Returns null if the element has left the queue, or has not been added.
   T* find(std::uint64_t number) noexcept {
     return number >= first_ && number < end_ ? &place_of(number) : nullptr;
   }
 
  private:
-  static constexpr std::size_t kSlotsMin = 16;   // A power of two, as all sizes are.
-  static constexpr std::size_t kSlotsAhead = 4;  // Fetched before they are needed.
+  static constexpr std::size_t kSlotsMin = 16;   // The capacity is always a power of two.
+  static constexpr std::size_t kSlotsAhead = 4;  // The prefetch distance.
 
   T& place_of(std::uint64_t number) noexcept { return slots_[number & (slots_.size() - 1)]; }
   void grow() {

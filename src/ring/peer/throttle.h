@@ -1,10 +1,10 @@
-// What keeps requests to other datacenters to a rate (`conn_msg_rate`).
+// These classes limit the rate of requests to other datacenters (`conn_msg_rate`).
 //
-// MessageRate counts for the whole node. A Throttle stands before one peer on one worker: what is
-// above the rate waits there, in its order, within limits of count, bytes and time.
+// One MessageRate counts for the whole node. Each worker has a Throttle for each such peer, which
+// queues the requests above the rate in order, within limits on count, bytes and time.
 //
-// Source:    MessageRate is the generic cell rate algorithm: a token bucket in one word.
-// Threads:   MessageRate any; Throttle one worker.
+// Source: MessageRate is the generic cell rate algorithm, a token bucket in one word.
+// Threads: any for MessageRate, and one worker for a Throttle.
 #pragma once
 
 #include <atomic>
@@ -24,38 +24,38 @@
 
 namespace kvferry::ring {
 
-/// After a pause, the messages of this much time may go at once.
+/// After an idle period, the allowance of this much time may be sent in one burst.
 inline constexpr base::Millis kRateBurst{100};
-/// With so many requests, or bytes of them, waiting for one peer, further ones are refused.
+/// The limits on one Throttle's queue. Further requests are refused.
 inline constexpr std::size_t kThrottledRequestsMax = 20'000;
 inline constexpr std::size_t kThrottledBytesMax = std::size_t{64} << 20;
 
 class MessageRate {
  public:
-  /// `per_second` is at least 1.
+  /// `per_second` must be at least 1.
   explicit MessageRate(std::uint32_t per_second) noexcept;
 
-  /// Whether a message may go now; then it is counted.
+  /// Counts a message and returns true if the rate allows one now.
   bool try_take(base::SteadyTime now) noexcept;
 
  private:
   const base::SteadyTime::duration interval_;
-  /// When the next message would be due if all had kept their distance.
+  /// The time at which the next message would be due if all were evenly spaced.
   std::atomic<base::SteadyTime::duration::rep> due_{0};
 };
 
 class Throttle {
  public:
-  /// Sends a request, which has so much time left for its reply.
+  /// Sends a request. The last argument is the remaining time for its reply.
   using Send = base::Delegate<void(call::Call&, std::string_view, dnode::FrameType, base::Millis)>;
   /// Answers a call whose request was not sent.
   using Refuse = base::Delegate<void(call::Call&)>;
 
   Throttle(net::Loop& loop, std::shared_ptr<MessageRate> rate, Send send, Refuse refuse);
 
-  /// Sends `bytes` now or later, or refuses them. Waiting counts towards `time_max`.
+  /// Sends, queues or refuses the request. Time in the queue counts towards `time_max`.
   void send(call::Call& call, std::string_view bytes, dnode::FrameType type, base::Millis time_max);
-  /// Refuses all that waits; call it before the end.
+  /// Refuses all queued requests. Call it before destruction.
   void refuse_all();
 
  private:

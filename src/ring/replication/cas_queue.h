@@ -1,13 +1,13 @@
-// CasQueue: memcached's `cas` among copies that each have CAS uniques of their own.
+// CasQueue implements memcached's `cas` across replicas, each of which has its own CAS values.
 //
-//   cas --> the copy in the own rack --STORED--> set --> the other copies --> the client
+//   cas --> the local rack's replica --STORED--> set --> the other replicas --> the client
 //                                    \--anything else--> the client
 //
-// `gets` tells the unique of that same copy. So `cas` is atomic among the clients of one rack.
-// Requests for the key that come meanwhile wait, or other copies would see them before the `set`.
+// `gets` returns the CAS value of that same replica, so `cas` is atomic among the clients of one
+// rack. Other requests for the key wait meanwhile, so that they cannot overtake the `set`.
 //
-// Memory:    a copy of each request that waits; sessions limit how many they have outstanding.
-// Threads:   one worker.
+// Memory: each waiting request is copied. Sessions limit the number of outstanding requests.
+// Threads: one worker.
 #pragma once
 
 #include <functional>
@@ -24,15 +24,16 @@ namespace kvferry::ring {
 
 class CasQueue {
  public:
-  /// `calls` outlives it. `take_ring_call` lends one that is started at once.
+  /// `calls` must outlive the queue. `take_ring_call` supplies a RingCall, which is started at
+  /// once.
   CasQueue(call::CallPool& calls, std::function<RingCall&()> take_ring_call);
   ~CasQueue();
 
-  /// Whether `request`, which has one key, has to go through send().
+  /// Whether `request`, which must have one key, has to go through send().
   bool wants(const memcache::Request& request) const {
     return request.command == memcache::Command::Cas || lines_.contains(request.key);
   }
-  /// As RingCall::start().
+  /// Has the contract of RingCall::start().
   void send(call::Call& call, const memcache::Request& request, const Quorum::Terms& terms,
             std::span<const Replica> replicas);
 

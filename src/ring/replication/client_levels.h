@@ -1,5 +1,5 @@
-// ClientLevels: the levels that single clients have asked for, with a command of Dynomite:
-// "DYNO_CONFIG:CONN_CONSISTENCY level". They hold for reads and writes of that connection.
+// ClientLevels records the consistency level that each client has set with Dynomite's command
+// "DYNO_CONFIG:CONN_CONSISTENCY level". It applies to the reads and writes of that connection.
 //
 // Threads:   one worker.
 #pragma once
@@ -18,7 +18,7 @@ class ClientLevels {
   static constexpr std::string_view kCommand = "DYNO_CONFIG:CONN_CONSISTENCY";
 
   void set(std::uint64_t client, Consistency level) { levels_.insert_or_assign(client, level); }
-  /// Those of `client`, or `others`.
+  /// Returns the levels of `client`, or `others` if it has set none.
   Levels of(std::uint64_t client, const Levels& others) const {
     if (levels_.empty()) [[likely]] {
       return others;
@@ -34,7 +34,7 @@ class ClientLevels {
     return found == levels_.end() ? std::nullopt : std::optional(found->second);
   }
   bool is_empty() const noexcept { return levels_.empty(); }
-  /// Forgets clients that are gone; `is_there(client)` tells.
+  /// Removes the clients for which `is_there(client)` is false.
   template <typename IsThere>
   void sweep(const IsThere& is_there) {
     std::erase_if(levels_, [&](const auto& entry) { return !is_there(entry.first); });

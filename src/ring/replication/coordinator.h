@@ -1,20 +1,19 @@
-// Coordinator: the ring as one target for the requests of clients, of Redis or of memcached, as its
-// stores are.
+// Coordinator presents the ring as one target for Redis or memcached requests. It routes them so:
 //
-//   keys of one group             the copies of that group (RingCall)
-//   MGET, MSET, DEL ... of several  one part for each group, each decided by itself, and merged
-//   other commands of several     an error: no node has all the keys
-//   reads without a key           the own store
-//   SCRIPT LOAD, FLUSHALL ...     all nodes; the own store answers
-//   later pages of HSCAN ...      the replica that issued the cursor
-//   get of several keys           one request for each key
+//   keys of one owner group            to the replicas of that group (RingCall)
+//   MGET, MSET, DEL ... across groups  one part per group, each with its own quorum, then merged
+//   other commands across groups       an error, because no node has all the keys
+//   reads without a key                to the local store
+//   SCRIPT LOAD, FLUSHALL ...          to all nodes; the client gets the local store's reply
+//   later pages of HSCAN ...           to the replica that issued the cursor
+//   memcached's multi-key get          one request per key
 //
-// The level of a request is the first one that is set of: its own, that of its client's connection,
-// that of the bucket type of its key, that of the node.
+// A request's consistency level is the first that is set of these: the request's, the connection's,
+// that of the key's bucket type, and the node's.
 //
-// It is made for one ring and one order of its nodes. When members change, a new one takes the next
-// requests, and the old one lives until is_idle().
-// Threads:   one worker.
+// Lifetime: a coordinator serves one ring with one numbering of its nodes. After a membership
+// change a new coordinator takes new requests, and the old one must live until is_idle().
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -40,21 +39,19 @@
 
 namespace kvferry::ring {
 
-/// What a coordinator has counted.
 struct RingCounts {
-  std::uint64_t reads = 0;  // Those that asked for copies; parts count by themselves.
+  std::uint64_t reads = 0;  // Requests routed to replicas; each part of a split one counts.
   std::uint64_t writes = 0;
-  std::uint64_t reads_not_agreed =
-      0;  // Answered without a quorum, or with an error for want of one.
+  std::uint64_t reads_not_agreed = 0;  // No quorum was reached.
   std::uint64_t writes_not_agreed = 0;
-  std::uint64_t divergent_replies = 0;  // Copies that had another value than the answer.
-  std::uint64_t missed_writes = 0;      // Copies that do not have a write, as far as anybody knows.
+  std::uint64_t divergent_replies = 0;     // Replicas whose value differed from the answer.
+  std::uint64_t missed_writes = 0;         // Replicas that are believed to lack a write.
   std::uint64_t shadow_disagreements = 0;  // Keys that have other owners in the shadow ring.
 };
 
 class Coordinator final : public call::Target, private RingCallHome, private PopQueueHome {
  public:
-  /// `planner` and `nodes` outlive this.
+  /// `planner` and `nodes` must outlive the coordinator.
   Coordinator(call::CallPool& calls, RingView view, const RequestPlanner& planner, RingNodes& nodes,
               const Levels& levels);
   Coordinator(const Coordinator&) = delete;
@@ -65,13 +62,13 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   void send(call::Call& call, const memcache::Request& request) override {
     send(call, request, {});
   }
-  /// The same with levels for this request alone.
+  /// `wanted` overrides the consistency levels of this request.
   void send(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   void send(call::Call& call, const memcache::Request& request, const LevelOverride& wanted);
 
-  /// Levels and numbers of copies by key prefix; set before the first request.
+  /// Sets the levels and replica counts by key prefix. Call it before the first request.
   void set_bucket_types(BucketTypes types) noexcept { buckets_ = std::move(types); }
-  /// The same nodes under another distribution, to count the keys that it would move; null: none.
+  /// Sets a ring with another distribution, to count the keys that it would move. It may be null.
   void set_shadow(std::shared_ptr<const Ring> ring) noexcept { shadow_ = std::move(ring); }
   /// Set it before the first request.
   void set_cursor_form(ScanCursors::Form form) noexcept { cursors_ = {view_.ring(), form}; }
@@ -81,18 +78,18 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
     pending_reads_ = previous.pending_reads_;
   }
 
-  /// What single clients want in the place of the levels of all; null: nothing. It outlives this.
+  /// Sets the per-client levels, which must outlive the coordinator. `levels` may be null.
   void set_client_levels(const ClientLevels* levels) noexcept { client_levels_ = levels; }
-  /// With a path, which outlives this, keys that have all their replicas are offered to it first.
+  /// Offers requests for fully replicated keys to `path` first. It must outlive the coordinator.
   void set_versioned_path(VersionedPath* path) noexcept { versioned_ = path; }
-  /// For the requests that follow.
+  /// Applies to future requests.
   void set_levels(const Levels& levels) noexcept { levels_ = levels; }
   const RingCounts& counts() const noexcept { return counts_; }
-  /// Nobody is waited for.
+  /// Whether no RingCall is in progress.
   bool is_idle() const noexcept { return live_ == 0; }
 
  private:
-  /// Who owns a key, and what holds for it.
+  /// The owner group and the bucket type of a key.
   struct Site {
     std::uint32_t group = 0;
     const BucketType* bucket = nullptr;  // Null: it has no type.
@@ -102,7 +99,7 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   };
   class MemcachePart;
 
-  /// Call it once for each key of a request: it counts.
+  /// Call it exactly once per key of a request, because it counts shadow disagreements.
   Site locate(std::string_view key);
   Levels levels_at(const Site& site) const;
   RequestPlan plan(const redis::Request& request, const Site& site,
@@ -119,16 +116,17 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
            versioned_->take(call, request, terms, replicas_);
   }
   void send_home(call::Call& call, const redis::Request& request);
-  /// Whom to ask at `site`, in replicas_. True: only the first one, who can be asked.
+  /// Fills replicas_ for `site`. Returns true if only the first replica is needed and it is
+  /// available.
   bool choose(const Site& site, const Quorum::Terms& terms);
-  /// Sends a page of HSCAN, SSCAN or ZSCAN to replicas_, or to the one that issued its cursor.
+  /// Sends a page of HSCAN, SSCAN or ZSCAN to replicas_, or to the replica that issued its cursor.
   void send_scan(call::Call& call, const redis::Request& request, const Quorum::Terms& terms);
-  /// Sends a write whose effect the store chooses to replicas_, which are several.
+  /// Sends a write whose effect the store chooses. replicas_ must have more than one entry.
   void send_nondeterministic(call::Call& call, const redis::Request& request,
                              const Quorum::Terms& terms);
 
   // PopQueueHome
-  /// One that is free, and counts as live from now on.
+  /// Returns a free RingCall, which counts as live until on_over().
   RingCall& take_ring_call() override;
   void dispatch(call::Call& call, const redis::Request& request,
                 const LevelOverride& wanted) override;
@@ -152,16 +150,16 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
   std::shared_ptr<const Ring> shadow_;
   ScanCursors cursors_{view_.ring(), ScanCursors::Form::Tagged};
   std::shared_ptr<PendingReads> pending_reads_ = std::make_shared<PendingReads>();
-  std::vector<std::unique_ptr<RingCall>> all_;  // As many as were ever at work at a time.
+  std::vector<std::unique_ptr<RingCall>> all_;  // Grows to the peak number in use.
   std::vector<RingCall*> free_;
   std::size_t live_ = 0;
   CasQueue cas_queue_{calls_, [this]() -> RingCall& { return take_ring_call(); }};
   PopQueue pop_queue_{*this, calls_};
-  // Of the request that is being sent.
+  // Scratch space for the request being sent.
   redis::KeyPlaces keys_;
-  std::vector<Site> sites_;       // Beside keys_.
-  std::vector<Site> part_sites_;  // The different ones of sites_, if the request is divided.
-  std::vector<std::uint32_t> part_of_key_;  // Beside keys_: an index into part_sites_.
+  std::vector<Site> sites_;                 // Parallel to keys_.
+  std::vector<Site> part_sites_;            // The distinct sites_, if the request is split.
+  std::vector<std::uint32_t> part_of_key_;  // Each key's index in part_sites_.
   std::vector<Replica> replicas_;
 };
 

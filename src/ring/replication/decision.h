@@ -1,9 +1,7 @@
-// Decision: what has become of one request among the copies of its key, once all have spoken.
+// A Decision describes the outcome of one request after all its replicas have replied or failed. It
+// feeds the decision log and the count of missed writes.
 //
-// It feeds the decision log and the count of missed writes, and is where hinted handoff and read
-// repair will hear of their work.
-//
-// Threads:   one user at a time.
+// Threads: one at a time.
 #pragma once
 
 #include <compare>
@@ -21,34 +19,34 @@
 
 namespace kvferry::ring {
 
-/// Which request it is, from when it was parsed.
+/// Identifies a request in the log.
 struct RequestSpan {
-  std::string_view command{};  // Of a table: it lives as long as the program.
+  std::string_view command{};  // Points into a static table.
   std::uint64_t session = 0;
   base::SteadyTime started{};
 };
 
-/// Valid while it is handed over.
+/// The references are valid only during the callback that receives the decision.
 struct Decision {
   const RequestSpan& span;
-  const Quorum& quorum;  // It is over.
+  const Quorum& quorum;  // Its is_over() is true.
   std::span<const Replica> replicas;
 };
 
-/// "agreed", "first_error" ...
+/// Returns a name such as "agreed" or "first_error".
 std::string_view name_of(Quorum::Rule rule) noexcept;
 
-/// "10.0.0.1:8101=winner,10.0.0.2:8101=divergent": the copies that were chosen, nodes of `ring`.
+/// Lists the chosen replicas, such as "10.0.0.1:8101=winner,10.0.0.2:8101=divergent".
 std::string describe_votes(const Decision& decision, const Ring& ring);
 
-/// Nodes that are told apart in MissedWrites; further ones count as kOtherNodes.
+/// MissedWrites tracks this many nodes separately, and counts further ones as kOtherNodes.
 inline constexpr std::size_t kMissingNodesMax = 1024;
 inline constexpr std::string_view kOtherNodes = "other";
 
-/// Which writes copies have missed, whose copies, and since when.
+/// Counts the writes that each node has missed, by command and reason.
 class MissedWrites {
  public:
-  /// Texts live as long as the program.
+  /// The texts must be static.
   struct Kind {
     std::string_view command;
     std::string_view reason;
@@ -57,16 +55,16 @@ class MissedWrites {
     friend auto operator<=>(const Kind&, const Kind&) = default;
   };
   struct OfNode {
-    base::SteadyTime first = base::SteadyTime::max();  // When those writes came from their clients.
+    base::SteadyTime first = base::SteadyTime::max();  // Arrival times of the missed writes.
     base::SteadyTime last = base::SteadyTime::min();
     std::map<Kind, std::uint64_t> counts{};
   };
   using Nodes = std::map<std::string, OfNode, std::less<>>;
 
-  /// Counts those of `ring` that have missed the request. Allocates for the first of a kind only.
+  /// Counts the nodes that missed the write. It allocates only for a new node or kind.
   void add(const Decision& decision, const Ring& ring);
   void add(const MissedWrites& other);
-  /// By their names.
+  /// The map is keyed by node name.
   const Nodes& nodes() const noexcept { return nodes_; }
 
  private:

@@ -1,8 +1,10 @@
-// Why a node of the ring has not done what it was asked, and what clients are told then.
+// A Failure is the reason why a ring node did not run a request. These functions turn it into the
+// client's error.
 //
-// Texts are those of Netflix Dynomite, byte for byte, since clients and tools look for them.
-// Source:    observed on running nodes.
-// Threads:   pure functions.
+// The texts match Netflix Dynomite's byte for byte, because clients and tools match on them.
+//
+// Source: observed on running nodes.
+// Threads: pure functions.
 #pragma once
 
 #include <cstdint>
@@ -15,35 +17,34 @@ namespace kvferry::ring {
 
 enum class Failure : std::uint8_t {
   None,
-  NotConnected,  // A peer that no connection leads to; nothing was sent.
-  Down,          // A peer that is said to be down; nothing was sent.
-  Lost,          // The connection to a peer broke, or it has not answered in time: it may have run.
-  NoStore,       // The own store cannot be reached, or has not answered in time.
-  Refused,       // The own state does not allow it.
-  Declined,      // A peer answered that it could not.
+  NotConnected,  // There is no connection to the peer; nothing was sent.
+  Down,          // The peer is marked as down; nothing was sent.
+  Lost,          // The peer's connection broke or timed out; the request may have run.
+  NoStore,       // The local store is unreachable or timed out.
+  Refused,       // This node's state does not allow the request.
+  Declined,      // The peer replied that it could not run the request.
 };
 
-/// Whether the request may have run all the same, so that it must not be sent to another node that
-/// would run it again.
+/// Whether the request may have run, so that it must not go to a node that would run it again.
 constexpr bool may_have_run(Failure failure) noexcept {
   return failure == Failure::Lost || failure == Failure::NoStore || failure == Failure::Declined;
 }
 
-/// "Peer: Peer Node is not connected"; of Declined nothing, since the peer has said it in its own
-/// words.
+/// Returns a text such as "Peer: Peer Node is not connected". It is empty for Declined, where the
+/// peer's reply has the text.
 std::string_view text_of(Failure failure) noexcept;
-/// "not_connected": one word, for metrics and logs.
+/// Returns one word for metrics and logs, such as "not_connected".
 std::string_view name_of(Failure failure) noexcept;
 
 inline constexpr std::string_view kNoQuorumText = "Dynomite: Failed to achieve Quorum";
 inline constexpr std::string_view kApartScriptText =
     "Dynomite: Keys in the script cannot span multiple nodes";
 
-/// The whole reply that says `text`, to a client of Redis and of memcached.
+/// These return the complete error reply for `text`, in each protocol.
 std::string redis_error(std::string_view text);
 std::string memcache_error(std::string_view text);
 
-/// Returns `failure` in the vocabulary of calls. None, a quorum that was not reached, is Rejected.
+/// Converts `failure` to a call::Failure. None stands for a missed quorum, and becomes Rejected.
 call::Failure to_call_failure(Failure failure) noexcept;
 
 /// Returns what the `failure` of a call to a peer means for the quorum.
@@ -56,7 +57,7 @@ bool is_store_outage(call::Failure failure, bool is_redis) noexcept;
 
 /// Answers `call` with the ring's error `text`, because no store has replied.
 call::Flow fail_call(call::Call& call, std::string_view text, call::Failure failure, bool is_redis);
-/// The same with the usual text and kind of `failure`.
+/// Answers `call` with the standard text and kind of `failure`.
 inline void fail_call(call::Call& call, Failure failure, bool is_redis) {
   fail_call(call, text_of(failure), to_call_failure(failure), is_redis);
 }

@@ -1,9 +1,9 @@
-// What a request of a memcached client asks of the ring: whether it writes, how replies are
-// compared.
+// These functions classify a memcached request for the ring: whether it writes, and how its replies
+// are compared.
 //
-// Whatever may change an item writes, and so does what touches it. The unique number of an item
-// (gets, flag c) is each server's own: replies are compared without it, and requests that count on
-// it (cas, flag C) are refused, since they would succeed in one rack and fail in all others.
+// A request that may change or touch an item is a write. Each server has its own CAS values (gets,
+// flag c), so replies are compared without them. A request that depends on one would succeed in one
+// rack and fail in the others, so `cas` goes through CasQueue and the flag C is refused.
 //
 // Threads:   pure functions.
 #pragma once
@@ -13,10 +13,10 @@
 
 namespace kvferry::ring {
 
-/// Whether `request`, which has one key, depends on the unique number of an item.
+/// Whether `request`, which must have one key, depends on the item's CAS value.
 bool counts_on_cas(const memcache::Request& request) noexcept;
 
-/// `request` has one key.
+/// `request` must have one key.
 Quorum::Terms memcache_terms(const memcache::Request& request, const Levels& levels) noexcept;
 
 }  // namespace kvferry::ring

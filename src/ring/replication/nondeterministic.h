@@ -1,8 +1,9 @@
-// Writes whose effect each store would choose for itself, and which cannot be made the same on all
-// copies. SPOP can (pop_queue.h).
+// The ring refuses writes whose effect each store would choose for itself, unless it can make the
+// effect equal on all replicas, as it does for SPOP (pop_queue.h).
 //
-// It would not do to let one copy choose the id of XADD: a store rejects an id below its last one,
-// so the other copies would lose entries whenever two writers overtake each other.
+// One replica cannot choose the id of XADD for the others. A store rejects an id below its last
+// one, so the other replicas would lose entries whenever concurrent writes arrive in a different
+// order.
 //
 // A stream command with an option that this file does not know counts as nondeterministic.
 //
@@ -15,8 +16,8 @@
 
 namespace kvferry::ring {
 
-/// The text of the error, with a remedy, for a complete `request` that would make several copies
-/// differ; empty for any other.
+/// Returns an error text with a remedy if the complete `request` would make replicas diverge, and
+/// otherwise "".
 std::string_view divergence_refusal(const redis::Request& request);
 
 }  // namespace kvferry::ring

@@ -1,30 +1,28 @@
-// Quorum: one request on its way through the copies of its key. It says whom to ask, when the
-// client can be answered and with what, and whose copy has missed a write.
+// Quorum is the state machine of one request across the replicas of its key. It decides which
+// replicas to ask, when and what to answer the client, and which replicas missed a write. It does
+// no I/O.
 //
 //   begin() -> next_ask()... -> on_reply(), on_failure(), on_timeout() -> next_ask()... -> answer()
 //
-//   level                reads ask                  the client gets
-//   DC_ONE               the own rack; others when  the reply of the own rack
-//                        it cannot answer
-//   DC_QUORUM            all racks of the own       what most say; else the first reply
-//                        datacenter
-//   DC_SAFE_QUORUM       the same                   what most say; else an error
-//   DC_EACH_SAFE_QUORUM  all racks                  the same, if most of each datacenter agree
+//   level                a read goes to                  the client gets
+//   DC_ONE               the local rack, with failover   that replica's reply
+//   DC_QUORUM            all local racks                 the majority value, or the first reply
+//   DC_SAFE_QUORUM       all local racks                 the majority value, or an error
+//   DC_EACH_SAFE_QUORUM  all racks of all datacenters    the same, with a majority in each
 //
-// Writes ask all racks of the own datacenter, and one rack of each other one, which passes them on;
-// at DC_EACH_SAFE_QUORUM all racks.
+// A write goes to all racks of the local datacenter, and to one rack of every other datacenter,
+// which forwards it. At DC_EACH_SAFE_QUORUM it goes directly to all racks.
 //
-// "Most" is more than half of the racks of a datacenter, those included that cannot be reached, and
-// they have to say the same. So a read at a safe level meets at least one copy that has seen the
-// last write at such a level. (The original takes two equal replies for enough however many racks
-// there are; with up to three that is the same.) Error replies of stores count as no vote: when too
-// few votes are left the client gets the first error. As soon as the outcome is certain, the rest
-// is not waited for.
+// A majority is equal replies from more than half of a datacenter's racks, counting unreachable
+// racks too. A read at a safe level therefore includes a replica that has the last write at such a
+// level. (Dynomite accepts two equal replies for any number of racks, which is the same for up to
+// three.) A store's error is not a vote, and the client gets the first error if too few votes
+// remain. The client is answered as soon as the outcome is certain.
 //
-// Source:    scenarios recorded from Netflix Dynomite (tests/data/ring_cases).
-// Lifetime:  bytes that are handed in stay valid until is_over(), or the next begin().
-// Memory:    kept from one request to the next.
-// Threads:   one user at a time.
+// Source: scenarios recorded from Netflix Dynomite (tests/data/ring_cases).
+// Lifetime: the caller must keep reply bytes valid until is_over() or the next begin().
+// Memory: buffers are reused for the next request.
+// Threads: one at a time.
 #pragma once
 
 #include <cstddef>
@@ -41,13 +39,12 @@
 
 namespace kvferry::ring {
 
-/// A copy of the key.
 struct Replica {
   std::uint32_t node = 0;
   std::uint32_t datacenter = 0;
-  Failure failure = Failure::None;  // Why it cannot be asked at all.
-  bool is_own = false;              // Whoever asks has it in its own store.
-  bool has_stored = false;          // It has this write of memcached already (cas_queue.h).
+  Failure failure = Failure::None;  // Why the replica is unavailable, if it is.
+  bool is_own = false;              // The replica is the coordinator's own store.
+  bool has_stored = false;          // It already has this memcached write (cas_queue.h).
 };
 
 class Quorum {
@@ -57,9 +54,9 @@ class Quorum {
     bool is_write = false;
     bool fails_over = true;  // A read at DC_ONE may be answered by another rack.
     ReplyMatch match = ReplyMatch::Exact;
-    bool prefers_own_rack = false;  // Its reply is waited for, and told where most agree with it.
+    bool prefers_own_rack = false;     // Await the local rack, and return its reply if it agrees.
     bool is_nondeterministic = false;  // A write whose effect each store may choose.
-    bool ignores_values = false;       // RingCall counts all replies but errors as the same.
+    bool ignores_values = false;       // RingCall treats all replies except errors as equal.
     /// HSCAN, SSCAN or ZSCAN. `level` applies to the first page, and later pages must come from the
     /// replica that issued the cursor (scan_cursors.h).
     bool is_cursor = false;
@@ -67,72 +64,72 @@ class Quorum {
     bool awaits_all = false;
   };
 
-  /// Someone who is to be asked now.
+  /// A replica to which the caller must send the request now.
   struct Ask {
-    std::uint32_t replica = 0;  // Place in the list of begin().
-    bool is_forward = false;    // It passes the write on to all racks of its datacenter.
+    std::uint32_t replica = 0;  // An index into the replicas of begin().
+    bool is_forward = false;    // The node must forward the write to all racks of its datacenter.
   };
 
   enum class Word : std::uint8_t {
-    Value,     // Of the store, and no error.
-    Error,     // An error of the store.
-    Declined,  // The node could not ask its store.
+    Value,     // A store's reply that is not an error.
+    Error,     // A store's error.
+    Declined,  // The node could not pass the request to its store.
   };
 
-  /// Which rule has answered the client, for counters and traces.
+  /// The rule that produced the answer, for counters and traces.
   enum class Rule : std::uint8_t {
     OwnRack,     // DC_ONE.
-    Agreed,      // Most copies say the same.
-    Reconciled,  // Most copies agree on each element.
-    FirstReply,  // DC_QUORUM, and too few agree.
-    FirstError,  // Too few have given a value.
-    NotAgreed,   // A safe level, and too few agree.
+    Agreed,      // A majority agrees.
+    Reconciled,  // A majority agrees on each element.
+    FirstReply,  // DC_QUORUM without a majority.
+    FirstError,  // Too few replicas returned a value.
+    NotAgreed,   // A safe level without a majority.
   };
 
   struct Answer {
     Rule rule = Rule::OwnRack;
-    std::string_view reply{};                // Empty: `failure` says why there is none.
-    Failure failure = Failure::None;         // None without a reply: kNoQuorumText.
-    std::optional<std::uint32_t> replica{};  // Who has said it, where one has.
+    std::string_view reply{};                // If empty, `failure` gives the reason.
+    Failure failure = Failure::None;         // None with no reply means kNoQuorumText.
+    std::optional<std::uint32_t> replica{};  // The replica that sent the reply, if one did.
 
-    /// The text of the error that stands for a reply.
+    /// Returns the error text for an answer without a reply.
     std::string_view error_text() const noexcept {
       return failure == Failure::None ? kNoQuorumText : text_of(failure);
     }
   };
 
-  /// A copy that does not have a write, as far as anybody knows.
+  /// A replica that is believed to lack the write.
   struct Missed {
     std::uint32_t replica = 0;
     Failure failure = Failure::None;
-    bool is_forward = false;  // With it the other racks of its datacenter, unless they were asked.
+    bool is_forward = false;  // So do the other racks of its datacenter, unless they were asked.
   };
 
-  /// `replicas` are in the order of Ring::racks_from(): the own rack first, those of one datacenter
-  /// side by side. There is at least one.
+  /// `replicas` must not be empty, and must be in the order of Ring::racks_from(): the local rack
+  /// first, and the racks of each datacenter together.
   void begin(const Terms& terms, std::span<const Replica> replicas);
 
-  /// Whom to ask now; nothing when there is nobody left. Call it until then after begin() and after
-  /// each event.
+  /// Returns the next replica to ask. After begin() and after each event, call it until it returns
+  /// nothing.
   std::optional<Ask> next_ask();
 
-  /// `replica` was asked, and has answered.
+  /// Reports the reply of a replica that was asked.
   void on_reply(std::uint32_t replica, Word word, std::string_view bytes);
-  /// `replica` was asked, and will not answer.
+  /// Reports that a replica that was asked will not reply.
   void on_failure(std::uint32_t replica, Failure failure);
-  /// Nobody who has not answered yet will.
+  /// Reports that none of the outstanding replicas will reply.
   void on_timeout();
   /// From now on, a read whose replica fails is not sent to another one.
   void stop_failover() noexcept { terms_.fails_over = false; }
 
-  /// What the client is told; nothing while that is open. It does not change any more.
+  /// Returns the client's answer, or nothing while it is undecided. Once set, it does not change.
   const std::optional<Answer>& answer() const noexcept { return answer_; }
-  /// Everybody who was asked has answered or failed.
+  /// Whether the answer is decided, and every replica that was asked has replied or failed.
   bool is_over() const noexcept { return waiting_ == 0 && answer_.has_value(); }
   std::span<const Missed> missed() const noexcept { return missed_; }
-  /// Copies whose value was not that of the answer.
+  /// Counts the replicas whose value differed from the answer.
   std::size_t divergent_count() const;
-  /// One word for what `replica` has done, once is_over(); empty when it was not needed.
+  /// Returns one word for the replica's outcome, or "" if it was not needed. It requires is_over().
   std::string_view outcome_of(std::uint32_t replica) const;
   const Terms& terms() const noexcept { return terms_; }
 
@@ -144,16 +141,16 @@ class Quorum {
     bool is_forward = false;
     Word word = Word::Value;
     Failure failure = Failure::None;
-    std::uint32_t order = 0;   // The how-manieth that is known.
-    std::uint32_t leader = 0;  // The first one whose value is the same.
-    std::uint32_t alike = 0;   // Of a leader: those that it leads, itself included.
+    std::uint32_t order = 0;   // The position of this outcome in order of arrival.
+    std::uint32_t leader = 0;  // The first replica with an equal value.
+    std::uint32_t alike = 0;   // In a leader, the number of equal values, including its own.
     std::string_view bytes{};
 
     bool is_known() const noexcept { return phase == Phase::Answered || phase == Phase::Failed; }
     bool is_value() const noexcept { return phase == Phase::Answered && word == Word::Value; }
   };
 
-  /// The copies of one datacenter.
+  /// The range of votes_ that belongs to one datacenter, and that datacenter's answer.
   struct DatacenterVotes {
     std::uint32_t first = 0;
     std::uint32_t count = 0;
@@ -180,23 +177,23 @@ class Quorum {
   void decide_by_votes(DatacenterVotes& dc);
   Answer answer_apart(const DatacenterVotes& dc, std::uint32_t need);
   Answer answer_of(std::uint32_t replica, Rule rule) const;
-  /// The first one known of `dc` that has given a value, or none.
+  /// Returns the earliest outcome in `dc` that is a value (if `has_value`), or that is not.
   std::optional<std::uint32_t> first_known(const DatacenterVotes& dc, bool has_value) const;
   std::uint32_t told_error(const DatacenterVotes& dc) const;
   void settle();
 
   Terms terms_;
   std::vector<Replica> replicas_;
-  std::vector<Vote> votes_;  // Beside replicas_.
+  std::vector<Vote> votes_;  // Parallel to replicas_.
   std::vector<DatacenterVotes> datacenters_;
   std::vector<Missed> missed_;
   std::optional<Answer> answer_;
-  std::string composed_;       // A reply whose elements come from several copies.
-  std::uint32_t known_ = 0;    // Votes that are known.
-  std::uint32_t chosen_ = 0;   // Those that next_ask() has not given yet.
-  std::uint32_t waiting_ = 0;  // Chosen or asked, and not known.
+  std::string composed_;       // A reply whose elements come from several replicas.
+  std::uint32_t known_ = 0;    // Replicas that have replied or failed.
+  std::uint32_t chosen_ = 0;   // Chosen replicas that next_ask() has yet to return.
+  std::uint32_t waiting_ = 0;  // Chosen or asked replicas without an outcome.
   bool is_timed_out_ = false;
-  bool has_errors_ = false;  // Some store has answered with one.
+  bool has_errors_ = false;  // A store has returned an error.
 };
 
 }  // namespace kvferry::ring
