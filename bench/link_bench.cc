@@ -99,7 +99,7 @@ void run(benchmark::State& state, const Wire& wire) {
       call::Call& call = calls.acquire();
       call.sink = &sink;
       call.origin.started = loop->now();
-      call.origin.lane = i;
+      call.origin.client = i;
       call.command = memcache::Command::Get;
       call.reply_kind = memcache::ReplyKind::Retrieval;
       backend.forward(call, wire.request);

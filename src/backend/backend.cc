@@ -34,11 +34,11 @@ std::uint32_t Backend::now_ms() const {
 
 Link& Backend::link_for(const Call& call) {
   for (const auto& link : aside_) {
-    if (link->has_lane(call.origin.lane)) {
+    if (link->has_client(call.origin.client)) {
       return *link;
     }
   }
-  return usual_link(call.origin.lane);
+  return usual_link(call.origin.client);
 }
 
 Link* Backend::admit(const Call& call, Failure& why) {
@@ -442,7 +442,7 @@ void Backend::on_link_stalled(Link& link) {
 }
 
 void Backend::ask_again(Call& call, std::string_view request) {
-  Link& link = usual_link(call.origin.lane);
+  Link& link = usual_link(call.origin.client);
   if (const auto refusal = link.admit()) {
     Failure failure = link.explain(*refusal);
     failure.may_have_run = true;

@@ -2,7 +2,7 @@
 // of its failures.
 //
 // Shared links carry everything but streamed requests; a session keeps to one of them
-// (call.origin.lane), so its requests run in order. When a client that does not read blocks a
+// (call::lane_of()), so its requests run in order. When a client that does not read blocks a
 // shared link, the link is set aside: a fresh one takes its place, and only lanes that still have
 // calls outstanding on the old one stay there.
 //
@@ -185,9 +185,9 @@ class Backend final : public LinkHost, public call::BodySink {
   using Links = std::vector<std::unique_ptr<Link>>;
 
   Link& link_for(const call::Call& call);
-  /// The link that calls of `lane` go to when none of them is outstanding.
-  Link& usual_link(std::uint64_t lane) const {
-    return *links_[links_.size() == 1 ? 0 : lane % links_.size()];
+  /// The link that calls of `client` go to when none of them is outstanding.
+  Link& usual_link(call::ClientId client) const {
+    return *links_[links_.size() == 1 ? 0 : call::lane_of(client) % links_.size()];
   }
   Link* free_upload_link();
   /// False when it was refused: `call` is answered and gone.

@@ -322,9 +322,9 @@ void Link::shut(FailureKind kind) {
   fail(Failure{.kind = kind, .error = 0, .may_have_run = is_connected()});
 }
 
-bool Link::has_lane(std::uint64_t lane) const {
+bool Link::has_client(call::ClientId client) const {
   for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
-    if (call->origin.lane == lane) {
+    if (call->origin.client == client) {
       return true;
     }
   }

@@ -188,14 +188,14 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   }
   /// Linear in the calls while some output is unsent.
   QueueSample queues() const;
-  /// Whether a call of `lane` is outstanding. Linear in the calls; for the rare case of a stalled
+  /// Whether a call of `client` is outstanding. Linear in the calls; for the rare case of a stalled
   /// link.
-  bool has_lane(std::uint64_t lane) const;
+  bool has_client(call::ClientId client) const;
   /// How many of its calls are.
-  std::uint32_t count_lane(std::uint64_t lane) const {
+  std::uint32_t count_client(call::ClientId client) const {
     std::uint32_t count = 0;
     for (const call::Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
-      count += call->origin.lane == lane ? 1 : 0;
+      count += call->origin.client == client ? 1 : 0;
     }
     return count;
   }

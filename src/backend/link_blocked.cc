@@ -48,7 +48,7 @@ void Link::on_stalled() {
 bool Link::is_blocking_others() const {
   const Call& front = *calls_.front();
   for (const Call* call = front.next_at_target; call != nullptr; call = call->next_at_target) {
-    if (call->origin.lane != front.origin.lane) {
+    if (call->origin.client != front.origin.client) {
       return true;
     }
   }
@@ -70,16 +70,16 @@ void Link::ask_elsewhere() {
   const std::string bytes = take_all(copy);
   const SentRequests requests(options.protocol, calls_.front(), answered_to_, bytes);
 
-  const std::uint64_t front_lane = calls_.front()->origin.lane;
-  std::unordered_set<std::uint64_t> staying = {front_lane};
-  std::unordered_map<std::uint64_t, std::size_t> calls_of_lane;
+  const std::uint64_t front_client = calls_.front()->origin.client;
+  std::unordered_set<std::uint64_t> staying = {front_client};
+  std::unordered_map<std::uint64_t, std::size_t> calls_of_client;
   std::size_t number = 0;
   for (const Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
-    const bool is_short = ++calls_of_lane[call->origin.lane] <= kShortPipelineCalls;
+    const bool is_short = ++calls_of_client[call->origin.client] <= kShortPipelineCalls;
     const bool may_move =
         call->repeats < options.retries || (is_short && call->repeats < kMovesMax);
-    if (number++ >= requests.size() || requests.has_write(call->origin.lane) || !may_move) {
-      staying.insert(call->origin.lane);
+    if (number++ >= requests.size() || requests.has_write(call->origin.client) || !may_move) {
+      staying.insert(call->origin.client);
     }
   }
 
@@ -91,7 +91,7 @@ void Link::ask_elsewhere() {
     const std::uint64_t size = call->written_to - std::exchange(begin, call->written_to);
     const std::string_view request = rest.substr(0, size);
     rest.remove_prefix(request.size());
-    if (staying.contains(call->origin.lane)) {
+    if (staying.contains(call->origin.client)) {
       calls_.push_back(*call);
       continue;
     }
@@ -99,7 +99,7 @@ void Link::ask_elsewhere() {
       stand_ins_ = std::make_unique<StandIns>();
     }
     Call& stand_in = stand_ins_->add(*call);
-    stand_in.origin.lane = front_lane;  // Which waits here in any case.
+    stand_in.origin.client = front_client;  // Which waits here in any case.
     stand_in.repeats = kNeverAgain;
     calls_.push_back(stand_in);
     moving.emplace_back(call, request);

@@ -150,7 +150,7 @@ void Link::keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin,
     const std::string_view request = sent.substr(0, size);
     sent.remove_prefix(size);
     const bool is_spoilt = is_front_spoilt && number == 0;
-    if (!is_spoilt && may_repeat(*call, requests.effect(number, call->origin.lane))) {
+    if (!is_spoilt && may_repeat(*call, requests.effect(number, call->origin.client))) {
       ++call->repeats;
       stats_.repeats.add(1);
       held_.append(loop_.blocks(), request);

@@ -58,13 +58,13 @@ SentRequests::SentRequests(Protocol protocol, const Call* front, std::uint64_t b
     effects_.push_back(effect_of_sent(protocol, *call, bytes.substr(0, size)));
     bytes.remove_prefix(size);
     if (effects_.back() != Effect::Read) {
-      last_writes_[call->origin.lane] = effects_.size();
+      last_writes_[call->origin.client] = effects_.size();
     }
   }
 }
 
-Effect SentRequests::effect(std::size_t number, std::uint64_t lane) const {
-  const auto write = last_writes_.find(lane);
+Effect SentRequests::effect(std::size_t number, call::ClientId client) const {
+  const auto write = last_writes_.find(client);
   const bool is_overtaken = write != last_writes_.end() && write->second > number + 1;
   return effects_[number] == Effect::Read && is_overtaken ? Effect::Write : effects_[number];
 }

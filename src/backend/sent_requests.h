@@ -29,11 +29,11 @@ class SentRequests {
 
   /// How many of the calls were sent whole.
   std::size_t size() const { return effects_.size(); }
-  /// Returns the effect of sending request `number`, of the session `lane`, again. A read that its
+  /// Returns the effect of sending request `number`, of `client`, again. A read that its
   /// session has followed with a write counts as a write, because it would see that write.
-  base::Effect effect(std::size_t number, std::uint64_t lane) const;
-  /// Whether the session `lane` has sent anything that changes data, or may.
-  bool has_write(std::uint64_t lane) const { return last_writes_.contains(lane); }
+  base::Effect effect(std::size_t number, call::ClientId client) const;
+  /// Whether `client` has sent anything that changes data, or may.
+  bool has_write(call::ClientId client) const { return last_writes_.contains(client); }
 
  private:
   std::vector<base::Effect> effects_;

@@ -1,6 +1,6 @@
-// Answerer: who answers calls, as logs name it, and which of its answers are logged.
+// Answerer: the name under which a backend appears in logs, and which of its replies are logged.
 //
-// Lifetime:  as long as the worker that asked.
+// Lifetime: An answerer lives as long as its worker.
 #pragma once
 
 #include <algorithm>
@@ -14,13 +14,13 @@
 
 namespace kvferry::call {
 
-/// Which answers are written to the stream of requests (docs/lua.md, "Logging").
+/// Selects the replies that are written to the request log (docs/lua.md, "Logging").
 struct ReplyLogging {
   bool is_on = false;
   bool logs_errors = false;
-  base::Millis deadline{0};  // Slower answers are logged; 0: none for that reason.
-  std::uint32_t rate = 0;    // One in so many is logged; 0: none for that reason.
-  std::string tag;           // What the line shows as its detail.
+  base::Millis deadline{0};  // Slower replies are logged; 0 disables this.
+  std::uint32_t rate = 0;    // One reply in this many is logged; 0 disables this.
+  std::string tag;           // The `detail` field of the log line.
 
   friend bool operator==(const ReplyLogging&, const ReplyLogging&) = default;
 };
@@ -28,16 +28,16 @@ struct ReplyLogging {
 struct Answerer {
   std::string place;  // "host:port", as configured.
   ReplyLogging logging{};
-  std::string label{};  // What statistics call it.
+  std::string label{};  // The name in statistics.
 
   friend bool operator==(const Answerer&, const Answerer&) = default;
 };
 
-/// Keeps answerers for the calls and replies that point to them. Few differ, and they stay: the
-/// number of places, labels and tags that were ever configured bounds them.
+/// Owns the answerers that calls and replies point to. None is ever freed, so their number is that
+/// of the distinct addresses, labels and tags that were ever configured.
 class Answerers {
  public:
-  /// The one that equals `wanted`.
+  /// Returns the stored answerer that equals `wanted`, and adds it if necessary.
   const Answerer& keep(Answerer wanted) {
     std::list<Answerer>& alike = kept_[{wanted.place, wanted.label}];
     const auto found = std::find(alike.begin(), alike.end(), wanted);

@@ -1,6 +1,13 @@
 #include "call/call.h"
 
+#include <atomic>
+
 namespace kvferry::call {
+
+ClientId reserve_client_ids() noexcept {
+  static std::atomic<std::uint64_t> listeners{0};
+  return ((listeners.fetch_add(1, std::memory_order_relaxed) + 1) << kLaneBits) + 1;
+}
 
 bool is_hidden(Quiet quiet, memcache::ReplyCode code) noexcept {
   using memcache::ReplyCode;

@@ -3,13 +3,11 @@
 //
 //   session --send(call, request)--> target ... backend link --on_reply(call, part)--> session
 //
-// Ownership: the sender acquires the call from the worker's CallPool and releases it after the
-// last reply part. The target keeps a plain pointer to it until then.
-//
-// Contract: every call that is sent is answered exactly once, with the parts of one reply or with
-// one failure. The last part is marked.
-//
-// Threads: one worker.
+// Lifetime: The sender acquires the call from the worker's CallPool and releases it after the last
+//           reply part. The target keeps a plain pointer to it until then.
+// Contract: Every call that is sent is answered exactly once, with the parts of one reply or with
+//           one failure. The last part is marked.
+// Threads:  One worker.
 #pragma once
 
 #include <algorithm>
@@ -32,7 +30,7 @@ namespace kvferry::call {
 struct Answerer;
 struct Call;
 
-/// The request object of a route, when one route calls another: the callee works on the same one.
+/// A route's request object, which it shares with the routes that it calls.
 class SharedRequest {
  protected:
   ~SharedRequest() = default;
@@ -41,29 +39,29 @@ class SharedRequest {
 /// What the receiver of reply parts wants next.
 enum class Flow : std::uint8_t {
   Continue,
-  Pause,  // Stop delivering parts of this reply until ReplySource::resume(); what was passed is
-          // taken nevertheless.
+  /// The sink has taken this part, and wants no more of the reply until ReplySource::resume().
+  Pause,
 };
 
-/// Who made a reply.
+/// What produced a reply.
 enum class ReplyOrigin : std::uint8_t {
-  Answerer,  // The one that was asked: a backend, the store.
-  Failure,   // No answer came, and the bytes say why.
-  Script,    // A script's own text, whatever it says.
+  Answerer,  // The backend or the store that received the request.
+  Failure,   // No reply arrived, and the bytes give the reason.
+  Script,    // A script's own text, even if it looks like an error.
 };
 
 /// A run of bytes of one reply.
 struct ReplyPart {
-  std::string_view bytes;  // Valid in the call only. The first part has the first line whole.
-  /// Of the whole reply; the same in all its parts. With Call::reply_count: of the replies in it.
+  std::string_view bytes;  // Valid only during on_reply(). The first line is never split.
+  /// All parts of a reply have the same code. With Call::reply_count, each reply has its own.
   memcache::ReplyCode code;
   bool is_first;
   bool is_last;
-  /// Only with is_last: the reply was cut off and cannot be completed. Whoever has passed a part of
-  /// it on must give up its own stream too; others say the bytes, or words of their own for none.
+  /// The reply was truncated, and this is its last part. A sink that has forwarded an earlier part
+  /// must abort its own stream. Any other sink sends `bytes`, or its own error if they are empty.
   bool is_broken = false;
-  /// The rest of the reply is at hand and cannot be cut off: this part may be passed on at once,
-  /// however small it is.
+  /// The rest of the reply is in memory and cannot be truncated, so the sink may forward this part
+  /// at once, however small it is.
   bool is_sure = false;
   ReplyOrigin origin = ReplyOrigin::Answerer;
   /// Set when kvferry made this part because the backend's reply is missing or incomplete. A relay
@@ -72,15 +70,16 @@ struct ReplyPart {
 };
 static_assert(sizeof(ReplyPart) == 24, "one is built for every reply");
 
-/// Waits for the answer of calls.
+/// Receives the replies to calls.
 class ReplySink {
  public:
-  /// Takes the next part of the reply to `call`. After the last part the answerer has forgotten the
-  /// call.
+  /// Takes the next part of the reply to `call`. After the last part the target no longer refers to
+  /// the call.
   virtual Flow on_reply(Call& call, const ReplyPart& part) = 0;
-  /// The reply to `call` is near: it is time to fetch what taking it needs into the cache.
+  /// Prefetches the memory that on_reply() will soon need for `call`.
   virtual void prefetch(const Call& /*call*/) const {}
-  /// Calls of others have waited behind the paused reply to `call`: take more of it, or give it up.
+  /// Reports that the paused reply to `call` blocks other calls. The sink must resume or discard
+  /// it.
   virtual void on_blocked(Call& /*call*/) {}
 
  protected:
@@ -90,10 +89,10 @@ class ReplySink {
 /// Delivers reply parts and can be paused.
 class ReplySource {
  public:
-  /// The sink of `call`, which answered Pause, wants more.
+  /// The sink of `call` calls this after Flow::Pause, to receive more parts.
   virtual void resume(Call& call) = 0;
-  /// The sink of `call`, which answered Pause, no longer wants the rest: the source drops it, and
-  /// reports the last part as usual.
+  /// The sink of `call` calls this after Flow::Pause, to drop the rest. It still receives a last
+  /// part.
   virtual void discard(Call& call) = 0;
 
  protected:
@@ -103,9 +102,9 @@ class ReplySource {
 /// Takes the body of a request whose value is streamed (larger than kStreamBytesMin).
 class BodySink {
  public:
-  /// Takes the next bytes of the value, the line end after it included.
+  /// Takes the next bytes of the value, including the line end after it.
   virtual Flow on_body(Call& call, std::string_view bytes, bool is_last) = 0;
-  /// The sender is gone before the last byte; the call is answered as failed.
+  /// Reports that the sender has gone before the last byte. The target must fail the call.
   virtual void on_body_lost(Call& call) = 0;
 
  protected:
@@ -116,22 +115,22 @@ class BodySink {
 class BodySource {
  public:
   virtual void resume_body(Call& call) = 0;
-  /// The rest of the body is not wanted (the call was answered early): read it and drop it.
+  /// Makes the source read and drop the rest of the body, because the call was answered early.
   virtual void discard_body(Call& call) = 0;
 
  protected:
   ~BodySource() = default;
 };
 
-/// Values above this are streamed: forwarding starts before the last byte has come.
+/// Larger values are streamed: forwarding starts before their last byte has arrived.
 inline constexpr std::size_t kStreamBytesMin = std::size_t{64} * 1024;
 
-/// A request of Redis that came whole and has so many bytes travels on a connection of its own. Its
-/// client has nothing else outstanding while it does: both sides of a target count on that.
+/// A complete Redis request of at least this size uses a separate backend connection. Its client
+/// must have no other request outstanding meanwhile; sessions and targets both rely on that.
 inline constexpr std::size_t kApartBytesMin = std::size_t{1} << 20;
 
-/// What one client may have waiting so that others need not wait behind it; see
-/// ReplySink::on_blocked().
+/// A session buffers at most this much of its replies to avoid head-of-line blocking of other
+/// clients. See ReplySink::on_blocked().
 inline constexpr std::size_t kSpillBytesMax = std::size_t{8} << 20;
 
 /// How much of a reply the client has asked not to see.
@@ -144,10 +143,10 @@ enum class Quiet : std::uint8_t {
   Good,     // Classic noreply where a route decides: everything but errors and a script's own text.
 };
 
-/// Whether a reply with `code` stays hidden.
+/// Returns whether the client must not see a reply with `code`.
 bool is_hidden(Quiet quiet, memcache::ReplyCode code) noexcept;
 
-/// The begin of a request or of a reply, kept within its call.
+/// The first bytes of a request or a reply, stored within its call.
 // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): bytes_ is read up to size_ only
 class Brief {
  public:
@@ -157,7 +156,7 @@ class Brief {
     size_ = static_cast<std::uint8_t>(std::min(bytes.size(), kBytesMax));
     std::memcpy(bytes_.data(), bytes.data(), size_);
   }
-  /// Empty when nothing was kept.
+  /// The text is empty if nothing was kept.
   std::string_view text() const noexcept { return {bytes_.data(), size_}; }
 
  private:
@@ -165,12 +164,24 @@ class Brief {
   std::array<char, kBytesMax> bytes_;
 };
 
+/// Identifies a client connection within the process. It is not the number that CLIENT ID reports.
+/// The high bits identify the listener and its worker, and the low bits are the connection's lane.
+using ClientId = std::uint64_t;
+inline constexpr unsigned kLaneBits = 40;
+
+/// Returns the id of a new listener's first connection. The listener counts up from it.
+/// Threads: Any.
+ClientId reserve_client_ids() noexcept;
+/// Returns the connection's number at its listener, which selects among a backend's connections.
+constexpr std::uint64_t lane_of(ClientId client) noexcept {
+  return client & ((std::uint64_t{1} << kLaneBits) - 1);
+}
+
 /// What a call inherits from the client request that caused it. CallPool::acquire_child() copies
 /// it, so a field that is added here reaches every backend call.
 struct Origin {
   base::SteadyTime started{};
-  /// The session's number. Calls with equal lanes keep their order at a backend.
-  std::uint64_t lane = 0;
+  ClientId client = 0;         // The calls of one client keep their order at a backend.
   std::int32_t client_fd = 0;  // The client's descriptor, as a number for logs.
   /// The client may continue before this call is answered, so the call must stay on the shared
   /// connection however large it is (see kApartBytesMin).
@@ -183,55 +194,55 @@ struct Origin {
   bool is_tracked : 1 = false;
   /// A route has sent the call or one of its ancestors, so the client's order may have changed.
   bool is_routed : 1 = false;
-  /// Not 0: the request is traced, and this is its number on the worker. See tracer.h.
+  /// The number of a traced request on its worker, or 0. See tracer.h.
   std::uint16_t trace = 0;
 };
 
 struct Call {
   // Set by the owner before send().
   ReplySink* sink = nullptr;
-  BodySource* body_source = nullptr;    // Of a streamed request only.
+  BodySource* body_source = nullptr;    // Only for a streamed request.
   [[no_unique_address]] Origin origin;  // The next fields fill its padding.
   memcache::Command command{};
   memcache::ReplyKind reply_kind{};
   Quiet quiet = Quiet::No;
-  std::uint16_t redis_command = 0;  // Of requests of Redis: its place in the command table.
-  /// The reply may hold any number of items. Backends of scripts take no more than one otherwise.
+  std::uint16_t redis_command = 0;  // The index of a Redis request in the command table.
+  /// The reply may hold any number of items. Otherwise a script's backend accepts at most one.
   bool is_wide = false;
-  SharedRequest* shared_request = nullptr;  // Of a sub-request of a route.
-  ReplySink* outer_sink = nullptr;          // Whose place `sink` took to hear the reply first.
-  /// Its bytes are so many requests, one behind the other, and so many replies answer it: they are
-  /// passed on as parts of one. Links to Redis servers count it down (backend/link_resp.cc).
+  SharedRequest* shared_request = nullptr;  // Only for a sub-request of a route.
+  ReplySink* outer_sink = nullptr;          // The original sink, while `sink` intercepts the reply.
+  /// The number of pipelined requests in the call's bytes. Their replies are delivered as the parts
+  /// of one reply. A link to a Redis server counts it down (backend/link_resp.cc).
   std::uint32_t reply_count = 1;
-  /// Bytes that whoever took the place of `sink` counts as held, until it answers.
+  /// The bytes that an intercepting sink has charged for this call until it answers.
   std::uint32_t held_bytes = 0;
 
-  // Set by whoever answers.
-  ReplySource* source = nullptr;   // Of a reply in parts.
+  // Set by the target.
+  ReplySource* source = nullptr;   // Only for a reply in parts.
   BodySink* body_sink = nullptr;   // Set within send() by a target that takes the body.
   Call* next_at_target = nullptr;  // FIFO of a backend link.
-  std::uint64_t written_to = 0;    // Of a link: where its request ends among all that was written.
+  std::uint64_t written_to = 0;    // The end of the request in its link's output stream.
   std::uint32_t sent_at_ms = 0;    // Loop time when queued at the backend, for its deadline.
-  std::uint8_t repeats = 0;        // How often a link has sent it again.
-  bool body_waits = false;         // Set with body_sink: pass nothing before resume_body().
-  /// Set with a part: some of the request has not been carried out yet. When that part is paused,
-  /// later requests of the client must wait, or they would be carried out first.
+  std::uint8_t repeats = 0;        // How often a link has resent it.
+  bool body_waits = false;         // Set with body_sink: send no body before resume_body().
+  /// Set with a part if some of the request has not run yet. While that part is paused, the
+  /// client's later requests must wait, or they would run first.
   bool is_half_done = false;
-  /// Who answers, for logs; set by targets that have a name there. Lives as long as the worker.
+  /// The backend that answers, for logs. Only targets that have a name in logs set it.
   const Answerer* answerer = nullptr;
 
-  // The owner's own.
+  // Private to the owner.
   Call* next_at_owner = nullptr;  // Queue of a session.
-  base::ByteChain stash;          // Reply bytes that wait for their turn.
+  base::ByteChain stash;          // Reply bytes that wait for earlier replies.
   std::uint32_t owner_index = 0;  // Which part of a merge this is.
-  std::uint32_t key_count = 1;    // Of a get. The pool sets it so that the link can count misses.
-  bool is_done = false;           // The last part has come.
-  bool is_paused = false;         // The source was told to pause.
-  bool is_passed = false;         // Some of the reply has left and cannot be taken back.
+  std::uint32_t key_count = 1;    // For a get; the link counts misses with it.
+  bool is_done = false;           // The last part has arrived.
+  bool is_paused = false;         // The sink has returned Flow::Pause.
+  bool is_passed = false;         // Some of the reply has been forwarded.
   bool is_hidden = false;         // Decided at the first part.
-  bool has_brief_reply = false;   // The whole reply waits in `brief`, and needs no block for that.
-  /// Until the reply comes: of a request of Redis, while slow ones are logged. Whoever answers has
-  /// long forgotten its bytes.
+  bool has_brief_reply = false;   // The whole reply is in `brief`, so `stash` needs no block.
+  /// Until the reply arrives, this holds the start of a Redis request for the slow log, because the
+  /// target does not keep the request's bytes.
   Brief brief;
 };
 static_assert(sizeof(Call) == 288, "one is initialized for every request");
@@ -255,10 +266,10 @@ inline Flow fail(Call& call, std::string_view error, Failure failure) {
 /// Allocates the calls of one worker.
 class CallPool {
  public:
-  explicit CallPool(base::MemoryBudget& budget) : pool_(sizeof(Call), budget) {}
+  explicit CallPool(base::MemoryBudget& budget) : pool_(sizeof(Call), budget), budget_(budget) {}
   Call& acquire() noexcept {
     Call& call = *new (pool_.acquire()) Call;
-    base::prefetch(pool_.next_free(), sizeof(Call));  // Requests come in rows.
+    base::prefetch(pool_.next_free(), sizeof(Call));  // Requests arrive in batches.
     return call;
   }
   /// Returns a call that does part of the work of a request from `origin` and reports to `sink`.
@@ -278,9 +289,11 @@ class CallPool {
   }
   std::size_t live() const noexcept { return pool_.live_pieces(); }
   void trim() noexcept { pool_.trim(); }
+  base::MemoryBudget& budget() const noexcept { return budget_; }
 
  private:
   base::SlabPool pool_;
+  base::MemoryBudget& budget_;
 };
 
 }  // namespace kvferry::call

@@ -1,7 +1,8 @@
 // ChannelTable: the channels of a hub by kind and name.
 //
-// ChannelType is call::Channel, or a hub's own that derives from it.
-// Threads: one worker.
+// ChannelType is call::Channel or a hub's subclass of it.
+//
+// Threads: One worker.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +19,7 @@ namespace kvferry::call {
 template <typename ChannelType>
 class ChannelTable {
  public:
-  /// Null when there is none.
+  /// Returns null if there is no such channel.
   ChannelType* find(ChannelKind kind, std::string_view name) const {
     const Names& names = of(kind);
     const auto found = names.find(name);
@@ -41,7 +42,7 @@ class ChannelTable {
       names.clear();
     }
   }
-  /// `use` may not change the table.
+  /// `use` must not change the table.
   template <typename Use>
   void for_each(ChannelKind kind, Use use) const {
     for (const auto& channel : of(kind)) {
@@ -53,7 +54,7 @@ class ChannelTable {
   using Owned = std::unique_ptr<ChannelType>;
   static std::string_view name_of(std::string_view name) noexcept { return name; }
   static std::string_view name_of(const Owned& channel) noexcept { return channel->name; }
-  /// Both take a channel for its name.
+  /// Hash and Equal treat a channel as its name.
   struct Hash {
     using is_transparent = void;
     template <typename Named>

@@ -1,12 +1,11 @@
-// RedisLogins: where the servers of a target judge who a client of Redis is, and each user has
-// connections of its own to them.
+// RedisLogins: passthrough authentication. The backends check a Redis client's password, and each
+// user has separate connections to them.
 //
-//   authenticate() --the server's own answer--> open() --> RedisLogin, whose target() gets the
-//   requests
+//   authenticate() --the backend's reply--> open() --> RedisLogin::target() takes the requests
 //
-// Lifetime:  a login is held by the clients that have it. It outlives the pool behind it, and ends
-//            those that ask it then.
-// Threads:   one worker.
+// Lifetime: The clients of a user share its login. A login may outlive its pool, and then fails
+//           the requests that it receives.
+// Threads:  One worker.
 #pragma once
 
 #include <memory>
@@ -17,23 +16,23 @@
 
 namespace kvferry::call {
 
-/// What clients have logged in as.
+/// The credentials with which clients have logged in, and their connections.
 class RedisLogin {
  public:
   virtual ~RedisLogin() = default;
-  /// Where their requests go: the same object for as long as this lives.
+  /// Returns the target for these clients' requests. It is always the same object.
   virtual Target& target() = 0;
 };
 using RedisLoginPtr = std::shared_ptr<RedisLogin>;
 
 class RedisLogins {
  public:
-  /// Asks a server about `password` of `user`, or of the default user when no name was given;
-  /// `call` is answered with what it says to AUTH.
+  /// Sends AUTH to a backend, and answers `call` with its reply. An empty `user` means the default
+  /// user.
   virtual void authenticate(Call& call, std::string_view user, std::string_view password) = 0;
-  /// Asks a server what it says to the PING of a client that has not logged in.
+  /// Answers `call` with a backend's reply to PING from a client that has not logged in.
   virtual void judge_nobody(Call& call) = 0;
-  /// The login of `user` with `password`, which a server has taken; both empty: of clients that
+  /// Returns the login for credentials that a backend has accepted. Both are empty for clients that
   /// have not logged in.
   virtual RedisLoginPtr open(std::string_view user, std::string_view password) = 0;
 

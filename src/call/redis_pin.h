@@ -1,14 +1,13 @@
-// RedisPin: what a target keeps for one client of Redis beyond a single request: the keys that the
-// client watches, a transaction that the server itself queues, or a request that waits until
-// something comes.
+// RedisPin: the state that a target keeps for one Redis client beyond a single request: its watched
+// keys, a transaction that the backend itself queues, or a blocking command.
 //
 //   Target::pin() -> send() ... -> execute() -> ~RedisPinPtr
 //
-// Whoever has it sends to it what is to run there, and everything else to the target as usual. A
-// pool has a connection of its own behind it, the embedded store a list of keys.
+// The client sends to the pin what must run there, and everything else to the target as usual. A
+// pool's pin has a reserved connection, and the embedded store's pin has a list of keys.
 //
-// Lifetime:  the client's, until its pointer lets go. It outlives its connection, and tells so.
-// Threads:   one worker.
+// Lifetime: The client owns the pin through a RedisPinPtr. It may outlive its connection.
+// Threads:  One worker.
 #pragma once
 
 #include <cstdint>
@@ -23,29 +22,27 @@ struct Request;
 
 namespace kvferry::call {
 
-/// What a client wants a pin for: a transaction, from its WATCH or MULTI on, or one request that
-/// waits.
+/// A pin serves a transaction, from its WATCH or MULTI on, or one blocking command.
 enum class PinUse : std::uint8_t { Transaction, Waiting };
 
-/// How CLIENT UNBLOCK ends a request that waits: as if its time were over, or with an error.
+/// CLIENT UNBLOCK ends a blocking command as if it had timed out, or with an error.
 enum class Unblocking : std::uint8_t { Timeout, Error };
 
 class RedisPin {
  public:
-  /// Whether it has come to nothing: the connection is gone, or the keys are elsewhere now. A
-  /// transaction that counts on it has not run, and must not. What is sent to it is answered with a
-  /// failure.
+  /// Returns whether the connection has closed or the keys have moved. A transaction that depends
+  /// on a lost pin has not run and must not run. A lost pin fails every request.
   virtual bool is_lost() const = 0;
-  /// As Target::send(), for WATCH and all that has to run where the watched keys are, or for
-  /// the one request that waits.
+  /// Works like Target::send(), for WATCH, for commands that must run where the watched keys are,
+  /// and for the blocking command.
   virtual void send(Call& call, const redis::Request& request) = 0;
-  /// As Target::execute(). Nothing is watched afterwards. The reply is a null when a watched
-  /// key has changed.
+  /// Works like Target::execute(), and unwatches all keys. The reply is a null if a watched key has
+  /// changed.
   virtual void execute(Call& call, const redis::Block& block) = 0;
-  /// Ends the request that waits here. `asker` is answered with 1, or with 0 when none did.
+  /// Ends the blocking command. `asker` is answered with 1, or with 0 if no command was blocked.
   virtual void unblock(Call& asker, Unblocking how) = 0;
-  /// Undoes WATCH and MULTI. A request that waits is answered at once with a failure, others as
-  /// usual. RedisPinPtr calls it, once and last; it may be called from within a reply.
+  /// Undoes WATCH and MULTI. A blocked command fails at once, and other requests are answered as
+  /// usual. RedisPinPtr calls this exactly once, as the last call, possibly from within a reply.
   virtual void release() = 0;
 
  protected:

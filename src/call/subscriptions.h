@@ -1,14 +1,14 @@
-// Publish/subscribe: who hears which channels, between sessions and the hubs that bring messages.
+// The publish/subscribe interfaces between sessions and the hubs that deliver messages.
 //
 //   session (a Subscriber) --subscribe(), unsubscribe()--> SubscriptionHub: of a pool, of the store
 //                          <--on_joined(), on_message()---/
 //
-// A channel here is what can be subscribed to: a channel, a pattern of channels, or a shard
-// channel; the three have names of their own.
+// "Channel" here means anything that can be subscribed to: a channel, a pattern or a shard channel.
+// Each of the three kinds has its own namespace.
 //
-// Lifetime:  a subscriber belongs to one hub while it hears anything there, and asks it to forget()
-//            it before it dies; a hub lets go of all of them before it does (on_dropped).
-// Threads:   one worker.
+// Lifetime: A subscriber belongs to one hub while it has subscriptions there, and must call
+//           forget() before it is destroyed. A hub that ends first calls on_dropped().
+// Threads:  One worker.
 #pragma once
 
 #include <array>
@@ -31,7 +31,7 @@ inline constexpr std::array<ChannelKind, kChannelKinds> kAllChannelKinds = {
 
 class Subscriber;
 
-/// One name, and who hears it on this worker. Its hub owns it and knows the rest.
+/// One name and its subscribers on this worker. Its hub owns it.
 struct Channel {
   Channel(ChannelKind kind_in, std::string_view name_in) : name(name_in), kind(kind_in) {}
 
@@ -40,12 +40,12 @@ struct Channel {
   std::vector<Subscriber*> subscribers;  // Changed by join() and leave() only.
 };
 
-/// The bytes of a message as sessions of each version get them: made once, whoever many hear it.
-/// The two versions differ in the first byte.
+/// The bytes of a message in RESP2 and RESP3, which differ in the first byte. Each form is built
+/// once for all subscribers.
 class MessageText {
  public:
-  /// `in_two` is the message in version 2. `scratch` holds the other one if somebody asks for it;
-  /// both outlive this.
+  /// `in_two` is the message in RESP2. `scratch` receives the RESP3 form when it is first needed.
+  /// Both must outlive this object.
   MessageText(std::string_view in_two, std::string& scratch) noexcept
       : in_two_(in_two), scratch_(scratch) {}
 
@@ -68,36 +68,36 @@ class MessageText {
   bool is_made_ = false;
 };
 
-/// A session that hears channels. None of its on_...() may call the hub.
+/// A session that subscribes to channels. Its on_...() functions must not call the hub.
 class Subscriber {
  public:
   Subscriber() = default;
   Subscriber(const Subscriber&) = delete;
   Subscriber& operator=(const Subscriber&) = delete;
-  /// It must hear nothing any more.
+  /// No subscription may be left.
   virtual ~Subscriber();
 
-  /// How many channels of `kind` it hears.
   std::size_t count(ChannelKind kind) const noexcept { return heard(kind).size(); }
   bool hears_any() const noexcept;
   bool hears(Channel& channel) const { return heard(channel.kind).contains(&channel); }
-  /// Those that it hears now, in no order.
+  /// Returns its channels of `kind`, in no particular order.
   std::vector<Channel*> channels(ChannelKind kind) const;
 
   virtual void on_message(MessageText& message) = 0;
-  /// It hears `channel` from now on, or has before. Once for each name that was asked for, in their
-  /// order.
+  /// Confirms a subscription, even one that existed before. The hub calls it once for each
+  /// requested name, in order.
   virtual void on_joined(const Channel& channel) = 0;
-  /// What it has asked for with SubscriptionHub::subscribe() is done. `error` is a line of the
-  /// protocol: none of it was, and nothing was joined; empty: all of it.
+  /// Ends SubscriptionHub::subscribe(). If `error` is empty, all names were subscribed. Otherwise
+  /// it is an error reply, and none was.
   virtual void on_subscribed(std::string_view error) = 0;
-  /// The hub brings no messages any more: it hears nothing, and has forgotten the hub.
+  /// Reports that the hub has ended. The subscriber has no subscriptions left and must forget the
+  /// hub.
   virtual void on_dropped() = 0;
 
  private:
   friend bool join(Channel& channel, Subscriber& subscriber);
   friend bool leave(Channel& channel, Subscriber& subscriber);
-  /// Each channel, and this subscriber's place in its list.
+  /// Maps each channel to this subscriber's index in Channel::subscribers.
   using Places = std::unordered_map<Channel*, std::size_t>;
 
   const Places& heard(ChannelKind kind) const noexcept {
@@ -108,23 +108,24 @@ class Subscriber {
   std::array<Places, kChannelKinds> places_;
 };
 
-/// For hubs: `subscriber` hears `channel` from now on. False: it did before.
+/// Hubs add a subscription with this. It returns false if the subscription already existed.
 bool join(Channel& channel, Subscriber& subscriber);
-/// For hubs: it does not any more. False: it did not before.
+/// Hubs remove a subscription with this. It returns false if there was none.
 bool leave(Channel& channel, Subscriber& subscriber);
-/// For hubs: tells all who hear `channel`; returns how many they are.
+/// Passes `message` to all subscribers of `channel`, and returns their number.
 std::size_t deliver(const Channel& channel, MessageText& message);
 
-/// Brings messages to sessions.
+/// Delivers published messages to sessions.
 class SubscriptionHub {
  public:
-  /// Makes `subscriber` hear all of `names`, or none; on_subscribed() tells when, maybe before this
-  /// returns. One request of a subscriber at a time.
+  /// Subscribes to all of `names` or to none, and then calls on_subscribed(), possibly before it
+  /// returns. A subscriber may have only one such request outstanding.
   virtual void subscribe(Subscriber& subscriber, ChannelKind kind,
                          std::span<const std::string_view> names) = 0;
-  /// False: it did not hear `name`.
+  /// Returns false if `subscriber` was not subscribed to `name`.
   virtual bool unsubscribe(Subscriber& subscriber, ChannelKind kind, std::string_view name) = 0;
-  /// `subscriber` leaves all channels, and what it waits for is not told any more.
+  /// Removes all subscriptions of `subscriber`, and cancels the callback of its outstanding
+  /// request.
   virtual void forget(Subscriber& subscriber) = 0;
 
  protected:

@@ -122,7 +122,7 @@ class DurableTarget::Core final : private call::BodySink {
   }
 
   void shut() {
-    for (auto& [key, lane] : lanes_) {
+    for (auto& [id, lane] : lanes_) {
       lane.shut();
     }
   }
@@ -133,8 +133,6 @@ class DurableTarget::Core final : private call::BodySink {
   }
 
  private:
-  using LaneKey = std::pair<std::uint64_t, std::int32_t>;
-
   bool is_publication(const redis::Command& command) const {
     return context_.hub != nullptr && (command.flags & redis::kPubSub) != 0;
   }
@@ -155,24 +153,23 @@ class DurableTarget::Core final : private call::BodySink {
   }
 
   void submit(Exchange&& exchange) {
-    if (context_.queued_bytes > kQueuedBytesMax) {
+    if (context_.queued_bytes() > kQueuedBytesMax) {
       refuse_exchange(exchange, "OVERLOAD kvferry: too many requests wait for the durable store",
                       "SERVER_ERROR kvferry: too many requests wait for the durable store\r\n",
                       call::FailureKind::Overload);
       return;
     }
-    // Listeners number their sessions independently, so the descriptor is part of the key.
-    const LaneKey key(exchange.call->origin.lane, exchange.call->origin.client_fd);
-    if (last_lane_ == nullptr || last_key_ != key) {
-      last_key_ = key;
-      last_lane_ = &lanes_.try_emplace(key, context_).first->second;
+    const call::ClientId id = exchange.call->origin.client;
+    if (last_lane_ == nullptr || last_id_ != id) {
+      last_id_ = id;
+      last_lane_ = &lanes_.try_emplace(id, context_).first->second;
     }
     last_lane_->send(std::move(exchange));
     charge_budget();
   }
 
   void charge_budget() {
-    const std::size_t bytes = context_.queued_bytes / kChargeStepBytes * kChargeStepBytes;
+    const std::size_t bytes = context_.queued_bytes() / kChargeStepBytes * kChargeStepBytes;
     if (bytes != charged_bytes_) {
       context_.budget->charge(bytes);
       context_.budget->release(std::exchange(charged_bytes_, bytes));
@@ -227,8 +224,8 @@ class DurableTarget::Core final : private call::BodySink {
   }
 
   LaneContext context_;
-  std::map<LaneKey, Lane> lanes_;
-  LaneKey last_key_;
+  std::map<call::ClientId, Lane> lanes_;
+  call::ClientId last_id_ = 0;
   Lane* last_lane_ = nullptr;
   std::map<const call::Call*, Upload> uploads_;
   std::size_t charged_bytes_ = 0;

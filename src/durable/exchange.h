@@ -55,6 +55,7 @@ struct Exchange {
   bool is_aborted = false;        // A watched key has changed.
 
   bool is_redis() const noexcept { return kind != Kind::Memcached; }
+  std::size_t memory_bytes() const noexcept { return sizeof(*this) + request.size(); }
 };
 
 void run_exchange(Exchange& exchange, Workspace& workspace);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <iterator>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -111,11 +110,6 @@ Lane::Lane(LaneContext& context) : context_(context), window_(std::make_shared<W
 
 Lane::~Lane() = default;
 
-void Lane::count_request(const Exchange& exchange, bool is_queued) {
-  const std::size_t bytes = sizeof(LaneJob) + exchange.request.size();
-  context_.queued_bytes = is_queued ? context_.queued_bytes + bytes : context_.queued_bytes - bytes;
-}
-
 void Lane::count_reply(std::size_t bytes, bool is_held) {
   if (is_held) {
     window_->reply_bytes += bytes;
@@ -127,18 +121,18 @@ void Lane::count_reply(std::size_t bytes, bool is_held) {
 }
 
 void Lane::send(Exchange&& exchange) {
-  count_request(exchange, true);
   has_reordered_request_ = (has_reordered_request_ && !is_idle()) ||
                            call::may_be_reordered(*exchange.call, context_.loop->now());
   if ((skipped_.empty() && held_.empty()) || exchange.cursor != 0) {
     submit(std::move(exchange));
   } else {
-    held_.push_back(std::move(exchange));
+    held_.push_back(std::make_unique<Exchange>(std::move(exchange)));
     submit_skipped();
   }
 }
 
 void Lane::submit(Exchange&& exchange) {
+  context_.submitted_bytes += exchange.memory_bytes();
   auto job = std::make_unique<LaneJob>(*this, std::move(exchange));
   submitted_.push_back(&job->exchange());
   context_.client->submit(std::move(job));
@@ -147,18 +141,16 @@ void Lane::submit(Exchange&& exchange) {
 void Lane::on_finished(Exchange& exchange, bool was_skipped, const JobOutcome& outcome) {
   KVF_CHECK(submitted_.front() == &exchange);
   submitted_.pop_front();
+  context_.submitted_bytes -= exchange.memory_bytes();
   if (was_skipped && exchange.call != nullptr) {
-    skipped_.push_back(std::move(exchange));
-  } else {
-    count_request(exchange, false);
-    if (outcome.status != JobStatus::Done) {
-      fail_exchange(exchange, outcome.error,
-                    outcome.status == JobStatus::Refused
-                        ? call::not_sent(call::FailureKind::Down)
-                        : call::outcome_unknown(call::FailureKind::Closed));
-    } else if (exchange.call != nullptr) {
-      answer(exchange);
-    }
+    skipped_.push_back(std::make_unique<Exchange>(std::move(exchange)));
+  } else if (outcome.status != JobStatus::Done) {
+    fail_exchange(exchange, outcome.error,
+                  outcome.status == JobStatus::Refused
+                      ? call::not_sent(call::FailureKind::Down)
+                      : call::outcome_unknown(call::FailureKind::Closed));
+  } else if (exchange.call != nullptr) {
+    answer(exchange);
   }
   submit_skipped();
 }
@@ -176,9 +168,9 @@ void Lane::submit_skipped() {
   }
   blocking_timer_.cancel();
   window_->is_skipping = false;
-  for (Exchange& exchange : take_unsubmitted()) {
-    submit(std::move(exchange));
-  }
+  const auto resubmit = [this](std::unique_ptr<Exchange> next) { submit(std::move(*next)); };
+  skipped_.release_all(resubmit);
+  held_.release_all(resubmit);
 }
 
 void Lane::report_blocking() {
@@ -187,13 +179,6 @@ void Lane::report_blocking() {
     call.sink->on_blocked(call);
   }
   submit_skipped();
-}
-
-std::vector<Exchange> Lane::take_unsubmitted() {
-  std::vector<Exchange> all = std::exchange(skipped_, {});
-  std::ranges::move(held_, std::back_inserter(all));
-  held_.clear();
-  return all;
 }
 
 void Lane::answer(Exchange& exchange) {
@@ -277,10 +262,11 @@ void Lane::shut() {
   for (std::size_t i = 0; i < submitted_.size(); ++i) {  // NOLINT(modernize-loop-convert)
     fail_exchange(*submitted_[i], kReason, call::outcome_unknown(call::FailureKind::Draining));
   }
-  for (Exchange& exchange : take_unsubmitted()) {
-    count_request(exchange, false);
-    fail_exchange(exchange, kReason, call::not_sent(call::FailureKind::Draining));
-  }
+  const auto refuse = [&](std::unique_ptr<Exchange> next) {
+    fail_exchange(*next, kReason, call::not_sent(call::FailureKind::Draining));
+  };
+  skipped_.release_all(refuse);
+  held_.release_all(refuse);
   while (!deliveries_.empty()) {
     Exchange exchange = std::move(deliveries_.front().exchange);
     deliveries_.pop_front();

@@ -13,7 +13,6 @@
 #include <deque>
 #include <list>
 #include <memory>
-#include <vector>
 
 #include "base/memory_budget.h"
 #include "call/call.h"
@@ -21,6 +20,7 @@
 #include "durable/exchange.h"
 #include "local/store_hub.h"
 #include "net/loop.h"
+#include "request/client_queue.h"
 
 namespace kvferry::durable {
 
@@ -32,7 +32,11 @@ struct LaneContext {
   Client* client = nullptr;
   base::MemoryBudget* budget = nullptr;
   local::StoreHub* hub = nullptr;
-  std::size_t queued_bytes = 0;  // Of the requests that have no reply yet.
+  std::size_t submitted_bytes = 0;
+  base::MemoryBudget unsubmitted{0};
+
+  /// Returns the size of the requests that have no reply yet.
+  std::size_t queued_bytes() const noexcept { return submitted_bytes + unsubmitted.used_bytes(); }
 };
 
 class Lane final : private call::ReplySource {
@@ -65,9 +69,7 @@ class Lane final : private call::ReplySource {
   void deliver(DeliveryPlace place);
   void submit_skipped();
   void report_blocking();
-  std::vector<Exchange> take_unsubmitted();
   DeliveryPlace find_delivery(const call::Call& call);
-  void count_request(const Exchange& exchange, bool is_queued);
   void count_reply(std::size_t bytes, bool is_held);
 
   // call::ReplySource
@@ -77,8 +79,9 @@ class Lane final : private call::ReplySource {
   LaneContext& context_;
   std::shared_ptr<Window> window_;
   std::deque<Exchange*> submitted_;  // They lie in their jobs.
-  std::vector<Exchange> skipped_;
-  std::vector<Exchange> held_;  // These arrived while `skipped_` was not empty.
+  request::ClientQueue<Exchange> skipped_{context_.unsubmitted};
+  /// These arrived after a skipped request had returned, so they follow all skipped ones.
+  request::ClientQueue<Exchange> held_{context_.unsubmitted};
   std::list<Delivery> deliveries_;
   bool has_reordered_request_ = false;  // Since the lane was last idle.
   net::Timer blocking_timer_{net::Timer::Callback::to<&Lane::report_blocking>(this)};

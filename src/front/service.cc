@@ -31,7 +31,8 @@ Service::Service(const ServiceContext& context, ServiceOptions options, call::Ta
       target_(&target),
       process_limit_(process_limit),
       listener_limit_(std::move(listener_limit)),
-      stats_(std::make_shared<ServiceStats>()) {}
+      stats_(std::make_shared<ServiceStats>()),
+      next_lane_(call::reserve_client_ids()) {}
 
 Service::~Service() {
   KVF_CHECK(live_ == 0);

@@ -17,12 +17,12 @@ constexpr memcache::ParserLimits kLoginLimits{.value_bytes_max = kAuthentication
 
 }  // namespace
 
-Session::Session(Service& service, net::StreamPtr stream, std::uint64_t lane, bool is_counted)
+Session::Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted)
     : service_(service),
       stream_(std::move(stream)),
       parser_(service.options_.credentials != nullptr ? kLoginLimits : service.options_.parser),
       task_(net::Task::Callback::to<&Session::continue_parsing>(this)),
-      lane_(lane),
+      client_id_(client_id),
       listed_(stream_->fd(), service.context_.loop.now()),
       is_counted_(is_counted) {
   is_locked_ = service.options_.credentials != nullptr;

@@ -46,7 +46,7 @@ class Session final : public net::StreamHandler,
                       public call::BodySource,
                       public base::ListHook<SessionTag> {
  public:
-  Session(Service& service, net::StreamPtr stream, std::uint64_t lane, bool is_counted);
+  Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted);
   ~Session();
 
   /// Serves nothing: writes `line`, then closes.
@@ -254,7 +254,7 @@ class Session final : public net::StreamHandler,
   std::unique_ptr<RespClient> resp_;         // Of a client that speaks the Redis protocol.
   std::unique_ptr<Watcher> watcher_;  // Of a client that gets log lines, and nothing else any more.
   PeerAddress peer_;
-  std::uint64_t lane_;
+  call::ClientId client_id_;
   ConnectionEntry listed_;
   OutputRoom room_{kOutputWindowBytes};
   std::uint32_t inflight_ = 0;

@@ -313,7 +313,7 @@ Call& Session::begin_call() {
   Call& call = service_.context_.calls.acquire();
   call.sink = this;
   call.origin.started = service_.context_.loop.now();
-  call.origin.lane = lane_;
+  call.origin.client = client_id_;
   call.origin.client_fd = stream_->fd();
   queue_.push_back(call);
   ++inflight_;

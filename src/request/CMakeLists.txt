@@ -1,3 +1,3 @@
 kvferry_library(request
-  DEPS base memcache resp redis_commands call store
+  DEPS base memcache resp redis_commands call
   TEST_DEPS net route)

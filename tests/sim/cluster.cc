@@ -18,7 +18,7 @@ class Cluster::Client final : public call::ReplySink {
   /// The lane is handed on to each copy's call, so it can tell which operation that belongs to.
   Client(std::size_t number, Respond respond) : respond_(std::move(respond)) {
     call.sink = this;
-    call.origin.lane = static_cast<decltype(call.origin.lane)>(number);
+    call.origin.client = static_cast<decltype(call.origin.client)>(number);
   }
 
   call::Flow on_reply(call::Call& /*call*/, const call::ReplyPart& part) override {
@@ -46,7 +46,7 @@ class Cluster::Node final : public ring::RingNodes {
         coordinator_(home.calls_, connect(), planner(), *this, {}) {}
 
   void send(call::Call& call) {
-    Operation& operation = home_.operations_[call.origin.lane];
+    Operation& operation = home_.operations_[call.origin.client];
     failures_.clear();
     for (const Link& link : stores_) {
       // Some losses are noticed before a request is sent, others by its silence.
@@ -79,7 +79,7 @@ class Cluster::Node final : public ring::RingNodes {
     Link(Node& from, std::size_t to, bool is_forward)
         : from_(from), to_(to), is_forward_(is_forward) {}
     void send(call::Call& call, const redis::Request& /*request*/) override {
-      from_.ask({.call = &call, .number = call.origin.lane, .to = to_, .is_forward = is_forward_});
+      from_.ask({.call = &call, .number = call.origin.client, .to = to_, .is_forward = is_forward_});
     }
     std::size_t to() const noexcept { return to_; }
 
@@ -229,7 +229,7 @@ std::string Cluster::run_in_store(std::size_t machine, const Operation& operatio
 
 void Cluster::expect_that_all_were_answered_once() const {
   for (const std::unique_ptr<Client>& client : clients_) {
-    ASSERT_EQ(client->answers, 1) << "operation " << client->call.origin.lane;
+    ASSERT_EQ(client->answers, 1) << "operation " << client->call.origin.client;
   }
   EXPECT_EQ(calls_.live(), 0U);
 }

@@ -42,7 +42,7 @@ class RecordingSink final : public call::ReplySink, public call::BodySource {
     call.sink = this;
     call.body_source = this;
     call.origin.started = loop_.now();
-    call.origin.lane = lane;
+    call.origin.client = lane;
     call.command = command;
     call.reply_kind = memcache::reply_kind_of(command);
     call.owner_index = static_cast<std::uint32_t>(outcomes_.size());

@@ -11,29 +11,18 @@
 #include "protocol/memcache/effect.h"
 #include "protocol/memcache/token_walker.h"
 #include "protocol/redis_commands/effect.h"
-#include "request/redis_ask.h"
-#include "request/route_request.h"
+#include "request/held_request.h"
 
 namespace kvferry::convergence {
-namespace {
 
-/// Each listener numbers its own sessions, so the descriptor tells those of different ones apart.
-std::uint64_t client_number(const call::Call& call) {
-  constexpr unsigned kDescriptorShift = 40;
-  return call.origin.lane ^ (static_cast<std::uint64_t>(call.origin.client_fd) << kDescriptorShift);
-}
+struct RequestOrder::Unsent {
+  template <typename Request>
+  Unsent(Entry& entry_in, const Request& request_in) : entry(entry_in), request(request_in) {}
+  std::size_t memory_bytes() const { return sizeof(*this) + request.copied_bytes(); }
 
-void keep_in(request::RouteRequest& kept, const redis::Request& request) {
-  kept.borrow(request::RedisAsk(request));
-  kept.keep();
-}
-
-void keep_in(request::RouteRequest& kept, const memcache::Request& request) {
-  kept.borrow(request);
-  kept.keep();
-}
-
-}  // namespace
+  Entry& entry;
+  request::HeldRequest request;
+};
 
 /// One request that is being ordered.
 class RequestOrder::Entry final : public call::Relay {
@@ -53,13 +42,12 @@ class RequestOrder::Entry final : public call::Relay {
 
   void run_kept() {
     // The reply may come, and this entry may be reused, while the request is still being read.
-    const std::unique_ptr<request::RouteRequest> request = std::move(kept);
-    order_.on_sent(*this);
-    if (const request::RouteCommand* const command = request->redis()) {
+    const std::unique_ptr<Unsent> unsent = order_.take_unsent(*this);
+    if (unsent->request.is_redis()) {
       // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
-      run(*command->ask().request);
+      run(*unsent->request.redis().request);
     } else {
-      run(request->wire());
+      run(unsent->request.memcache());
     }
   }
 
@@ -85,9 +73,8 @@ class RequestOrder::Entry final : public call::Relay {
   std::vector<std::uint64_t> queues;
   Client* client = nullptr;
   std::size_t blockers = 0;
-  std::list<Entry*>::iterator place_in_unsent;
+  request::ClientQueue<Unsent>::Place place_in_unsent;
   bool awaits_earlier = false;  // One of the blockers is that it is not the first unsent entry.
-  std::unique_ptr<request::RouteRequest> kept;
 
  private:
   RequestOrder& order_;
@@ -109,8 +96,8 @@ void RequestOrder::open() {
 }
 
 RequestOrder::Client& RequestOrder::client_of(const call::Call& call) {
-  const std::uint64_t number = client_number(call);
-  if (last_client_ != nullptr && number == last_number_) {
+  const call::ClientId id = call.origin.client;
+  if (last_client_ != nullptr && id == last_id_) {
     return *last_client_;
   }
   if (clients_.size() >= clients_kept_) {
@@ -119,8 +106,8 @@ RequestOrder::Client& RequestOrder::client_of(const call::Call& call) {
     });
     clients_kept_ = std::max(kClientsKeptMin, 2 * clients_.size());
   }
-  last_number_ = number;
-  last_client_ = &clients_[number];
+  last_id_ = id;
+  last_client_ = &clients_.try_emplace(id, calls_.budget()).first->second;
   return *last_client_;
 }
 
@@ -163,10 +150,10 @@ void RequestOrder::send(call::Call& call, const redis::Request& request,
   Entry& entry = begin_entry(call, wanted);
   const std::size_t sole_key = request.command.sole_key;
   if (sole_key != 0 && sole_key < request.args.size()) {
-    entry.queues.push_back(hash_bytes(request.args[sole_key], client_number(call)));
+    entry.queues.push_back(hash_bytes(request.args[sole_key], call.origin.client));
   } else if (redis::find_keys(request.command, request.args, places_) == redis::KeyOutcome::Found) {
     for (const redis::KeyPlace& place : places_.all()) {
-      entry.queues.push_back(hash_bytes(request.args[place.index], client_number(call)));
+      entry.queues.push_back(hash_bytes(request.args[place.index], call.origin.client));
     }
   }
   const bool is_update =
@@ -184,11 +171,11 @@ void RequestOrder::send(call::Call& call, const memcache::Request& request,
   }
   Entry& entry = begin_entry(call, wanted);
   if (request.base64_key) {
-    entry.queues.push_back(hash_bytes(plain_key(request), client_number(call)));
+    entry.queues.push_back(hash_bytes(plain_key(request), call.origin.client));
   } else if (request.key_count != 0) {
     memcache::KeyWalker keys(request.keys);
     for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
-      entry.queues.push_back(hash_bytes(key, client_number(call)));
+      entry.queues.push_back(hash_bytes(key, call.origin.client));
     }
   }
   const bool is_update = entry.queues.size() == 1 && !is_overwrite(request);
@@ -218,7 +205,7 @@ void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
     join(entry, queue, mode);
   }
   // The client's own queue has its number. All requests with keys share it.
-  const std::uint64_t number = client_number(*entry.parent);
+  const std::uint64_t number = entry.parent->origin.client;
   join(entry, number, queues.empty() ? Mode::Exclusive : Mode::Update);
   queues.push_back(number);
 
@@ -239,9 +226,7 @@ void RequestOrder::admit(Entry& entry, Mode mode, const Request& request) {
     entry.run(request);
     return;
   }
-  entry.place_in_unsent = client.unsent.insert(client.unsent.end(), &entry);
-  entry.kept = std::make_unique<request::RouteRequest>();
-  keep_in(*entry.kept, request);
+  entry.place_in_unsent = client.unsent.push_back(std::make_unique<Unsent>(entry, request));
   if (entry.blockers == 0) {
     ready_.push_back(&entry);  // It must not overtake an update that is about to run.
   }
@@ -259,12 +244,13 @@ void RequestOrder::join(Entry& entry, std::uint64_t queue, Mode mode) {
   }
 }
 
-void RequestOrder::on_sent(Entry& entry) {
-  std::list<Entry*>& unsent = entry.client->unsent;
-  unsent.erase(entry.place_in_unsent);
-  if (!unsent.empty() && std::exchange(unsent.front()->awaits_earlier, false)) {
-    unblock(*unsent.front());
+std::unique_ptr<RequestOrder::Unsent> RequestOrder::take_unsent(Entry& entry) {
+  request::ClientQueue<Unsent>& unsent = entry.client->unsent;
+  std::unique_ptr<Unsent> taken = unsent.take(entry.place_in_unsent);
+  if (!unsent.empty() && std::exchange(unsent.front().entry.awaits_earlier, false)) {
+    unblock(unsent.front().entry);
   }
+  return taken;
 }
 
 void RequestOrder::leave(Entry& entry) {

@@ -23,6 +23,7 @@
 #include "call/call.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
+#include "request/client_queue.h"
 #include "ring/topology/consistency.h"
 
 namespace kvferry::convergence {
@@ -56,6 +57,7 @@ class RequestOrder final : private call::ReplySink {
   /// Requests of the same mode run together, except for Exclusive.
   enum class Mode : std::uint8_t { Read, Update, Exclusive };
   class Entry;
+  struct Unsent;
 
   /// The requests of one client for one key, or for all its keys.
   struct Queue {
@@ -64,10 +66,11 @@ class RequestOrder final : private call::ReplySink {
     std::list<std::pair<Entry*, Mode>> waiting{};
   };
   struct Client {
+    explicit Client(base::MemoryBudget& budget) : unsent(budget) {}
     std::uint32_t plain_reads = 0;
     std::uint32_t entries = 0;
-    std::list<Entry*> unsent{};  // In their order.
-    std::vector<Entry*> behind_plain_reads{};
+    request::ClientQueue<Unsent> unsent;
+    std::vector<Entry*> behind_plain_reads;
   };
   /// Idle clients are forgotten when there are this many, or twice as many as were left last time.
   static constexpr std::size_t kClientsKeptMin = 1024;
@@ -78,7 +81,7 @@ class RequestOrder final : private call::ReplySink {
   template <typename Request>
   void admit(Entry& entry, Mode mode, const Request& request);
   void join(Entry& entry, std::uint64_t queue, Mode mode);
-  void on_sent(Entry& entry);
+  std::unique_ptr<Unsent> take_unsent(Entry& entry);
   void leave(Entry& entry);
   void unblock(Entry& entry);
   void run_ready();
@@ -92,10 +95,10 @@ class RequestOrder final : private call::ReplySink {
   OrderedTarget& target_;
   std::pmr::unsynchronized_pool_resource memory_;
   std::pmr::unordered_map<std::uint64_t, Queue> queues_{&memory_};
-  std::unordered_map<std::uint64_t, Client> clients_;
+  std::unordered_map<call::ClientId, Client> clients_;
   std::size_t clients_kept_ = kClientsKeptMin;
   // A client's requests and replies come in runs.
-  std::uint64_t last_number_ = 0;
+  call::ClientId last_id_ = 0;
   Client* last_client_ = nullptr;
   std::vector<Entry*> behind_gate_;
   std::deque<Entry*> ready_;

@@ -93,7 +93,7 @@ call::RedisPinPtr FlashGate::pin(call::Call& call, const redis::Request& request
 }
 
 void FlashGate::admit(const call::Call& call, RequestPtr request) {
-  const ClientId id(call.origin.lane, call.origin.client_fd);
+  const call::ClientId id = call.origin.client;
   if (const auto found = queues_.find(id); found != queues_.end()) {
     found->second.push_back(std::move(request), call::may_be_reordered(call, loop_.now()));
     return;
@@ -139,9 +139,10 @@ void FlashGate::on_room() {
   }
 }
 
-FlashGate::Queue::Queue(FlashGate& gate, ClientId id)
+FlashGate::Queue::Queue(FlashGate& gate, call::ClientId id)
     : gate_(gate),
-      id_(std::move(id)),
+      id_(id),
+      requests_(gate.context_.budget),
       timer_(net::Timer::Callback::to<&Queue::on_timer>(this)),
       task_(net::Task::Callback::to<&Queue::advance>(this)) {}
 
@@ -155,37 +156,35 @@ void FlashGate::Queue::push_back(RequestPtr request, bool is_late) {
   request->keep(base::Delegate<void()>::to<&Queue::advance>(this));
   requests_.push_back(std::move(request));
   has_late_request_ = has_late_request_ || is_late;
-  if (!is_advancing_ && (is_late || requests_.size() <= kReadAheadRequestsMax)) {
+  if (!requests_.is_releasing() && (is_late || requests_.size() <= kReadAheadRequestsMax)) {
     note(wait_);
   }
 }
 
 void FlashGate::Queue::advance() {
-  if (std::exchange(is_advancing_, true)) {
+  std::size_t sent_bytes = 0;
+  FlashRequest::Wait wait = FlashRequest::Wait::Nothing;
+  const auto has_ended = [&](FlashRequest& first) {
+    wait = first.advance(sent_bytes);
+    return wait == FlashRequest::Wait::Nothing;
+  };
+  const auto recycle = [this](RequestPtr ended) {
+    gate_.put_back(std::move(ended));
+    wait_ = FlashRequest::Wait::Nothing;
+  };
+  if (!requests_.release(has_ended, recycle)) {
     return;
   }
-  std::size_t sent_bytes = 0;
-  while (!requests_.empty()) {
-    const FlashRequest::Wait wait = requests_.front()->advance(sent_bytes);
-    if (wait != FlashRequest::Wait::Nothing) {
-      is_advancing_ = false;
-      note(wait);
-      return;
-    }
-    gate_.put_back(std::move(requests_.front()));
-    requests_.pop_front();
-    wait_ = FlashRequest::Wait::Nothing;
+  if (requests_.empty()) {
+    gate_.queues_.erase(call::ClientId{id_});
+  } else {
+    note(wait);
   }
-  gate_.queues_.erase(ClientId(id_));
 }
 
 void FlashGate::Queue::abort() {
-  is_advancing_ = true;
-  while (!requests_.empty()) {
-    requests_.front()->abort();
-    requests_.pop_front();
-  }
-  gate_.queues_.erase(ClientId(id_));
+  requests_.release_all([](RequestPtr request) { request->abort(); });
+  gate_.queues_.erase(call::ClientId{id_});
 }
 
 /// Arranges for the end of the first request's wait.
@@ -211,18 +210,20 @@ void FlashGate::Queue::note(FlashRequest::Wait wait) {
 }
 
 void FlashGate::Queue::read_ahead() {
-  std::size_t bytes = requests_.front()->value_bytes();
+  std::size_t bytes = requests_.front().value_bytes();
   const std::size_t count = std::min(requests_.size(), kReadAheadRequestsMax);
+  auto place = requests_.begin();
   for (std::size_t i = 1; i < count && bytes < kReadAheadBytes; ++i) {
-    requests_[i]->read_ahead(kReadAheadBytes - bytes);
-    bytes += requests_[i]->value_bytes();
+    FlashRequest& later = *(++place)->item;
+    later.read_ahead(kReadAheadBytes - bytes);
+    bytes += later.value_bytes();
   }
 }
 
 void FlashGate::Queue::on_timer() {
   if (wait_ == FlashRequest::Wait::Sink) {
     note(wait_);
-    requests_.front()->report_blocking();
+    requests_.front().report_blocking();
     return;
   }
   const flash::Log& log = *gate_.context_.store.memcache_server().store().config().flash;

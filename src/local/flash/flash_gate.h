@@ -7,12 +7,9 @@
 // Threads:  One worker.
 #pragma once
 
-#include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "base/intrusive_list.h"
@@ -23,6 +20,7 @@
 #include "local/flash/flash_request.h"
 #include "net/loop.h"
 #include "net/timer.h"
+#include "request/client_queue.h"
 
 namespace kvferry::local {
 
@@ -55,13 +53,11 @@ class FlashGate final : public call::Target {
  private:
   class Pin;
   struct RoomTag;
-  /// Lanes repeat between listeners, so the descriptor is part of a client's identity.
-  using ClientId = std::pair<std::uint64_t, std::int32_t>;
   using RequestPtr = std::unique_ptr<FlashRequest>;
 
   class Queue : public base::ListHook<RoomTag> {
    public:
-    Queue(FlashGate& gate, ClientId id);
+    Queue(FlashGate& gate, call::ClientId id);
     Queue(const Queue&) = delete;
     Queue& operator=(const Queue&) = delete;
     ~Queue() { unlink(); }
@@ -81,12 +77,11 @@ class FlashGate final : public call::Target {
     void on_timer();
 
     FlashGate& gate_;
-    ClientId id_;
-    std::deque<RequestPtr> requests_;
+    call::ClientId id_;
+    request::ClientQueue<FlashRequest> requests_;
     FlashRequest::Wait wait_ = FlashRequest::Wait::Nothing;  // That of the first request.
     net::Timer timer_;
     net::Task task_;
-    bool is_advancing_ = false;
     bool has_late_request_ = false;
   };
 
@@ -100,7 +95,7 @@ class FlashGate final : public call::Target {
   FlashContext context_;
   std::vector<RequestPtr> free_requests_;
   base::List<Queue, RoomTag> waiting_for_room_;
-  std::map<ClientId, Queue> queues_;
+  std::map<call::ClientId, Queue> queues_;
 };
 
 }  // namespace kvferry::local

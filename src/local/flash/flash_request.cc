@@ -25,13 +25,6 @@ constexpr std::size_t kReadAheadKeysMax = 256;
 constexpr std::string_view kRetrievalEnd = "END\r\n";
 constexpr std::string_view kBadChunkLine = "CLIENT_ERROR bad data chunk\r\n";
 
-void recycle_flash_buffer(std::string& buffer) {
-  if (buffer.capacity() > kFlashBufferBytesKept) {
-    std::string().swap(buffer);
-  }
-  buffer.clear();
-}
-
 /// The values of one Redis command or transaction may take as much as its reply may.
 std::size_t redis_value_bytes_max(const base::MemoryBudget& budget) {
   const std::size_t limit = budget.limit_bytes();
@@ -47,25 +40,24 @@ FlashRequest::FlashRequest(FlashContext& context)
 
 void FlashRequest::begin(call::Call& call, const memcache::Request& request) {
   call_ = &call;
-  request_ = request;
+  held_.borrow(request);
 }
 
 void FlashRequest::begin(call::Call& call, const request::RedisAsk& ask, SharedPin pin) {
   call_ = &call;
-  command_.borrow(ask);
+  held_.borrow(ask);
   pin_ = std::move(pin);
 }
 
 void FlashRequest::reset() {
   values_.clear();
   call_ = nullptr;
-  request_ = {};
-  if (is_redis()) {
-    command_.reset();
-  }
+  held_.reset();
   pin_.reset();
-  recycle_flash_buffer(text_);
-  recycle_flash_buffer(reply_);
+  reply_.clear();
+  if (reply_.capacity() > kFlashBufferBytesKept) {
+    reply_.shrink_to_fit();
+  }
   progress_ = {};
   account();
 }
@@ -73,35 +65,17 @@ void FlashRequest::reset() {
 void FlashRequest::keep(base::Delegate<void()> on_ready) {
   on_ready_ = on_ready;
   progress_.is_kept = true;
-  if (is_redis()) {
-    command_.keep();
-    account();
-    return;
-  }
-  // With this capacity, no later append moves the views.
-  text_.reserve(request_.line.size() + request_.key.size() + request_.keys.size() +
-                std::max<std::size_t>(request_.value.size(), request_.value_bytes) +
-                memcache::kValueEndBytes);
-  for (std::string_view* const view :
-       {&request_.line, &request_.key, &request_.keys, &request_.value}) {
-    const std::size_t begin = text_.size();
-    text_.append(*view);
-    *view = std::string_view(text_).substr(begin);
-  }
-  if (!request_.has_complete_value) {
+  held_.keep();
+  if (!held_.memcache().has_complete_value) {
     progress_.is_collecting = true;
     call_->body_sink = this;
   }
   account();
 }
 
+/// Charges the buffered reply. The queue charges the request.
 void FlashRequest::account() {
-  const std::size_t bytes =
-      progress_.is_kept
-          ? sizeof(*this) + reply_.size() +
-                (is_redis() ? command_.ask().bytes().size()
-                            : request_.line.size() + static_cast<std::size_t>(request_.value_bytes))
-          : 0;
+  const std::size_t bytes = progress_.is_kept ? reply_.size() : 0;
   if (bytes > charged_bytes_) {
     context_.budget.charge(bytes - charged_bytes_);
   } else if (bytes < charged_bytes_) {
@@ -111,9 +85,9 @@ void FlashRequest::account() {
 }
 
 bool FlashRequest::is_write() const {
-  return is_redis() ? request::may_write(command_.command())
-                    : !memcache::is_retrieval(request_.command) &&
-                          request_.command != memcache::Command::Mg;
+  return is_redis() ? request::may_write(held_.redis().command())
+                    : !memcache::is_retrieval(held_.memcache().command) &&
+                          held_.memcache().command != memcache::Command::Mg;
 }
 
 FlashRequest::Wait FlashRequest::advance(std::size_t& sent_bytes) {
@@ -145,7 +119,7 @@ FlashRequest::Wait FlashRequest::run() {
   if (values_.is_waiting()) {
     return Wait::Disk;
   }
-  if (memcache::is_retrieval(request_.command)) {
+  if (memcache::is_retrieval(held_.memcache().command)) {
     return run_retrieval();
   }
   if (lacks_room()) {
@@ -157,10 +131,10 @@ FlashRequest::Wait FlashRequest::run() {
 bool FlashRequest::lacks_room() {
   if (!is_redis()) {
     request::KeyBuffer buffer;
-    return memcache::has_value(request_.command) &&
-           must_wait_for(request::plain_key(request_, buffer), request_.value_bytes);
+    return memcache::has_value(held_.memcache().command) &&
+           must_wait_for(request::plain_key(held_.memcache(), buffer), held_.memcache().value_bytes);
   }
-  const request::RedisAsk ask = command_.ask();
+  const request::RedisAsk ask = held_.redis();
   const std::span<const std::string_view> keys = context_.keys.growing(ask);
   return std::ranges::any_of(keys, [&](std::string_view key) {
     return must_wait_for(key, ask.bytes().size() / keys.size());
@@ -185,23 +159,23 @@ bool FlashRequest::must_wait_for(std::string_view key, std::uint64_t value_bytes
 }
 
 FlashRequest::Wait FlashRequest::run_memcache() {
-  if (!needs_values(request_)) {
-    context_.store.send(*std::exchange(call_, nullptr), request_);
+  if (!needs_values(held_.memcache())) {
+    context_.store.send(*std::exchange(call_, nullptr), held_.memcache());
     return Wait::Nothing;
   }
-  if (!request_.has_complete_value) {
+  if (!held_.memcache().has_complete_value) {
     return Wait::Body;
   }
   request::KeyBuffer buffer;
   store::Loan loan(items(), &values_);
-  values_.replace(loan, request::plain_key(request_, buffer));
+  values_.replace(loan, request::plain_key(held_.memcache(), buffer));
   if (values_.is_waiting()) {
     return Wait::Disk;
   }
   call::Call child;
   child.sink = this;
   child.origin = call_->origin;
-  context_.store.send(child, request_);
+  context_.store.send(child, held_.memcache());
   progress_.has_run = true;
   return Wait::Nothing;
 }
@@ -210,9 +184,9 @@ FlashRequest::Wait FlashRequest::run_retrieval() {
   call::Call child;
   child.sink = this;
   child.origin = call_->origin;
-  memcache::Request single = request_;
+  memcache::Request single = held_.memcache();
   single.key_count = 1;
-  memcache::KeyWalker keys(request_.keys);
+  memcache::KeyWalker keys(held_.memcache().keys);
   for (single.key = keys.next(); !single.key.empty(); single.key = keys.next()) {
     if (reply_.size() >= kRetrievalPartBytes) {
       progress_.code = memcache::ReplyCode::Value;
@@ -232,7 +206,7 @@ FlashRequest::Wait FlashRequest::run_retrieval() {
     }
     progress_.has_hit = progress_.has_hit || progress_.code == memcache::ReplyCode::Value;
     reply_.resize(reply_.size() - kRetrievalEnd.size());
-    request_.keys = keys.rest();
+    held_.memcache().keys = keys.rest();
   }
   reply_ += kRetrievalEnd;
   progress_.code = progress_.has_hit ? memcache::ReplyCode::Value : memcache::ReplyCode::End;
@@ -241,7 +215,7 @@ FlashRequest::Wait FlashRequest::run_retrieval() {
 }
 
 FlashRequest::Wait FlashRequest::run_redis() {
-  const std::span<const std::string_view> keys = context_.keys.with_needed_values(command_.ask());
+  const std::span<const std::string_view> keys = context_.keys.with_needed_values(held_.redis());
   if (keys.empty()) {
     send_redis(*std::exchange(call_, nullptr));
     return Wait::Nothing;
@@ -273,7 +247,7 @@ FlashRequest::Wait FlashRequest::run_redis() {
 }
 
 void FlashRequest::send_redis(call::Call& call) {
-  const request::RedisAsk ask = command_.ask();
+  const request::RedisAsk ask = held_.redis();
   if (pin_ == nullptr) {
     ask.send(call, context_.store);
   } else if (ask.is_block()) {
@@ -299,18 +273,18 @@ void FlashRequest::read_keys_ahead(std::size_t bytes_max) {
     return !key.empty() && ++count <= kReadAheadKeysMax && values_.add(loan, key, bytes_max);
   };
   if (is_redis()) {
-    for (const std::string_view key : context_.keys.with_needed_values(command_.ask())) {
+    for (const std::string_view key : context_.keys.with_needed_values(held_.redis())) {
       if (!add(key)) {
         return;
       }
     }
-  } else if (memcache::is_retrieval(request_.command)) {
-    memcache::KeyWalker keys(request_.keys);
+  } else if (memcache::is_retrieval(held_.memcache().command)) {
+    memcache::KeyWalker keys(held_.memcache().keys);
     while (add(keys.next())) {
     }
-  } else if (needs_values(request_)) {
+  } else if (needs_values(held_.memcache())) {
     request::KeyBuffer buffer;
-    add(request::plain_key(request_, buffer));
+    add(request::plain_key(held_.memcache(), buffer));
   }
 }
 
@@ -400,20 +374,13 @@ void FlashRequest::abort() {
 }
 
 call::Flow FlashRequest::on_body(call::Call& /*call*/, std::string_view bytes, bool is_last) {
-  const auto begin = static_cast<std::size_t>(request_.value.data() - text_.data());
-  const auto value_bytes = static_cast<std::size_t>(request_.value_bytes);
-  text_.append(bytes.substr(0, begin + value_bytes + memcache::kValueEndBytes - text_.size()));
-  if (!is_last) {
-    return call::Flow::Continue;
-  }
-  const std::string_view body = std::string_view(text_).substr(begin);
-  if (body.size() != value_bytes + memcache::kValueEndBytes || !body.ends_with(base::kLineEnd)) {
+  if (!held_.add_body(bytes, is_last)) {
     finish_with(kBadChunkLine, memcache::ReplyCode::ClientError);
   }
-  request_.value = body.substr(0, value_bytes);
-  request_.has_complete_value = true;
-  progress_.is_collecting = false;
-  on_ready_();
+  if (is_last) {
+    progress_.is_collecting = false;
+    on_ready_();
+  }
   return call::Flow::Continue;
 }
 

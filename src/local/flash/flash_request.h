@@ -26,8 +26,8 @@
 #include "local/flash/flash_values.h"
 #include "local/flash/request_keys.h"
 #include "protocol/memcache/request.h"
+#include "request/held_request.h"
 #include "request/redis_ask.h"
-#include "request/route_command.h"
 
 namespace kvferry::local {
 
@@ -87,9 +87,10 @@ class FlashRequest final : private call::ReplySink,
   /// Tells the sink of the paused reply that other calls wait behind it.
   void report_blocking() { call_->sink->on_blocked(*call_); }
   std::size_t value_bytes() const noexcept { return values_.bytes(); }
+  std::size_t memory_bytes() const { return sizeof(*this) + held_.copied_bytes(); }
 
  private:
-  bool is_redis() const noexcept { return !command_.is_empty(); }
+  bool is_redis() const noexcept { return held_.is_redis(); }
   bool is_write() const;
   store::Store& items() { return context_.store.memcache_server().store(); }
 
@@ -116,7 +117,7 @@ class FlashRequest final : private call::ReplySink,
   /// How far the request has got.
   struct Progress {
     bool is_kept = false;
-    bool is_collecting = false;  // The body is being appended to `text_`.
+    bool is_collecting = false;  // The streamed value is still arriving.
     bool has_read_ahead = false;
     bool has_hit = false;
     bool has_run = false;    // `reply_` holds all the rest of the reply.
@@ -130,9 +131,7 @@ class FlashRequest final : private call::ReplySink,
   FlashValues values_;
   base::Delegate<void()> on_ready_;
   call::Call* call_ = nullptr;
-  memcache::Request request_;  // For a retrieval, `keys` are those that have yet to run.
-  std::string text_;           // It holds the bytes of `request_` after keep().
-  request::RouteCommand command_;
+  request::HeldRequest held_;  // For a retrieval, its keys are those that have yet to run.
   SharedPin pin_;
   std::string reply_;
   Progress progress_;

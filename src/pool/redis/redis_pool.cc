@@ -142,11 +142,11 @@ void RedisPool::send_split(Call& call, const Request& request) {
 }
 
 void RedisPool::start_split(Call& call, const Request& request, redis::Merge merge) {
-  const std::uint64_t lane = call.origin.lane;
+  const call::ClientId client = call.origin.client;
   // With one part for each slot, one client's pipeline could otherwise fill a link.
   if (splits_.start(Resp3Upgrader::over(context_, kept_, call, request), request, merge) ==
       RedisSplits::Load::Crowded) [[unlikely]] {
-    redirector_.hold_next(lane);
+    redirector_.hold_next(client);
   }
 }
 

@@ -45,7 +45,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
 
   const ScriptDigest& digest() const { return digest_; }
   bool is_like(const RedisScriptCall& other) const {
-    return link_ == other.link_ && parent_.origin.lane == other.parent_.origin.lane;
+    return link_ == other.link_ && parent_.origin.client == other.parent_.origin.client;
   }
   /// The server was given the script, and does not have it all the same.
   bool was_loaded() const { return is_loaded_; }
@@ -53,7 +53,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   /// be gone.
   bool is_elsewhere() const { return is_elsewhere_; }
   /// Calls of the client that wait at the link.
-  std::uint32_t later_calls() const { return link_->count_lane(parent_.origin.lane); }
+  std::uint32_t later_calls() const { return link_->count_client(parent_.origin.client); }
   /// SCRIPT LOAD was written to `link` with it, and is not answered.
   bool loads(const ScriptDigest& digest, const backend::Link& link) const {
     return has_load_ && link_ == &link && digest_ == digest;

@@ -90,9 +90,9 @@ void PeerNode::set_tls(const net::TlsContextPtr& tls) {
   }
 }
 
-PeerLink* PeerNode::find_link(std::uint64_t lane) const {
+PeerLink* PeerNode::find_link(call::ClientId client) const {
   for (std::size_t index = 0; index < links_.size(); ++index) {
-    PeerLink& link = *links_[(lane + index) % links_.size()];
+    PeerLink& link = *links_[(call::lane_of(client) + index) % links_.size()];
     if (link.is_up()) {
       return &link;
     }
@@ -145,7 +145,7 @@ void PeerNode::send(call::Call& call, std::string_view bytes, bool is_write,
 
 void PeerNode::transmit(call::Call& call, std::string_view bytes, dnode::FrameType type,
                         base::Millis time_max) {
-  PeerLink* const link = is_down_ ? nullptr : find_link(call.origin.lane);
+  PeerLink* const link = is_down_ ? nullptr : find_link(call.origin.client);
   if (link == nullptr) {
     refuse(call, failure());
     return;

@@ -105,8 +105,8 @@ class PeerNode final : public PeerLinkHost {
                 base::Millis time_max);
   void refuse(call::Call& call, Failure failure) const;
   void refuse_unsent(call::Call& call) const { refuse(call, Failure::NotConnected); }
-  /// The one for calls of `lane`, or another one that stands; null: none does.
-  PeerLink* find_link(std::uint64_t lane) const;
+  /// The one for calls of `client`, or another one that stands; null: none does.
+  PeerLink* find_link(call::ClientId client) const;
 
   PeerNodeHost& host_;
   net::Loop& loop_;

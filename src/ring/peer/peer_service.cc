@@ -18,9 +18,6 @@ using memcache::ReplyCode;
 using redis::Command;
 using redis::Routing;
 
-/// Lanes of sessions of peers lie apart from those of clients.
-constexpr std::uint64_t kPeerLanes = std::uint64_t{1} << 63;
-
 void answer_error(call::Call& call, std::string_view text) {
   call::answer(call, std::string("-").append(text).append("\r\n"), ReplyCode::ServerError);
 }
@@ -100,7 +97,7 @@ void PeerService::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   }
   seats_.push_back(
       {.session = std::make_unique<PeerSession>(*this, loop_, calls_, stats_, std::move(stream),
-                                                options_, kPeerLanes | next_lane_++),
+                                                options_, next_client_id_++),
        .peer = peer});
   host_.on_peer_arrived();
 }

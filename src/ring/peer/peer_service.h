@@ -106,7 +106,7 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   PeerSessionOptions options_;
   net::TlsContextPtr tls_;
   std::vector<Seat> seats_;
-  std::uint64_t next_lane_ = 1;
+  call::ClientId next_client_id_ = call::reserve_client_ids();
 };
 
 }  // namespace kvferry::ring

@@ -20,7 +20,7 @@ constexpr std::string_view kUnreadable = "kvferry: a peer sent a malformed reque
 // NOLINTNEXTLINE(readability-function-size): each of them is something else
 PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool& calls,
                          PeerStats& stats, net::StreamPtr stream, const PeerSessionOptions& options,
-                         std::uint64_t lane)
+                         call::ClientId client_id)
     : host_(host),
       loop_(loop),
       calls_(calls),
@@ -28,7 +28,7 @@ PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool&
       stream_(std::move(stream)),
       ring_key_(options.ring_key),
       is_redis_(options.is_redis),
-      lane_(lane),
+      client_id_(client_id),
       wire_({.role = PeerWire::Role::Accepts,
              .ring_key = ring_key_.get(),
              .buffer_bytes = options.buffer_bytes,
@@ -178,7 +178,7 @@ void PeerSession::dispatch(std::string_view message) {
   }
   call.sink = this;
   call.origin.started = loop_.now();
-  call.origin.lane = lane_;
+  call.origin.client = client_id_;
   if (header.data.size() > 1 && !header.is_encrypted) [[unlikely]] {
     call::continue_trace(call, header.data, is_redis_);
   }

@@ -85,9 +85,8 @@ struct PeerSessionOptions {
 
 class PeerSession final : public net::StreamHandler, public call::ReplySink {
  public:
-  /// `lane` is a number that no other session of the worker has (call::Call::lane).
   PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool& calls, PeerStats& stats,
-              net::StreamPtr stream, const PeerSessionOptions& options, std::uint64_t lane);
+              net::StreamPtr stream, const PeerSessionOptions& options, call::ClientId client_id);
   PeerSession(const PeerSession&) = delete;
   PeerSession& operator=(const PeerSession&) = delete;
   /// No call may be outstanding.
@@ -154,7 +153,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   net::StreamPtr stream_;
   std::shared_ptr<const dnode::RingKey> ring_key_;
   bool is_redis_;
-  std::uint64_t lane_;
+  call::ClientId client_id_;
   RedisRequestMeter redis_meter_;
   MemcacheRequestMeter memcache_meter_;
   PeerWire wire_;

@@ -46,19 +46,19 @@ std::span<const std::uint64_t> PendingReads::hash_keys(const redis::Request& req
   return key_hashes_;
 }
 
-PendingReads::Bucket& PendingReads::bucket_of(std::uint64_t lane, std::uint64_t key_hash) {
-  return buckets_[(key_hash + lane) % kBucketCount];
+PendingReads::Bucket& PendingReads::bucket_of(call::ClientId client, std::uint64_t key_hash) {
+  return buckets_[(key_hash + client) % kBucketCount];
 }
 
-void PendingReads::add(Ticket& ticket, std::uint64_t lane, const redis::Request& read) {
-  add(ticket, lane, hash_keys(read));
+void PendingReads::add(Ticket& ticket, call::ClientId client, const redis::Request& read) {
+  add(ticket, client, hash_keys(read));
 }
 
-void PendingReads::add(Ticket& ticket, std::uint64_t lane, const memcache::Request& read) {
-  add(ticket, lane, std::array{hash_pending_key(read)});
+void PendingReads::add(Ticket& ticket, call::ClientId client, const memcache::Request& read) {
+  add(ticket, client, std::array{hash_pending_key(read)});
 }
 
-void PendingReads::add(Ticket& ticket, std::uint64_t lane,
+void PendingReads::add(Ticket& ticket, call::ClientId client,
                        std::span<const std::uint64_t> key_hashes) {
   KVF_DCHECK(ticket.key_count_ == 0);
   if (buckets_.empty()) [[unlikely]] {
@@ -69,10 +69,10 @@ void PendingReads::add(Ticket& ticket, std::uint64_t lane,
   }
   for (const std::uint64_t key_hash : key_hashes) {
     Entry& entry = ticket.entries_[ticket.key_count_++];
-    entry.lane = lane;
+    entry.client = client;
     entry.key_hash = key_hash;
     entry.is_overtaken = false;
-    bucket_of(lane, key_hash).push_back(entry);
+    bucket_of(client, key_hash).push_back(entry);
   }
   ticket_count_ += key_hashes.empty() ? 0U : 1U;
 }
@@ -91,37 +91,37 @@ void PendingReads::remove(Ticket& ticket) noexcept {
   --ticket_count_;
 }
 
-void PendingReads::overtake(Bucket& bucket, std::uint64_t lane, const std::uint64_t* key_hash) {
+void PendingReads::overtake(Bucket& bucket, call::ClientId client, const std::uint64_t* key_hash) {
   for (Entry* next = bucket.front(); next != nullptr;) {
     Entry& entry = *next;
     next = bucket.next(entry);
-    if (entry.lane == lane && (key_hash == nullptr || entry.key_hash == *key_hash)) {
+    if (entry.client == client && (key_hash == nullptr || entry.key_hash == *key_hash)) {
       entry.is_overtaken = true;
       entry.unlink();  // Later writes need not visit it again.
     }
   }
 }
 
-void PendingReads::on_write(std::uint64_t lane, const redis::Request& write) {
+void PendingReads::on_write(call::ClientId client, const redis::Request& write) {
   if (ticket_count_ == 0) {
     return;
   }
   const std::span<const std::uint64_t> key_hashes = hash_keys(write);
   for (const std::uint64_t& key_hash : key_hashes) {
-    overtake(bucket_of(lane, key_hash), lane, &key_hash);
+    overtake(bucket_of(client, key_hash), client, &key_hash);
   }
   // SCRIPT LOAD and similar commands also go to every replica, but change no key.
   if (key_hashes.empty() && write.command.is_write()) {
     for (Bucket& bucket : buckets_) {
-      overtake(bucket, lane, nullptr);
+      overtake(bucket, client, nullptr);
     }
   }
 }
 
-void PendingReads::on_write(std::uint64_t lane, const memcache::Request& write) {
+void PendingReads::on_write(call::ClientId client, const memcache::Request& write) {
   if (ticket_count_ != 0) {
     const std::uint64_t key_hash = hash_pending_key(write);
-    overtake(bucket_of(lane, key_hash), lane, &key_hash);
+    overtake(bucket_of(client, key_hash), client, &key_hash);
   }
 }
 

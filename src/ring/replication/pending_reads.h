@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/intrusive_list.h"
+#include "call/call.h"
 #include "protocol/memcache/request.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
@@ -26,7 +27,7 @@ class PendingReads {
   struct InBucket;
   /// One key of one read.
   struct Entry : base::ListHook<InBucket> {
-    std::uint64_t lane = 0;
+    call::ClientId client = 0;
     std::uint64_t key_hash = 0;
     bool is_overtaken = false;
   };
@@ -44,16 +45,16 @@ class PendingReads {
     std::size_t key_count_ = 0;
   };
 
-  /// Registers `read` of the client `lane`. `ticket` must not be registered already.
-  void add(Ticket& ticket, std::uint64_t lane, const redis::Request& read);
-  void add(Ticket& ticket, std::uint64_t lane, const memcache::Request& read);
+  /// Registers `read` of `client`. `ticket` must not be registered already.
+  void add(Ticket& ticket, call::ClientId client, const redis::Request& read);
+  void add(Ticket& ticket, call::ClientId client, const memcache::Request& read);
   /// Does nothing if `ticket` is not registered.
   void remove(Ticket& ticket) noexcept;
 
-  /// Marks the reads of `lane` that share a key with `write`. A write without keys, such as
-  /// FLUSHALL, marks all reads of `lane`.
-  void on_write(std::uint64_t lane, const redis::Request& write);
-  void on_write(std::uint64_t lane, const memcache::Request& write);
+  /// Marks the reads of `client` that share a key with `write`. A write without keys, such as
+  /// FLUSHALL, marks all reads of `client`.
+  void on_write(call::ClientId client, const redis::Request& write);
+  void on_write(call::ClientId client, const memcache::Request& write);
 
  private:
   using Bucket = base::List<Entry, InBucket>;
@@ -61,10 +62,10 @@ class PendingReads {
   static constexpr std::size_t kBucketCount = 1024;
 
   std::span<const std::uint64_t> hash_keys(const redis::Request& request);
-  void add(Ticket& ticket, std::uint64_t lane, std::span<const std::uint64_t> key_hashes);
-  Bucket& bucket_of(std::uint64_t lane, std::uint64_t key_hash);
-  /// Marks the entries of `lane` in `bucket` that have `key_hash`, or all of them if it is null.
-  static void overtake(Bucket& bucket, std::uint64_t lane, const std::uint64_t* key_hash);
+  void add(Ticket& ticket, call::ClientId client, std::span<const std::uint64_t> key_hashes);
+  Bucket& bucket_of(call::ClientId client, std::uint64_t key_hash);
+  /// Marks the entries of `client` in `bucket` that have `key_hash`, or all of them if it is null.
+  static void overtake(Bucket& bucket, call::ClientId client, const std::uint64_t* key_hash);
 
   std::vector<Bucket> buckets_;  // Allocated by the first read.
   std::size_t ticket_count_ = 0;

@@ -1,5 +1,6 @@
 #include "ring/replication/pop_queue.h"
 
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,11 +27,11 @@ class PopQueue::Pop final : public call::ReplySink {
   /// Of ring calls, which answer a write in one part.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
     PopQueue& queue = queue_;
-    const std::uint64_t lane = call.origin.lane;
+    const call::ClientId client = call.origin.client;
     queue.calls_.release(call);
     if (picked_.empty()) {
       remove_picked(part);
-      queue.on_picked(lane);
+      queue.on_picked(client);
     } else if (memcache::is_error(part.code)) {
       call::ReplyPart error = part;
       error.failure.may_have_run = static_cast<bool>(part.failure);  // The SPOP itself has run.
@@ -92,35 +93,26 @@ PopQueue::PopQueue(PopQueueHome& home, call::CallPool& calls) : home_(home), cal
 PopQueue::~PopQueue() = default;
 
 void PopQueue::hold(call::Call& call, const redis::Request& request, const LevelOverride& wanted) {
-  Held& held = lanes_[call.origin.lane].held.emplace_back();
-  held.call = &call;
-  held.command.borrow(request::RedisAsk(request));
-  held.command.keep();
-  held.wanted = wanted;
+  clients_.at(call.origin.client).held.push_back(std::make_unique<Held>(call, request, wanted));
 }
 
 void PopQueue::pop(call::Call& call, const redis::Request& request, const Quorum::Terms& terms,
                    std::span<const Replica> replicas) {
-  lanes_[call.origin.lane].is_picking = true;
+  clients_.try_emplace(call.origin.client, calls_.budget()).first->second.is_picking = true;
   const auto place = pops_.emplace(pops_.end(), *this, call, terms, replicas);
   place->start(place, request);
 }
 
-void PopQueue::on_picked(std::uint64_t lane_number) {
-  Lane& lane = lanes_[lane_number];
-  lane.is_picking = false;
-  if (std::exchange(lane.is_advancing, true)) {
-    return;
-  }
-  while (!lane.is_picking && !lane.held.empty()) {
-    const Held& next = lane.held.front();
-    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is no transaction
-    home_.dispatch(*next.call, *next.command.ask().request, next.wanted);
-    lane.held.pop_front();
-  }
-  lane.is_advancing = false;
-  if (!lane.is_picking) {
-    lanes_.erase(lane_number);
+void PopQueue::on_picked(call::ClientId id) {
+  Client& client = clients_.at(id);
+  client.is_picking = false;
+  const auto may_go = [&](const Held& /*next*/) { return !client.is_picking; };
+  const auto send = [this](std::unique_ptr<Held> next) {
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
+    home_.dispatch(next->call, *next->request.redis().request, next->wanted);
+  };
+  if (client.held.release(may_go, send) && !client.is_picking) {
+    clients_.erase(id);
   }
 }
 

@@ -1,33 +1,33 @@
-// PopQueue: SPOP among copies that would each pick other members.
+// PopQueue: runs SPOP on replicas that would each pick different members.
 //
-//   SPOP --> the copy in the own rack --members--> SREM --> all copies --> the client
-//                                     \--none, or an error--> the client
+//   SPOP --> the replica in the local rack --members--> SREM --> all replicas --> the client
+//                                          \--none, or an error--> the client
 //
-// The copy that has picked gets the SREM too, in case another client has added a member again in
-// between. Later requests of the same client wait until the SREM is sent, whatever their keys.
+// The replica that has picked receives the SREM too, in case another client has added a member
+// again in between. Later requests of the same client wait until the SREM is sent, whatever their
+// keys are.
 //
-// Memory:    a copy of each request that waits; sessions limit how many they have outstanding.
-// Threads:   one worker.
+// Threads: One worker.
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <list>
 #include <map>
 #include <span>
 
 #include "call/call.h"
-#include "request/route_command.h"
+#include "request/client_queue.h"
+#include "request/held_request.h"
 #include "ring/replication/request_plan.h"
 #include "ring/replication/ring_call.h"
 
 namespace kvferry::ring {
 
-/// Whoever sends what a PopQueue lets go.
+/// Sends the requests that a PopQueue releases.
 class PopQueueHome {
  public:
-  /// Lends one that is started at once.
+  /// The caller must start the returned call at once.
   virtual RingCall& take_ring_call() = 0;
-  /// Sends a request whose turn has come.
   virtual void dispatch(call::Call& call, const redis::Request& request,
                         const LevelOverride& wanted) = 0;
 
@@ -37,36 +37,40 @@ class PopQueueHome {
 
 class PopQueue {
  public:
-  /// Both outlive it.
+  /// Both arguments must outlive the queue.
   PopQueue(PopQueueHome& home, call::CallPool& calls);
   ~PopQueue();
 
-  /// Whether `call` has to go through hold().
-  bool must_hold(const call::Call& call) const { return lanes_.contains(call.origin.lane); }
-  /// Dispatches `request` when those before it are sent.
+  /// Returns whether `call` has to go through hold().
+  bool must_hold(const call::Call& call) const { return clients_.contains(call.origin.client); }
+  /// Dispatches `request` when the client's earlier requests have been sent.
   void hold(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
-  /// As RingCall::start(), for SPOP.
+  /// Replaces RingCall::start() for SPOP.
   void pop(call::Call& call, const redis::Request& request, const Quorum::Terms& terms,
            std::span<const Replica> replicas);
 
  private:
   class Pop;
   struct Held {
-    call::Call* call = nullptr;
-    request::RouteCommand command;
+    Held(call::Call& call_in, const redis::Request& request_in, LevelOverride wanted_in)
+        : call(call_in), request(request_in), wanted(wanted_in) {}
+    std::size_t memory_bytes() const { return sizeof(*this) + request.copied_bytes(); }
+
+    call::Call& call;
+    request::HeldRequest request;
     LevelOverride wanted;
   };
-  struct Lane {
-    std::list<Held> held;
+  struct Client {
+    explicit Client(base::MemoryBudget& budget) : held(budget) {}
+    request::ClientQueue<Held> held;
     bool is_picking = false;
-    bool is_advancing = false;  // Replies may come, and bring requests, while one is sent.
   };
 
-  void on_picked(std::uint64_t lane_number);
+  void on_picked(call::ClientId id);
 
   PopQueueHome& home_;
   call::CallPool& calls_;
-  std::map<std::uint64_t, Lane> lanes_;
+  std::map<call::ClientId, Client> clients_;
   std::list<Pop> pops_;
 };
 

@@ -80,9 +80,9 @@ request::RouteRequest& RingCall::held_request() {
 template <typename Request>
 void RingCall::track_order(const Request& request, const Quorum::Terms& terms) {
   if (terms.is_write) {
-    home_.pending_reads().on_write(origin_.lane, request);
+    home_.pending_reads().on_write(origin_.client, request);
   } else if (is_single_ && terms.fails_over) {
-    home_.pending_reads().add(ticket_, origin_.lane, request);
+    home_.pending_reads().add(ticket_, origin_.client, request);
   }
 }
 
@@ -96,7 +96,7 @@ void RingCall::begin(Call& parent, const Request& request, const Quorum::Terms& 
   parent_ = &parent;
   origin_ = parent.origin;
   calls_that_may_run_ = 0;
-  span_.session = parent.origin.lane;
+  span_.session = call::lane_of(parent.origin.client);
   span_.started = parent.origin.started;
   is_single_ = terms.level == Consistency::DcOne && !terms.is_write;
   // Somebody may have to be asked in the place of another.

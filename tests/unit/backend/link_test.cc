@@ -280,14 +280,14 @@ TEST_P(LinkTest, ShutFailsWhatIsOutstanding) {
 }
 
 TEST_P(LinkTest, KnowsItsLanes) {
-  EXPECT_FALSE(link_->has_lane(1));
+  EXPECT_FALSE(link_->has_client(1));
   get("a", 5);
   get("b", 6);
-  EXPECT_TRUE(link_->has_lane(5));
-  EXPECT_TRUE(link_->has_lane(6));
-  EXPECT_FALSE(link_->has_lane(7));
+  EXPECT_TRUE(link_->has_client(5));
+  EXPECT_TRUE(link_->has_client(6));
+  EXPECT_FALSE(link_->has_client(7));
   link_->shut(FailureKind::Draining);
-  EXPECT_FALSE(link_->has_lane(5));
+  EXPECT_FALSE(link_->has_client(5));
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, LinkTest, testing::ValuesIn(test::kEngines), test::name_of);

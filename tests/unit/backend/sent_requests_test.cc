@@ -20,7 +20,7 @@ Effect effect_of_call(redis::CommandId command, const Words& words) {
   call::Call call;
   call.redis_command = command;
   call.written_to = bytes.size();
-  return SentRequests(Protocol::Redis, &call, 0, bytes).effect(0, call.origin.lane);
+  return SentRequests(Protocol::Redis, &call, 0, bytes).effect(0, call.origin.client);
 }
 
 Effect effect_of_words(const Words& words) {

@@ -58,14 +58,14 @@ TEST(CallPool, GivesCleanCallsAndCountsThem) {
   base::BlockPool blocks(budget);
   CallPool calls(budget);
   Call& used = calls.acquire();
-  used.origin.lane = 7;
+  used.origin.client = 7;
   used.is_done = used.is_paused = used.is_hidden = used.body_waits = true;
   used.stash.append(blocks, "left over");
   calls.release(used);
   EXPECT_EQ(calls.live(), 0U);
   Call& again = calls.acquire();
   EXPECT_EQ(&again, &used) << "the test needs the same piece";
-  EXPECT_EQ(again.origin.lane, 0U);
+  EXPECT_EQ(again.origin.client, 0U);
   EXPECT_FALSE(again.is_done || again.is_paused || again.is_hidden || again.body_waits);
   EXPECT_TRUE(again.stash.empty());
   EXPECT_EQ(again.sink, nullptr);

@@ -53,7 +53,7 @@ TEST(ChildCall, InheritsTheOriginAndNothingElse) {
   LastReply sink;
   Call parent;
   parent.origin = {.started = base::SteadyTime(base::Seconds(5)),
-                   .lane = 7,
+                   .client = 7,
                    .client_fd = 9,
                    .is_unawaited = true};
   parent.command = memcache::Command::Delete;
@@ -61,7 +61,7 @@ TEST(ChildCall, InheritsTheOriginAndNothingElse) {
   Call& child = calls.acquire_child(parent, sink);
   EXPECT_EQ(child.sink, &sink);
   EXPECT_EQ(child.origin.started, parent.origin.started);
-  EXPECT_EQ(child.origin.lane, 7U);
+  EXPECT_EQ(child.origin.client, 7U);
   EXPECT_EQ(child.origin.client_fd, 9);
   EXPECT_TRUE(child.origin.is_unawaited);
   EXPECT_EQ(child.command, memcache::Command{});

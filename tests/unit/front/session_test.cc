@@ -39,6 +39,24 @@ TEST_P(SessionTest, PartsOfLaterRepliesWaitForTheirTurn) {
   expect_client(client, "B1B2B3\r\n");
 }
 
+TEST_P(SessionTest, ClientsOfDifferentListenersHaveEqualLanesButDifferentIds) {
+  connect().send("get a\r\n");
+  ASSERT_TRUE(wait_for_requests(1));
+  listener_.reset();
+  const std::unique_ptr<Service> first = std::move(service_);
+  make();
+  connect().send("get b\r\n");
+  ASSERT_TRUE(wait_for_requests(2));
+  const call::ClientId one = target_.held[0].call->origin.client;
+  const call::ClientId two = target_.held[1].call->origin.client;
+  EXPECT_NE(one, two);
+  EXPECT_EQ(call::lane_of(one), call::lane_of(two));
+  target_.reply(0, "A\r\n");
+  target_.reply(1, "B\r\n");
+  first->close_all();
+  EXPECT_TRUE(run_until([&] { return first->is_drained(); }));
+}
+
 TEST_P(SessionTest, ClientsDoNotWaitForOneAnother) {
   Peer& one = connect();
   Peer& two = connect();
@@ -46,7 +64,7 @@ TEST_P(SessionTest, ClientsDoNotWaitForOneAnother) {
   ASSERT_TRUE(wait_for_requests(1));
   two.send("get b\r\n");
   ASSERT_TRUE(wait_for_requests(2));
-  EXPECT_NE(target_.held[0].call->origin.lane, target_.held[1].call->origin.lane);
+  EXPECT_NE(target_.held[0].call->origin.client, target_.held[1].call->origin.client);
   target_.reply(1, "B\r\n");
   expect_client(two, "B\r\n");
   EXPECT_EQ(one.data, "");

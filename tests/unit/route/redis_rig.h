@@ -163,7 +163,7 @@ class FakeRedis final : public call::Target {
  private:
   void take(call::Call& call, std::string text) {
     received.push_back(std::move(text));
-    last_lane = call.origin.lane;
+    last_lane = call.origin.client;
     waiting_.push_back(&call);
     if (!answer_at_once.empty()) {
       answer(answer_at_once);

@@ -323,7 +323,7 @@ Flow FollowingWait::finish(const ReplyPart& part) {
   if (writes.is_on() && !redis::is_always_read(*command_)) {
     // The client has sent nothing while it was blocked, so only the end of the write matters.
     const std::uint32_t shard = home_.shard_of(keys_);
-    writes.end(writes.begin(parent.origin.lane, shard), loop().now());
+    writes.end(writes.begin(parent.origin.client, shard), loop().now());
   }
   return parent.sink->on_reply(parent, part);
 }

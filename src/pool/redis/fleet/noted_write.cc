@@ -13,7 +13,7 @@ NotedWrite& NotedWrite::make(const PoolContext& context, RecentWrites& writes, s
   char* const memory = fanout::acquire_room(context.loop.blocks(), sizeof(NotedWrite), room);
   auto& write = *new (memory) NotedWrite(context, writes, parent);
   write.room_ = room;
-  write.ticket_ = writes.begin(parent.origin.lane, shard);
+  write.ticket_ = writes.begin(parent.origin.client, shard);
   Call& child = context.calls.acquire_child(parent, write);
   child.command = parent.command;
   child.redis_command = parent.redis_command;

@@ -19,12 +19,12 @@ namespace {
 /// A read that is sent again may queue behind a later call of its own client. If the session paused
 /// that call's reply to wait for the read, neither would end. The replies of tracked calls do not
 /// pause their links.
-void track_client(const ReplicaReads::Kept& kept, std::uint64_t lane) {
+void track_client(const ReplicaReads::Kept& kept, call::ClientId client) {
   if (kept.list().empty()) {
     return;
   }
   if (auto* const redirector = dynamic_cast<Redirector*>(kept.list().front()->setup().redirects)) {
-    redirector->hold_next(lane);
+    redirector->hold_next(client);
   }
 }
 
@@ -93,7 +93,7 @@ bool ReplicaRead::fall_back(Call& failed, bool is_redirected) {
 
 void ReplicaRead::send_again(const ReadCandidate* next) {
   Call& call = *child_;
-  track_client(home_.kept_, call.origin.lane);
+  track_client(home_.kept_, call.origin.client);
   // A reply that arrives at once ends this object, so the loop reads from copies.
   const std::string bytes(request_.bytes);
   const redis::QueuedCommand command = command_;

@@ -55,7 +55,7 @@ bool ReplicaReads::may_leave_primary(std::uint32_t shard, const Call& call,
                                      const Request& request) const {
   return suits_replica(request) && !call.origin.needs_primary && !call.origin.is_tracked &&
          is_current() && !has_only_primary(plan_of(call), shard) &&
-         !writes_->covers(call.origin.lane, shard, context_.loop.now());
+         !writes_->covers(call.origin.client, shard, context_.loop.now());
 }
 
 ReadPolicy ReplicaReads::policy_for(std::uint32_t shard, const Request& request) const {

@@ -15,7 +15,7 @@
 #include "pool/redis/fleet/noted_write.h"
 #include "pool/redis/fleet/read_plan.h"
 #include "pool/redis/fleet/recent_writes.h"
-#include "pool/redis/redirects/held_request.h"
+#include "pool/redis/redirects/unrouted_call.h"
 #include "pool/redis/redis_backend.h"
 #include "protocol/redis_commands/effect.h"
 #include "protocol/redis_commands/request.h"

@@ -6,7 +6,7 @@
 
 #include "backend/unanswered_requests.h"
 #include "placement/key_hash.h"
-#include "pool/redis/redirects/client_queue.h"
+#include "pool/redis/redirects/redirected_client.h"
 #include "pool/redis/redirects/redirect_policy.h"
 #include "protocol/redis_commands/block_requests.h"
 
@@ -42,17 +42,17 @@ Redirector::Redirector(const PoolContext& context, const Parts& parts, RedisCoun
 
 Redirector::~Redirector() = default;
 
-ClientQueue& Redirector::queue_of(std::uint64_t lane) {
-  std::unique_ptr<ClientQueue>& queue = queues_[lane];
+RedirectedClient& Redirector::queue_of(call::ClientId client) {
+  std::unique_ptr<RedirectedClient>& queue = queues_[client];
   if (queue == nullptr) {
-    queue = std::make_unique<ClientQueue>(*this);
+    queue = std::make_unique<RedirectedClient>(*this);
     update_activity();
   }
   return *queue;
 }
 
-ClientQueue* Redirector::busy_queue(std::uint64_t lane) const {
-  const auto found = queues_.find(lane);
+RedirectedClient* Redirector::busy_queue(call::ClientId client) const {
+  const auto found = queues_.find(client);
   return found != queues_.end() && found->second->is_busy() ? found->second.get() : nullptr;
 }
 
@@ -60,31 +60,31 @@ bool Redirector::is_idle() const {
   return std::ranges::none_of(queues_, [](const auto& entry) { return entry.second->is_busy(); });
 }
 
-void Redirector::hold_next(std::uint64_t lane) {
+void Redirector::hold_next(call::ClientId client) {
   if (!is_shut_) {
-    queue_of(lane).request_scan();
+    queue_of(client).request_scan();
   }
 }
 
 template <typename Held>
 bool Redirector::hold_if_needed(Call& call, const Held& held) {
-  const std::uint64_t lane = call.origin.lane;
+  const call::ClientId client = call.origin.client;
   if (is_shut_) {
     return false;
   }
-  if (!is_applying_ && busy_queue(lane) == nullptr && find_gap(held).empty()) {
+  if (!is_applying_ && busy_queue(client) == nullptr && find_gap(held).empty()) {
     if (may_be_declined_alone(held)) {
-      hold_next(lane);
+      hold_next(client);
     }
     return false;
   }
-  if (held_bytes_ >= options().max_queue_bytes) {
+  if (held_bytes_.used_bytes() >= options().max_queue_bytes) {
     const backend::Failure failure{
         .kind = call::FailureKind::Overload,
         .detail = "too many commands wait for a redirect or failover; the command did not run"};
     call::fail(call, backend::failure_line(options(), {}, failure), failure.summary());
   } else {
-    queue_of(lane).hold(std::make_unique<HeldRequest>(call, held, now()));
+    queue_of(client).hold(std::make_unique<UnroutedCall>(call, request::RedisAsk(held), now()));
   }
   return true;
 }
@@ -182,7 +182,7 @@ void Redirector::on_redirect(backend::Backend& backend, Call& call, std::string_
   }
   const bool is_passed_on = redirect.kind == Redirect::Kind::ClusterDown &&
                             options().topology.clusterdown_wait.count() == 0;
-  const ClientQueue* const known = busy_queue(call.origin.lane);
+  const RedirectedClient* const known = busy_queue(call.origin.client);
   if (is_shut_ || is_passed_on || (known != nullptr && known->tracks(call))) {
     return;
   }
@@ -194,10 +194,10 @@ void Redirector::on_redirect(backend::Backend& backend, Call& call, std::string_
         (is_of_replicas && !routes_.is_replica(node))) {
       return;
     }
-    ClientQueue& queue = queue_of(call.origin.lane);
+    RedirectedClient& queue = queue_of(call.origin.client);
     queue.request_scan();
     scan(node, [&](Call& other, UnansweredRequests& requests, const LanePlace& place) {
-      if (other.origin.lane == call.origin.lane) {
+      if (other.origin.client == call.origin.client) {
         queue.track(other, requests, place);
       }
     });
@@ -229,7 +229,7 @@ void Redirector::before_snapshot(const PoolSnapshot& next) {
       continue;
     }
     scan(node, [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
-      ClientQueue& queue = queue_of(call.origin.lane);
+      RedirectedClient& queue = queue_of(call.origin.client);
       queue.request_scan();
       TrackedCall& tracked = queue.track(call, requests, place);
       if (change.is_replaced) {
@@ -252,7 +252,7 @@ void Redirector::after_snapshot() {
 
 void Redirector::shut() {
   is_shut_ = true;
-  for (const auto& [lane, queue] : queues_) {
+  for (const auto& [client, queue] : queues_) {
     queue->shut();  // No queue is added from now on.
   }
 }
@@ -262,21 +262,21 @@ void Redirector::wake() {
 }
 
 void Redirector::advance(bool is_tick) {
-  std::vector<ClientQueue*> queues;
+  std::vector<RedirectedClient*> queues;
   queues.reserve(queues_.size());
-  for (const auto& [lane, queue] : queues_) {
+  for (const auto& [client, queue] : queues_) {
     queues.push_back(queue.get());
   }
-  if (std::ranges::any_of(queues, &ClientQueue::wants_scan)) {
+  if (std::ranges::any_of(queues, &RedirectedClient::wants_scan)) {
     const auto track = [&](Call& call, UnansweredRequests& requests, const LanePlace& place) {
-      if (ClientQueue* const queue = busy_queue(call.origin.lane)) {
+      if (RedirectedClient* const queue = busy_queue(call.origin.client)) {
         queue->track(call, requests, place);
       }
     };
     kept_.for_each([&](RedisBackend& node) { scan(node, track); });
-    std::ranges::for_each(queues, &ClientQueue::on_scanned);
+    std::ranges::for_each(queues, &RedirectedClient::on_scanned);
   }
-  for (ClientQueue* const queue : queues) {
+  for (RedirectedClient* const queue : queues) {
     queue->advance(is_tick);
   }
   std::erase_if(queues_, [](const auto& entry) { return !entry.second->is_busy(); });

@@ -15,11 +15,12 @@
 
 #include "backend/backend.h"
 #include "backend/redirect.h"
+#include "base/memory_budget.h"
 #include "net/loop.h"
 #include "net/timer.h"
 #include "pool/kept_backends.h"
 #include "pool/pool_context.h"
-#include "pool/redis/redirects/held_request.h"
+#include "pool/redis/redirects/unrouted_call.h"
 #include "pool/redis/redirects/routes.h"
 #include "pool/redis/redis_scripts.h"
 #include "pool/redis/redis_shared.h"
@@ -27,7 +28,7 @@
 
 namespace kvferry::pool {
 
-class ClientQueue;
+class RedirectedClient;
 struct TrackedCall;
 
 class Redirector final : public backend::RedirectHandler {
@@ -49,7 +50,7 @@ class Redirector final : public backend::RedirectHandler {
   bool hold(call::Call& call, const redis::Request& request);
   bool hold(call::Call& call, const redis::Block& block);
   /// Holds the client's next requests until its outstanding calls have ended.
-  void hold_next(std::uint64_t lane);
+  void hold_next(call::ClientId client);
 
   /// Call these around a change of the snapshot, and the second one after the first snapshot too.
   /// All requests are held in between.
@@ -63,13 +64,13 @@ class Redirector final : public backend::RedirectHandler {
   void on_redirect(backend::Backend& backend, call::Call& call, std::string_view error) override;
 
  private:
-  friend class ClientQueue;
+  friend class RedirectedClient;
 
   const backend::PoolOptions& options() const { return kept_.options(); }
   base::SteadyTime now() const { return context_.loop.now(); }
   void count(RedisEvent event) { counts_.add(event); }
-  ClientQueue& queue_of(std::uint64_t lane);
-  ClientQueue* busy_queue(std::uint64_t lane) const;
+  RedirectedClient& queue_of(call::ClientId client);
+  RedirectedClient* busy_queue(call::ClientId client) const;
   template <typename Held>
   bool hold_if_needed(call::Call& call, const Held& held);
   void report(const placement::ServerOptions& server, std::string_view error);
@@ -109,10 +110,10 @@ class Redirector final : public backend::RedirectHandler {
   Dispatcher& dispatcher_;
   RedisCounts& counts_;
   Routes routes_;
-  std::unordered_map<std::uint64_t, std::unique_ptr<ClientQueue>> queues_;  // By Origin::lane.
+  base::MemoryBudget held_bytes_{0};  // Its limit is `max_queue_bytes`, which can be reloaded.
+  std::unordered_map<call::ClientId, std::unique_ptr<RedirectedClient>> queues_;
   std::unordered_map<std::uint32_t, base::SteadyTime>
       migrating_;  // Slots, and when they were seen.
-  std::size_t held_bytes_ = 0;
   base::SteadyTime next_report_at_{};
   redis::KeyPlaces keys_;  // Scratch.
   net::Task wake_task_;

@@ -1,4 +1,4 @@
-// TrackedCall: an outstanding call of a client that has a ClientQueue.
+// TrackedCall: an outstanding call of a client that has a RedirectedClient.
 //
 //   Sent --reply or failure--> ends
 //    ^ \--redirect, or its primary is replaced--> Waiting --deadline, overtaken--> ends

@@ -29,7 +29,7 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
   }
 
   void send(const std::string& text, std::uint64_t client = 1) {
-    call::Call& call = calls_.acquire_child(call::Origin{.lane = client}, *this);
+    call::Call& call = calls_.acquire_child(call::Origin{.client = client}, *this);
     order_.send(call, ring::RingRequest(ring::read_words(text)).request(), {});
   }
   /// Answers the earliest running request with this text.

@@ -198,7 +198,7 @@ TEST_P(PeerServiceTest, KeepsAClientToOneConnection) {
   rig.run_until([&] { return store.held.size() == 5; });
   std::vector<std::uint64_t> lanes;
   for (call::Call* const call : store.held) {
-    lanes.push_back(call->origin.lane);
+    lanes.push_back(call->origin.client);
     call::answer(*call, "+OK\r\n", memcache::ReplyCode::Ok);
   }
   std::ranges::sort(lanes);

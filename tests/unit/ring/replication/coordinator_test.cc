@@ -162,7 +162,7 @@ TEST_F(CoordinatorTest, KeepsTheLaneForAStandInThatIsAskedAfterTheAnswer) {
   start({});
   route::Asked asked("SET " + key_at(kA1) + " v");
   test::Outcome& write = client_.make();
-  write.call->origin.lane = 7;
+  write.call->origin.client = 7;
   coordinator_->send(*write.call, asked.request());
   nodes_.stores[kA1].answer("+OK\r\n");
   nodes_.stores[2].answer("+OK\r\n");

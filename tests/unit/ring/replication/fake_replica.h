@@ -61,7 +61,7 @@ class FakeReplica final : public call::Target {
  private:
   void hold(call::Call& call, std::string request) {
     received_.push_back(std::move(request));
-    last_lane = call.origin.lane;
+    last_lane = call.origin.client;
     waiting_.push_back(&call);
     if (!answer_at_once.empty()) {
       answer(answer_at_once);

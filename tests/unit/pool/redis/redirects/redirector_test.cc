@@ -35,6 +35,26 @@ TEST_P(RedirectorTest, NewRequestsWaitForRedirectedOnesButOtherClientsDoNot) {
   EXPECT_TRUE(pool_->is_drained());
 }
 
+TEST_P(RedirectorTest, ClientsOfDifferentListenersWithEqualLanesDoNotWaitForEachOther) {
+  const call::ClientId one = call::reserve_client_ids();
+  const call::ClientId two = call::reserve_client_ids();
+  ASSERT_EQ(call::lane_of(one), call::lane_of(two));
+  publish({0}, {1});
+  lane_ = one;
+  Outcome& redirected = run({"SET", "a", "1"});
+  expect_received(0, resp({"SET", "a", "1"}));
+  answer(0, redirect("MOVED", 1));
+  expect_received(1, resp({"SET", "a", "1"}));
+  lane_ = two;
+  Outcome& other = run({"GET", "c"});
+  expect_received(0, resp({"GET", "c"}));
+  answer(0, ":7\r\n");
+  expect_reply(other, ":7\r\n");
+  EXPECT_FALSE(redirected.is_done);
+  answer(1, ":1\r\n");
+  expect_reply(redirected, ":1\r\n");
+}
+
 TEST_P(RedirectorTest, ASnapshotDoesNotLetRequestsOvertakeThoseAtTheOldOwner) {
   publish({0}, {1});
   Outcome& first = run({"SET", "a", "1"});

@@ -1,6 +1,6 @@
-// ClientQueue: the calls of one client while their route is in doubt. README.md has the invariants.
+// RedirectedClient: the calls of one client while their route is in doubt. README.md has the invariants.
 //
-// client_queue.cc resends calls and releases held requests; client_queue_replies.cc is the sink.
+// redirected_client.cc resends calls and releases held requests; redirected_client_replies.cc is the sink.
 //
 // Lifetime:  owned by the Redirector, which removes it in advance() only.
 // Threads:   one worker.
@@ -8,7 +8,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -18,9 +17,10 @@
 #include "backend/failure_text.h"
 #include "backend/unanswered_requests.h"
 #include "call/call.h"
-#include "pool/redis/redirects/held_request.h"
+#include "pool/redis/redirects/unrouted_call.h"
 #include "pool/redis/redirects/routes.h"
 #include "pool/redis/redirects/tracked_call.h"
+#include "request/client_queue.h"
 
 namespace kvferry::pool {
 
@@ -33,11 +33,11 @@ struct LanePlace {
   std::uint32_t database;
 };
 
-class ClientQueue final : private call::ReplySink, private call::ReplySource {
+class RedirectedClient final : private call::ReplySink, private call::ReplySource {
  public:
-  explicit ClientQueue(Redirector& home) : home_(home) {}
-  ClientQueue(const ClientQueue&) = delete;
-  ClientQueue& operator=(const ClientQueue&) = delete;
+  explicit RedirectedClient(Redirector& home);
+  RedirectedClient(const RedirectedClient&) = delete;
+  RedirectedClient& operator=(const RedirectedClient&) = delete;
 
   /// Whether the client's new requests must be held.
   bool is_busy() const { return !calls_.empty() || !held_.empty() || needs_scan_; }
@@ -51,7 +51,7 @@ class ClientQueue final : private call::ReplySink, private call::ReplySource {
   /// Becomes the sink of the current call of `requests`, unless it is already.
   TrackedCall& track(call::Call& call, backend::UnansweredRequests& requests,
                      const LanePlace& place);
-  void hold(std::unique_ptr<HeldRequest> request);
+  void hold(std::unique_ptr<UnroutedCall> request);
   /// Does what can be done now. Deadlines are checked if `is_tick` is set.
   void advance(bool is_tick);
   /// Fails the calls and requests that are on no link.
@@ -71,7 +71,7 @@ class ClientQueue final : private call::ReplySink, private call::ReplySource {
     bool is_closed = false;
   };
 
-  // client_queue.cc
+  // redirected_client.cc
   /// Calls `use` with each call in order. `use` may end and add calls.
   template <typename Use>
   void for_each_call(Use use) {
@@ -93,10 +93,9 @@ class ClientQueue final : private call::ReplySink, private call::ReplySource {
   void write(TrackedCall& tracked, std::string_view request, std::uint32_t reply_count);
   std::string spelled_script(const TrackedCall& tracked) const;
   void release_held();
-  std::unique_ptr<HeldRequest> pop_held();
-  void fail_held(const backend::Failure& failure);
+  void fail_held(UnroutedCall& held, const backend::Failure& failure);
 
-  // client_queue_replies.cc
+  // redirected_client_replies.cc
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
   void resume(call::Call& call) override;
@@ -124,7 +123,7 @@ class ClientQueue final : private call::ReplySink, private call::ReplySource {
   Redirector& home_;
   std::map<Number, TrackedCall> calls_;
   std::unordered_map<const call::Call*, TrackedCall*> by_call_;
-  std::deque<std::unique_ptr<HeldRequest>> held_;
+  request::ClientQueue<UnroutedCall> held_;
   std::unordered_map<std::size_t, Runs> runs_;  // By the hash of a key, or of a flushed node.
   Number last_number_ = 0;
   std::size_t in_flight_ = 0;

@@ -1,10 +1,10 @@
-// ClientQueue: the replies to tracked calls, and the ways in which those calls end.
+// RedirectedClient: the replies to tracked calls, and the ways in which those calls end.
 #include <string>
 #include <utility>
 
 #include "backend/redirect.h"
 #include "base/check.h"
-#include "pool/redis/redirects/client_queue.h"
+#include "pool/redis/redirects/redirected_client.h"
 #include "pool/redis/redirects/redirect_policy.h"
 #include "pool/redis/redirects/redirector.h"
 
@@ -34,7 +34,7 @@ bool has_had_effect(const TrackedCall& tracked, const ReplyPart& last) {
 
 }  // namespace
 
-Flow ClientQueue::on_reply(Call& call, const ReplyPart& part) {
+Flow RedirectedClient::on_reply(Call& call, const ReplyPart& part) {
   TrackedCall& tracked = *by_call_.at(&call);
   const std::uint32_t left = std::exchange(tracked.replies_left, call.reply_count);
   if (tracked.state == TrackedCall::State::Probing) {
@@ -61,7 +61,7 @@ Flow ClientQueue::on_reply(Call& call, const ReplyPart& part) {
   return pass_on(tracked, part, part.is_last || call.reply_count != left);
 }
 
-void ClientQueue::note_error(TrackedCall& tracked, std::uint32_t replies_left,
+void RedirectedClient::note_error(TrackedCall& tracked, std::uint32_t replies_left,
                              const ReplyPart& part) {
   const KeptRequest& request = tracked.request;
   if (tracked.is_asking && replies_left > request.reply_count) {
@@ -84,14 +84,14 @@ void ClientQueue::note_error(TrackedCall& tracked, std::uint32_t replies_left,
   }
 }
 
-void ClientQueue::note_repeats(TrackedCall& tracked) {
+void RedirectedClient::note_repeats(TrackedCall& tracked) {
   const std::uint8_t repeats = tracked.call->repeats;
   if (repeats != 0 && repeats != backend::Link::kNeverAgain && !tracked.request.is_read) {
     tracked.may_have_run = true;
   }
 }
 
-void ClientQueue::on_declined(TrackedCall& tracked) {
+void RedirectedClient::on_declined(TrackedCall& tracked) {
   const bool needs_proof = tracked.is_script && !tracked.is_replica_read &&
                            backend::parse_redirect(tracked.error).kind != Redirect::Kind::None;
   note_repeats(tracked);
@@ -108,7 +108,7 @@ void ClientQueue::on_declined(TrackedCall& tracked) {
   }
 }
 
-void ClientQueue::on_probed(TrackedCall& tracked, const ReplyPart& part) {
+void RedirectedClient::on_probed(TrackedCall& tracked, const ReplyPart& part) {
   if (!part.failure && part.is_first && is_followed(home_.options(), tracked, part.bytes)) {
     tracked.error = part.bytes;
     plan(tracked);
@@ -117,7 +117,7 @@ void ClientQueue::on_probed(TrackedCall& tracked, const ReplyPart& part) {
   }
 }
 
-void ClientQueue::on_failed(TrackedCall& tracked, const ReplyPart& part) {
+void RedirectedClient::on_failed(TrackedCall& tracked, const ReplyPart& part) {
   const backend::PoolOptions& options = home_.options();
   const bool is_from_old_primary =
       tracked.cut_at && !part.is_broken && part.failure.kind != call::FailureKind::Timeout;
@@ -141,7 +141,7 @@ void ClientQueue::on_failed(TrackedCall& tracked, const ReplyPart& part) {
   }
 }
 
-void ClientQueue::plan(TrackedCall& tracked) {
+void RedirectedClient::plan(TrackedCall& tracked) {
   const Redirect redirect = backend::parse_redirect(tracked.error);
   home_.note_redirect(redirect, tracked);
   tracked.owner = owner_of(tracked);
@@ -171,13 +171,13 @@ void ClientQueue::plan(TrackedCall& tracked) {
   }
 }
 
-void ClientQueue::start_waiting(TrackedCall& tracked) {
+void RedirectedClient::start_waiting(TrackedCall& tracked) {
   tracked.state = TrackedCall::State::Waiting;
   tracked.first_waited_at = tracked.first_waited_at.value_or(home_.now());
   on_landed();
 }
 
-void ClientQueue::on_landed() {
+void RedirectedClient::on_landed() {
   KVF_CHECK(in_flight_ != 0);
   if (--in_flight_ == 0) {
     wake();
@@ -185,7 +185,7 @@ void ClientQueue::on_landed() {
 }
 
 /// `is_end` marks the last part of one reply, which a sink takes even while it is paused.
-Flow ClientQueue::pass_on(TrackedCall& tracked, const ReplyPart& part, bool is_end) {
+Flow RedirectedClient::pass_on(TrackedCall& tracked, const ReplyPart& part, bool is_end) {
   Call& call = *tracked.call;
   ReplySpool& kept = tracked.spool;
   if (call.source != this) {
@@ -224,7 +224,7 @@ Flow ClientQueue::pass_on(TrackedCall& tracked, const ReplyPart& part, bool is_e
   return Flow::Continue;
 }
 
-Flow ClientQueue::spool(TrackedCall& tracked, std::string_view bytes) {
+Flow RedirectedClient::spool(TrackedCall& tracked, std::string_view bytes) {
   ReplySpool& kept = tracked.spool;
   if (kept.is_discarding || kept.is_cut) {
     return Flow::Continue;
@@ -243,33 +243,33 @@ Flow ClientQueue::spool(TrackedCall& tracked, std::string_view bytes) {
   return Flow::Continue;
 }
 
-void ClientQueue::on_blocked(Call& call) {
+void RedirectedClient::on_blocked(Call& call) {
   TrackedCall& tracked = *by_call_.at(&call);
   tracked.sink->on_blocked(call);
 }
 
 /// The buffered bytes go to the sink with the next part, which always comes.
-void ClientQueue::resume(Call& call) {
+void RedirectedClient::resume(Call& call) {
   TrackedCall& tracked = *by_call_.at(&call);
   unread_bytes_ = 0;  // A session resumes a reply only when it has room.
   tracked.spool.is_sink_paused = false;
   resume_link(tracked);
 }
 
-void ClientQueue::resume_link(TrackedCall& tracked) {
+void RedirectedClient::resume_link(TrackedCall& tracked) {
   if (std::exchange(tracked.spool.is_link_paused, false)) {
     tracked.spool.link->resume(*tracked.call);
   }
 }
 
-void ClientQueue::discard(Call& call) {
+void RedirectedClient::discard(Call& call) {
   TrackedCall& tracked = *by_call_.at(&call);
   tracked.spool.is_discarding = true;
   tracked.spool.is_sink_paused = false;
   resume_link(tracked);
 }
 
-void ClientQueue::give_up(TrackedCall& tracked, std::string_view reason) {
+void RedirectedClient::give_up(TrackedCall& tracked, std::string_view reason) {
   home_.count(RedisEvent::RedirectFailed);
   if (tracked.may_have_run) {
     fail(tracked, "a repeated write could not follow a redirect", true);
@@ -281,7 +281,7 @@ void ClientQueue::give_up(TrackedCall& tracked, std::string_view reason) {
 }
 
 /// The script has made its error up, or the slot has changed since. It may have run either way.
-void ClientQueue::end_unverified(TrackedCall& tracked) {
+void RedirectedClient::end_unverified(TrackedCall& tracked) {
   note_run(tracked);
   if (backend::parse_redirect(tracked.error).names_node()) {
     home_.count(RedisEvent::RedirectFailed);
@@ -291,7 +291,7 @@ void ClientQueue::end_unverified(TrackedCall& tracked) {
   }
 }
 
-void ClientQueue::fail(TrackedCall& tracked, std::string_view reason, bool may_have_run) {
+void RedirectedClient::fail(TrackedCall& tracked, std::string_view reason, bool may_have_run) {
   const backend::Failure failure{
       .kind = call::FailureKind::Draining, .may_have_run = may_have_run, .detail = reason};
   answer_error(tracked,
@@ -299,14 +299,14 @@ void ClientQueue::fail(TrackedCall& tracked, std::string_view reason, bool may_h
                failure.summary());
 }
 
-void ClientQueue::answer_error(TrackedCall& tracked, const std::string& error,
+void RedirectedClient::answer_error(TrackedCall& tracked, const std::string& error,
                                call::Failure failure) {
   Call& call = untrack(tracked);
   call.source = this;  // The call is on no link.
   call::fail(call, error, failure);
 }
 
-Call& ClientQueue::untrack(TrackedCall& tracked) {
+Call& RedirectedClient::untrack(TrackedCall& tracked) {
   Call& call = *tracked.call;
   call.sink = tracked.sink;
   spooled_bytes_ -= tracked.spool.bytes.size();

@@ -1,5 +1,5 @@
-// ClientQueue: tracks calls, resends them in rounds and releases held requests.
-#include "pool/redis/redirects/client_queue.h"
+// RedirectedClient: tracks calls, resends them in rounds and releases held requests.
+#include "pool/redis/redirects/redirected_client.h"
 
 #include <algorithm>
 #include <functional>
@@ -32,22 +32,24 @@ bool follows_ask(const TrackedCall& tracked) {
 
 }  // namespace
 
-void ClientQueue::wake() {
+RedirectedClient::RedirectedClient(Redirector& home) : home_(home), held_(home.held_bytes_) {}
+
+void RedirectedClient::wake() {
   has_news_ = true;
   home_.wake();
 }
 
-void ClientQueue::request_scan() {
+void RedirectedClient::request_scan() {
   needs_scan_ = true;
   wake();
 }
 
-bool ClientQueue::tracks(const Call& call) const {
+bool RedirectedClient::tracks(const Call& call) const {
   const auto found = by_call_.find(&call);
   return found != by_call_.end() && found->second->request.is_known();
 }
 
-TrackedCall& ClientQueue::track(Call& call, backend::UnansweredRequests& requests,
+TrackedCall& RedirectedClient::track(Call& call, backend::UnansweredRequests& requests,
                                 const LanePlace& place) {
   TrackedCall*& entry = by_call_[&call];
   if (entry == nullptr) {
@@ -81,15 +83,14 @@ TrackedCall& ClientQueue::track(Call& call, backend::UnansweredRequests& request
   return *entry;
 }
 
-void ClientQueue::hold(std::unique_ptr<HeldRequest> request) {
+void RedirectedClient::hold(std::unique_ptr<UnroutedCall> request) {
   if (!is_busy()) {
     request_scan();
   }
-  home_.held_bytes_ += request->memory_bytes();
   held_.push_back(std::move(request));
 }
 
-void ClientQueue::advance(bool is_tick) {
+void RedirectedClient::advance(bool is_tick) {
   if (!std::exchange(has_news_, false) && !is_tick) {
     return;
   }
@@ -99,15 +100,16 @@ void ClientQueue::advance(bool is_tick) {
   }
   release_held();
   const base::SteadyTime expired = home_.now() - hold_time_max(home_.options());
-  while (!calls_.empty() && !held_.empty() && held_.front()->since() <= expired) {
+  held_.release([&](const UnroutedCall& next) { return !calls_.empty() && next.since() <= expired; },
+                [this](std::unique_ptr<UnroutedCall> next) {
     home_.count(RedisEvent::RedirectFailed);
-    fail_held({.kind = call::FailureKind::Draining,
+    fail_held(*next, {.kind = call::FailureKind::Draining,
                .detail = "earlier commands were not redirected in time; the command did not run"});
-  }
+  });
 }
 
 /// Sends probes and enforces deadlines, neither of which waits for a round.
-void ClientQueue::check(TrackedCall& tracked) {
+void RedirectedClient::check(TrackedCall& tracked) {
   const base::SteadyTime now = home_.now();
   if (tracked.state == TrackedCall::State::Unverified) {
     if (tracked.cut_at || !home_.routes_.is_listed(*tracked.node)) {
@@ -127,7 +129,7 @@ void ClientQueue::check(TrackedCall& tracked) {
   }
 }
 
-void ClientQueue::send_round() {
+void RedirectedClient::send_round() {
   std::unordered_map<std::uint32_t, Turn> turns;
   for_each_call([&](TrackedCall& tracked) {
     if (tracked.state != TrackedCall::State::Waiting) {
@@ -149,7 +151,7 @@ void ClientQueue::send_round() {
   });
 }
 
-void ClientQueue::take_turn(TrackedCall& tracked, Turn& turn) {
+void RedirectedClient::take_turn(TrackedCall& tracked, Turn& turn) {
   RedisBackend* const node = turn.is_closed ? nullptr : next_node(tracked);
   const bool is_asking = follows_ask(tracked);
   const bool fits = turn.node == nullptr || (turn.node == node && turn.is_asking == is_asking);
@@ -163,12 +165,12 @@ void ClientQueue::take_turn(TrackedCall& tracked, Turn& turn) {
   resend(tracked, *node, is_asking);
 }
 
-RedisBackend* ClientQueue::owner_of(const TrackedCall& tracked) const {
+RedisBackend* RedirectedClient::owner_of(const TrackedCall& tracked) const {
   const auto& key = tracked.request.first_key;
   return home_.routes_.primary_of(key ? home_.routes_.shard_of(*key) : tracked.shard);
 }
 
-RedisBackend* ClientQueue::next_node(TrackedCall& tracked) const {
+RedisBackend* RedirectedClient::next_node(TrackedCall& tracked) const {
   RedisBackend* const owner = owner_of(tracked);
   const base::SteadyTime now = home_.now();
   if (owner != tracked.owner || (follows_ask(tracked) && now - tracked.declined_at > kAskAgeMax)) {
@@ -184,7 +186,7 @@ RedisBackend* ClientQueue::next_node(TrackedCall& tracked) const {
              : owner;
 }
 
-bool ClientQueue::is_overtaken(const TrackedCall& tracked) const {
+bool RedirectedClient::is_overtaken(const TrackedCall& tracked) const {
   const auto has_later_run = [&](std::size_t hash) {
     const auto found = runs_.find(hash);
     return found != runs_.end() &&
@@ -196,7 +198,7 @@ bool ClientQueue::is_overtaken(const TrackedCall& tracked) const {
 }
 
 /// A replica's reads have no order relative to the calls of its primary.
-void ClientQueue::note_run(const TrackedCall& tracked) {
+void RedirectedClient::note_run(const TrackedCall& tracked) {
   if (tracked.is_replica_read || calls_.begin()->first == tracked.number) {
     return;
   }
@@ -211,14 +213,14 @@ void ClientQueue::note_run(const TrackedCall& tracked) {
   }
 }
 
-std::string ClientQueue::spelled_script(const TrackedCall& tracked) const {
+std::string RedirectedClient::spelled_script(const TrackedCall& tracked) const {
   std::string eval;
   parse_requests(tracked.request.last(), tracked.version, tracked.database,
                  [&](const redis::Request& request) { eval = home_.scripts_.spell_out(request); });
   return eval;
 }
 
-void ClientQueue::resend(TrackedCall& tracked, RedisBackend& node, bool is_asking) {
+void RedirectedClient::resend(TrackedCall& tracked, RedisBackend& node, bool is_asking) {
   // The next node may lack the script, and ASKING covers one command only, so EVAL is sent.
   if (tracked.is_script && tracked.replies_unseen == 1) {
     std::string eval = spelled_script(tracked);
@@ -234,7 +236,7 @@ void ClientQueue::resend(TrackedCall& tracked, RedisBackend& node, bool is_askin
 }
 
 /// The call may have ended when this returns.
-void ClientQueue::write(TrackedCall& tracked, std::string_view request, std::uint32_t reply_count) {
+void RedirectedClient::write(TrackedCall& tracked, std::string_view request, std::uint32_t reply_count) {
   Call& call = *tracked.call;
   call.reply_count = tracked.replies_left = reply_count + (tracked.is_asking ? 1 : 0);
   call.repeats = 0;
@@ -247,43 +249,34 @@ void ClientQueue::write(TrackedCall& tracked, std::string_view request, std::uin
   }
 }
 
-void ClientQueue::release_held() {
-  while (calls_.empty() && !needs_scan_ && !held_.empty()) {
-    const HeldRequest& front = *held_.front();
-    const std::string gap = front.visit([&](const auto& held) { return home_.find_gap(held); });
-    if (!gap.empty() && home_.now() - front.since() < home_.options().restart_wait) {
-      return;
+void RedirectedClient::release_held() {
+  std::string gap;
+  const auto may_go = [&](const UnroutedCall& next) {
+    if (!calls_.empty() || needs_scan_) {
+      return false;
     }
+    gap = next.visit([&](const auto& held) { return home_.find_gap(held); });
+    return gap.empty() || home_.now() - next.since() >= home_.options().restart_wait;
+  };
+  held_.release(may_go, [&](std::unique_ptr<UnroutedCall> next) {
     if (!gap.empty() && !home_.has_gutter_for_gaps()) {
-      fail_held({.kind = call::FailureKind::Draining, .detail = gap});
-      continue;
+      fail_held(*next, {.kind = call::FailureKind::Draining, .detail = gap});
+    } else if (!next->is_abandoned()) {
+      if (next->visit([&](const auto& held) { return home_.may_be_declined_alone(held); })) {
+        request_scan();
+      }
+      next->dispatch(home_.dispatcher_);
     }
-    const std::unique_ptr<HeldRequest> request = pop_held();
-    if (request->is_abandoned()) {
-      continue;
-    }
-    if (request->visit([&](const auto& held) { return home_.may_be_declined_alone(held); })) {
-      request_scan();
-    }
-    request->dispatch(home_.dispatcher_);
+  });
+}
+
+void RedirectedClient::fail_held(UnroutedCall& held, const backend::Failure& failure) {
+  if (!held.is_abandoned()) {
+    held.fail(backend::failure_line(home_.options(), {}, failure), failure.summary());
   }
 }
 
-std::unique_ptr<HeldRequest> ClientQueue::pop_held() {
-  std::unique_ptr<HeldRequest> request = std::move(held_.front());
-  held_.pop_front();
-  home_.held_bytes_ -= request->memory_bytes();
-  return request;
-}
-
-void ClientQueue::fail_held(const backend::Failure& failure) {
-  const std::unique_ptr<HeldRequest> request = pop_held();
-  if (!request->is_abandoned()) {
-    request->fail(backend::failure_line(home_.options(), {}, failure), failure.summary());
-  }
-}
-
-void ClientQueue::shut() {
+void RedirectedClient::shut() {
   for_each_call([this](TrackedCall& tracked) {
     if (tracked.state == TrackedCall::State::Unverified) {
       end_unverified(tracked);
@@ -292,7 +285,7 @@ void ClientQueue::shut() {
     }
   });
   while (!held_.empty()) {
-    fail_held({.kind = call::FailureKind::Draining});
+    fail_held(*held_.take(held_.begin()), {.kind = call::FailureKind::Draining});
   }
   needs_scan_ = false;
 }
