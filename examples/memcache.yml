@@ -1,4 +1,4 @@
-# kvferry's own form: a pool of memcached servers, and the embedded store on a port of its own.
+# kvferry's own format: a pool of memcached servers, and the embedded store on a separate port.
 kvferry:
   workers: auto
   memory_limit: 512mb

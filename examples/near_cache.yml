@@ -1,11 +1,11 @@
-# Keys that everybody reads at once: a copy near the clients, and one read instead of many.
+# Hot keys: a near cache and request coalescing reduce the reads that reach the servers.
 #
-#   hot:...    served from a copy of up to 2 seconds; when it is too old, one read brings the next
-#   live:...   no copy, but identical reads that are under way at once become one
+#   hot:...    cached for up to 2 seconds; a single read refreshes an expired value
+#   live:...   not cached, but concurrent identical reads are sent once
 #   others     the pool `main`
 #
-# What is written through this port is seen by the next read. What is written past it is seen after 2
-# seconds at the latest. Copies take up to `memory`; then old ones go.
+# A write through this port is visible to the next read. Other writes are visible after at most 2
+# seconds. When the cache reaches `memory`, it evicts old values.
 kvferry:
   routes:
     - name: front

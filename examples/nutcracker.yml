@@ -1,6 +1,6 @@
 # A twemproxy configuration. It runs unchanged under both programs.
 
-# Ketama with names: they place keys, so a server may move to another address.
+# Ketama with named servers. The names determine placement, so a server can change its address.
 sessions:
   listen: 127.0.0.1:22121
   hash: fnv1a_64
@@ -14,7 +14,7 @@ sessions:
    - 127.0.0.1:11213:1 s2
    - 127.0.0.1:11214:2 s3
 
-# Modula; of a key such as user:{42}:name only 42 is hashed.
+# Modula with a hash tag: only the 42 of user:{42}:name is hashed.
 users:
   listen: 127.0.0.1:22122
   hash: murmur
@@ -27,7 +27,7 @@ users:
    - 127.0.0.1:11212:3
    - 127.0.0.1:11213:1
 
-# Random: every request goes to any server.
+# Random: each request goes to a random server.
 scratch:
   listen: 127.0.0.1:22123
   distribution: random
@@ -37,7 +37,7 @@ scratch:
    - 127.0.0.1:11212:1
    - 127.0.0.1:11213:1
 
-# A Unix socket in front.
+# Clients connect through a Unix socket.
 local:
   listen: /tmp/kvferry-local.sock 0660
   hash: hsieh

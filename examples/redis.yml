@@ -1,4 +1,4 @@
-# Redis: a pool of two servers as twemproxy writes it, one in our own form with databases, and the embedded store for clients of both kinds.
+# Redis: a twemproxy pool of two servers, a pool in kvferry's own format with databases, and the embedded store for both protocols.
 sessions:
   listen: 127.0.0.1:22121
   redis: true

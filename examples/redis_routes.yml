@@ -1,9 +1,9 @@
-# Routes for clients of Redis: one port in front of several pools.
+# Routes for Redis clients: one port in front of several pools.
 #
-#   session:...  a pool with a spare that serves while the first one does not answer
+#   session:...  a pool that fails over to a spare pool
 #   cart:...     stored in both pools; read from the first
-#   v1:...       what old clients call v1:... is v2:... on the servers
-#   others       the pool `main`; 5 % of the writes go to `next` as well, and nobody waits for that
+#   v1:...       the prefix v1: of old clients is rewritten to v2:
+#   others       the pool `main`; 5 % of the writes are also mirrored to `next` in the background
 kvferry:
   routes:
     - name: front

@@ -1,5 +1,5 @@
-# Redis with users: who may come, and what each may do then. The rules are those of ACL SETUSER.
-# Passwords may stand elsewhere: >file:/etc/kvferry/shop.pw, >env:SHOP_PASSWORD.
+# Redis users with passwords and permissions. The rules are those of ACL SETUSER.
+# A password can also come from a file or a variable: >file:/etc/kvferry/shop.pw, >env:SHOP_PASSWORD.
 kvferry:
   users:
     - user default off

@@ -1,9 +1,9 @@
-# Native routes: one port for several pools. What decides is how the key begins; no script runs.
+# Native routes: one port serves several pools. The key's prefix selects the route, without any script.
 #
-#   sess:...   two zones; the local one first, the other when it has no answer
-#   user:...   stored in both zones at once, read from the one that answers first
-#   batch:...  at most 1,000 requests a second for all workers; the rest are misses
-#   others     the pool `main`; while it is away, a small store here, for 10 seconds an item
+#   sess:...   the local zone, with failover to the other zone
+#   user:...   written to both zones concurrently, and read from the faster one
+#   batch:...  at most 1,000 requests per second across all workers; the rest are misses
+#   others     the pool `main`; while it is down, a small local gutter store with a TTL of 10 seconds
 kvferry:
   routes:
     - name: front

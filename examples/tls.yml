@@ -1,6 +1,6 @@
-# TLS on both sides: clients need a certificate of our authority, and the servers must have one for their names.
+# TLS on both sides: clients need a certificate from our CA, and each server's certificate must match its name.
 #
-# Files are named from the directory that kvferry is started in. After replacing them, SIGHUP takes them for new connections.
+# Paths are relative to kvferry's working directory. After replacing the files, send SIGHUP to use them for new connections.
 cache:
   dialect: kvferry
   listen:
@@ -10,7 +10,7 @@ cache:
         key: certs/proxy.key
         ca: certs/ca.crt
         verify: required
-    # Beside it, in clear, for programs on this machine.
+    # A second listener without TLS, for local programs.
     - /tmp/kvferry-tls.sock
   servers:
     - cache1.example:11211

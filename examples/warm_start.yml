@@ -1,6 +1,6 @@
 # The embedded store, whose items survive a restart.
 #
-# At SIGTERM they are written to the file, at the next start they are read from it before clients can
+# kvferry saves the items to the file on SIGTERM, and loads them at the next start before clients can
 # connect. See docs/operations.md, "Warm start".
 kvferry:
   drain_timeout: 10s

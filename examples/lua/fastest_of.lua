@@ -1,9 +1,9 @@
--- Fastest of: a read is sent to all copies at once, and the first hit is the answer.
+-- Fastest replica: a read goes to all replicas concurrently, and the client gets the first hit.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/fastest_of.lua
 --
--- Costs one read per copy and buys short tails: a server that pauses is not noticed. The client sees a miss only when all
--- copies have answered and none has the item. Writes go to all copies, and two of three must have taken them.
+-- This costs one read per replica and cuts tail latency, because a stalled server delays nothing. The client sees a miss only
+-- after all replicas have missed. Writes go to all replicas, and two of the three must accept them.
 
 local COPIES = { 11311, 11321, 11331 }
 local WRITES_NEEDED = 2
@@ -17,7 +17,7 @@ function mcp_config_pools()
     return pools
 end
 
--- A function that sends to all pools and waits for `count` answers in the given mode.
+-- Returns a function that sends to all pools and waits for `count` replies in the given mode.
 local function all_of(pools, name, count, mode)
     local fgen = mcp.funcgen_new()
     local all = {}

@@ -1,13 +1,13 @@
--- Gutter pool: while a server is down, its keys live in a small spare pool, for a short time only.
+-- Gutter pool: while a server is down, its keys go to a small spare pool with a short TTL.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/gutter.lua
 --
--- Without it, the load of a dead cache falls on the database. Items in the gutter expire after a few seconds, so that
--- nobody reads old values there when the server dies again later.
+-- Otherwise the database takes the load of a dead cache server. Items in the gutter expire after a few seconds, so that
+-- clients do not read stale values there if the server fails again later.
 
 local MAIN = { 11311, 11312 }
 local GUTTER = { 11321 }
-local GUTTER_TTL = "10" -- Seconds, as text: it becomes a part of the request line.
+local GUTTER_TTL = "10" -- In seconds. It is a string because it goes into the request line.
 
 local function pool(name, ports, options)
     local backends = {}
@@ -18,7 +18,7 @@ local function pool(name, ports, options)
             port = port,
             connecttimeout = 0.5,
             readtimeout = 0.5,
-            retrywaittime = 1, -- A server that is down is tried again every second; requests fail at once meanwhile.
+            retrywaittime = 1, -- Retry a dead server every second. Its requests fail at once meanwhile.
         })
     end
     return mcp.pool(backends, options)
@@ -28,7 +28,7 @@ function mcp_config_pools()
     return { main = pool("main", MAIN), gutter = pool("gutter", GUTTER) }
 end
 
--- Which token of a classic command is its exptime.
+-- The position of the exptime in each classic command.
 local EXPTIME_TOKEN = {
     [mcp.CMD_SET] = 4,
     [mcp.CMD_ADD] = 4,
@@ -58,7 +58,7 @@ function mcp_config_routes(pools)
         f = function(rctx)
             return function(req)
                 local res = rctx:enqueue_and_wait(req, main)
-                -- An error line of a server, such as "object too large", would come from the gutter too.
+                -- A server's error reply, such as "object too large", would be the same from the gutter.
                 if res:ok() or res:raw_string() then
                     return res
                 end

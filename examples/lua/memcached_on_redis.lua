@@ -1,11 +1,11 @@
--- Clients of memcached whose items are on a Redis server: get, set and delete, written out by hand.
+-- Serves memcached's get, set and delete from a Redis server, by translating each command.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/memcached_on_redis.lua
 --
 -- Redis keeps no client flags, so items with flags are refused. Other commands get an error.
 
 local PORT = 6311
-local RELATIVE_MAX = 60 * 60 * 24 * 30 -- Larger exptimes of memcached are dates.
+local RELATIVE_MAX = 60 * 60 * 24 * 30 -- memcached treats larger exptimes as Unix times.
 
 function mcp_config_pools()
     local server = mcp.backend({ label = "redis", host = "127.0.0.1", port = PORT, protocol = "redis" })

@@ -1,15 +1,15 @@
--- Migration by time: traffic moves from an old pool to a new one at a time that is set in advance.
+-- Scheduled migration: traffic moves from an old pool to a new one at a preset time.
 --
 --   kvferry memcached -l 127.0.0.1:11211 \
 --       -o proxy_config=examples/lua/migrate_by_time.lua,proxy_arg=switch_1893456000:done_1893542400
 --
---   before `switch`   reads come from the old pool; writes go to both, the answer is the old pool's
---   until `done`      reads come from the new pool, and from the old one where the new one misses; writes go to both,
---                     the answer is the new pool's
---   after `done`      the old pool gets no request any more
+--   before `switch`   reads use the old pool; writes go to both, and the client gets the old pool's reply
+--   until `done`      reads use the new pool, and fall back to the old one on a miss; writes go to both,
+--                     and the client gets the new pool's reply
+--   after `done`      the old pool gets no requests
 --
 -- Both times are Unix times in seconds (date +%s). All processes with the same times switch together, without a reload.
--- Begin well before `switch`: longer than most items live, and the new pool is warm by then.
+-- Start at least one typical TTL before `switch`, so that the new pool is warm by then.
 
 local OLD = { 11311 }
 local NEW = { 11321, 11322 }

@@ -1,15 +1,15 @@
--- Local cache in front: values that are read often are kept for a few seconds in kvferry's own memory.
+-- Near cache: kvferry keeps frequently read values in its own memory for a few seconds.
 --
 --   kvferry memcached -m 64 -l 127.0.0.1:11211 -o proxy_config=examples/lua/near_cache.lua
 --
--- Run it beside the application: most reads then stay on the machine. The price is age: a value that another process changed
--- may be served for LOCAL_SECONDS longer. Writes through this process remove its own copy. Reads that ask for more than value
+-- Run it on the application's host, so that most reads stay there. A value that another process has changed can be stale for
+-- up to LOCAL_SECONDS. Writes through this process invalidate its cached value. Reads that ask for more than the value
 -- and client flags (gets, or mg with CAS, TTL, ...) go to the pool.
 
 local SERVERS = { 11311, 11312 }
 local LOCAL_SECONDS = 5
 local LOCAL_HITS = 1
--- Flags of mg whose answer or effect only the real server knows.
+-- The flags of mg that only the backend can serve.
 local REMOTE_FLAGS = { "b", "c", "E", "h", "l", "N", "R", "t", "T" }
 
 function mcp_config_pools()

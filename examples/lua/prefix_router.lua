@@ -1,15 +1,15 @@
--- Prefix router: the part of a key before the first "/" decides which pool has it.
+-- Prefix router: the part of a key before the first "/" selects its pool.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/prefix_router.lua
 --
--- "users/42" goes to the pool of users, "pages/home" to the pool of pages, and every other key to the rest. Keys are sent
--- as they are, so an item can still be read directly from its server.
+-- "users/42" goes to the users pool, "pages/home" to the pages pool, and every other key to the default pool. Keys are sent
+-- unchanged, so an item can still be read directly from its server.
 
 local USERS = { 11311, 11312 }
 local PAGES = { 11321, 11322 }
 local REST = { 11331 }
 
--- One pool of servers on this machine. A label names a server in statistics and log lines.
+-- Returns a pool of local servers. A label names a server in statistics and log lines.
 local function pool(name, ports)
     local backends = {}
     for i, port in ipairs(ports) do
@@ -22,7 +22,7 @@ function mcp_config_pools()
     return { users = pool("users", USERS), pages = pool("pages", PAGES), rest = pool("rest", REST) }
 end
 
--- A function that hands each request to one pool. Its name appears in `stats proxyfuncs`.
+-- Returns a function that forwards each request to one pool. Its name appears in `stats proxyfuncs`.
 local function forward_to(target, name)
     local fgen = mcp.funcgen_new()
     local handle = fgen:new_handle(target)

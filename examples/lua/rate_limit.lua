@@ -1,10 +1,10 @@
--- Rate limit per prefix: each application, named by the part of its keys before the first ":", has a budget of requests.
+-- Rate limit per prefix: each application, identified by the part of its keys before the first ":", has its own limit.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/rate_limit.lua
 --
--- A budget is a bucket of tokens: a request takes one, and `fillrate` tokens come back every `tickrate` milliseconds. The
--- bucket holds `limit` tokens, of which one always stays, so write one more than the largest burst. What exceeds the budget
--- is answered with an error and reaches no server. Prefixes that are not listed are not limited.
+-- Each limit is a token bucket: a request takes one token, and `fillrate` tokens are added every `tickrate` milliseconds. The
+-- bucket holds `limit` tokens and always keeps one, so set it to the largest burst plus one. A request over the limit
+-- gets an error and reaches no server. Prefixes that are not listed are not limited.
 
 local SERVERS = { 11311 }
 local BUDGETS = {

@@ -1,8 +1,8 @@
--- A cache in front of Redis: what GET has found is kept for seconds in kvferry's own memory.
+-- Near cache for Redis: kvferry keeps the hits of GET in its own memory for a few seconds.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/redis_cache.lua
 --
--- A write through this process drops what is kept of its key. Writes past it are seen when the seconds are over.
+-- A write through this process invalidates its key. Other writes become visible when the cached value expires.
 
 local PORT = 6311
 local SECONDS = 5
@@ -14,7 +14,7 @@ function mcp_config_pools()
 end
 
 function mcp_config_routes(pool)
-    -- Commands to be filled in: mcp.ARG takes a text, a number, the key of a request, or the value of a response.
+    -- Command templates. mcp.ARG takes a string, a number, the key of a request, or the value of a response.
     local keep = mcp.resp_factory("SET", mcp.ARG, mcp.ARG, "EX", SECONDS)
     local drop = mcp.resp_factory("DEL", mcp.ARG)
 
@@ -35,7 +35,7 @@ function mcp_config_routes(pool)
                 if res:hit() and res:vlen() <= VALUE_BYTES_MAX then
                     keep(command, req, res)
                     rctx:enqueue(command, put)
-                    rctx:wait_cond(0) -- Sends it, and waits for nothing.
+                    rctx:wait_cond(0) -- Send without waiting for the reply.
                 end
                 return res
             end

@@ -1,8 +1,8 @@
--- A guard in front of Redis: one user has a budget of requests, and nobody reads thousands of list elements at once.
+-- Limits for Redis: one client has a rate limit, and no client may read thousands of list elements at once.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/redis_guard.lua
 --
--- Clients say who they are with CLIENT SETNAME; a name is no proof, this keeps friends apart.
+-- Clients identify themselves with CLIENT SETNAME. That is not authentication, so this only protects against mistakes.
 
 local PORT = 6311
 local ELEMENTS_MAX = 1000
@@ -11,7 +11,7 @@ function mcp_config_pools()
     local server = mcp.backend({ label = "main", host = "127.0.0.1", port = PORT, protocol = "redis" })
     return {
         main = mcp.pool({ server }, { protocol = "redis" }),
-        -- For all workers together: 100 requests at once, then 10 more each second.
+        -- All workers share a burst of 100 requests, and 10 more per second.
         budget = mcp.ratelim_global_tbf({ limit = 100, fillrate = 10, tickrate = 1000 }),
     }
 end

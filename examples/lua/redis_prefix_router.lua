@@ -1,8 +1,8 @@
--- Prefix router for Redis: the part of a key before the first ":" decides which servers have it. One prefix can only be read.
+-- Prefix router for Redis: the part of a key before the first ":" selects its pool. One prefix is read-only.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/redis_prefix_router.lua
 --
--- MGET and its kin may name keys of all pools: each pool gets its part, and the replies are put together again.
+-- MGET and similar commands may name keys of several pools. Each pool gets its keys, and the replies are merged.
 
 local USERS = { 6311, 6312 }
 local REST = { 6313 }
@@ -12,7 +12,7 @@ local function pool(name, ports)
     for i, port in ipairs(ports) do
         servers[i] = mcp.backend({ label = name .. i, host = "127.0.0.1", port = port, protocol = "redis" })
     end
-    -- {...} in a key keeps keys together that stand in one command.
+    -- Keys with the same {hash tag} share a server, so one command can use them together.
     return mcp.pool(servers, { protocol = "redis", dist = mcp.dist_ketama, filter = "tags", filter_conf = "{}" })
 end
 

@@ -1,4 +1,4 @@
--- Reads of Redis from a replica: it answers when it does so in time, else the primary does. Everything else goes to the primary.
+-- Replica reads for Redis: a read goes to the replica, and to the primary if the replica is too slow. Other commands go to the primary.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/redis_replica_reads.lua
 --   redis-cli -p 11211 get greeting

@@ -1,8 +1,8 @@
--- Shadow traffic for Redis: commands with one key go to a second server too, and counters tell how often both say the same.
+-- Shadow traffic for Redis: single-key commands also go to a second server, and counters show how often the replies match.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/redis_shadow.lua
 --
--- Clients get the answer of the live server and wait for that alone. `stats proxy` shows user_shadow_same and user_shadow_different.
+-- Clients wait only for the live server, and get its reply. `stats proxy` shows user_shadow_same and user_shadow_different.
 
 local LIVE, TRIAL = 6311, 6312
 local SAME, DIFFERENT = 1, 2
@@ -25,7 +25,7 @@ function mcp_config_routes(pools)
     fgen:ready({
         n = "shadow",
         f = function(rctx)
-            local first -- What one of them has said to the request that is under way.
+            local first -- The first of the two replies to the current request.
             local function compare(res)
                 if first == nil then
                     first = res:raw_string()

@@ -1,9 +1,9 @@
--- Copies of Redis data in three zones: a write needs two of them, a read is answered by the own zone, and by the others when that
--- is slow, away, or has no such key.
+-- Redis data replicated in three zones. A write must succeed in two. A read uses the local zone, and the others if that zone
+-- is slow, is down or misses.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/redis_zones.lua,proxy_arg=z1
 --
--- The zones are not told to agree: this is for data that is set whole and ends by itself, such as sessions.
+-- Nothing repairs differences between the zones, so use this for values that are written whole and expire, such as sessions.
 
 local ZONES = { z1 = 6311, z2 = 6312, z3 = 6313 }
 local LOCAL_ZONE = mcp.start_arg or "z1"

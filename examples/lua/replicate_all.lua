@@ -1,9 +1,9 @@
--- Replicate to all: every write goes to all pools and is answered when all have it; reads ask one pool after the other until one has the item.
+-- Replicate to all: a write goes to all pools and waits for all of them. A read tries the pools in order until one has the item.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/replicate_all.lua
 --
--- If one pool cannot be written, the client gets that error, though the others have the value: it should try again. CAS
--- uniques differ from server to server, so do not use gets and cas through this route.
+-- If a write fails in one pool, the client gets that error and should retry, although the other pools have the value. CAS
+-- values differ between servers, so do not use gets and cas through this route.
 
 local REPLICAS = { { 11311, 11312 }, { 11321, 11322 } }
 

@@ -1,13 +1,13 @@
--- Shadow traffic: a part of the real traffic is repeated on a second pool, to try new servers or a new version under load.
+-- Shadow traffic: a share of the requests is mirrored to a second pool, to test new servers or a new version under load.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/shadow.lua
 --
--- Clients are answered by the main pool alone and never wait for the shadow pool, however slow or broken it is. `stats proxy`
+-- Clients get the main pool's reply and never wait for the shadow pool, however slow or broken it is. `stats proxy`
 -- counts what was sent (user_shadow_sent), failed (user_shadow_failed) and differed in hit or miss (user_shadow_differs).
 
 local MAIN = { 11311, 11312 }
 local SHADOW = { 11321 }
-local SAMPLE = 1.0 -- The part of the requests that is repeated: 1.0 is all, 0.01 one in a hundred.
+local SAMPLE = 1.0 -- The share of requests to mirror: 1.0 is all, and 0.01 is one in a hundred.
 local SENT, FAILED, DIFFERS = 1, 2, 3
 
 local function pool(name, ports)
@@ -18,7 +18,7 @@ local function pool(name, ports)
             host = "127.0.0.1",
             port = port,
             readtimeout = 1,
-            -- A shadow server that cannot keep up loses requests instead of collecting them in memory.
+            -- If a shadow server cannot keep up, its requests are dropped instead of queued in memory.
             depthlimit = name == "shadow" and 1000 or 0,
         })
     end
@@ -38,7 +38,7 @@ function mcp_config_routes(pools)
     fgen:ready({
         n = "shadow",
         f = function(rctx)
-            local was_hit -- What the main pool said of the current request; nil while it has not answered.
+            local was_hit -- Whether the main pool had a hit for the current request, or nil until it replies.
             rctx:handle_set_cb(shadow, function(res)
                 if not res:ok() then
                     mcp.stat(FAILED, 1)

@@ -2,10 +2,10 @@
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/warm_up.lua
 --
--- Reads ask the new pool. On a miss the item is fetched from the old pool with its client flags and its remaining life, added
--- to the new pool, and the client's request is asked there again. Writes go to the new pool, and what they change is deleted
--- from the old one, so that it does not come back. When misses no longer find anything (user_warmed stops growing), point
--- clients at a configuration without the old pool.
+-- Reads go to the new pool. After a miss, the item is copied from the old pool with its client flags and remaining TTL, and
+-- the client's request is repeated on the new pool. Writes go to the new pool and delete their key
+-- from the old one, so that the old value cannot return. When user_warmed stops growing, move the
+-- clients to a configuration without the old pool.
 
 local NEW = { 11311, 11312 }
 local OLD = { 11321 }
@@ -61,7 +61,7 @@ local function make_reads(pools)
                     return res
                 end
                 local _, client_flags, _, seconds = read_item(item)
-                -- t-1 says that the item never expires; it then has no T.
+                -- t-1 means that the item never expires, so the copy gets no T flag.
                 local life = seconds and seconds > 0 and tostring(seconds) or nil
                 write_fill(fill_req, req, item, client_flags, life)
                 rctx:enqueue_and_wait(fill_req, fill)

@@ -1,13 +1,13 @@
--- Zone fail-over: reads ask the servers of the own zone, and the other zones only when those fail or are too slow.
+-- Zone failover: reads go to the local zone, and to the other zones only if it fails or is too slow.
 --
 --   kvferry memcached -l 127.0.0.1:11211 -o proxy_config=examples/lua/zone_failover.lua,proxy_arg=east
 --
--- The same file serves every zone; proxy_arg says where this process is. Writes go to all zones: the answer is that of the
--- own zone, or of another one when the own zone fails. A miss is an answer and does not start a fail-over.
+-- The same file serves every zone, and proxy_arg names the local one. Writes go to all zones. The client gets the local
+-- zone's reply, or another zone's if the local one fails. A miss is a valid reply and causes no failover.
 
 local ZONES = { east = { 11311, 11312 }, west = { 11321, 11322 } }
 local LOCAL_ZONE = mcp.start_arg or "east"
-local LOCAL_SECONDS = 0.2 -- How long the own zone may think before the others are asked.
+local LOCAL_SECONDS = 0.2 -- How long a read waits for the local zone before it tries the others.
 local FAILOVERS = 1       -- Index of the counter that `stats proxy` shows as user_failovers.
 
 function mcp_config_pools()
@@ -22,7 +22,7 @@ function mcp_config_pools()
                 label = zone .. i,
                 host = "127.0.0.1",
                 port = port,
-                retrywaittime = 1, -- A server that is down is tried again every second; requests to it fail at once meanwhile.
+                retrywaittime = 1, -- Retry a dead server every second. Its requests fail at once meanwhile.
             })
         end
         pools[zone] = mcp.pool(backends)
@@ -30,7 +30,7 @@ function mcp_config_pools()
     return pools
 end
 
--- Handles of all zones: that of the own one, and a list of the others.
+-- Returns the handle of the local zone, and a list of the other zones' handles.
 local function handles_of(fgen, pools)
     local near, far = fgen:new_handle(pools[LOCAL_ZONE]), {}
     for zone, pool in pairs(pools) do

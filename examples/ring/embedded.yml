@@ -1,5 +1,5 @@
-# A node that needs no server: its copies are in the embedded store. The other node of its ring is pooled.yml.
-# Port 8202 is the ring as it is; on port 8204 a script chooses the consistency level of each request.
+# A node that keeps its replicas in the embedded store, and needs no other server. The ring's other node is pooled.yml.
+# Port 8202 serves the ring directly. On port 8204, a script chooses the consistency level of each request.
 dyn_o_mite:
   rack: a
   datacenter: dc1

@@ -1,4 +1,4 @@
--- A ring behind a script: clients that call themselves "billing" get a safe quorum, all others the levels of the node.
+-- A script in front of a ring: clients named "billing" get a safe quorum, and all others get the node's consistency levels.
 --
 --   kvferry -c examples/ring/embedded.yml
 

@@ -1,4 +1,4 @@
-# A node whose copies are spread over two Redis servers. The other node of its ring is embedded.yml.
+# A node that shards its replicas over two Redis servers. The ring's other node is embedded.yml.
 dyn_o_mite:
   rack: b
   datacenter: dc1

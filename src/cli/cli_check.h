@@ -1,6 +1,6 @@
-// `kvferry check FILE...`, also reached as `-t -c FILE`: is a configuration right, and if not, why?
+// `kvferry check FILE...` and `-t -c FILE` report the problems of a configuration. They load the
+// files, and then try the secrets and scripts that those name (start_check.h).
 //
-// It loads the files and then tries what they name (start_check.h).
 // Threads: the main thread, before anything is started.
 #pragma once
 
@@ -17,11 +17,11 @@ struct CheckOptions {
   std::string program = "kvferry";
 };
 
-/// Prints problems and then the verdict in nutcracker's words on `err`. Gives the exit status: 0
-/// when the configuration can be used, else 1.
+/// Prints the problems, and then the verdict in nutcracker's words, to `err`. Returns the exit
+/// status: 0 if the configuration is usable, and otherwise 1.
 int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err);
 
-/// The command line behind the word `check`. Exit status 2 when it cannot be understood.
+/// Takes the arguments after `check`. Returns the exit status, which is 2 for a usage error.
 int run_check(const std::vector<std::string>& arguments);
 
 }  // namespace kvferry::cli

@@ -1,6 +1,6 @@
-// `kvferry config show|convert|keys`: a configuration as the program understands it.
+// `kvferry config show|convert|keys` prints a configuration as kvferry understands it. It only
+// reads files, and neither resolves names nor opens sockets.
 //
-// Reads files only: resolves no name and opens no socket.
 // Threads: the main thread, before anything is started.
 #pragma once
 
@@ -10,15 +10,15 @@
 
 namespace kvferry::cli {
 
-/// Prints every setting of the files in our own form, defaults included, secrets hidden. The
-/// file of a ring node keeps the keys of Dynomite.
+/// Prints every setting in kvferry's own form, with defaults and without secrets. A ring node's
+/// file keeps Dynomite's keys.
 int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err);
 
 /// Prints the files in our own form, without defaults, with warnings and notices as comments.
 /// The output is meant to replace the files, so it contains their passwords.
 int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err);
 
-/// The command line behind the word `config`. Exit status 2 when it cannot be understood.
+/// Takes the arguments after `config`. Returns the exit status, which is 2 for a usage error.
 /// `keys` prints docs/configuration.md.
 int run_config(const std::vector<std::string>& arguments);
 

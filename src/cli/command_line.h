@@ -1,5 +1,5 @@
-// The command line of `kvferry` itself: our long options, and nutcracker's and Dynomite's flags, so
-// that service files keep working.
+// This header parses the options of `kvferry` itself. It also accepts nutcracker's and Dynomite's
+// flags, so that their service files keep working.
 //
 // Threads: the main thread, before anything is started.
 #pragma once
@@ -37,12 +37,11 @@ struct ServerFlags {
   std::string idle_flags;  // Flags of other programs that have no effect here, such as "-m -i".
 };
 
-/// What to do.
 struct CommandLine {
   enum class Action : std::uint8_t { Serve, Check, Exit };
   Program program = Program::Kvferry;
   Action action = Action::Serve;
-  int exit_status = 0;  // Of Exit: the text has been printed.
+  int exit_status = 0;  // For Exit. Any message has already been printed.
   bool is_daemon = false;
   ServerFlags server;
 };

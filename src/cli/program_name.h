@@ -17,7 +17,7 @@ enum class Program : std::uint8_t { Kvferry, Memcached, Nutcracker, Dynomite };
 Program program_called(std::string_view path);
 std::string_view name_of(Program program);
 
-/// Completes `flags` with what `program` assumes where its command line is silent.
+/// Fills the flags that were not given with the defaults of `program`.
 void apply_defaults_of(Program program, ServerFlags& flags);
 
 }  // namespace kvferry::cli

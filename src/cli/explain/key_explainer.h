@@ -1,4 +1,4 @@
-// KeyExplainer: what `kvferry explain` does with each key: shows where it belongs, or counts it.
+// A KeyExplainer handles the keys of `kvferry explain`: it shows where each belongs, or counts it.
 //
 // Threads: one.
 #pragma once
@@ -15,16 +15,15 @@ class KeyExplainer {
   KeyExplainer& operator=(const KeyExplainer&) = delete;
   virtual ~KeyExplainer() = default;
 
-  /// Prints a row of --tsv, or else the lines that follow the key's own.
+  /// Prints a row of --tsv, or else the details of `key`, which the caller has already printed.
   virtual void show(std::string_view key) = 0;
   virtual void count(std::string_view key) = 0;
-  /// How the keys that were counted spread.
+  /// Prints the distribution of the keys that count() has received.
   virtual void print_counts() = 0;
 };
 
-/// `bytes` in hexadecimal digits.
 std::string to_hex(std::string_view bytes);
-/// `bytes` in quotes, escaped where a terminal would not show them.
+/// Returns `bytes` in quotes, with unprintable bytes escaped.
 std::string shown(std::string_view bytes);
 
 }  // namespace kvferry::cli

@@ -19,11 +19,10 @@ struct MemcachedCommandLine {
   enum class Action : std::uint8_t { Serve, Print, Refuse };
   Action action = Action::Serve;
   MemcachedOptions options;
-  std::string text;  // Of Print and Refuse; ends in a line end.
+  std::string text;  // For Print and Refuse. It ends in a newline.
 };
 
-/// `arguments` are those behind the program's name. Like memcached's own, it passes over words that
-/// are no options.
+/// `arguments` exclude the program's name. Words that are not options are ignored, as in memcached.
 MemcachedCommandLine parse_memcached_command_line(std::span<const std::string> arguments);
 
 }  // namespace kvferry::cli

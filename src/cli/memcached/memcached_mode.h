@@ -1,4 +1,4 @@
-// `kvferry memcached ...`: from memcached's options to a running server.
+// `kvferry memcached` turns memcached's options into a configuration, and serves it.
 //
 // Threads: the main thread.
 #pragma once
@@ -12,17 +12,17 @@
 
 namespace kvferry::cli {
 
-/// Names become addresses and "every interface" becomes 0.0.0.0 and, where the system has IPv6, ::.
-/// An address that occurs twice is kept once. This asks the system's resolver, so it may block.
+/// Resolves host names, and expands "every interface" to 0.0.0.0 and, with IPv6, ::. It removes
+/// duplicate addresses. It calls the system's resolver, so it may block.
 /// Errors: NotFound, InvalidInput.
 base::Result<std::vector<config::ListenerOptions>> resolve_listeners(
     const std::vector<config::ListenerOptions>& listeners);
 
-/// Lowers `options` into the configuration model, as one pool that is the embedded store. The
+/// Converts `options` into a configuration with one pool, which is the embedded store. The
 /// listeners must already be resolved.
 config::Model memcached_model(const MemcachedOptions& options);
 
-/// The whole program; gives the exit status.
+/// Runs the whole program, and returns its exit status.
 int run_memcached(const std::vector<std::string>& arguments);
 
 }  // namespace kvferry::cli

@@ -1,4 +1,4 @@
-// The options that memcached 1.6 knows, and those of its -o.
+// These tables list the options of memcached 1.6, and the suboptions of its -o.
 #pragma once
 
 #include <cstdint>
@@ -21,11 +21,11 @@ struct MemcachedSuboption {
 };
 
 std::span<const MemcachedOption> memcached_options() noexcept;
-/// Null when there is none.
+/// Returns null for an unknown option.
 const MemcachedOption* find_memcached_option(char letter) noexcept;
-/// Null when there is none; takes "no_" in front of the name, too.
+/// Returns null for an unknown suboption. `name` may have the prefix "no_".
 const MemcachedSuboption* find_memcached_suboption(std::string_view name) noexcept;
-/// Sentences that name what is allowed.
+/// These return a sentence that lists the valid names, for error messages.
 std::string memcached_options_allowed();
 std::string memcached_suboptions_allowed();
 

@@ -1,4 +1,4 @@
-// What memcached's command line asks for, as values. memcached_model() lowers it into a
+// MemcachedOptions is memcached's parsed command line, which memcached_model() converts into a
 // config::Model.
 #pragma once
 
@@ -45,7 +45,7 @@ struct MemcachedOptions {
 
   bool has_tls = false;  // -Z
   net::TlsOptions tls{.has_session_cache = false};
-  std::uint32_t tls_buffer_kilobytes = 16;  // Without effect, as are the next.
+  std::uint32_t tls_buffer_kilobytes = 16;  // This and the next have no effect.
   bool wants_kernel_tls = false;
 
   std::vector<std::string> lua_files;  // None: no proxy.
@@ -53,7 +53,7 @@ struct MemcachedOptions {
   config::IoEngine io = config::IoEngine::Auto;
   bool traces_lua_memory = false;
 
-  std::vector<std::string> ignored;   // Options that were taken without any effect.
+  std::vector<std::string> ignored;   // Accepted options that have no effect.
   std::vector<std::string> warnings;  // Sentences about options whose effect differs here.
 };
 

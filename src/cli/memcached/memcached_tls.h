@@ -1,4 +1,4 @@
-// memcached's options of TLS: -Z and -o ssl_*.
+// This header parses memcached's TLS suboptions, `-o ssl_*`.
 //
 // Threads: pure.
 #pragma once
@@ -11,8 +11,8 @@
 
 namespace kvferry::cli {
 
-/// Takes `value` of the suboption `name`, which begins with "ssl_" (after "no_", where there is
-/// one), over. Gives what the value must be when it is not; else an empty text.
+/// Stores `value` of the suboption `name`, which begins with "ssl_" or "no_ssl_", in `options`.
+/// Returns a description of the valid values if it is invalid, and otherwise an empty text.
 std::string_view take_tls_suboption(std::string_view name, std::string_view value,
                                     MemcachedOptions& options);
 

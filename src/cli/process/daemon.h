@@ -1,8 +1,8 @@
 // Daemon: runs the server in the background (-d), and reports the outcome of its start.
 //
 // The process that the operator started waits until the server in the background has started or
-// failed. So a start error reaches the terminal, the exit status is true, and the listeners and the
-// pid file exist when the command returns.
+// failed. A start error therefore reaches the terminal and the exit status, and the listeners and
+// the pid file exist when the command returns.
 //
 // Threads: the main thread. detach() must be called before any other thread starts.
 #pragma once

@@ -22,8 +22,8 @@ namespace kvferry::cli {
 
 class Signals {
  public:
-  /// Keeps the signals that do not ask for the end from ending or stopping the process before
-  /// watch() is called. SIGTERM and SIGINT still end it at once.
+  /// Prevents the other signals from ending or stopping the process before watch() is called.
+  /// SIGTERM and SIGINT still end it at once.
   static void disarm();
 
   /// Blocks the signals and receives them on the control loop. Call this before Server::start(), so

@@ -1,4 +1,4 @@
-// `kvferry ring`: shows the ring that the files of its nodes describe, and what changes it.
+// `kvferry ring` shows the ring that the nodes' files describe, and previews changes to it.
 //
 // The commands for a running node are in ring_operator_command.h.
 // Threads: the main thread, before anything is started.
@@ -15,19 +15,19 @@
 namespace kvferry::cli {
 
 struct RingCommandOptions {
-  std::vector<std::string> paths{};    // Of files, each of one node.
-  std::vector<std::string> added{};    // Nodes as `dyn_seeds` writes them.
+  std::vector<std::string> paths{};    // One configuration file per node.
+  std::vector<std::string> added{};    // Nodes in the form of `dyn_seeds`.
   std::vector<std::string> removed{};  // Nodes by their peer address.
 };
 
-/// Gives the exit status: 0; 1 when files cannot be read or disagree.
+/// Returns the exit status, which is 1 if the files cannot be read or disagree.
 int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err);
 
-/// The command line behind the word `ring`. Exit status 2 when it cannot be understood.
+/// Takes the arguments after `ring`. Returns the exit status, which is 2 for a usage error.
 int run_ring(const std::vector<std::string>& arguments);
 
-/// Says where keys are in the ring of `files`, which are without errors. Null after a message on
-/// `err`.
+/// Returns an explainer for the ring of `files`, which must have loaded without errors. On failure
+/// it prints the reason to `err` and returns null.
 std::unique_ptr<KeyExplainer> explain_ring(const config::LoadedNodes& files, bool is_tsv,
                                            std::FILE* out, std::FILE* err);
 
