@@ -19,7 +19,8 @@ namespace kvferry::embed {
 
 class DispatcherPort {
  public:
-  /// The port stays open until `thread` ends. Errors: System, Exhausted.
+  /// The port stays open until `thread` ends.
+  /// Errors: System, Exhausted.
   static base::Result<DispatcherPort> open(CallbackThread& thread,
                                            std::shared_ptr<Dispatcher> dispatcher);
 

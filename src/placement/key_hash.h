@@ -1,11 +1,10 @@
-// From a key to a number: which bytes of the key are hashed, and the hash functions.
+// These functions select the bytes of a key that are hashed, and hash them.
 //
-// Source:    twemproxy 0.5.0 for its twelve functions, bit for bit on x86-64; memcached's built-in
-//            proxy for its filters.
-// Units:     functions of 32 bits give numbers below 2^32; Xxh3 fills 64 bits; Atol is a signed
-//            64-bit number in two's complement.
-// Lifetime:  returned views point into the key.
-// Threads:   pure functions without shared state, which never allocate.
+// Source: twemproxy 0.5.0 for its twelve hashes, bit for bit on x86-64, and memcached's built-in
+// proxy for its key filters.
+// Units: Xxh3 fills 64 bits, Atol is a signed 64-bit number, and other hashes are below 2^32.
+// Lifetime: returned views point into the key.
+// Threads: any. The functions have no shared state and never allocate.
 #pragma once
 
 #include <array>
@@ -19,7 +18,6 @@ namespace kvferry::placement {
 
 inline constexpr std::uint32_t kSlotCount = 16384;  // Hash slots of a Redis cluster.
 
-/// The hash of `key`. Results of 32-bit functions are zero-extended.
 std::uint64_t hash_key(HashKind kind, std::string_view key) noexcept;
 
 /// The hash slot of `key` in a Redis Cluster.
@@ -38,20 +36,19 @@ constexpr bool has_lanes(HashKind kind) noexcept {
 /// several keys takes about as long as hashing one. Requires has_lanes(kind).
 std::array<std::uint32_t, kHashLanes> hash_keys(HashKind kind, const KeyLanes& keys) noexcept;
 
-/// XXH3 of 64 bits with a seed; hash_key(Xxh3) has seed 0.
+/// Returns the 64-bit XXH3 with `seed`. hash_key() uses seed 0.
 std::uint64_t hash_xxh3(std::string_view key, std::uint64_t seed) noexcept;
 
-/// The bytes of `key` that are hashed under twemproxy's rule for `hash_tag` (empty, or two bytes a
-/// and b): what lies between the first a and the first b after it. The whole key when there is no
-/// such pair or nothing between.
+/// Applies twemproxy's rule for `hash_tag`, which is empty or two bytes such as "{}". Returns the
+/// bytes between the first '{' and the next '}', or the whole key if they are missing or empty.
 std::string_view hashed_part(std::string_view key, std::string_view hash_tag) noexcept;
 
-/// The same under any filter. MemcachedTags differs from HashTag in one point: an empty tag hashes
-/// the empty text. MemcachedStop gives the bytes before the first `conf`.
+/// Applies any key filter. MemcachedTags is like HashTag, except that an empty tag hashes the empty
+/// string. MemcachedStop returns the bytes before the first `conf`.
 std::string_view hashed_part(std::string_view key, KeyFilter filter,
                              std::string_view conf) noexcept;
 
-/// The name that configuration files give to `kind`, such as "fnv1a_64".
+/// Returns the name of `kind` in configuration files, such as "fnv1a_64".
 std::string_view name_of(HashKind kind) noexcept;
 
 }  // namespace kvferry::placement

@@ -51,7 +51,8 @@ struct ListenOptions {
   bool is_protocol_given = false;          // -B
 };
 
-/// Appends the addresses of `text`, an argument of -l. Errors: InvalidInput.
+/// Appends the addresses of `text`, an argument of -l.
+/// Errors: InvalidInput.
 base::Result<void> parse_memcached_listen(std::string_view text, std::vector<ListenAddress>& out);
 
 /// Sets `options.listeners`, which may end up empty, and adds to `options.warnings`.
