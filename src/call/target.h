@@ -8,10 +8,11 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "call/call.h"
-#include "call/explanation.h"
 #include "call/redis_pin.h"
 
 namespace kvferry::redis {
@@ -33,6 +34,22 @@ struct BlockPlace {
   std::uint64_t slot = 0;  // All keys of the transaction must have this slot.
   /// The target that a route has chosen, kept only for comparison. Null until it has chosen one.
   const Target* way = nullptr;
+};
+
+/// The server to which a Redis request would go, and why.
+struct Explanation {
+  struct Key {
+    std::string key;
+    std::string hashed;  // The part of the key that is hashed.
+    std::uint64_t hash = 0;
+    std::string server;
+    std::string reason;
+  };
+  std::vector<Key> keys;
+  std::string server;  // Its label, or a phrase for several servers or any server.
+  std::string reason;
+  std::string error;  // The error that the request would get; empty if it would be sent.
+  std::string read_from = "primary";  // The read policy that places the request.
 };
 
 class SubscriptionHub;

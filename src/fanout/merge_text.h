@@ -1,6 +1,6 @@
-// Texts of merged replies of Redis servers.
+// The error replies to Redis commands that were divided among several servers.
 //
-// Threads: pure functions; they allocate, and are for failures.
+// Threads: Any. The functions allocate, so they are meant for failures only.
 #pragma once
 
 #include <cstdint>
@@ -11,34 +11,34 @@
 
 namespace kvferry::fanout {
 
-/// Longest line that tells of a failure, its line end included.
+/// The maximum length of an error line, including its line end.
 inline constexpr std::size_t kFailureLineBytesMax = 512;
 
-/// What became of a command of several parts, some of which failed.
+/// The outcome of a divided command, some of whose parts failed.
 struct PartialResult {
-  std::string_view command;          // As the table has it.
-  std::size_t done = 0;              // Shards that succeeded ...
-  std::size_t total = 0;             // ... out of so many.
-  std::int64_t counted = 0;          // The sum of what they told.
-  std::string_view first_failure{};  // The whole reply of the first that failed.
+  std::string_view command;          // Its name in the command table.
+  std::size_t done = 0;              // The number of shards that succeeded.
+  std::size_t total = 0;             // The number of shards involved.
+  std::int64_t counted = 0;          // The sum of their integer replies.
+  std::string_view first_failure{};  // The whole reply of the first failed shard.
 };
 
-/// The error for it, in the wording of the pool.
+/// Returns the PARTIAL error for `result`, in the pool's error style.
 std::string partial_line(const backend::PoolOptions& options, const PartialResult& result);
 
-/// The text of an error reply ("-ERR x\r\n" or "!5\r\nERR x\r\n"), without its first byte and ends.
+/// Returns the text of an error reply ("-ERR x\r\n" or "!5\r\nERR x\r\n"), without its framing.
 std::string_view error_text(std::string_view reply) noexcept;
 
-/// What a client is told of a part whose reply was the error `reply`: that, or twemproxy's words.
+/// Returns the client's error for a part that failed with `reply`: that reply, or twemproxy's text.
 std::string_view part_failure(const backend::PoolOptions& options, std::string_view reply) noexcept;
 
-/// A part was answered with what the command does not give.
+/// A part's reply has the wrong type for the command.
 std::string bad_part_line(const backend::PoolOptions& options);
-/// The reply of a part was cut off.
+/// A part's reply was truncated.
 std::string lost_part_line(const backend::PoolOptions& options);
-/// The parts together are larger than may be kept.
+/// The parts together exceed `max_merge_bytes`.
 std::string too_large_line(const backend::PoolOptions& options);
-/// They would take memory that others need (merge_limit.h).
+/// The parts would use memory that is reserved for small requests (merge_limit.h).
 std::string no_memory_line(const backend::PoolOptions& options);
 
 }  // namespace kvferry::fanout

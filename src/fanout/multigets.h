@@ -1,5 +1,5 @@
-// MultiGets: makes the MultiGets of one worker and keeps their scratch. What kinds of pools do
-// differently, choosing servers and sending, is in those who inherit it: PoolGets, McpGets.
+// MultiGets: creates the MultiGets of one worker and owns their scratch memory. Its subclasses,
+// PoolGets and McpGets, choose the servers and send the parts.
 //
 //   begin() -> add_place() for each key -> make() -> the parts are sent -> start_passing() -> end()
 //
@@ -18,14 +18,12 @@
 
 namespace kvferry::fanout {
 
-/// Places of keys that are kept from one get to the next; the room for more is given back.
+/// The scratch list keeps room for this many keys between gets, and frees a larger allocation.
 inline constexpr std::size_t kPlacesKeptMax = 4096;
-/// Parts of one get.
 inline constexpr std::size_t kGetPartsMax = 65535;
 
-/// memcached closes a connection on a longer line that it has not got whole when its next byte is
-/// due, unless it begins with "get " or "gets ". Line end included. (1024 before version 1.6, now
-/// 2048.)
+/// memcached closes a connection when an incomplete line grows longer than this, unless it starts
+/// with "get " or "gets ". The size includes the line end. The limit is 2048 from version 1.6 on.
 inline constexpr std::size_t kTouchLineBytesMax = 1024;
 
 /// Whether a retrieval of several keys may be longer than kTouchLineBytesMax.
@@ -40,7 +38,7 @@ class MultiGets {
   MultiGets(const MultiGets&) = delete;
   MultiGets& operator=(const MultiGets&) = delete;
 
-  /// How many places of keys there is room for.
+  /// Returns the capacity of the scratch list.
   std::size_t places_kept() const { return places_.capacity(); }
 
  protected:
@@ -49,12 +47,11 @@ class MultiGets {
     std::uint32_t part = 0;
   };
 
-  // Making one.
-
   void begin(std::size_t key_count);
   void end();
   std::vector<Place>& places() { return places_; }
-  /// Makes one for the keys in places(), whose parts are numbered, as the source of `parent`.
+  /// Creates a MultiGet for the keys in places(), whose parts must be numbered. It becomes the
+  /// source of `parent`.
   MultiGet& make(call::Call& parent, std::size_t text_bytes, std::size_t part_count,
                  const MergeRules& rules);
   static std::uint16_t part_count(const MultiGet& multiget) { return multiget.part_count_; }
@@ -64,7 +61,7 @@ class MultiGets {
   static std::uint32_t key_count_of(const MultiGet& multiget, std::uint16_t part) {
     return multiget.parts_[part].key_count;
   }
-  /// Before the part is sent.
+  /// Call this only before the part is sent.
   template <typename Visit>
   static void for_each_key(const MultiGet& multiget, std::uint16_t part, Visit visit) {
     for (std::uint32_t i = multiget.parts_[part].next_key; i != MultiGet::kNone;
@@ -72,15 +69,15 @@ class MultiGets {
       visit(multiget.text_of(multiget.keys_[i]));
     }
   }
-  /// All parts have been sent, and may have been answered; the object may be gone after it.
+  /// Call this when all parts have been sent. It may destroy `multiget`.
   static void start_passing(MultiGet& multiget);
 
  private:
   friend class MultiGet;
 
-  /// A get of `key_count` keys is about to be answered to its end.
+  /// Reports that the last part of the reply to a get of `key_count` keys is about to be delivered.
   virtual void on_over(std::uint32_t /*key_count*/) {}
-  /// So many bytes more of replies are kept; and so many are not any more.
+  /// These report changes in the number of buffered reply bytes.
   virtual void on_kept(std::size_t /*bytes*/) {}
   virtual void on_dropped(std::size_t /*bytes*/) {}
   void fill(MultiGet& multiget, call::Call& parent);
@@ -90,7 +87,7 @@ class MultiGets {
   call::CallPool& calls_;
   base::MemoryBudget& budget_;
   std::vector<Place> places_;       // Scratch, kept to spare allocations.
-  std::size_t charged_places_ = 0;  // Those of a line of very many keys.
+  std::size_t charged_places_ = 0;  // Charged to the budget, for a line with very many keys.
 };
 
 }  // namespace kvferry::fanout

@@ -19,7 +19,7 @@ using redis::Routing;
 namespace {
 
 constexpr std::string_view kSeveralPoolsError =
-    "ERR kvferry: a cursor goes through one pool, and this listener has several";
+    "ERR kvferry: cannot scan across pools; use a listener that has only one pool";
 
 /// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
 bool is_divisible(const redis::Request& request) {

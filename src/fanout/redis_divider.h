@@ -1,15 +1,14 @@
-// RedisDivider: brings what clients of Redis ask to where its keys lead, when each key may lead
-// elsewhere.
+// RedisDivider: sends a Redis request to the targets of its keys, which may differ for each key.
 //
-//   one key, or all of them lead to one target   as it is
+//   one key, or all keys have one target         unchanged
 //   MGET, MSET, DEL ... over several targets     in parts (RedisParts)
-//   others over several targets                  -CROSSSLOT, as from shards of a pool
-//   no key                                       where a request without a key leads
+//   other commands over several targets          -CROSSSLOT, as for the shards of a pool
+//   no key                                       to the target for requests without a key
 //   for all servers (KEYS, SCRIPT LOAD ...)      to all targets, and their replies are merged
-//   a transaction                                where EXEC leads with the first key in it
+//   a transaction                                to the target for EXEC with its first key
 //
-// Source:    docs/redis.md, "Routes".
-// Threads:   one worker.
+// Source:  docs/redis.md, "Routes".
+// Threads: One worker.
 #pragma once
 
 #include <cstdint>
@@ -23,13 +22,13 @@
 
 namespace kvferry::fanout {
 
-/// Knows where requests lead.
+/// Chooses the targets of requests.
 class RedisWays {
  public:
-  /// Where `command` with `key`, or without one, leads; null: nowhere. Lives until the request is
-  /// sent.
+  /// Returns the target for `command` with `key`, which may be empty, or null if there is none. The
+  /// target must live until the request is sent.
   virtual call::Target* find_way(const redis::Command& command, std::string_view key) = 0;
-  /// All different targets that `command` can lead to.
+  /// Lists all distinct targets that `command` can have.
   virtual void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) = 0;
 
  protected:
@@ -43,14 +42,14 @@ class RedisDivider {
   RedisDivider& operator=(const RedisDivider&) = delete;
 
   void send(call::Call& call, const request::RedisAsk& ask);
-  /// call::Target::join().
+  /// Implements call::Target::join().
   std::string_view join(const redis::Request& request, call::BlockPlace& place);
 
  private:
   void send_to(call::Target* target, call::Call& call, const request::RedisAsk& ask);
   void send_block(call::Call& call, const request::RedisAsk& ask);
-  /// Where all keys of `request` lead as part of a transaction whose keys lead to `way` so far; the
-  /// error when they do not.
+  /// Sets `way` to the target of the keys of `request`. Returns an error text unless they all have
+  /// the same one as the earlier keys of their transaction.
   std::string_view find_one_way(const redis::Request& request, call::Target*& way);
   void send_by_keys(call::Call& call, const redis::Request& request);
   void send_apart(call::Call& call, const redis::Request& request);
@@ -58,10 +57,10 @@ class RedisDivider {
 
   call::CallPool& calls_;
   RedisWays& ways_;
-  // Of the request that is being sent.
+  // Scratch for the request that is being sent.
   redis::KeyPlaces keys_;
-  std::vector<call::Target*> targets_;     // Of each way.
-  std::vector<std::uint32_t> way_of_key_;  // Beside keys_.
+  std::vector<call::Target*> targets_;     // Indexed by way.
+  std::vector<std::uint32_t> way_of_key_;  // Parallel to keys_.
 };
 
 }  // namespace kvferry::fanout

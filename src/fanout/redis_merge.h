@@ -1,7 +1,7 @@
-// How the replies of all backends to one command become one reply.
+// Merges the replies of all backends to one Redis command into one reply.
 //
-// Lifetime:  of views: those of the replies.
-// Threads:   pure functions; they allocate, and are for commands of administrators.
+// Lifetime: Returned views point into the replies.
+// Threads:  Any. The functions allocate, so they are meant for administrative commands.
 #pragma once
 
 #include <cstdint>
@@ -14,19 +14,18 @@
 
 namespace kvferry::fanout {
 
-/// Whether `reply` is an error.
 inline bool is_error_reply(std::string_view reply) noexcept {
   return reply.starts_with('-') || reply.starts_with('!');
 }
 
-/// Merges whole `replies`, of which there is at least one and none is an error. False when one of
-/// them is not what such a command is answered with; `out` is undefined then.
+/// Merges whole `replies`. There must be at least one, and none may be an error. Returns false, and
+/// leaves `out` undefined, if a reply has the wrong type for `merge`.
 bool merge_replies(redis::Merge merge, std::span<const std::string> replies, std::string& out);
 
-/// Appends the elements of the array `reply` to `elements`, each whole. False: it is none.
+/// Appends each whole element of `reply` to `elements`. Returns false if it is not an array.
 bool read_elements(std::string_view reply, std::vector<std::string_view>& elements);
 
-/// Reads ":12\r\n".
+/// Reads an integer reply such as ":12\r\n". Returns false for any other reply.
 bool read_number_reply(std::string_view reply, std::int64_t& number) noexcept;
 
 }  // namespace kvferry::fanout

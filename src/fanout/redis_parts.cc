@@ -25,7 +25,7 @@ namespace {
 constexpr std::string_view kCutPartLine =
     "-UNAVAIL kvferry: connection lost after the command was sent; it may have run\r\n";
 constexpr std::string_view kTooLargeLine =
-    "-OVERLOAD kvferry: merged reply is larger than routes keep (64 MiB)\r\n";
+    "-OVERLOAD kvferry: merged reply exceeds the 64 MiB limit of routes\r\n";
 constexpr std::string_view kMisfitLine =
     "-BADREPLY kvferry: backend reply does not fit the command\r\n";
 

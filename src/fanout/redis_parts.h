@@ -1,12 +1,12 @@
-// RedisParts: one command of several keys, or for all servers, that goes several ways at once, and
-// whose replies become one.
+// RedisParts: one multi-key or broadcast command that is sent to several targets ("ways")
+// concurrently, and whose replies are merged.
 //
 //   MGET user:1 cart:7 x     parts  MGET user:1 -> users   MGET cart:7 x -> others
 //   SCRIPT LOAD ...          parts  the same command, to each
 //
-// Each way sees a command of its own, and may divide it again by its servers. All replies are kept
-// until the last one has come. One that is an error makes an error of the whole: the first one
-// where values are read, else one that says how much was done.
+// Each target receives a command of its own, and may divide it again among its servers. All replies
+// are buffered until the last has arrived. If one is an error, so is the merged reply: a read
+// returns the first error, and any other command an error that says how many parts succeeded.
 //
 // Lifetime:  It owns itself until the last part is answered. The thread then keeps it and its
 //            buffers for a later command, so small commands allocate nothing in the steady state.
@@ -26,7 +26,7 @@
 
 namespace kvferry::fanout {
 
-/// Most bytes of all replies together.
+/// The limit on the total size of the replies.
 inline constexpr std::size_t kPartsBytesMax = std::size_t{64} << 20;
 
 class RedisParts final : public call::ReplySink {
@@ -36,7 +36,7 @@ class RedisParts final : public call::ReplySink {
     std::size_t way_count = 0;
     /// The way of each key; every way has a key. If it is empty, each way gets the whole request.
     std::span<const std::uint32_t> way_of_key{};
-    /// The first error is the reply, as nodes of a ring have it.
+    /// The first error is always the reply, as in a ring.
     bool says_first_error = false;
   };
 
@@ -50,8 +50,8 @@ class RedisParts final : public call::ReplySink {
     parts.send_all(request, division.way_count, send);
   }
 
-  /// Sends `request` as one for each of its keys to `target`. False, and nothing is sent: it has
-  /// not several, or pools do not divide such commands.
+  /// Sends one request for each key of `request` to `target`. Returns false, and sends nothing, if
+  /// it has fewer than two keys or pools do not divide its command.
   static bool start_each_key(call::CallPool& calls, call::Call& call, const redis::Request& request,
                              call::Target& target, bool says_first_error = false);
 
@@ -94,10 +94,10 @@ class RedisParts final : public call::ReplySink {
   call::Call* call_ = nullptr;
   const redis::Command* command_ = nullptr;
   std::vector<std::uint32_t> way_of_key_;
-  std::vector<std::uint32_t> first_key_;  // Of each way.
-  std::vector<std::uint32_t> next_key_;   // Of each key: the following key of the same way.
-  std::vector<std::string> replies_;      // Of each way. Further ones are kept for their buffers.
-  std::vector<call::Failure> failures_;   // Of each way. Empty until the first way fails.
+  std::vector<std::uint32_t> first_key_;  // Indexed by way.
+  std::vector<std::uint32_t> next_key_;   // For each key, the next key of the same way.
+  std::vector<std::string> replies_;      // Indexed by way. Spare ones keep their buffers.
+  std::vector<call::Failure> failures_;   // Indexed by way. Empty until the first way fails.
   // The part that is being sent; later the elements and the text of the merged reply.
   std::vector<std::string_view> words_;
   std::string text_;

@@ -1,7 +1,7 @@
-// Room: memory for an object of varying size and what it keeps, in one piece: with thousands of
-// them in flight each comes out of the cache once.
+// Room: one allocation for a variable-sized object and its data, so that each of thousands of such
+// objects in flight costs a single cache miss.
 //
-// Threads: that of the block pool.
+// Threads: That of the block pool.
 #pragma once
 
 #include <cstddef>
@@ -12,12 +12,11 @@
 namespace kvferry::fanout {
 
 struct Room {
-  base::Block* block = nullptr;  // Where it lies, when it fits into one ...
-  std::size_t heap_bytes = 0;    // ... else on the heap, charged to the budget.
+  base::Block* block = nullptr;  // Set if the allocation fits into a block.
+  std::size_t heap_bytes = 0;    // Otherwise its size on the heap, charged to the budget.
 };
 
-/// Room for `bytes`, which begins at the pointer that is returned; `room` tells how to give it
-/// back.
+/// Allocates `bytes`, and records in `room` how to free them.
 inline char* acquire_room(base::BlockPool& blocks, std::size_t bytes, Room& room) {
   if (bytes <= base::kBlockBytesLarge - sizeof(base::Block)) {
     room = {.block = blocks.acquire(bytes > base::kBlockBytesSmall - sizeof(base::Block))};

@@ -1,15 +1,15 @@
-// SplitGet: a get with several keys, cut into one request a key, and its answers put together again
-// in key order.
+// SplitGet: splits a multi-key get into one request for each key, and merges the replies in key
+// order.
 //
-// Routes decide for one key at a time. Each part looks like a request of its own; one that fails
-// puts its error line in its place, and one END closes the whole. The merged reply then carries the
-// failure of the first part that failed.
+// Routes decide for one key at a time, so each part looks like a request of its own. A failed part
+// contributes its error line, and one END closes the merged reply, which then carries the failure
+// of the first part that failed.
 //
 // By default call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
 //
 // Source:    docs/protocols.md, "Multi-key gets".
-// Lifetime:  owns itself until the last part is answered.
-// Threads:   one worker.
+// Lifetime:  It owns itself until the last part is answered.
+// Threads:   One worker.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ namespace kvferry::fanout {
 
 class SplitGet final : public call::ReplySink {
  public:
-  /// Longest text before the first key: a command and its exptime, or blanks.
+  /// The maximum length of the text before the first key: a command and its exptime, or spaces.
   static constexpr std::size_t kHeadBytesMax = 20;
 
   /// Answers `call` when all parts, each sent to `target`, are answered. `target` must live until

@@ -1,9 +1,11 @@
-// NearStores: the memory of near caches: a store for each, with a limit of its own, that no client
-// can reach.
+// NearStores: the private stores of near caches. Each has its own memory limit, and no client can
+// reach it directly.
 //
-// Near caches of equal spaces share one store. It goes with the last of them, at the next
-// maintain(): freeing its memory is not a worker's work.
-// Threads:  any; maintain() from one, about every 100 ms. Takes a lock: not for the request path.
+// Near caches with equal spaces share one store. The first maintain() after the last of them has
+// gone destroys the store, so that no worker spends time on freeing it.
+//
+// Threads: Any. The functions take a lock, so keep them off the request path. One thread must call
+//          maintain() about every 100 ms.
 #pragma once
 
 #include <compare>
@@ -17,10 +19,10 @@
 
 namespace kvferry::local {
 
-/// Who numbers a space: two owners may use the same number.
+/// The source of a space's number. Two owners may use the same number.
 enum class SpaceOwner : char { Yaml = 'y', Lua = 'l' };
 
-/// Whose copies a near cache shares: those of equal spaces.
+/// Identifies the near caches that share their items.
 struct NearSpace {
   SpaceOwner owner = SpaceOwner::Yaml;
   std::uint32_t number = 0;
@@ -36,21 +38,20 @@ class NearStores {
   explicit NearStores(std::size_t item_bytes_max, flash::Log* flash = nullptr)
       : item_bytes_max_(item_bytes_max), flash_(flash) {}
 
-  /// The store of `space`; made, with `limit_bytes`, when nobody has it.
+  /// Returns the store of `space`, and creates it with `limit_bytes` if it does not exist.
   NearStore of(NearSpace space, std::size_t limit_bytes);
-  /// As store::Store::flush(), for all.
+  /// Calls store::Store::flush() on every store.
   void flush(base::Instant when, base::Instant now);
-  /// Frees what has expired, and the stores that nobody has any more.
+  /// Frees expired items, and the stores that are no longer used.
   void maintain(base::Instant now);
 
-  /// Sums over all of them.
+  /// Sums over the stores that exist.
   struct Figures {
     std::size_t stores = 0;
-    std::uint64_t bytes = 0;  // Held, for copies and what finds them; limit_bytes is for this.
+    std::uint64_t bytes = 0;  // Items and their index, which limit_bytes bounds.
     std::uint64_t limit_bytes = 0;
     std::uint64_t items = 0;
-    std::uint64_t evictions =
-        0;  // Copies that had to go before their time; of the stores that are.
+    std::uint64_t evictions = 0;
   };
   Figures figures();
 

@@ -1,7 +1,9 @@
-// PrefixStats: how often keys with one prefix are asked for: `stats detail`.
+// PrefixStats: counts commands by key prefix, for `stats detail`.
 //
-// Off unless somebody turns it on; then each command takes a lock, as memcached's does.
-// Source:  memcached protocol.txt, "stats detail". Threads: any.
+// It is off by default. While it is on, each command takes a lock, as in memcached.
+//
+// Source:  memcached protocol.txt, "stats detail".
+// Threads: Any.
 #pragma once
 
 #include <atomic>
@@ -14,7 +16,7 @@
 
 namespace kvferry::local {
 
-/// Prefixes that are counted; commands with others are not.
+/// Commands with further prefixes are not counted.
 inline constexpr std::size_t kPrefixesMax = 10000;
 
 class PrefixStats {
@@ -38,7 +40,7 @@ class PrefixStats {
     std::uint64_t sets = 0;
     std::uint64_t deletes = 0;
   };
-  /// Null for keys without a delimiter, and when there are too many prefixes.
+  /// Returns null for a key without a delimiter, or if there are too many prefixes.
   Counts* find(std::string_view key);
 
   const char delimiter_;

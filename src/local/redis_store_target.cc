@@ -14,7 +14,7 @@ namespace {
 
 /// Routes and scripts let clients select others, for pools.
 constexpr std::string_view kOneDatabaseError =
-    "ERR kvferry: the embedded store has database 0 alone";
+    "ERR kvferry: the embedded store has only database 0";
 
 const StoreClock& default_store_clock() {
   static const StoreClock kClock;
@@ -163,7 +163,7 @@ void RedisStoreTarget::unwatch(Watches& watches) {
 call::Explanation RedisStoreTarget::explain(const redis::Request& /*request*/) {
   return {.keys = {},
           .server = "the embedded store",
-          .reason = "no server stands behind this listener",
+          .reason = "this listener has no backend servers",
           .error = {}};
 }
 

@@ -1,11 +1,10 @@
-// RedisStoreTarget: makes the embedded store a target for clients of Redis: requests in, replies
-// out, before send() returns.
+// RedisStoreTarget: the embedded store as a target for Redis commands. It answers within send().
 //
-// The items are those of memcached's clients (local/redis/README.md). A transaction is atomic
-// to all other clients, those of memcached included, and does not when a key that its client
-// watches was changed by anybody.
-// Source:    redis.io, commands; texts as redis-server 7.0 has them.
-// Threads:   one worker; the store is shared by all.
+// Redis and memcached clients share the same items (local/redis/README.md). A transaction is atomic
+// for all other clients of both protocols, and does not run if a watched key has changed.
+//
+// Source:  The command pages of redis.io. Error texts are those of redis-server 7.0.
+// Threads: One worker. The store itself is shared by all workers.
 #pragma once
 
 #include <cstdint>
@@ -22,11 +21,11 @@
 
 namespace kvferry::local {
 
-/// A buffer of replies that has grown beyond this is given back after the reply.
+/// A reply buffer that has grown beyond this is freed after the reply.
 inline constexpr std::size_t kRedisReplyBytesKept = std::size_t{64} * 1024;
 
-/// A reply of several values is made whole. It may take a quarter of the memory limit, as one
-/// client may, and at most this.
+/// A reply with several values is built whole. It is limited to this and, like any one client, to a
+/// quarter of the memory limit.
 inline constexpr std::size_t kStoreReplyBytesMax = std::size_t{256} << 20;
 
 class RedisStoreTarget final : public call::Target {
@@ -43,14 +42,14 @@ class RedisStoreTarget final : public call::Target {
   void execute(call::Call& call, const redis::Block& block) override;
   call::Explanation explain(const redis::Request& request) override;
   call::SubscriptionHub* hub(std::string_view /*channel*/) override { return hub_; }
-  /// Of WATCH only: no command waits here.
+  /// Pins serve only WATCH, because the store has no blocking commands.
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
 
-  // For what pin() gives.
+  // The pins call these.
   /// Adds the keys of a WATCH.
   void watch(const redis::Request& request, Watches& watches);
   void unwatch(Watches& watches);
-  /// As execute(); the reply is null when one of `watches` has changed.
+  /// Works like execute(), but answers with a null if one of `watches` has changed.
   void execute_if_same(call::Call& call, const redis::Block& block, const Watches& watches);
 
  private:

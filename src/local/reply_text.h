@@ -1,4 +1,5 @@
-// ReplyText: a buffer that the replies of the embedded store are composed in, one a worker.
+// ReplyText: the fixed buffer in which a worker composes the embedded store's memcached replies.
+// The caller must not add more than room_bytes().
 #pragma once
 
 #include <array>
@@ -31,7 +32,7 @@ class ReplyText {
     KVF_CHECK(error == std::errc{});
     size_ = static_cast<std::size_t>(end - text_.data());
   }
-  /// A blank, a letter, a number: how meta replies say things.
+  /// Adds a meta flag: a space, its letter and a number.
   void add_flag(char letter, std::uint64_t number) noexcept {
     add(' ');
     add(letter);
@@ -40,7 +41,7 @@ class ReplyText {
 
   bool empty() const noexcept { return size_ == 0; }
   std::size_t room_bytes() const noexcept { return text_.size() - size_; }
-  /// What was added, which is then no longer in here; valid until the next add().
+  /// Returns the text and empties the buffer. The view is valid until the next add().
   std::string_view take() noexcept {
     const std::string_view text(text_.data(), size_);
     size_ = 0;

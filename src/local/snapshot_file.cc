@@ -38,7 +38,7 @@ base::Error stopped(const std::string& path, SnapshotStop stop, std::string_view
              ? base::Error(base::ErrorCode::TimedOut,
                            subject + std::string(doing) + " took longer than snapshot_timeout")
              : base::Error(base::ErrorCode::Refused,
-                           subject + "a signal came while " + std::string(doing));
+                           subject + "interrupted by a signal while " + std::string(doing));
 }
 
 /// A descriptor that closes itself.
@@ -218,7 +218,8 @@ base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
   }
   struct stat status{};
   if (fstat(file.descriptor(), &status) != 0 || !S_ISREG(status.st_mode)) {
-    return base::Error(base::ErrorCode::InvalidInput, "snapshot " + path + ": is no plain file");
+    return base::Error(base::ErrorCode::InvalidInput,
+                       "snapshot " + path + ": is not a regular file");
   }
   store::SnapshotLoader loader(store, now);
   auto bytes = read_all(path, file, loader, ask);
@@ -257,7 +258,7 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
   const WithoutSizeSignal guard;
   File file(open_new(fresh));
   if (!file.is_open()) {
-    return error_of(fresh, "cannot be made", errno);
+    return error_of(fresh, "cannot be created", errno);
   }
   auto written = fill(path, file, store, now, ask);
   if (written && std::rename(fresh.c_str(), path.c_str()) != 0) {
@@ -268,7 +269,7 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
     return written;
   }
   if (const int error_number = sync_folder(path); error_number != 0) {
-    return error_of(path, "its folder cannot be written", error_number);
+    return error_of(path, "its directory cannot be synchronised", error_number);
   }
   return written;
 }
@@ -276,12 +277,12 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
 base::Result<void> check_snapshot_place(const std::string& path) {
   struct stat status{};
   if (path.ends_with('/') || (stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode))) {
-    return base::Error(base::ErrorCode::InvalidInput, "snapshot " + path + ": is a folder");
+    return base::Error(base::ErrorCode::InvalidInput, "snapshot " + path + ": is a directory");
   }
   const std::string fresh = path + ".new";
   const File file(open_new(fresh));
   if (!file.is_open()) {
-    return error_of(fresh, "cannot be made", errno);
+    return error_of(fresh, "cannot be created", errno);
   }
   static_cast<void>(unlink(fresh.c_str()));
   return {};

@@ -1,17 +1,16 @@
-// Snapshots of the embedded store as files: read at the start, written at the end.
+// The snapshot files of the embedded store, which are read at start-up and written at shutdown.
 //
-//   PATH         what the next start reads
-//   PATH.new     one that is being written; takes the place of PATH when it is whole and on disk
-//   PATH.read    one that was read: a later start does not read it again, since what has changed
-//                since then is not in it. Its owner may give it its name back.
-//   PATH.unread  one that could not be read, when the store was told to start empty
+//   PATH         The snapshot that the next start reads.
+//   PATH.new     A snapshot that is being written. It replaces PATH once it is complete and synced.
+//   PATH.read    A snapshot that was loaded. It lacks later changes, so no start reads it again
+//                unless the operator renames it to PATH.
+//   PATH.unread  An unreadable snapshot, if the store is configured to start empty in that case.
 //
 // The last two are deleted only if the disk has no room for a new snapshot beside them.
 //
-// Errors:  name the file, the byte, what is there and what is allowed.
-// Threads: control, before workers begin and after they have ended. Both block it, for as long as
-// they
-//          are told at most.
+// Errors:  A format error names the file, the offset, what was found and what is allowed.
+// Threads: The control thread, before the workers start and after they have ended. Reading and
+//          writing block it until they finish or `ask` stops them.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +25,8 @@
 
 namespace kvferry::local {
 
-/// Whether reading or writing has to stop, and why; asked for each megabyte or so, and never within
-/// an item that is written.
+/// Whether reading or writing must stop, and why. It is polled about once a megabyte, and never in
+/// the middle of writing an item.
 enum class SnapshotStop : std::uint8_t { GoOn, TimeIsOver, IsUnwanted };
 using AskSnapshotStop = std::function<SnapshotStop()>;
 
@@ -35,11 +34,11 @@ struct SnapshotRead {
   store::SnapshotCounts counts;
   base::Instant written_at{};
   std::uint64_t bytes = 0;
-  bool is_whole = true;  // False: the time was over; what was read stays.
+  bool is_whole = true;  // False after a timeout; the items read so far are kept.
 };
 
-/// Reads the file into `store`, and leaves the file as it is. Nothing: there is no file. After an
-/// error some items may be in the store.
+/// Loads the file into `store` without changing the file. Returns no value if there is no file.
+/// After an error some items may be in the store.
 base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
                                                         store::Store& store, base::Instant now,
                                                         const AskSnapshotStop& ask);
@@ -58,13 +57,12 @@ struct SnapshotWritten {
   std::uint64_t bytes = 0;
 };
 
-/// Writes all items that live in `store`. After an error there is no
-/// PATH.new, and PATH is as it was.
+/// Writes all live items of `store`. After an error there is no PATH.new, and PATH is unchanged.
 base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Store& store,
                                              base::Instant now, const AskSnapshotStop& ask);
 
-/// Whether a file could be made there at the end, as far as that can be told now. The
-/// caller must hold the SnapshotLock, because this removes PATH.new.
+/// Checks that a snapshot can be created at `path`. The caller must hold the SnapshotLock, because
+/// this removes PATH.new.
 base::Result<void> check_snapshot_place(const std::string& path);
 
 }  // namespace kvferry::local

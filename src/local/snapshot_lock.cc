@@ -27,7 +27,7 @@ base::Result<std::unique_ptr<SnapshotLock>> SnapshotLock::try_take(const std::st
   const int descriptor =
       open(file.c_str(), O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, kLockFileMode);
   if (descriptor < 0) {
-    return base::Error::from_errno("snapshot " + file + ": cannot be made", errno);
+    return base::Error::from_errno("snapshot " + file + ": cannot be created", errno);
   }
   // On a file system without locks the process goes on unprotected. A file that has lost its name
   // was removed by a holder that has just ended.

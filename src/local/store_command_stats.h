@@ -1,6 +1,6 @@
-// What clients asked of the embedded store and how it went, counted as memcached counts it.
+// The embedded store's counters of commands and their outcomes, with memcached's meanings.
 //
-// Threads: one StoreCommandStats a worker, written by it, read by any; totals are plain values.
+// Threads: Each worker writes its own StoreCommandStats, and any thread may read it.
 #pragma once
 
 #include <array>
@@ -54,7 +54,7 @@ class StoreCommandStats {
     return counters_[static_cast<std::size_t>(what)].get();
   }
   void add_to(StoreCommandTotals& totals) const noexcept;
-  /// On the owning worker.
+  /// Only the owning worker may call this.
   void reset() noexcept;
 
  private:
@@ -67,7 +67,7 @@ struct StatLine {
   std::uint64_t value;
 };
 
-/// The lines of `stats` that the store answers for, in memcached's words.
+/// Returns the store's lines of `stats`, under memcached's names.
 std::vector<StatLine> store_stat_lines(const StoreCommandTotals& totals,
                                        const store::StoreStats& stats);
 

@@ -1,6 +1,7 @@
 // StoreDump: the reply to `lru_crawler metadump` and `mgdump`: a line for each item.
 //
-// It goes on as fast as its client reads. Items that are stored meanwhile may be missing.
+// The client's back-pressure paces the dump. Items that are stored meanwhile may be missing.
+//
 // Source:  The format follows the lru_crawler commands in memcached's protocol.txt.
 // Threads: One worker uses it.
 #pragma once
@@ -21,11 +22,11 @@ class StoreDump final : public call::ReplySource {
   };
   using Finished = base::Delegate<void(StoreDump&)>;
 
-  /// `finished` is called when the last part is about to be delivered; the dump may go then.
+  /// `finished` is called just before the last part is delivered, and may destroy the dump.
   StoreDump(store::Store& store, Form form, base::Instant now, Finished finished) noexcept
       : store_(store), form_(form), now_(now), finished_(finished) {}
 
-  /// Sends until the sink has enough.
+  /// Sends lines until the dump ends or the sink pauses it.
   void run(call::Call& call);
 
   // call::ReplySource

@@ -1,4 +1,4 @@
-// StoreEvents: what happens to items, as lines for clients that watch.
+// StoreEvents: formats the events of items as lines for clients of memcached's `watch` command.
 //
 // Source:  The lines follow memcached's `watch` streams.
 // Threads: Any thread may report events, as with watch::Hub.
@@ -12,17 +12,17 @@
 
 namespace kvferry::local {
 
-/// What stands for memcached's size class: we have one.
+/// The store has no slab classes, so it reports this one for every item.
 inline constexpr unsigned kOnlyClass = 1;
 
 class StoreEvents {
  public:
-  /// Null: nobody can watch.
+  /// A null hub disables all events.
   explicit StoreEvents(watch::Hub* hub) noexcept : hub_(hub) {}
 
   bool wants(watch::Stream stream) const noexcept { return hub_ != nullptr && hub_->wants(stream); }
 
-  // Ask wants() before these; the name of the stream is in the comment.
+  // The caller must first check wants() for the stream that each comment names.
 
   /// Fetchers. `value_bytes` of a miss is 0.
   void write_fetch(std::string_view key, const store::ReadResult& result, std::uint32_t value_bytes,
@@ -45,7 +45,7 @@ class StoreEvents {
   watch::Hub* hub_;
 };
 
-/// Evictions, for the store itself.
+/// Receives evictions from the store, and writes them to the stream of evictions.
 class EvictionReport final : public store::EvictionObserver {
  public:
   explicit EvictionReport(watch::Hub& hub) noexcept : hub_(hub) {}

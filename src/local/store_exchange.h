@@ -1,16 +1,15 @@
-// StoreExchange: takes messages that are published at the embedded store to the workers whose
-// sessions hear them.
+// StoreExchange: carries the messages that are published at the embedded store to the workers that
+// have subscribers for them.
 //
-//   PUBLISH on worker A --publish()--> counts say who hears it --> inbox of worker B --take()-->
-//                                                                  StoreHub of B
+//   PUBLISH on worker A --publish()--> inbox of worker B --take()--> StoreHub of B
 //
-// All workers see the messages of all publishers in one order, and PUBLISH answers with the number
-// of sessions that get the message, as one server does: both hold because subscribing, publishing
-// and emptying an inbox take one lock.
+// As with a single Redis server, all workers see all messages in one order, and PUBLISH returns the
+// number of receivers. Both hold because subscribing, publishing and emptying an inbox take the
+// same lock.
 //
-// Memory:    an inbox holds kInboxBytesMax, charged to the budget; while one is full nothing that
-//            its worker should hear can be published.
-// Threads:   any. One lock, held for a look-up; matching patterns takes longer the more there are.
+// Memory:  An inbox holds up to kInboxBytesMax, charged to the budget. While it is full, messages
+//          for its worker are refused.
+// Threads: Any. The lock is held for one lookup, whose cost grows with the number of patterns.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +28,6 @@
 
 namespace kvferry::local {
 
-/// Bytes of messages that may wait for one worker.
 inline constexpr std::size_t kInboxBytesMax = std::size_t{64} << 20;
 
 class StoreExchange {
@@ -41,44 +39,45 @@ class StoreExchange {
     std::string payload;
   };
   using Messages = std::vector<std::shared_ptr<const Message>>;
-  /// Called on any thread, without a lock: there are messages after there were none.
+  /// Reports that an empty inbox has received a message. It runs on any thread, without the lock.
   using Wake = std::function<void()>;
 
-  /// For workers that are numbered from 0 up to `workers`. `budget` outlives it.
+  /// Workers are numbered from 0 to `workers` - 1. `budget` must outlive the exchange.
   StoreExchange(std::size_t workers, base::MemoryBudget& budget)
       : budget_(budget),
         shared_(std::make_shared<pubsub::SharedSubscriptionCounts>()),
         inboxes_(workers) {}
 
-  /// From now on messages are kept for `worker`, and `wake` is called about them.
+  /// Starts to queue messages for `worker`, and to call `wake` for them.
   void open(std::size_t worker, Wake wake);
   void close(std::size_t worker);
 
-  /// A session of `worker` hears `name`. What was published before comes back: it is not for that
-  /// session.
+  /// Records that a session of `worker` subscribes to `name`. Returns the messages in the worker's
+  /// inbox, which are older and must not reach that session.
   Messages join(std::size_t worker, Kind kind, std::string_view name);
-  /// `is_last`: no other session of `worker` hears it.
+  /// `is_last` means that no other session of `worker` is subscribed to `name`.
   void leave(std::size_t worker, Kind kind, std::string_view name, bool is_last);
 
-  /// Publishes on `worker`, whose own sessions are left to it: they get `earlier` first. Returns
-  /// how many sessions hear the message; none: an inbox is full, and nobody does.
+  /// Publishes from `worker`, which must itself deliver `earlier` and then the message to its own
+  /// sessions. Returns the number of receivers, or no value if an inbox is full and nothing was
+  /// sent.
   std::optional<std::uint64_t> publish(std::size_t worker, Kind kind, std::string_view channel,
                                        std::string_view payload, Messages& earlier);
-  /// What has come for `worker`.
+  /// Empties the inbox of `worker`, and returns its messages.
   Messages take(std::size_t worker);
 
-  /// Who hears what, on all workers.
+  /// Returns the subscription counts of all workers.
   const std::shared_ptr<pubsub::SharedSubscriptionCounts>& shared_counts() const { return shared_; }
 
  private:
   struct Inbox {
     Messages messages;
     std::size_t bytes = 0;
-    Wake wake;  // Null: closed.
+    Wake wake;  // Null while the inbox is closed.
   };
 
   Messages empty(Inbox& inbox);
-  /// The inboxes of other workers than `worker` whose bits are in `workers`.
+  /// Returns the inboxes whose bits are set in `workers`, except that of `worker`.
   std::vector<Inbox*> others(std::size_t worker, std::uint64_t workers);
 
   base::MemoryBudget& budget_;

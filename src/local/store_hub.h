@@ -1,5 +1,5 @@
-// StoreHub: publish/subscribe of the embedded store, as one worker sees it. Messages of other
-// workers come through the StoreExchange.
+// StoreHub: one worker's part of the embedded store's publish/subscribe. Messages from other
+// workers arrive through the StoreExchange.
 //
 // Source:    redis-server 7.0.
 // Threads:   one worker.
@@ -25,17 +25,17 @@ namespace kvferry::local {
 
 class StoreHub final : public call::SubscriptionHub {
  public:
-  /// `exchange` outlives it. `post` runs what it is given on this worker; it may be called from any
-  /// thread, also when the hub is no more: then what it is given must not run.
+  /// `exchange` must outlive the hub. `post` runs a function on this worker. Any thread may call
+  /// it, even after the hub is destroyed, and it must then drop the function.
   StoreHub(StoreExchange& exchange, std::size_t worker,
            std::function<void(std::function<void()>)> post);
-  /// No session may hear anything any more.
+  /// No subscription may be left.
   ~StoreHub();
   StoreHub(const StoreHub&) = delete;
   StoreHub& operator=(const StoreHub&) = delete;
 
-  /// Runs PUBLISH, SPUBLISH and PUBSUB, whose counts of arguments are good. Returns the failure
-  /// that the written reply reports, if any.
+  /// Runs PUBLISH, SPUBLISH or PUBSUB, whose arity the caller must have checked. Returns the
+  /// failure that the written reply reports, if any.
   call::Failure run(const redis::Command& command, std::span<const std::string_view> args,
                     resp::ReplyWriter& reply);
 
@@ -61,8 +61,8 @@ class StoreHub final : public call::SubscriptionHub {
   const std::size_t worker_;
   std::shared_ptr<pubsub::PubsubStats> stats_;
   call::ChannelTable<call::Channel> channels_;
-  std::string text_;     // Of the message that is being delivered.
-  std::string scratch_;  // Of call::MessageText.
+  std::string text_;     // The message that is being delivered.
+  std::string scratch_;  // For call::MessageText.
 };
 
 }  // namespace kvferry::local

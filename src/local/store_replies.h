@@ -18,7 +18,7 @@ inline constexpr memcache::ReplyLine kNonNumeric{
     "CLIENT_ERROR cannot increment or decrement non-numeric value\r\n",
     memcache::ReplyCode::ClientError};
 
-/// Of the classic storage commands.
+/// Returns the reply to set, add, cas and the other classic storage commands.
 inline memcache::ReplyLine line_of(store::StoreStatus status) noexcept {
   switch (status) {
     case store::StoreStatus::Stored:
@@ -37,7 +37,7 @@ inline memcache::ReplyLine line_of(store::StoreStatus status) noexcept {
   return kNoMemoryStoring;
 }
 
-/// Of incr and decr, where there is no number to answer.
+/// Returns the reply to an incr or decr that has failed.
 inline memcache::ReplyLine line_of(store::ArithStatus status) noexcept {
   switch (status) {
     case store::ArithStatus::NotFound:
@@ -49,7 +49,6 @@ inline memcache::ReplyLine line_of(store::ArithStatus status) noexcept {
   }
 }
 
-/// Of touch.
 inline memcache::ReplyLine line_of(store::TouchStatus status) noexcept {
   switch (status) {
     case store::TouchStatus::Done:

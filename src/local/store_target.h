@@ -1,10 +1,10 @@
-// StoreTarget: makes the embedded store a target: memcached requests in, memcached replies out.
+// StoreTarget: the embedded store as a target for memcached requests.
 //
-// Everything is answered before send() returns, except values that are still coming and replies
-// that the sink pauses. The counters are this worker's own; the store is shared by all.
-// Source:    memcached protocol.txt; docs/protocols.md.
-// Errors:    the words of a plain memcached server.
-// Threads:   one worker.
+// It answers within send(), unless a value is still arriving or the sink pauses the reply.
+//
+// Source:  memcached protocol.txt; docs/protocols.md.
+// Errors:  The texts are those of a memcached server, not of its proxy.
+// Threads: One worker, which has its own counters. The store itself is shared by all workers.
 #pragma once
 
 #include <cstddef>
@@ -35,10 +35,11 @@ class FlashReads;
 struct StoreTargetOptions {
   bool is_flush_enabled = true;
   bool is_dump_enabled = true;
-  watch::Hub* watch = nullptr;        // Where events of items are reported; null: nowhere.
-  PrefixStats* prefixes = nullptr;    // Null: nothing is counted by prefix.
-  NearStores* near_stores = nullptr;  // What flush_all flushes too; null: nothing.
-  const StoreClock* clock = nullptr;  // For Redis clients; null: a clock that tests cannot move.
+  watch::Hub* watch = nullptr;        // Receives the events of items; may be null.
+  PrefixStats* prefixes = nullptr;    // Null disables counting by prefix.
+  NearStores* near_stores = nullptr;  // flush_all flushes these too; may be null.
+  const StoreClock* clock =
+      nullptr;  // For Redis clients; null selects a clock that tests cannot move.
 };
 
 class StoreTarget final : public call::Target {
@@ -49,15 +50,16 @@ class StoreTarget final : public call::Target {
   /// No call may be unanswered.
   ~StoreTarget() override;
 
-  /// The time that requests are served at; call when the worker's clock moves on by a second.
+  /// Sets the time at which requests are served. Call it whenever the clock's second changes.
   void set_now(base::Instant now) noexcept { now_ = now; }
   base::Instant now() const noexcept { return now_; }
 
   void send(call::Call& call, const memcache::Request& request) override;
 
-  /// Drops the item of `key` (decoded), because a value for it was refused before it got here.
+  /// Deletes the item of the decoded `key`, because a new value for it was refused before this
+  /// target.
   void forget(std::string_view key);
-  /// The same for a request that the parser refused as too large; counts it.
+  /// Does the same for a value that the parser refused as too large, and counts the refusal.
   void on_value_too_large(std::string_view key);
 
   const StoreCommandStats& stats() const noexcept { return stats_; }
@@ -66,7 +68,7 @@ class StoreTarget final : public call::Target {
   /// The worker's reader for the flash tier, which its near caches use too. It is null without one.
   FlashReads* flash_reads() const noexcept { return flash_reads_; }
   void set_flash_reads(FlashReads* reads) noexcept { flash_reads_ = reads; }
-  /// Gives memory of finished transfers back; call about once a second.
+  /// Frees the memory of finished transfers. Call it about once a second.
   void trim() noexcept;
 
  private:
@@ -86,7 +88,7 @@ class StoreTarget final : public call::Target {
   void on_dump(call::Call& call, const memcache::Request& request);
   void forget_dump(StoreDump& dump);
 
-  /// Whether somebody looks at each command.
+  /// Returns whether `watch` or `stats detail` needs to see each command.
   bool is_observed() const noexcept {
     return events_.wants(watch::Stream::Fetchers) ||
            (options_.prefixes != nullptr && options_.prefixes->is_on());
@@ -151,7 +153,7 @@ class StoreTarget final : public call::Target {
   StoreTargetOptions options_;
   FlashReads* flash_reads_ = nullptr;
   StoreEvents events_;
-  std::vector<std::unique_ptr<StoreDump>> dumps_;  // On their way.
+  std::vector<std::unique_ptr<StoreDump>> dumps_;  // Those in progress.
   base::Instant now_{1};
   StoreCommandStats stats_;
   base::SlabPool deliveries_;

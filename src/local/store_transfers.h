@@ -1,13 +1,14 @@
-// Replies and values of the embedded store that take more than one step.
+// The embedded store's replies and values that are transferred in several parts.
 //
-// Delivery: the reply to a retrieval that has a large value in it, or was paused.
+// A Delivery is the reply to a retrieval that contains a large value or was paused:
 //
 //   Value --last piece, rest--> Keys --next key is large--> Value
 //                                |  \--no key left---------> done
 //
-// Upload: a value that comes in parts. Both live in pools of their StoreTarget until the call is
-// answered.
-// Threads: the worker of the target.
+// An Upload is a value that arrives in parts.
+//
+// Lifetime: Both live in slab pools of their StoreTarget until the call is answered.
+// Threads:  The target's worker.
 #pragma once
 
 #include <array>
@@ -26,7 +27,7 @@ namespace kvferry::local {
 
 class StoreTarget;
 
-/// A retrieval (or an mg) on its way.
+/// The progress of a retrieval or an mg.
 struct Retrieval {
   memcache::KeyWalker keys{std::string_view{}};  // Those still to be looked up.
   bool is_meta = false;                          // One value, no END.
@@ -34,7 +35,7 @@ struct Retrieval {
   bool is_touch = false;
   base::Instant exptime{};
   bool has_hit = false;
-  bool has_begun = false;  // A part of the reply is out.
+  bool has_begun = false;  // A part of the reply has been delivered.
 };
 
 class Delivery final : public call::ReplySource {
@@ -45,9 +46,9 @@ class Delivery final : public call::ReplySource {
   void resume(call::Call& call) override;
   void discard(call::Call& call) override;
 
-  /// Takes what is needed of a large value while its shard is locked.
+  /// Copies or references the pieces of a large value. Its shard must be locked.
   void take_value(const store::ItemView& item) noexcept;
-  /// Keeps the keys that are left, which die with the request.
+  /// Copies the remaining keys, because the request's bytes do not outlive send().
   void keep_keys();
 
  private:
@@ -64,12 +65,12 @@ class Delivery final : public call::ReplySource {
   std::array<char, store::kInlineBytesMax> rest_;
 };
 
-/// What a storage command wants, and how its answer looks.
+/// The parameters of a storage command, and the form of its reply.
 struct StorageOrder {
   store::StoreOptions options;
   bool is_meta = false;
-  std::string_view key;       // Decoded; the caller's.
-  memcache::MetaFlags flags;  // Of ms.
+  std::string_view key;       // Decoded; the caller owns the bytes.
+  memcache::MetaFlags flags;  // Only for ms.
 };
 
 class Upload final : public call::BodySink {
@@ -89,10 +90,10 @@ class Upload final : public call::BodySink {
   StorageOrder order_;
   std::uint64_t value_bytes_;
   std::uint64_t missing_bytes_;
-  std::size_t end_bytes_ = 0;  // Of the "\r\n" behind the value.
+  std::size_t end_bytes_ = 0;  // Received bytes of the "\r\n" after the value.
   bool is_end_good_ = true;
   bool has_memory_ = true;
-  store::PendingValue pending_;  // Of a value that is not small.
+  store::PendingValue pending_;  // Only for a value that is not small.
   std::array<char, memcache::kKeyBytesMax> key_text_;
   std::array<char, memcache::kOpaqueTokenBytesMax> opaque_text_;
   std::array<char, store::kInlineBytesMax> small_;

@@ -1,7 +1,8 @@
 // KeyEffect: refines memcache::effect_of() for routes that cache or share replies. They must also
 // know whether a cached item can answer a read.
 //
-// Source:  memcached protocol.txt. Threads: pure functions.
+// Source:  memcached protocol.txt.
+// Threads: Any.
 #pragma once
 
 #include <array>
@@ -16,24 +17,24 @@
 namespace kvferry::request {
 
 enum class KeyEffect : std::uint8_t {
-  Reads,    // Asks for nothing but value, client flags, size and CAS unique.
-  Looks,    // Changes nothing, but asks for what only the backend knows: times, hits, me.
-  Changes,  // May change the item, its exptime or its marks; also what we do not understand.
+  Reads,    // Requests only the value, client flags, size or CAS value.
+  Looks,    // Changes nothing, but needs the backend's metadata: times, hits, `me`.
+  Changes,  // May change the item, its expiry or its marks. Unknown requests count too.
 };
 
-/// `flags` are those of the request, when it is an mg.
+/// For an mg, `flags` must be the request's parsed flags.
 KeyEffect key_effect_of(const memcache::Request& request,
                         const memcache::MetaFlags& flags) noexcept;
-/// Reads the flags where it needs them.
+/// This overload parses the flags itself if it needs them.
 KeyEffect key_effect_of(const memcache::Request& request) noexcept;
 
-/// Whether the request, of either protocol, may change something.
+/// Returns whether the request, of either protocol, may change data.
 bool may_change(const RouteRequest& request) noexcept;
 
 using KeyBuffer = std::array<char, memcache::kDecodedKeyBytesMax>;
 
-/// The key as backends store it: decoded into `buffer` when it came in base64, so that a write
-/// finds what was read under the other form. One that cannot be decoded is given as it is.
+/// Returns the key as backends store it. A base64 key is decoded into `buffer`, so that both forms
+/// name the same item. A key that cannot be decoded is returned unchanged.
 std::string_view plain_key(const memcache::Request& request, KeyBuffer& buffer) noexcept;
 
 }  // namespace kvferry::request

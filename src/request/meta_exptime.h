@@ -1,8 +1,8 @@
-// Exptimes of meta commands. Their flags are carried out in the order in which they stand: of N and
-// T the last one holds, and t shows what holds where it stands.
+// The expiry times of meta commands. Flags take effect from left to right: the later of N and T
+// wins, and t reports the expiry time that is in effect at its position.
 //
-// Lifetime:  values; flags outlive them.
-// Threads:   any.
+// Lifetime: The flags must outlive a ShownExptime.
+// Threads:  Any.
 #pragma once
 
 #include <algorithm>
@@ -12,24 +12,24 @@
 
 namespace kvferry::request {
 
-/// Whether flag `letter` stands before `other` in the request.
+/// Returns whether flag `letter` precedes `other` in the request.
 inline bool is_before(const memcache::MetaFlags& flags, char letter, char other) {
   const auto letters = flags.letters();
   return std::find(letters.begin(), letters.end(), letter) <
          std::find(letters.begin(), letters.end(), other);
 }
 
-/// The exptime of an item that flag N makes: flags count in their order, so T may follow.
+/// Returns the expiry time of an item that flag N creates. A later T overrides that of N.
 inline base::Instant exptime_of_new(const memcache::MetaFlags& flags, base::Instant now,
                                     base::WallOffset offset) {
   const bool is_touched = flags.has('T') && is_before(flags, 'N', 'T');
   return base::instant_of_exptime(is_touched ? flags.exptime : flags.vivify_exptime, now, offset);
 }
 
-/// The exptime that flag t shows in its place of the request.
+/// Tracks the expiry time that flag t reports. Call pass() for each flag, in order.
 class ShownExptime {
  public:
-  /// `before`: of an item that was there; a new one begins without.
+  /// `before` is the expiry time of an existing item. A new item starts without one.
   ShownExptime(const memcache::MetaFlags& flags, base::Instant now, base::WallOffset offset,
                base::Instant before, bool is_new)
       : flags_(flags),

@@ -1,4 +1,5 @@
-// The answer to a request for an item that does not exist, as a server without any items gives it.
+// The reply that an empty memcached server would give to each command, with storage commands
+// refused.
 //
 // Source: memcached protocol.txt; docs/routelib.md, "route_null".
 #pragma once
@@ -11,7 +12,7 @@
 namespace kvferry::request {
 
 struct NullAnswer {
-  std::string_view line;  // With its line end; empty for commands that ask for no item.
+  std::string_view line;  // Includes the line end. Empty for commands without a key.
   memcache::ReplyCode code = memcache::ReplyCode::None;
 };
 

@@ -1,7 +1,7 @@
-// Answers that routes give to clients of Redis themselves.
+// Replies that routes themselves send to Redis clients.
 //
-// Source:    redis-server 7.0: what it answers while it has no keys.
-// Threads:   pure functions.
+// Source:  The replies of an empty redis-server 7.0.
+// Threads: Any.
 #pragma once
 
 #include <string>
@@ -14,7 +14,7 @@ namespace kvferry::request {
 
 /// Error texts for the functions below.
 inline constexpr std::string_view kNoRedisError =
-    "ERR kvferry: what stands behind this route does not speak Redis";
+    "ERR kvferry: the target of this route does not support Redis commands";
 inline constexpr std::string_view kNoRedisRouteError = "ERR kvferry: no route for this request";
 inline constexpr std::string_view kApartError =
     "CROSSSLOT Keys in request don't hash to the same slot";
@@ -26,12 +26,11 @@ void answer_redis_error(call::Call& call, std::string_view text);
 void refuse_redis(call::Call& call, std::string_view text,
                   call::FailureKind kind = call::FailureKind::Rejected);
 
-/// Appends an error reply. A text whose first word is no code, such as WRONGTYPE, gets ERR in
-/// front.
+/// Appends an error reply. ERR is prepended unless the text starts with a code such as WRONGTYPE.
 void append_error_reply(std::string_view text, std::string& reply);
 
-/// Appends what a server without any keys would answer to a command that reads or removes; to one
-/// that stores a null, as if nothing had been stored.
+/// Appends an empty server's reply to a command that reads or deletes. A command that stores gets a
+/// null, as if nothing had been stored.
 void append_empty_answer(const RedisAsk& ask, std::string& reply);
 
 }  // namespace kvferry::request

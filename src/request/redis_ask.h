@@ -1,9 +1,10 @@
-// RedisAsk: what a Redis client asks of a route: one command, or a transaction.
+// RedisAsk: a view of either one Redis command or a transaction.
 //
-// To routes a transaction is one command, EXEC: it writes, and its key is the first one in it.
+// Routes treat a transaction as the single write command EXEC, whose key is the transaction's
+// first key.
 //
-// Lifetime:  what it points to is valid while it is being sent, like a redis::Request.
-// Threads:   values; one worker.
+// Lifetime: Like a redis::Request, it is valid only while it is being sent.
+// Threads:  One worker.
 #pragma once
 
 #include <cstdint>
@@ -16,26 +17,24 @@
 
 namespace kvferry::request {
 
-/// EXEC, as the command table has it; and PUBLISH.
 const redis::Command& exec_command() noexcept;
 const redis::Command& publish_command() noexcept;
 
-/// Whether a command may change what is stored. What the table does not have is taken for one that
-/// does, and so is a transaction.
+/// Returns whether a command may change data. Unknown commands and transactions count as writes.
 inline bool may_write(const redis::Command& command) noexcept {
   return !redis::is_always_read(command);
 }
 
-/// Who asks, and what the reply has to be in.
+/// The state of the client's connection that affects a command or its reply.
 struct RedisSession {
   resp::Version version = resp::Version::Two;
   std::uint32_t database = 0;
-  std::uint64_t client_id = 0;  // Of CLIENT ID; 0: not known.
+  std::uint64_t client_id = 0;  // As CLIENT ID reports it, or 0 if unknown.
 };
 
 struct RedisAsk {
   const redis::Request* request = nullptr;
-  const redis::Block* block = nullptr;  // One of the two.
+  const redis::Block* block = nullptr;  // Exactly one of the two is set.
 
   explicit RedisAsk(const redis::Request& asked) : request(&asked) {}
   explicit RedisAsk(const redis::Block& asked) : block(&asked) {}

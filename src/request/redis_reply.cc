@@ -17,7 +17,7 @@ namespace {
 constexpr std::string_view kCutReply =
     "-UNAVAIL kvferry: connection lost after the command was sent; it may have run\r\n";
 constexpr std::string_view kTooLargeReply =
-    "-OVERLOAD kvferry: the reply is larger than routes keep (64 MiB)\r\n";
+    "-OVERLOAD kvferry: the reply exceeds the 64 MiB limit of routes\r\n";
 constexpr std::string_view kFormatBytes = "txt:";
 
 /// What stands between the type and the end of the first line.

@@ -1,4 +1,4 @@
-// RedisType: what kind of reply of Redis it is, in either version of the protocol.
+// RedisType: the type of a Redis reply, in RESP2 or RESP3.
 //
 // Source:    the RESP2 and RESP3 specifications. The numbers are part of the Lua API (docs/lua.md).
 // Threads:   pure functions.
@@ -25,10 +25,10 @@ enum class RedisType : std::uint8_t {
   Set = 12,
 };
 
-/// The type of `reply`, which is whole; None when there are no bytes.
+/// Returns the type of the complete `reply`, or None if it is empty.
 RedisType type_of(std::string_view reply) noexcept;
 
-/// The text of a simple string or an error; empty for others.
+/// Returns the text of a simple string or an error, and an empty view for other types.
 std::string_view text_of_reply(std::string_view reply) noexcept;
 
 }  // namespace kvferry::request

@@ -1,13 +1,13 @@
-// RouteCommand: a command of Redis, or a transaction, as a route holds it: read in parts, edited,
-// sent on any number of times.
+// RouteCommand: a Redis command or transaction that a route can inspect, edit and send repeatedly.
 //
-// It begins as views of the client's bytes (borrow) and copies them when it must outlive them
-// (keep). An edit composes it anew. A transaction cannot be edited; its words are EXEC alone.
+// It starts as views of the client's bytes (borrow), and copies them when it must outlive them
+// (keep). An edit encodes it again. The words of a transaction are just EXEC, and only its keys
+// can be renamed.
 //
-// Source:    docs/lua.md, "Requests of Redis".
-// Units:     words count from 0, the name of the command being 0; keys from 0.
-// Lifetime:  views it returns die with the next edit, keep(), or reset().
-// Threads:   values; one worker.
+// Source:   docs/lua.md, "Requests of Redis".
+// Units:    Words and keys are numbered from 0. Word 0 is the command's name.
+// Lifetime: The views that it returns are valid until the next edit, keep() or reset().
+// Threads:  One worker.
 #pragma once
 
 #include <cstddef>
@@ -24,11 +24,11 @@
 
 namespace kvferry::request {
 
-/// Buffers that have grown beyond this are given back by reset(); smaller ones are used again.
+/// reset() frees buffers that have grown beyond this, and reuses smaller ones.
 inline constexpr std::size_t kCommandBytesKept = std::size_t{4} * 1024;
-/// And so is room for more words than this.
+/// The same limit for lists of words.
 inline constexpr std::size_t kCommandWordsKept = 64;
-/// What an edit may make: no server takes more in one word.
+/// The maximum size of an edited command. No server accepts a longer argument.
 inline constexpr std::size_t kCommandBytesMax = std::size_t{512} << 20;
 
 class RouteCommand {
@@ -39,50 +39,45 @@ class RouteCommand {
   RouteCommand(const RouteCommand&) = delete;
   RouteCommand& operator=(const RouteCommand&) = delete;
 
-  // Making.
-
-  /// Shows what a client asks, whose views stay valid until keep() or reset().
+  /// Copies nothing, so the request's bytes must stay valid until keep() or reset().
   void borrow(const RedisAsk& ask);
-  /// Becomes the command of `words`, of which there is at least one. They may be views of this.
+  /// Becomes the command of `words`, which must not be empty and may be views of this command.
   void assign(Words words, const RedisSession& session);
-  /// Copies what is borrowed, so that the client's bytes may go.
+  /// Copies the borrowed bytes.
   void keep();
   void reset();
   bool is_empty() const noexcept { return !request_ && !block_; }
 
-  // Reading.
-
   const redis::Command& command() const { return ask().command(); }
   bool is_block() const noexcept { return block_.has_value(); }
-  /// The name of the command; of one that the table does not have as the client wrote it.
+  /// Returns the name from the command table, or the client's spelling for an unknown command.
   std::string_view name() const;
-  /// What SET, APPEND and the like are to store; null data: it is none of these.
+  /// Returns the value that SET, APPEND and similar commands store. For others its data() is null.
   std::string_view value() const;
   Words words() const;
   std::size_t key_count() const { return find_keys().size(); }
-  /// Empty when there are not so many.
+  /// Returns an empty view if there is no such key.
   std::string_view key(std::size_t number = 0) const;
-  /// Which word it is; 0 when there are not so many.
+  /// Returns the key's index among the words, or 0 if there is no such key.
   std::size_t key_word(std::size_t number) const;
-  /// The commands of a transaction; none otherwise.
+  /// Returns the commands of a transaction, and none for a single command.
   std::span<const redis::QueuedCommand> queued() const {
     return block_ ? block_->commands : std::span<const redis::QueuedCommand>();
   }
-  /// Makes `out` the command `number` of the transaction, as views of it.
+  /// Makes `out` a view of the transaction's command `number`.
   void show_queued(std::size_t number, RouteCommand& out) const;
 
-  // Editing. False, and nothing has changed: it is a transaction, or would be too large.
+  // An edit returns false, and changes nothing, if it is impossible or the result is too large.
 
-  /// Puts `words` in the place of `removed` words from `at` on. They may be views of this.
+  /// Replaces `removed` words from `at` on with `words`, which may be views of this command. It
+  /// fails for a transaction.
   bool splice(std::size_t at, std::size_t removed, Words words);
-  /// Keys that begin with `from` begin with `to` then, those of a transaction too.
+  /// Replaces the key prefix `from` with `to`, in a transaction too.
   bool rename_keys(std::string_view from, std::string_view to);
 
-  // Sending.
-
-  /// Whose request it is from now on.
+  /// Sets the RESP version, database and client with which the command is sent.
   void set_session(const RedisSession& session);
-  /// Valid as long as this is not changed.
+  /// The result is valid until this command changes.
   // NOLINTNEXTLINE(bugprone-unchecked-optional-access): it has one of the two
   RedisAsk ask() const { return block_ ? RedisAsk(*block_) : RedisAsk(*request_); }
 
@@ -97,10 +92,10 @@ class RouteCommand {
   std::string bytes_;
   std::vector<std::string_view> words_;
   std::vector<redis::QueuedCommand> queued_;
-  // Of an edit, before and after it.
+  // Scratch in which an edit builds its result.
   std::string next_bytes_;
   std::vector<std::string_view> next_words_;
-  std::string names_;  // Keys under other names.
+  std::string names_;  // Renamed keys.
   mutable redis::KeyPlaces keys_;
   mutable std::string first_key_;  // Of a transaction.
   mutable bool has_keys_ = false;

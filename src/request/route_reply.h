@@ -1,8 +1,8 @@
-// RouteReply: one answer as a route holds it: received, read in parts, edited a little, passed on.
+// RouteReply: one reply that a route has received, and can inspect, edit slightly and forward.
 //
-// Lifetime:  views it returns die with keep(), an edit, or reset().
-// Source:    docs/lua.md, "Responses"; memcached protocol.txt.
-// Threads:   values; one worker.
+// Source:   docs/lua.md, "Responses"; memcached protocol.txt.
+// Lifetime: The views that it returns are valid until keep(), an edit or reset().
+// Threads:  One worker.
 #pragma once
 
 #include <cstddef>
@@ -18,13 +18,13 @@
 
 namespace kvferry::request {
 
-/// A buffer that has grown beyond this is given back by reset(); smaller ones are used again.
+/// reset() frees a buffer that has grown beyond this, and reuses smaller ones.
 inline constexpr std::size_t kReplyBytesKept = std::size_t{4} * 1024;
 
-/// Of a reply of Redis that comes in parts more is not kept: it becomes an error.
+/// A Redis reply that arrives in parts and grows beyond this becomes an error.
 inline constexpr std::size_t kRedisReplyBytesMax = std::size_t{64} << 20;
 
-/// How good an answer is, as waiting counts it. The numbers are part of the Lua API.
+/// The quality of a reply, which a route can wait for. The numbers are part of the Lua API.
 enum class ResultClass : std::uint8_t {
   None = 0,
   Good = 8,  // A definite answer.
@@ -49,7 +49,7 @@ enum class AnswerCode : std::uint8_t {
   ClientError = 22,
   ServerError = 23,
 };
-/// Kinds of answers as log lines number them.
+/// The reply types as log lines number them.
 enum class AnswerType : std::uint8_t {
   None = 0,
   Get = 100,
@@ -72,26 +72,25 @@ class RouteReply {
   /// Takes the next part. A whole reply in one part is borrowed until keep(); others are copied.
   /// Failures leave no bytes.
   void take(const call::ReplyPart& part);
-  /// The same of the reply to `command` of Redis. Failures are error lines there.
+  /// The same for the reply to a Redis `command`. A failure keeps its error line.
   void take(const call::ReplyPart& part, const redis::Command& command);
   /// Becomes the Redis error `line`, which reports `failure`. The line has its type byte and end.
   void refuse(std::string_view line, call::Failure failure);
-  /// Makes a reply from a line (with "\r\n") and a value (with its line end, or empty) that a
-  /// script has composed. False, and nothing has changed, when the line is no answer to a routed
-  /// request, when the value is not the one that the line announces, or for VALUE, which scripts
-  /// cannot compose. Neither text may be a view of this reply.
+  /// Becomes a reply that a script has composed from a line (with "\r\n") and a value (with its
+  /// line end, or empty). Neither may be a view of this reply. Returns false, and changes nothing,
+  /// if the line is not a reply to a routed request, announces a different value, or is a VALUE
+  /// line.
   bool assign(std::string_view line, std::string_view value);
-  /// Makes the reply that stands for "nobody answered": status error, code 23, no bytes. A call
-  /// that failed before is one as well.
+  /// Becomes the reply for a call that got none: status error, code 23 and no bytes.
   void fail(call::Failure failure = call::outcome_unknown(call::FailureKind::Closed));
   void keep();
-  /// Becomes another reply with a copy of its bytes.
+  /// Becomes a copy of `other` that owns its bytes.
   void copy_from(const RouteReply& other);
   void reset();
-  /// Frees the bytes now; afterwards it is no usable result.
+  /// Frees the bytes at once. The reply is unusable afterwards.
   void close();
 
-  /// Nothing was taken, assigned or reported as failed, or not all of it yet.
+  /// Returns true until a complete reply has been taken, assigned or marked as failed.
   bool is_empty() const { return !is_complete_; }
   bool is_complete() const;
   bool is_closed() const;
@@ -99,34 +98,34 @@ class RouteReply {
   /// Set when kvferry made this reply in place of one from a backend.
   call::Failure failure() const { return failure_; }
   memcache::ReplyCode wire_code() const;
-  /// False for error lines, failures, texts of scripts and words that are no answer.
+  /// Returns false for error lines, failures, a script's own text and unknown reply words.
   bool is_ok() const;
   bool is_hit() const;
   AnswerCode code() const;
   AnswerType type() const;
   ResultClass natural_class() const;
-  /// It is of Redis: bytes() are in the version of the protocol that the request was in.
+  /// The bytes() of a Redis reply are in the RESP version of its request.
   bool is_redis() const { return is_redis_; }
   std::size_t value_bytes() const;
   /// The value without its line end.
   std::string_view value() const;
   std::string_view value_with_end() const;
   bool has_value() const;
-  /// Meta: what follows the code, and the length of VA; empty when there is nothing, and for other
-  /// answers.
+  /// Returns the part of a meta reply's line after the code and, for VA, the length. It is empty
+  /// for other replies.
   std::string_view meta_line() const;
   bool is_meta() const;
   FlagToken find_flag(char letter) const;
-  /// Meta: all flags, as they stand on the line; empty when there are none.
+  /// Returns all flags of a meta reply as they appear on the line.
   std::string_view flags_text() const;
-  /// Overwrites flag and text with blanks; false when absent or not meta.
+  /// Overwrites a flag and its argument with spaces. Returns false if there is no such meta flag.
   bool blank_flag(char letter);
-  /// All bytes; empty after a failure.
+  /// A failure of a memcached request has no bytes.
   std::string_view bytes() const;
 
-  /// From dispatch to arrival; 0 for the local cache.
+  /// The time from dispatch to arrival. It is 0 for the local cache.
   base::Micros elapsed{};
-  /// For log lines; null: nobody with a name there.
+  /// The backend's name for log lines, or null if it has none.
   const call::Answerer* answerer = nullptr;
 
  private:
@@ -135,16 +134,16 @@ class RouteReply {
   void classify_redis(const redis::Command& command);
   void find_redis_value();
   void classify_other_word(std::string_view line_text);
-  /// Finds what a meta line says, and the value behind a VALUE or VA line.
+  /// Locates the flags of a meta line, and the value after a VALUE or VA line.
   void find_parts(std::string_view line_text, std::size_t line_bytes);
   void forget_parts();
-  /// Where flag `letter` begins in the bytes; npos when there is none.
+  /// Returns the offset of flag `letter` in the bytes, or npos.
   std::size_t find_flag_token(char letter, std::string_view& token) const;
 
-  std::string_view bytes_;  // Of own_bytes_ when is_own_.
+  std::string_view bytes_;  // A view of own_bytes_ if is_own_.
   std::size_t value_at_ = 0;
   std::size_t value_bytes_ = 0;
-  std::uint32_t meta_at_ = 0;  // What meta_line() shows lies from here on in the bytes.
+  std::uint32_t meta_at_ = 0;  // The offset of meta_line() in the bytes.
   std::uint32_t meta_bytes_ = 0;
   bool is_own_ = false;
   bool is_complete_ = false;

@@ -244,7 +244,7 @@ def test_the_embedded_store_has_one_database(run):
     client = started.client()
     assert client.value("SET", "k", "1") == b"OK"
     assert client.value("SELECT", 1) == b"OK"
-    assert client.command("GET", "k") == b"-ERR kvferry: the embedded store has database 0 alone\r\n"
+    assert client.command("GET", "k") == b"-ERR kvferry: the embedded store has only database 0\r\n"
     assert client.command("PING") == b"+OK\r\n"
 
 

@@ -91,7 +91,7 @@ def test_what_cannot_be_divided(by_prefix, redis_wire):
     assert client.value("SINTER", "a:1", "a:2") == [b"m"]
     assert client.command("SINTER", "a:1", "b:1") == b"-CROSSSLOT Keys in request don't hash to the same slot\r\n"
     assert client.command("RENAME", "a:1", "b:2").startswith(b"-CROSSSLOT ")
-    assert client.command("SCAN", "0") == b"-ERR kvferry: a cursor goes through one pool, and this listener has several\r\n"
+    assert client.command("SCAN", "0") == b"-ERR kvferry: cannot scan across pools; use a listener that has only one pool\r\n"
     client.expect_in_step()
 
 

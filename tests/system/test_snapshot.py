@@ -156,8 +156,8 @@ def test_what_cannot_be_read_is_refused_or_left_out(damage, message, kvferry, wi
 
 
 def test_places_that_cannot_be_used_are_refused_at_the_start(tmp_path):
-    assert "cannot be made: No such file or directory" in refused(config(tmp_path / "none" / "s"), tmp_path)
-    assert "is no plain file" in refused(config(tmp_path), tmp_path)
+    assert "cannot be created: No such file or directory" in refused(config(tmp_path / "none" / "s"), tmp_path)
+    assert "is not a regular file" in refused(config(tmp_path), tmp_path)
     if os.geteuid() != 0:
         folder = tmp_path / "locked"
         folder.mkdir(mode=0o500)

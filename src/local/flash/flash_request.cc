@@ -132,7 +132,8 @@ bool FlashRequest::lacks_room() {
   if (!is_redis()) {
     request::KeyBuffer buffer;
     return memcache::has_value(held_.memcache().command) &&
-           must_wait_for(request::plain_key(held_.memcache(), buffer), held_.memcache().value_bytes);
+           must_wait_for(request::plain_key(held_.memcache(), buffer),
+                         held_.memcache().value_bytes);
   }
   const request::RedisAsk ask = held_.redis();
   const std::span<const std::string_view> keys = context_.keys.growing(ask);
@@ -360,11 +361,11 @@ void FlashRequest::abort() {
   }
   constexpr call::FailureKind kKind = call::FailureKind::Draining;
   if (is_redis()) {
-    request::refuse_redis(call, "ERR kvferry: the server is ending; the command has not run",
+    request::refuse_redis(call, "ERR kvferry: the server is shutting down; the command did not run",
                           kKind);
     return;
   }
-  call.sink->on_reply(call, {.bytes = "SERVER_ERROR the server is ending\r\n",
+  call.sink->on_reply(call, {.bytes = "SERVER_ERROR the server is shutting down\r\n",
                              .code = progress_.has_begun ? memcache::ReplyCode::Value
                                                          : memcache::ReplyCode::ServerError,
                              .is_first = !progress_.has_begun,

@@ -86,7 +86,7 @@ TEST_F(SnapshotFileTest, TakesThePlaceOfTheOldOneOnlyWhenItIsWhole) {
     EXPECT_EQ(written.error().text(),
               "snapshot " + path() + ".new" +
                   (stop == SnapshotStop::TimeIsOver ? ": writing took longer than snapshot_timeout"
-                                                    : ": a signal came while writing"));
+                                                    : ": interrupted by a signal while writing"));
     EXPECT_EQ(bytes_of("snap"), old);
     EXPECT_FALSE(exists("snap.new"));
   }
@@ -119,8 +119,8 @@ TEST_F(SnapshotFileTest, WhatDoesNotFitIsNamedAndLeft) {
   EXPECT_TRUE(exists("snap"));
   fs::remove(path());
   fs::create_directory(path());
-  EXPECT_EQ(refusal(), "snapshot " + path() + ": is no plain file");
-  EXPECT_EQ(check_snapshot_place(path()).error().text(), "snapshot " + path() + ": is a folder");
+  EXPECT_EQ(refusal(), "snapshot " + path() + ": is not a regular file");
+  EXPECT_EQ(check_snapshot_place(path()).error().text(), "snapshot " + path() + ": is a directory");
 }
 
 TEST_F(SnapshotFileTest, PlacesWithoutAFolderAreRefused) {
