@@ -26,8 +26,9 @@ using redis::ReplyMatch;
 
 bool are_alike(ReplyMatch match, std::string_view left, std::string_view right);
 
-/// Makes of the arrays `replies` one whose elements each stand in at least `votes` of them, at the
-/// same place. False when there is no such, or they are no arrays of one length.
+/// Writes to `out` an array in which each element is the one that at least `votes` of `replies`
+/// have at that index. Returns false if an index has no such element, or if the replies are not
+/// arrays of equal length.
 bool reconcile_elements(std::span<const std::string_view> replies, std::size_t votes,
                         std::string& out);
 

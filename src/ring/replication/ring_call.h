@@ -1,15 +1,15 @@
-// RingCall: one request, sent to several copies of its keys: what Quorum decides, done.
+// RingCall sends one request to the replicas of its keys, and carries out Quorum's decisions.
 //
-//                       +--> Call --> own store
-//   parent --> RingCall +--> Call --> peer          each reply is kept until the quorum is decided;
-//                       +--> Call --> peer          then one of them answers the parent
+//                       +--> Call --> local store
+//   parent --> RingCall +--> Call --> peer          Replies are kept until the quorum is decided.
+//                       +--> Call --> peer          One of them then answers the parent.
 //
-// While all say the same, a Unanimity stands in for the Quorum.
-// A read that one copy answers is passed on while it comes, so it may have any size.
+// While all replies are equal, the cheaper Unanimity replaces the Quorum. A read that needs only
+// one replica streams its reply, which may therefore have any size.
 //
-// Lifetime:  belongs to its home, which uses it again. It lives until all who were asked have
-//            answered, which may be long after its parent was.
-// Threads:   one worker.
+// Lifetime: the home owns and reuses the object. It is busy until every replica that was asked has
+// replied or failed, which may be long after the parent was answered.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -33,18 +33,18 @@ namespace kvferry::ring {
 
 class RingCall;
 
-/// Most bytes of a reply that is compared with others; beyond, it counts as an error.
+/// The largest reply that can be compared. A larger one counts as an error.
 inline constexpr std::size_t kRingReplyBytesMax = std::size_t{64} << 20;
 
-/// Whoever lends what ring calls need, and takes them back.
+/// The owner of RingCalls, which supplies their resources and takes them back.
 class RingCallHome {
  public:
   virtual call::CallPool& calls() = 0;
   virtual RingNodes& nodes() = 0;
   virtual PendingReads& pending_reads() = 0;
   virtual const ScanCursors& scan_cursors() const = 0;
-  /// `call` has asked everybody, and everybody has answered. `quorum` tells what has happened;
-  /// null: all have said the same. It is not used again before this returns.
+  /// Reports that all of the call's replicas have replied or failed. `quorum` has the outcome, and
+  /// is null if all replies were equal. The call must not be reused before this returns.
   virtual void on_over(RingCall& call, const Quorum* quorum) = 0;
 
  protected:
@@ -56,8 +56,7 @@ class RingCall final : public call::Relay {
  public:
   explicit RingCall(RingCallHome& home) : home_(home) {}
 
-  /// Sends `request`, which is complete, to those of `replicas` that `terms` ask for, and answers
-  /// `parent`.
+  /// Sends the complete `request` to the `replicas` that `terms` require, and answers `parent`.
   void start(call::Call& parent, const redis::Request& request, const Quorum::Terms& terms,
              std::span<const Replica> replicas);
   void start(call::Call& parent, const memcache::Request& request, const Quorum::Terms& terms,
@@ -68,15 +67,15 @@ class RingCall final : public call::Relay {
   void prefetch(const call::Call& call) const override;
 
  private:
-  /// What is needed when copies do not simply agree.
+  /// The state that is needed only when the replicas are not unanimous.
   struct Ballot {
     Quorum quorum;
     std::vector<Replica> replicas;
-    std::vector<std::string> replies;     // Beside replicas.
-    std::vector<call::Failure> failures;  // Beside replicas.
+    std::vector<std::string> replies;     // Parallel to `replicas`.
+    std::vector<call::Failure> failures;  // Parallel to `replicas`.
   };
 
-  /// The rest of start(): `request` is as servers get it.
+  /// Continues start(), with `request` in the form that the stores receive.
   template <typename Request>
   void begin(call::Call& parent, const Request& request, const Quorum::Terms& terms,
              std::span<const Replica> replicas);
@@ -102,17 +101,17 @@ class RingCall final : public call::Relay {
   RingCallHome& home_;
   call::Call* parent_ = nullptr;  // Null once it was answered.
   bool holds_request_ = false;
-  bool is_unanimous_ = false;  // Else the ballot is open.
-  bool is_redis_ = true;       // What the parent has asked was a request of Redis.
-  bool is_single_ = false;     // One copy answers: a read at DC_ONE.
-  bool is_asking_ = false;     // Requests are being sent; what comes back at once waits for that.
+  bool is_unanimous_ = false;  // If false, ballot_ is in use.
+  bool is_redis_ = true;       // The parent's request is a Redis request.
+  bool is_single_ = false;     // One replica answers, as in a read at DC_ONE.
+  bool is_asking_ = false;     // Requests are being sent, so immediate replies are deferred.
   Unanimity unanimity_;
   // A reply that agrees reads only the members above, which a link prefetches.
-  call::Origin origin_;  // Of the parent, for replicas that are asked after it was answered.
+  call::Origin origin_;  // The parent's, for replicas that are asked after it was answered.
   RequestSpan span_;
-  // Both lie apart, and are made at their first use: most requests need neither.
+  // These two are allocated on first use, because most requests need neither.
   std::unique_ptr<Ballot> ballot_;
-  std::unique_ptr<request::RouteRequest> request_;  // For those who are asked later.
+  std::unique_ptr<request::RouteRequest> request_;  // A copy, for replicas that are asked later.
   PendingReads::Ticket ticket_;  // Registered while this is a read that may fail over.
   /// Calls to replicas, except those that are known not to have been sent.
   std::uint32_t calls_that_may_run_ = 0;

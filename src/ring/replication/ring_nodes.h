@@ -1,8 +1,7 @@
-// RingNodes: what a coordinator needs of the nodes: whether they can be asked, and a target for
-// each.
+// RingNodes gives a coordinator the availability of each node, and a target that reaches it.
 //
-//   own node     its store: a pool of one server, or the embedded store
-//   peers        connections to other nodes; they know both forms of a request
+// This node's target is its store, which is a pool or the embedded store. A peer's target is the
+// connections to that peer, which carry both direct and forwarded requests.
 //
 // Threads:   one worker.
 #pragma once
@@ -18,8 +17,8 @@ namespace kvferry::ring {
 
 class RingNodes {
  public:
-  /// Of each node, by its number in the ring, why it cannot be asked for a write, or for a read,
-  /// now; or None. Of the own node also what its state forbids (Refused).
+  /// Returns, by node index, why each node cannot take a write (or a read) now, or None. This
+  /// node's entry is Refused if its state forbids the request.
   virtual std::span<const Failure> failures(bool is_write) const = 0;
 
   /// Returns the target for the store of `node` or, with `is_forward`, for writes that the node
@@ -27,9 +26,9 @@ class RingNodes {
   /// sets ReplyPart::failure when no store has replied (ring/replication/failure.h).
   virtual call::Target& target(std::uint32_t node, bool is_forward) = 0;
 
-  /// Whether on_decided() is to hear even of requests on which all copies agree.
+  /// Whether on_decided() should also be called for requests on which all replicas agree.
   virtual bool wants_each_decision() const { return false; }
-  /// All who were asked for a request have answered or failed.
+  /// Reports that all replicas of a request have replied or failed.
   virtual void on_decided(const Decision& /*decision*/) {}
 
  protected:

@@ -1,7 +1,7 @@
-// RingView: the ring as one of its nodes sees it: which copies of a key it turns to first.
+// RingView lists the replicas of a key in the order in which one node prefers them.
 //
-// Lifetime:  holds its ring.
-// Threads:   constant once made.
+// Lifetime: the view shares ownership of its ring.
+// Threads: any; the object is immutable.
 #pragma once
 
 #include <cstdint>
@@ -17,17 +17,17 @@ namespace kvferry::ring {
 
 class RingView {
  public:
-  /// `self` is one of ring->nodes().
+  /// `self` is an index into ring->nodes().
   RingView(std::shared_ptr<const Ring> ring, std::uint32_t self);
 
   const Ring& ring() const noexcept { return *ring_; }
   std::uint32_t self() const noexcept { return self_; }
 
-  /// The copies of the keys of `group`, in the order that Quorum::begin() wants. `failures` says of
-  /// each node why it cannot be asked, or None. `replicas` is replaced.
+  /// Replaces `replicas` with those of `group`, in the order that Quorum::begin() requires.
+  /// `failures` gives, for each node, why it is unavailable, or None.
   void list_replicas(std::uint32_t group, std::span<const Failure> failures,
                      std::vector<Replica>& replicas) const;
-  /// Every node, this one first, as if all were of one datacenter: for requests that go to all.
+  /// Lists all nodes for a broadcast, with this node first, as if they were in one datacenter.
   void list_nodes(std::span<const Failure> failures, std::vector<Replica>& replicas) const;
 
  private:
