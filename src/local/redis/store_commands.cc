@@ -254,7 +254,7 @@ void StoreCommands::write_error(Request& request, store::EditStatus status) {
     case store::EditStatus::Done:
       break;
     case store::EditStatus::Changed:
-      request.reply.error("ERR kvferry: the key is being changed by too many others");
+      request.reply.error("ERR kvferry: too many concurrent writes to this key; try again");
       request.outcome = Outcome::Refused;
       break;
     case store::EditStatus::TooLarge:

@@ -21,7 +21,7 @@ constexpr std::uint64_t kFlagEncrypted = 1;
 
 /// In the order of FrameError.
 constexpr std::array<std::string_view, 7> kErrors = {
-    "64 KiB have come without a frame",      "what follows an encrypted frame is not a frame",
+    "no frame was found within 64 KiB",      "unexpected bytes follow an encrypted frame",
     "a field of the header is not a number", "a number in the header is too large",
     "its flags are not supported",           "its data field is damaged",
     "the payload is larger than 4 GiB",

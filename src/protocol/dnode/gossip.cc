@@ -25,12 +25,12 @@ constexpr std::array<std::pair<NodeState, std::string_view>, 9> kStates = {{
 constexpr std::array<std::string_view, 8> kFaults = {
     "the payload is larger than 1 MiB",
     "there are more than 10000 records",
-    "it is not dc$rack$token,seconds,state,host",
-    "a datacenter or rack has no proper name",
-    "the token is not a number of 32 bits",
+    "a record is not dc$rack$token,seconds,state,host",
+    "a datacenter or rack name is invalid",
+    "the token is not a 32-bit number",
     "the time is not a number of seconds",
-    "the state is not known",
-    "the host has no proper name",
+    "the state is unknown",
+    "the host name is invalid",
 };
 static_assert(static_cast<std::size_t>(GossipFault::BadHost) + 1 == kFaults.size());
 

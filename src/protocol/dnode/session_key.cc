@@ -60,7 +60,7 @@ base::Result<SessionKey> make_session_key() {
   SessionKey key{};
   ERR_clear_error();
   if (RAND_bytes(key.data(), static_cast<int>(key.size())) != 1) {
-    return Error(ErrorCode::System, "there are no random bytes for a key: " + reason_text());
+    return Error(ErrorCode::System, "cannot generate a random session key: " + reason_text());
   }
   return key;
 }

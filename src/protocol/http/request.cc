@@ -29,7 +29,7 @@ constexpr std::array<ErrorInfo, 8> kErrors = {{
     {431, "the request head is larger than 8 KiB"},
     {413, "the request body is larger than 1 MiB"},
     {501, "Transfer-Encoding is not supported; send Content-Length"},
-    {505, "only HTTP/1.0 and HTTP/1.1 are spoken here"},
+    {505, "only HTTP/1.0 and HTTP/1.1 are supported"},
 }};
 static_assert(static_cast<std::size_t>(RequestError::VersionUnsupported) + 1 == kErrors.size());
 

@@ -71,10 +71,11 @@ base::Result<void> ResponseParser::on_line(std::string_view line) {
   }
   if (phase_ == Phase::ChunkEnd) {
     phase_ = Phase::ChunkSize;
-    return line.empty() ? base::Result<void>() : bad_response("a chunk is longer than it says");
+    return line.empty() ? base::Result<void>()
+                        : bad_response("a chunk is longer than its declared size");
   }
   if (!parse_unsigned(trim_blanks(take_until(line, ";")), 16, left_bytes_)) {
-    return bad_response("the size of a chunk is no number");
+    return bad_response("a chunk size is not a number");
   }
   phase_ = left_bytes_ == 0 ? Phase::Done : Phase::Chunk;
   return {};
@@ -106,7 +107,7 @@ base::Result<void> ResponseParser::on_field(std::string_view line) {
   const bool is_understood =
       is_length ? parse_unsigned(value, 10, left_bytes_) : equals_any_case(value, "chunked");
   if (!is_understood || body_phase_ != Phase::UntilEnd) {
-    return bad_response("the body has neither one length nor chunks");
+    return bad_response("Content-Length or Transfer-Encoding is invalid");
   }
   body_phase_ = is_length ? Phase::Sized : Phase::ChunkSize;
   return {};

@@ -21,7 +21,7 @@ int fail(const std::string& file, const std::string& why) {
 int main(int argc, char** argv) {
   const std::vector<std::string> args(argv, argv + argc);
   if (args.size() != 3) {
-    return fail("generate_table", " two arguments are needed: what is read, and what is written");
+    return fail("generate_table", " expected two arguments: commands.csv and the output file");
   }
   std::ifstream in(args[1], std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(in), {}};
