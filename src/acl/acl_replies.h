@@ -1,9 +1,8 @@
-// The replies to ACL of Redis, but for LOAD and SAVE, which need files.
+// answer_acl() runs the ACL subcommands, except LOAD and SAVE, which need files.
 //
-// Source:    redis-server 7.0, byte for byte, in both versions of the protocol. GETUSER tells of
-// what
-//            kvferry adds in a further field, where there is any.
-// Threads:   any.
+// Source:    The replies equal those of redis-server 7.0 in RESP2 and RESP3. GETUSER has one more
+//            field if the user has rules that only kvferry knows.
+// Threads:   Any thread may call it.
 #pragma once
 
 #include <span>
@@ -15,15 +14,15 @@
 
 namespace kvferry::acl {
 
-/// What a request about users is answered with.
+/// The context of an ACL request.
 struct AclDesk {
   UserRegistry& registry;
-  std::string_view asker;  // The user who asks.
+  std::string_view asker;  // The user who sent the request.
   base::SteadyTime now;
 };
 
-/// Answers "ACL word ...", whose name and count of arguments are good. Users are changed, but
-/// clients that are one which is gone now are for the caller.
+/// `args` must name an ACL subcommand and have the right arity. The caller must deal with the
+/// clients of a user that the request deletes.
 void answer_acl(std::span<const std::string_view> args, const AclDesk& desk,
                 resp::ReplyWriter& reply);
 

@@ -1,15 +1,13 @@
-// CommandRules: which commands may be run: "-@all +@read -keys +client|id +select|0".
+// CommandRules decides which commands a user may run, by rules such as "-@all +@read +client|id".
 //
-// Rules work one after the other: each adds or takes away a command, the subcommands of a
-// container, or all commands of a category. A command may also be allowed for one first argument
-// only ("+select|0"), as old ACL files have it.
+// Rules apply in order. Each allows or denies a command, a container's subcommands or a category. A
+// rule can also allow a command with one first argument only ("+select|0"), as old ACL files do.
 //
-// Commands that the table does not have are those that a server will learn: "+@all" allows them,
-// and so does their name when it has a dot in it, as those of modules have ("+json.get"). Where
-// more is known of them (extra_commands.h) their categories count too.
+// A command that the table lacks is allowed by "+@all", or by its name if that contains a dot, as
+// module commands do ("+json.get"). Its categories count too if they are known (extra_commands.h).
 //
-// Source:    redis-server 7.0: ACL SETUSER, and how ACL LIST sums rules up.
-// Threads:   plain values.
+// Source:    ACL SETUSER and ACL LIST of redis-server 7.0.
+// Threads:   It is a plain value.
 #pragma once
 
 #include <bitset>
@@ -25,7 +23,7 @@
 
 namespace kvferry::acl {
 
-/// Commands that rules can tell apart; the table has fewer.
+/// The command table must have fewer commands than this.
 inline constexpr std::size_t kCommandsMax = 1024;
 
 class CommandRules {
@@ -37,33 +35,31 @@ class CommandRules {
 
   void allow_all();
   void forbid_all() { *this = CommandRules(); }
-  /// `rule` begins with + or -. After an error nothing has changed.
+  /// `rule` must start with + or -. An error leaves the rules unchanged.
   RuleError apply(std::string_view rule);
 
-  /// Every command, later ones included.
+  /// Whether every command is allowed, including those that the table lacks.
   bool has_all() const noexcept { return has_all_; }
   bool has_none() const noexcept;
-  /// Whether `command` is among those that are allowed; `args` are those of the request, the name
-  /// first.
+  /// Whether `command` is allowed with `args`, which start with its name.
   bool has(const redis::Command& command, Args args) const noexcept;
   /// Whether a command that the table does not have is allowed by its own name.
   bool names_module_command(std::string_view name) const noexcept;
 
-  /// The rules, as few as needed: "-@all +@read +set". Not those that were given, but of the same
-  /// effect.
+  /// Appends a short list of rules with the same effect as those applied, such as "-@all +@read".
   void append_to(std::string& text) const;
 
   friend bool operator==(const CommandRules&, const CommandRules&) = default;
 
  private:
-  /// One of the first arguments with which a command is allowed that is not allowed by itself.
+  /// Allows an otherwise denied command when it has this first argument.
   struct FirstArgument {
     redis::CommandId command;
     std::string text;
     friend bool operator==(const FirstArgument&, const FirstArgument&) = default;
   };
   struct ModuleCommand {
-    std::string name;  // Small letters.
+    std::string name;  // Lower case.
     bool is_allowed;
     friend bool operator==(const ModuleCommand&, const ModuleCommand&) = default;
   };
@@ -81,10 +77,10 @@ class CommandRules {
   std::uint32_t best_category(std::uint32_t named) const noexcept;
   void append_differences(CommandRules said, std::string& text) const;
 
-  std::bitset<kCommandsMax> allowed_;  // By place in the command table.
-  bool allows_later_ = false;          // Commands that the table does not have, ...
-  std::uint32_t later_allowed_ = 0;    // ... those of these categories, ...
-  std::uint32_t later_forbidden_ = 0;  // ... and but for those.
+  std::bitset<kCommandsMax> allowed_;  // Indexed by CommandId.
+  bool allows_later_ = false;          // Default for commands that the table lacks.
+  std::uint32_t later_allowed_ = 0;    // Categories in which such commands are allowed.
+  std::uint32_t later_forbidden_ = 0;  // Categories in which they are denied.
   bool has_all_ = false;
   std::vector<FirstArgument> first_arguments_;
   std::vector<ModuleCommand> module_commands_;

@@ -1,7 +1,6 @@
-// Denial: what a user may not do, and how it is told.
+// Denial is the result of an ACL check. These pure functions give its texts.
 //
-// Source:    redis-server 7.0: errors that begin with NOPERM, ACL DRYRUN.
-// Threads:   plain values, pure functions.
+// Source:    The NOPERM errors and ACL DRYRUN of redis-server 7.0.
 #pragma once
 
 #include <cstdint>
@@ -11,22 +10,22 @@
 namespace kvferry::acl {
 
 struct Denial {
-  /// In the order in which they count when several sets of rules deny a request: the last one comes
-  /// nearest to allowing it.
+  /// If several selectors deny a request, the latest kind in this list is reported, because that
+  /// selector came closest to allowing it.
   enum class Kind : std::uint8_t { None, Command, Database, Key, Channel, SortBy, SortGet };
 
   Kind kind = Kind::None;
-  std::uint32_t argument = 0;  // The key, channel or database: its place in the request.
+  std::uint32_t argument = 0;  // Index of the denied key, channel or database argument.
 
   explicit operator bool() const noexcept { return kind != Kind::None; }
   friend bool operator==(const Denial&, const Denial&) = default;
 };
 
-/// The error for a client: "NOPERM this user ...". `command` is its full name, "client|list".
+/// Returns the client's error. `command` is the full name, such as "client|list".
 std::string denial_error(Denial::Kind kind, std::string_view command);
-/// What ACL DRYRUN says; `object` is the command, key or channel.
+/// Returns the reply of ACL DRYRUN. `object` is the command, key or channel.
 std::string dry_run_text(Denial::Kind kind, std::string_view object);
-/// What ACL LOG calls it: command, database, key or channel.
+/// Returns the reason that ACL LOG shows: command, database, key or channel.
 std::string_view denial_reason(Denial::Kind kind) noexcept;
 
 }  // namespace kvferry::acl

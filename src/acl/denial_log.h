@@ -1,9 +1,8 @@
-// DenialLog: what was denied lately, for ACL LOG.
+// DenialLog keeps the recent denials for ACL LOG. Equal denials within a minute share one entry,
+// which counts them.
 //
-// Equal denials within a minute are one entry that counts them; the newest entry comes first.
-//
-// Source:    redis-server 7.0: ACL LOG.
-// Threads:   any; a lock guards it, which only those who are denied something take.
+// Source:    ACL LOG of redis-server 7.0.
+// Threads:   It is thread-safe. Only denials and ACL LOG take its lock.
 #pragma once
 
 #include <cstddef>
@@ -20,7 +19,7 @@ namespace kvferry::acl {
 inline constexpr std::size_t kLogEntriesMax = 128;
 inline constexpr base::Seconds kLogGroupingTime{60};
 
-/// What was denied, to whom.
+/// Describes one denied request.
 struct DeniedUse {
   std::string_view reason;   // command, key, channel or auth.
   std::string_view context;  // toplevel or multi.
@@ -38,7 +37,7 @@ class DenialLog {
   };
 
   void add(DeniedUse use, base::SteadyTime now);
-  /// The newest `entries_max`.
+  /// Returns up to `entries_max` entries, newest first.
   std::vector<Entry> list(std::size_t entries_max) const;
   void clear();
 

@@ -1,7 +1,7 @@
-// PasswordHash: what is kept of a password: its SHA-256, as ACL files of Redis have it.
+// PasswordHash is the SHA-256 of a password, which kvferry stores instead of it, as Redis does.
 //
 // Source:    redis.io, "ACL": >password, #hash, ACL GENPASS.
-// Threads:   values and pure functions; generate_password() asks the system for random bits.
+// Threads:   Any thread may call these functions. generate_password() uses the system's randomness.
 #pragma once
 
 #include <array>
@@ -13,26 +13,26 @@
 namespace kvferry::acl {
 
 inline constexpr std::size_t kHashBytes = 32;
-/// What ACL GENPASS makes at most, and when it is not told how much.
+/// The largest and the default size of a password from ACL GENPASS.
 inline constexpr unsigned kGeneratedBitsMax = 4096;
 inline constexpr unsigned kGeneratedBitsDefault = 256;
 
 class PasswordHash {
  public:
   static PasswordHash of(std::string_view password) noexcept;
-  /// Reads 64 hexadecimal digits in small letters; nothing for anything else.
+  /// Returns nothing unless `digits` are 64 lower-case hexadecimal digits.
   static std::optional<PasswordHash> parse(std::string_view digits) noexcept;
 
-  /// The 64 digits.
+  /// Returns the 64 hexadecimal digits.
   std::string text() const;
-  /// Takes the same time wherever the first difference is.
+  /// Compares in constant time.
   friend bool operator==(const PasswordHash& left, const PasswordHash& right) noexcept;
 
  private:
   std::array<unsigned char, kHashBytes> bytes_{};
 };
 
-/// Hexadecimal digits that hold `bits` random bits, 1 to kGeneratedBitsMax.
+/// Returns `bits` random bits as hexadecimal digits. `bits` must be 1 to kGeneratedBitsMax.
 std::string generate_password(unsigned bits);
 
 }  // namespace kvferry::acl

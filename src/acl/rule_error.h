@@ -1,7 +1,6 @@
-// RuleError: why a rule of a user cannot be used, and the words for it.
+// RuleError says why an ACL rule is invalid.
 //
-// Source:    redis-server 7.0: errors of ACL SETUSER. Those about what only kvferry has are its
-// own. Threads:   constants.
+// Source:    The errors of ACL SETUSER in redis-server 7.0, except for kvferry's own rules.
 #pragma once
 
 #include <cstdint>
@@ -14,16 +13,16 @@ enum class RuleError : std::uint8_t {
   Syntax,
   UnknownCommand,  // Or category.
   FirstArgumentOfSubcommand,
-  KeysAfterAll,      // A pattern behind "~*", which says it all.
-  ChannelsAfterAll,  // The same behind "&*".
+  KeysAfterAll,      // A key pattern follows "~*".
+  ChannelsAfterAll,  // A channel pattern follows "&*".
   BadHash,
   NoSuchPassword,
-  // What kvferry adds.
+  // These concern kvferry's own rules.
   BadRole,
   BadNumber,
 };
 
-/// What a server says, without a word for the kind of error in front.
+/// Returns the message for `error`, without an error code such as "ERR".
 constexpr std::string_view rule_error_text(RuleError error) noexcept {
   switch (error) {
     case RuleError::None:

@@ -1,6 +1,4 @@
-// Rules as words between blanks, which is how they stand in files and in requests.
-//
-// Threads: pure functions.
+// These pure functions split the text of ACL files and requests into rules.
 #pragma once
 
 #include <span>
@@ -10,13 +8,13 @@
 
 namespace kvferry::acl {
 
-/// What cannot be part of a word in a file: blanks of every kind, and NUL.
+/// Whether `text` contains white space or NUL, which a word in an ACL file cannot contain.
 bool has_blank(std::string_view text) noexcept;
 
 std::vector<std::string_view> split_words(std::string_view text);
 
-/// Makes rules of words: those of one pair of parentheses become one rule, "(+get ~a)". The result
-/// is the word with the parenthesis that is not closed; empty: all are.
+/// Turns `words` into `rules`, joining the words between parentheses into one rule, as in "(+get
+/// ~a)". Returns the word with an unclosed parenthesis, or an empty view if there is none.
 std::string_view join_selectors(std::span<const std::string_view> words,
                                 std::vector<std::string>& rules);
 

@@ -1,13 +1,13 @@
-// Selector: one set of rules about commands, keys and channels. A user has one, and maybe further
-// ones in parentheses; a request needs one of them that allows all of it.
+// Selector is one set of ACL rules for commands, keys, channels and databases. A user has a root
+// selector, and may have more in parentheses. One selector must allow the whole request.
 //
 //   ~pattern  %R~pattern  %W~pattern  allkeys  resetkeys      keys: both, to read, to write
 //   &pattern  allchannels  resetchannels                      channels
 //   +command  -command  +@category  ...                       command_rules.h
 //   alldbs  resetdbs  db=0,3                                  database_rules.h
 //
-// Source:    redis-server 7.0: ACL SETUSER.
-// Threads:   plain values. Checks allocate nothing.
+// Source:    ACL SETUSER of redis-server 7.0.
+// Threads:   It is a plain value. Checks do not allocate.
 #pragma once
 
 #include <cstdint>
@@ -25,15 +25,15 @@
 
 namespace kvferry::acl {
 
-/// A request as rules look at it.
+/// The parts of a request that an ACL check needs.
 struct Ask {
   const redis::Command& command;
-  std::span<const std::string_view> args;  // The name first. All of them, unless one is streamed.
-  const redis::KeyPlaces& keys;            // Of the request, as find_keys() tells them.
-  std::uint32_t database = 0;              // The one that the client has selected.
+  std::span<const std::string_view> args;  // Starts with the name. Incomplete if streamed.
+  const redis::KeyPlaces& keys;            // The result of find_keys().
+  std::uint32_t database = 0;              // The client's selected database.
 };
 
-/// What may be done with the keys that fit a pattern; bits.
+/// These bits are the permissions for the keys that match a pattern.
 inline constexpr std::uint8_t kReadKeys = 1;
 inline constexpr std::uint8_t kWriteKeys = 2;
 inline constexpr std::uint8_t kUseKeys = kReadKeys | kWriteKeys;
@@ -44,26 +44,26 @@ class Selector {
   Selector() = default;
   static Selector everything();
 
-  /// Takes a rule that is about no user. After an error nothing has changed.
+  /// Applies a rule for commands, keys, channels or databases. An error changes nothing.
   RuleError apply(std::string_view rule);
 
-  /// Every command on every key, channel and database.
+  /// Whether every command is allowed on every key, channel and database.
   bool has_everything() const noexcept {
     return commands_.has_all() && has_all_keys_ && has_all_channels_ && databases_.has_all();
   }
   Denial check(const Ask& ask) const noexcept;
   /// Whether keys that are not named in the request may be read.
   bool may_read_all_keys() const noexcept;
-  /// A pattern that is subscribed to must be one of the rules, letter by letter.
+  /// A subscription pattern is allowed only if it literally equals a rule's pattern.
   bool may_use_channel(std::string_view channel, bool is_pattern) const noexcept;
   const CommandRules& commands() const noexcept { return commands_; }
   const DatabaseRules& databases() const noexcept { return databases_; }
 
-  // As ACL GETUSER shows them.
+  // These return the fields of ACL GETUSER.
   std::string commands_text() const;
   std::string keys_text() const;
   std::string channels_text() const;
-  /// As ACL LIST does: "~a* resetchannels -@all +get".
+  /// Appends the rules as ACL LIST shows them, such as "~a* resetchannels -@all +get".
   void append_to(std::string& text) const;
 
   friend bool operator==(const Selector&, const Selector&) = default;
@@ -85,7 +85,7 @@ class Selector {
   DatabaseRules databases_;
   std::vector<KeyPattern> keys_;
   std::vector<std::string> channels_;
-  bool has_all_keys_ = false;  // Read and written; keys_ is empty.
+  bool has_all_keys_ = false;  // For reads and writes. keys_ is then empty.
   bool has_all_channels_ = false;
 };
 

@@ -1,16 +1,16 @@
-// User: a name, its passwords, and what it may do.
+// User is an ACL user, with its name, passwords and permissions. It accepts these rules:
 //
-//   on  off                                       may log in
-//   nopass  >password  <password  #hash  !hash    passwords; resetpass: there is none
-//   (+get ~a*)  clearselectors                    a further set of rules (selector.h)
-//   reset                                         back to nothing
-//   role=read|write|admin  pool=name  rps=n  max_clients=n      kvferry's own; without a value, or
-//                                                 with 0, they are taken back
+//   on  off                                       enable or disable logins
+//   nopass  >password  <password  #hash  !hash    change the passwords; resetpass removes all
+//   (+get ~a*)  clearselectors                    add a selector, or remove the added ones
+//   reset                                         remove all passwords and permissions
+//   role=read|write|admin  pool=name              kvferry's own rules, which an empty value
+//   rps=n  max_clients=n                          or 0 removes
 //
-// Everything else is a rule about commands, keys and channels (selector.h).
+// Any other rule goes to the root selector (selector.h).
 //
-// Source:    redis-server 7.0: ACL SETUSER, ACL LIST, ACL GETUSER.
-// Threads:   plain values; published ones are immutable, and share their UserMeter.
+// Source:    ACL SETUSER, ACL LIST and ACL GETUSER of redis-server 7.0.
+// Threads:   A published User is immutable. Its copies share one thread-safe UserMeter.
 #pragma once
 
 #include <cstdint>
@@ -30,21 +30,21 @@
 
 namespace kvferry::acl {
 
-/// The user that clients are before they log in.
+/// A client has this user until it logs in.
 inline constexpr std::string_view kDefaultName = "default";
 
-/// A cap on what rules allow.
+/// A role limits what the rules allow.
 enum class Role : std::uint8_t {
-  Unset,  // Write; Admin for clients that are trusted anyhow.
-  Read,   // Nothing that changes data.
+  Unset,  // Acts as Write, or as Admin for clients that are trusted anyway.
+  Read,   // Allows no command that changes data.
   Write,
-  Admin,  // Commands that concern all data or other clients, too.
+  Admin,  // Also allows commands that affect all data or other clients.
 };
 
-/// What kvferry knows of a user that a server does not.
+/// The user attributes that kvferry has and Redis lacks.
 struct Additions {
   Role role = Role::Unset;
-  std::string pool;                       // Where its requests go; empty: to that of the listener.
+  std::string pool;                       // Pool for its requests; empty for the listener's.
   std::uint32_t requests_per_second = 0;  // 0: no limit.
   std::uint32_t clients_max = 0;          // 0: no limit.
 
@@ -53,54 +53,54 @@ struct Additions {
 
 class User {
  public:
-  /// One that may not log in, nor do anything.
+  /// Creates a disabled user without permissions.
   explicit User(std::string name)
       : name_(std::move(name)), meter_(std::make_shared<UserMeter>()), selectors_(1) {}
-  /// The default user where nothing is said about it: it needs no password and may do everything.
+  /// Returns the unconfigured default user, which needs no password and has all permissions.
   static User open_default();
 
-  /// Takes one rule. After an error nothing has changed.
+  /// Applies one rule. An error leaves the user unchanged.
   RuleError apply(std::string_view rule);
 
   const std::string& name() const noexcept { return name_; }
   const Additions& additions() const noexcept { return additions_; }
   bool is_on() const noexcept { return is_on_; }
   bool needs_no_password() const noexcept { return needs_no_password_; }
-  /// Whether a client with `password` is this user. Takes the same time for every wrong one.
+  /// Whether `password` authenticates this user. Every wrong password takes the same time.
   bool accepts(const PasswordHash& password) const noexcept;
 
-  /// All commands on all keys and channels, without a cap.
+  /// Whether all commands are allowed on all keys and channels, with no limiting role.
   bool has_everything() const noexcept;
   /// Whether the result of check() can depend on the selected database.
   bool has_database_rules() const noexcept;
   Denial check(const Ask& ask) const noexcept;
-  /// For those who are subscribed when rules change.
+  /// Checks an existing subscription after the rules have changed.
   bool may_use_channel(std::string_view channel, bool is_pattern) const noexcept;
 
-  /// "on sanitize-payload #... ~a* resetchannels -@all +get", which apply() takes rule by rule.
+  /// Returns rules that apply() accepts, such as "on #... ~a* resetchannels -@all +get".
   std::string rules_text() const;
-  // As ACL GETUSER shows them.
+  // These return the fields of ACL GETUSER.
   std::vector<std::string_view> flag_names() const;
   std::span<const PasswordHash> passwords() const noexcept { return passwords_; }
-  /// The first one is that without parentheses.
+  /// The root selector comes first.
   std::span<const Selector> selectors() const noexcept { return selectors_; }
-  /// " role=read rps=5", or nothing.
+  /// Returns a text such as " role=read rps=5", which is empty if there are no additions.
   std::string additions_text() const;
 
   UserMeter& meter() const noexcept { return *meter_; }
-  /// `before` is the same user as it was: what was counted goes on.
+  /// Shares the meter of `before`, an earlier version of this user, so that its counts continue.
   void take_over_meter(const User& before);
 
-  /// Leaves the meter out.
+  /// The comparison ignores the meter.
   friend bool operator==(const User& left, const User& right);
 
  private:
-  /// Whether RESTORE looks closely at what it is given; for servers, kept as it was written.
+  /// The rule on whether RESTORE validates its payload. It concerns servers, and is only stored.
   enum class Sanitizing : std::uint8_t { Unsaid, On, Off };
 
-  /// False: it is no word about a user.
+  /// Returns false if `rule` is not one of the keywords for users.
   bool apply_word(std::string_view rule);
-  /// Nothing: it is none of kvferry's own rules.
+  /// Returns nothing if `rule` is not one of kvferry's own rules.
   std::optional<RuleError> apply_addition(std::string_view rule);
   RuleError add_selector(std::string_view rules);
   RuleError change_password(char sign, std::string_view text);

@@ -1,14 +1,13 @@
-// UserList: all users, by name; and the form that they have in files.
+// UserList holds all ACL users by name, and reads and writes the format of ACL files:
 //
 //   user default off
 //   user app on #9f86... ~app:* &* +@all -@dangerous
 //
-// There is always a default user: where none is given, it needs no password and may do everything,
-// as on a server.
+// The list always has a default user. Unless it is configured, that user needs no password and has
+// all permissions, as in Redis.
 //
-// Source:    redis-server 7.0: aclfile, ACL LIST.
-// Errors:    ListProblem: line and rule; nothing throws.
-// Threads:   plain values; published lists are immutable.
+// Source:    The aclfile and ACL LIST of redis-server 7.0.
+// Threads:   A published list is immutable.
 #pragma once
 
 #include <cstdint>
@@ -22,57 +21,57 @@
 
 namespace kvferry::acl {
 
-/// What is wrong with a line of a file.
+/// Describes an invalid line of an ACL file.
 struct ListProblem {
   enum class Kind : std::uint8_t {
     NotAUser,      // It does not begin with "user" and a name.
     Twice,         // `word` is the name of a user that an earlier line has.
     OpenSelector,  // `word` begins with a parenthesis that is not closed.
-    Rule,          // `word` is a rule that cannot be used, and `error` says why.
+    Rule,          // `word` is an invalid rule, and `error` gives the reason.
   };
   Kind kind = Kind::NotAUser;
   std::uint32_t line = 0;  // From 1.
-  std::string user{};      // Whose rule it is; empty while that is not known.
+  std::string user{};      // The line's user, or empty if it is unknown.
   std::string word{};
   RuleError error = RuleError::None;
 };
 
-/// Whether `name` can stand in a file.
+/// Whether `name` can be written to an ACL file.
 bool is_good_user_name(std::string_view name) noexcept;
 
 class UserList {
  public:
-  /// The open default user alone.
+  /// Creates a list with only the unconfigured default user.
   UserList();
 
-  /// Reads one "user NAME RULE..."; `line` is for problems, of which at most one is added. Blank
+  /// Parses one "user NAME RULE...", and adds at most one problem, with the number `line`. Blank
   /// lines and lines that start with # are skipped.
   void read_line(std::string_view text, std::uint32_t line, std::vector<ListProblem>& problems);
-  /// Reads a file. What has no problem is taken, so that all problems are found at once.
+  /// Parses a whole file. It continues after an invalid line, so that it reports all problems.
   static UserList read(std::string_view text, std::vector<ListProblem>& problems);
 
-  /// Null when there is none of this name. Names are sorted, and told apart by their letters' case.
+  /// Returns null if there is no such user. Names are case-sensitive.
   UserPtr find(std::string_view name) const noexcept;
   const UserPtr& default_user() const noexcept { return default_; }
   std::span<const UserPtr> all() const noexcept { return users_; }
-  /// Whether anybody said something about the default user.
+  /// Whether the default user has been configured.
   bool has_own_default() const noexcept { return has_own_default_; }
 
-  /// Adds `user`, or puts it in the place of the one of its name.
+  /// Adds `user`, or replaces the user with the same name.
   void put(UserPtr user);
-  /// False: there was none. The default user stays.
+  /// Returns false if there is no such user. The default user is never removed.
   bool remove(std::string_view name);
 
-  /// One line a user, as read() takes it.
+  /// Returns one line per user, in the format that read() accepts.
   std::string text() const;
 
  private:
   std::vector<UserPtr> users_;  // Sorted by name.
-  UserPtr default_;             // Of users_.
+  UserPtr default_;             // Also in users_.
   bool has_own_default_ = false;
 };
 
-/// "user app on ...", without a line end.
+/// Returns the user's line of an ACL file, without a line end.
 std::string user_line(const User& user);
 
 }  // namespace kvferry::acl

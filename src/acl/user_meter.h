@@ -1,10 +1,10 @@
-// UserMeter: what one user takes, over all workers: clients that are logged in, and requests.
+// UserMeter enforces one user's limits on logged-in clients and on requests, across all workers.
 //
-// The limit of requests is a bucket of one second's worth that fills evenly. It is kept as the
-// moment at which it will be full again: a request moves that moment on by its share of a second,
-// and is refused when it would lie more than a second away.
+// The rate limit is a token bucket that holds one second of requests. The meter stores the time at
+// which the bucket will be full again. Each request advances that time by its share of a second,
+// and is refused if the time would then be more than a second ahead.
 //
-// Threads: any; no locks.
+// Threads:   It is thread-safe and lock-free.
 #pragma once
 
 #include <atomic>
@@ -16,7 +16,7 @@ namespace kvferry::acl {
 
 class UserMeter {
  public:
-  /// False: there are `clients_max` already. 0: no limit.
+  /// Counts a client, or returns false if there are already `clients_max`. 0 means no limit.
   bool try_enter(std::uint32_t clients_max) noexcept {
     if (clients_.fetch_add(1, std::memory_order_relaxed) < clients_max || clients_max == 0) {
       return true;
@@ -27,7 +27,7 @@ class UserMeter {
   void leave() noexcept { clients_.fetch_sub(1, std::memory_order_relaxed); }
   std::uint32_t clients() const noexcept { return clients_.load(std::memory_order_relaxed); }
 
-  /// False: this request would be more than `per_second`, which is not 0, allow.
+  /// Counts a request, or returns false if it exceeds the rate `per_second`, which must not be 0.
   bool take_request(std::uint32_t per_second, base::SteadyTime now) noexcept {
     const std::int64_t share = kSecond / per_second;
     const std::int64_t now_ns = base::Nanos(now.time_since_epoch()).count();

@@ -1,10 +1,9 @@
-// UserRegistry: the users that clients of all workers log in as, published as immutable lists.
+// UserRegistry publishes the ACL users to all workers as immutable lists.
 //
-// A change makes a new list. Clients keep the User that they are, and the generation in which they
-// looked at it last: one comparison a request tells them that nothing has changed since.
+// Each change creates a new list. A client keeps its User and the generation at which it fetched
+// it, so one comparison per request shows that nothing has changed.
 //
-// Threads:   any. A lock guards the list; it is taken by logins and ACL commands, never by
-// requests.
+// Threads:   It is thread-safe. Logins and ACL commands take its lock, and other requests do not.
 #pragma once
 
 #include <atomic>
@@ -24,24 +23,23 @@ class UserRegistry {
  public:
   UserRegistry();
 
-  /// Grows with each change; never 0.
+  /// The generation increases with each change, and is never 0.
   std::uint64_t generation() const noexcept { return generation_.load(std::memory_order_acquire); }
   std::shared_ptr<const UserList> users() const;
 
-  /// Takes rules for one user, which is made when there is none of this name. All of them hold from
-  /// then on, or, after an error, none: `bad_rule` is the one that cannot be used then.
+  /// Applies `rules` to the user `name`, creating it if necessary. If a rule is invalid, none is
+  /// applied, and `bad_rule` receives that rule.
   RuleError change(std::string_view name, const std::vector<std::string>& rules,
                    std::string& bad_rule);
-  /// How many of `names` there were.
+  /// Returns the number of users that were removed.
   std::size_t remove(const std::vector<std::string_view>& names);
-  /// Replaces all users. True: changes that were made by change() or remove() are lost with that.
+  /// Replaces all users. Returns true if this discards the results of change() or remove().
   bool replace(UserList users);
 
-  /// What users were denied.
   DenialLog& denials() noexcept { return denials_; }
 
  private:
-  /// Under the lock: `next` holds from now on.
+  /// Makes `next` the current list. The caller must hold the lock.
   void publish(UserList next);
 
   mutable std::mutex mutex_;

@@ -1,8 +1,8 @@
-// Exptimes as Redis writes them, and as the store keeps them.
+// These functions convert between the expiry arguments of Redis and the store's expiry times.
 //
 // Units:     Times are Unix times of the wall clock, in milliseconds.
 // Source:    redis.io, EXPIRE, SET; redis-server 7.0.
-// Threads:   pure functions.
+// Threads:   The functions are pure.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace kvferry::local {
 
-/// How a command counts.
+/// The unit and the origin of a command's time argument.
 struct ExpiryForm {
   bool is_in_seconds = true;
   bool is_relative = true;
@@ -21,7 +21,7 @@ struct ExpiryForm {
 enum class ExpiryError : std::uint8_t {
   None,
   NoInteger,
-  OutOfRange,  // Invalid as an exptime.
+  OutOfRange,  // Not a valid expiry time.
 };
 
 struct Expiry {
@@ -29,8 +29,8 @@ struct Expiry {
   std::int64_t at_ms = 0;
 };
 
-/// Reads `text` as `form` says. `is_past_good`: what lies in the past, which EXPIRE takes and SET
-/// does not.
+/// Parses `text` into an absolute time. `is_past_good` accepts a time in the past, as EXPIRE does
+/// and SET does not.
 Expiry read_expiry(std::string_view text, ExpiryForm form, bool is_past_good, std::int64_t now_ms);
 
 /// Converts a time of the wall clock to the store's clock, and back.

@@ -1,6 +1,4 @@
-// The arguments of SCAN.
-//
-// Threads: pure functions.
+// These pure functions parse the arguments of SCAN.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +12,7 @@ namespace kvferry::local {
 struct ScanOptions {
   std::int64_t count = kScanCountDefault;
   std::string_view pattern = "*";
-  bool has_strings = true;  // TYPE asks for them, or for everything.
+  bool has_strings = true;  // False if TYPE selects a type other than string.
 };
 
 /// Returns false if `text` is not a cursor.

@@ -1,8 +1,8 @@
-// StoreCommands: runs the commands of Redis that are about strings, exptimes and keys against the
-// embedded store.
+// StoreCommands runs the string, expiry and key commands of Redis against the embedded store. Their
+// arities and key positions come from the command table.
 //
-// Source:    redis.io, commands; texts and results as redis-server 7.0 gives them, apart from what
-// README.md lists. Threads:   one user at a time; any number of them may share the store.
+// Source:    Replies and errors are those of redis-server 7.0, except where README.md says so.
+// Threads:   An object is not thread-safe, but any number of them may share one store.
 #pragma once
 
 #include <cstdint>
@@ -20,21 +20,22 @@
 
 namespace kvferry::local {
 
-/// How often an edit is begun again because others have changed the item meanwhile. Each time one
-/// of them has got on, so with a handful of workers this is never reached.
+/// Limits the retries of an edit whose item has changed concurrently. Each retry means that another
+/// worker has succeeded, so a handful of workers never reach the limit.
 inline constexpr int kEditTries = 10'000;
-/// Items that SCAN shows when nothing is said, and places that it looks at for each of them.
+/// SCAN's default COUNT, and how many places of the store it visits per requested item and in all.
 inline constexpr std::int64_t kScanCountDefault = 10;
 inline constexpr std::int64_t kScanPlacesPerItem = 10;
 inline constexpr std::int64_t kScanPlacesMax = 1'000'000;
 /// KEYS fails rather than collect more than this.
 inline constexpr std::size_t kKeysBytesMax = std::size_t{64} << 20;
-/// A buffer that has grown beyond this is given back after the command.
+/// A buffer that has grown beyond this size is freed after the command.
 inline constexpr std::size_t kScratchBytesKept = std::size_t{64} * 1024;
 
 class StoreCommands {
  public:
-  /// `store` outlives it, and so does `stats`, which counts the keys of GET and MGET if it is set.
+  /// `store` and `stats` must outlive this object. `stats`, if set, counts the keys of GET and
+  /// MGET.
   explicit StoreCommands(store::Store& store, StoreCommandStats* stats = nullptr)
       : store_(store), stats_(stats) {}
 
@@ -48,7 +49,7 @@ class StoreCommands {
   /// the time of the store's clock.
   Outcome run(std::span<const std::string_view> args, std::int64_t now_ms,
               resp::ReplyWriter& reply);
-  /// Adds where the items are that run() would touch.
+  /// Adds the shards of the items that run() would touch.
   static void add_shards(std::span<const std::string_view> args, store::ShardSet& shards);
   /// Appends the keys that run() would touch, and returns the command. Returns
   /// redis::unknown_command() if run() would refuse the request for its name, arity or keys.
@@ -116,7 +117,7 @@ class StoreCommands {
   void random_key(Request& request);
   void flush(Request& request);
 
-  // What is about no key. A session answers it by itself, but for what it has queued for EXEC.
+  // These commands have no key. A session answers them itself, unless it has queued them for EXEC.
   void echo(Request& request);
   void lolwut(Request& request);
   void ping(Request& request);
@@ -124,9 +125,7 @@ class StoreCommands {
   void time(Request& request);
   void unwatch(Request& request);
 
-  // What they share.
-
-  /// What SET and GETEX say besides.
+  /// The options of SET and GETEX.
   struct SetOptions {
     bool if_absent = false;
     bool if_present = false;
@@ -137,20 +136,20 @@ class StoreCommands {
     std::string_view expiry{};
   };
   enum class OptionSet : std::uint8_t { Set, GetEx };
-  /// False when `args` are no options; nothing is written then.
+  /// Returns false, without writing a reply, if `args` are not valid options.
   static bool read_options(std::span<const std::string_view> args, OptionSet known,
                            SetOptions& options);
   static bool read_option(std::string_view word, OptionSet known, SetOptions& options);
-  /// What an edit makes of an item.
+  /// The action that an edit takes on an item.
   enum class Edit : std::uint8_t { Keep, Store, Remove, SetExptime };
-  /// Calls `decide(copy, options)`, whose new value is then in value_, until its result could be
-  /// carried out. False: it could not, and the error is written.
+  /// Calls `decide(copy, options)` and applies its result, retrying if the item has changed.
+  /// `decide` leaves a new value in value_. Returns false if it has written an error.
   template <typename Decide>
   bool edit(Request& request, std::string_view key, Decide decide);
   store::EditStatus carry_out(Request& request, const store::Key& key, Edit edit,
                               const store::EditOptions& options);
   void delta(Request& request, std::int64_t delta);
-  /// The whole value of a copy, in value_.
+  /// Loads the whole value of `copy` into value_.
   void load_value(store::ItemCopy& copy);
   /// Writes the value of `key`, or null.
   void write_value(Request& request, std::string_view key);
@@ -165,20 +164,20 @@ class StoreCommands {
   Duplication duplicate(Request& request, bool may_replace);
   static void write_error(Request& request, ExpiryError error);
   static void write_error(Request& request, store::EditStatus status);
-  /// What is asked of an item without its value.
+  /// An item's attributes, without its value.
   struct Look {
     bool is_found = false;
     std::uint64_t value_bytes = 0;
     base::Instant exptime = base::kNever;
   };
-  /// Whether a look counts as an access, which keeps the item from eviction.
+  /// Whether a lookup counts as an access, which protects the item from eviction.
   enum class Access : std::uint8_t { Counts, DoesNot };
   Look look_at(Request& request, std::string_view key, Access access);
 
   store::Store& store_;
   StoreCommandStats* stats_;
   store::ItemCopy copy_;
-  std::string value_;  // Of an edit: the old value, then the new one.
+  std::string value_;  // During an edit, the old value and then the new one.
   std::string old_value_;
   std::uint64_t random_state_ = 0x9e3779b97f4a7c15;
 };
@@ -186,7 +185,7 @@ class StoreCommands {
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 inline constexpr std::string_view kNoIntegerError = "ERR value is not an integer or out of range";
 
-/// Whether `word` is `lower` but for its case; `lower` has small letters only.
+/// Compares `word` with the lower-case text `lower`, ignoring letter case.
 bool is_word(std::string_view word, std::string_view lower) noexcept;
 
 template <typename Decide>

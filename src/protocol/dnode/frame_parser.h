@@ -1,17 +1,16 @@
-// FrameParser: cuts frames out of the bytes of a peer, in whatever pieces they come.
+// FrameParser parses a peer's frames, which arrive in arbitrary pieces. The caller passes each byte
+// once, and the parser never buffers a payload.
 //
-// It is given each byte once and keeps none of a payload: pieces of it are views of what was given.
+// A header's payload size can be wrong (FrameHeader::payload_bytes). After Found::Header the caller
+// may therefore either continue with parse(), which trusts the size, or parse the message itself
+// and then call end_payload().
 //
-// Where a payload ends is not always known from its header (FrameHeader::payload_bytes). So there
-// are two ways to read one after Found::Header: go on with parse(), which counts bytes; or take the
-// message oneself from the bytes that follow, and say so with end_payload().
+// Like Dynomite's C nodes, the parser skips a limited number of bytes between frames, which are
+// left over from a wrong payload size. It skips only spaces after an encrypted frame, because an
+// encrypted payload can look like a header.
 //
-// What stands between two frames is skipped up to a limit, as the C implementation does: it is what
-// is left of a payload that was announced too large or too small. A connection that has carried an
-// encrypted frame gets no such indulgence, since its payloads may look like anything.
-//
-// Lifetime:  pieces of payload die with the bytes; header().data with the next frame.
-// Threads:   one user at a time.
+// Lifetime:  Payload pieces point into the caller's bytes. header().data lasts for one frame.
+// Threads:   It is not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -23,28 +22,28 @@
 
 namespace kvferry::dnode {
 
-/// Most bytes that are looked at in search of the next frame, those of its magic included.
+/// The limit on the bytes searched for the next frame, including its magic.
 inline constexpr std::size_t kSearchedBytesMax = std::size_t{64} * 1024;
 
 enum class FrameError : std::uint8_t {
-  NoFrame,          // kSearchedBytesMax without one.
-  OutOfStep,        // Something else than a frame after an encrypted one.
-  BadNumber,        // A field of the header is no number, or is not followed by one blank.
-  NumberTooLarge,   // Beyond what its field holds.
-  BadFlags,         // Compression, and whatever else nobody uses.
+  NoFrame,          // No frame within kSearchedBytesMax.
+  OutOfStep,        // Other bytes than a frame follow an encrypted frame.
+  BadNumber,        // A header field is not a number, or is not followed by one space.
+  NumberTooLarge,   // A number exceeds the range of its field.
+  BadFlags,         // Compression or another unsupported flag.
   BadData,          // The data field is empty, too long, or not where it belongs.
   PayloadTooLarge,  // Beyond kPayloadBytesMax.
 };
-/// What was wrong, as a part of a sentence.
+/// Describes `error` in a clause.
 std::string_view text_of(FrameError error) noexcept;
 
 class FrameParser {
  public:
   enum class Found : std::uint8_t {
-    More,     // All bytes were taken, and there is nothing to tell yet.
-    Header,   // header() is complete; when is_between(), the frame has no payload.
-    Payload,  // `payload` is the next piece of it; when is_between(), the last one.
-    Bad,      // error() says why. Nobody knows where the next frame begins: close the connection.
+    More,     // All bytes were consumed, and more are needed.
+    Header,   // header() is complete. If is_between(), the frame has no payload.
+    Payload,  // `payload` is the next piece. If is_between(), it is the last.
+    Bad,      // The framing is lost, so the caller must close the connection. See error().
   };
   struct Step {
     Found found;
@@ -56,17 +55,17 @@ class FrameParser {
   FrameParser(const FrameParser&) = delete;  // header_ views data_.
   FrameParser& operator=(const FrameParser&) = delete;
 
-  /// Goes on with `bytes`, and stops at the first thing to tell.
+  /// Consumes `bytes` up to the first header, payload piece or error.
   Step parse(std::string_view bytes) noexcept;
-  /// The caller has taken the rest of the payload by itself: what it gives next is another frame.
+  /// Reports that the caller has consumed the rest of the payload, so a new frame comes next.
   void end_payload() noexcept { phase_ = Phase::Magic; }
 
-  /// Of the frame that was begun last.
+  /// Returns the header of the latest frame.
   const FrameHeader& header() const noexcept { return header_; }
   FrameError error() const noexcept { return error_; }
-  /// A frame has ended, and no byte of the next header was seen.
+  /// Whether a frame has ended and no byte of the next header has been seen.
   bool is_between() const noexcept { return phase_ == Phase::Magic && searched_bytes_ == 0; }
-  /// How often something else than blanks stood in front of a frame that was found.
+  /// Returns how many frames were found after skipping bytes other than spaces.
   std::uint64_t resync_count() const noexcept { return resync_count_; }
 
  private:
@@ -89,8 +88,8 @@ class FrameParser {
     Bad,
   };
 
-  /// Reads the header of a plain request or reply that is there whole, in one go, and gives its
-  /// size. 0: it is left to take_header_byte(), which agrees wherever this finds one.
+  /// Parses a complete header of an unencrypted request or reply in one step, and returns its size.
+  /// Returns 0 to leave the input to take_header_byte(), which gives the same results.
   std::size_t take_usual_header(std::string_view bytes) noexcept;
   bool take_header_byte(char byte) noexcept;
   bool take_magic(char byte) noexcept;
@@ -102,8 +101,8 @@ class FrameParser {
 
   FrameHeader header_;
   std::string data_;
-  std::uint64_t number_ = 0;        // Of the field that is being read.
-  std::uint64_t payload_left_ = 0;  // Of the payload that is being counted.
+  std::uint64_t number_ = 0;        // Value of the current field so far.
+  std::uint64_t payload_left_ = 0;  // Missing bytes of the current payload.
   std::uint64_t resync_count_ = 0;
   std::size_t data_bytes_ = 0;      // As announced.
   std::size_t searched_bytes_ = 0;  // Since the last frame.
@@ -111,7 +110,7 @@ class FrameParser {
   FrameError error_ = FrameError::NoFrame;
   std::uint8_t magic_bytes_ = 0;  // How many bytes of the magic have matched.
   std::uint8_t digits_ = 0;
-  bool has_garbage_ = false;  // Something else than blanks was skipped.
+  bool has_garbage_ = false;  // Bytes other than spaces were skipped.
   bool has_encrypted_ = false;
 };
 

@@ -1,14 +1,13 @@
-// PayloadCipher: encrypts and decrypts the payloads of one connection.
+// PayloadCipher encrypts and decrypts the payloads of one connection with AES-128 in CBC mode.
 //
-// AES-128 in CBC mode. A payload is cut into chunks, and each is encrypted as if it were alone,
-// with the same first block: that is how nodes of the C implementation fill their buffers, so the
-// size of those (`mbuf_size`) must be the same on all nodes of a ring.
+// It splits a payload into chunks, and encrypts each separately with the same IV. The chunks match
+// the buffers of Dynomite's C nodes, so all nodes of a ring must have the same `mbuf_size`.
 //
 //     plain      | buffer - 64 bytes | buffer - 64 bytes | the rest |
 //     encrypted  | buffer - 48 bytes | buffer - 48 bytes | the rest, and 1 to 16 bytes more |
 //
 // Source:    Netflix Dynomite; NIST SP 800-38A; padding of RFC 5652 section 6.3.
-// Threads:   one user at a time.
+// Threads:   It is not thread-safe.
 #pragma once
 
 #include <array>
@@ -24,7 +23,7 @@ struct evp_cipher_ctx_st;
 
 namespace kvferry::dnode {
 
-/// What `mbuf_size` may be, a multiple of 16.
+/// The range of `mbuf_size`, which must be a multiple of 16.
 inline constexpr std::size_t kBufferBytesMin = 512;
 inline constexpr std::size_t kBufferBytesMax = 512'000;
 inline constexpr std::size_t kBufferBytesDefault = 16'384;
@@ -34,23 +33,23 @@ class PayloadCipher {
   /// `buffer_bytes` is the `mbuf_size` of the ring.
   PayloadCipher(const SessionKey& key, std::size_t buffer_bytes);
 
-  /// How long a payload of `plain_bytes` becomes.
+  /// Returns the encrypted size of a payload of `plain_bytes`.
   std::uint64_t encrypted_bytes(std::uint64_t plain_bytes) const noexcept;
 
-  /// Appends what the next piece of a payload becomes; `is_last` ends the payload.
+  /// Encrypts the next piece of a payload and appends it. `is_last` ends the payload.
   void encrypt(std::string_view plain, bool is_last, std::string& encrypted);
-  /// Appends what the next piece of a payload says. False: it was not encrypted like this. What was
-  /// appended then is of no use, and neither is the cipher.
+  /// Decrypts the next piece of a payload and appends it. Returns false if the input is invalid,
+  /// and the caller must then discard both the output and this cipher.
   [[nodiscard]] bool decrypt(std::string_view encrypted, bool is_last, std::string& plain);
 
  private:
   struct Free {
     void operator()(evp_cipher_ctx_st* context) const noexcept;
   };
-  /// One direction. The state of the payload that is passing.
+  /// The state of the current payload in one direction.
   struct Lane {
     std::unique_ptr<evp_cipher_ctx_st, Free> context;
-    std::size_t chunk_bytes = 0;  // Of its input.
+    std::size_t chunk_bytes = 0;  // Input size of a full chunk.
     std::size_t chunk_left = 0;
   };
 
@@ -60,7 +59,7 @@ class PayloadCipher {
   bool pass(Lane& lane, std::string_view bytes, bool is_last, std::string& output) const;
   bool end_chunk(Lane& lane, std::string& output) const;
 
-  Block key_{};  // Also what the first block of each chunk is mixed with.
+  Block key_{};  // Also the IV of each chunk.
   Lane encrypting_;
   Lane decrypting_;
 };

@@ -1,14 +1,15 @@
-// Session keys, and the RSA key under which they travel.
+// This header provides session keys, and the RSA key that protects them in transit.
 //
-// Whoever connects makes up a session key, encrypts it with the RSA key that all nodes of a ring
-// share, and puts it into the data field of its first frame. Both sides then encrypt payloads with
-// it (payload_cipher.h).
+// The connecting node generates a session key, encrypts it with the RSA key that the ring shares,
+// and sends it in the data field of its first frame. Both sides then encrypt their payloads with
+// it.
 //
-// This protects from nobody who can change what is sent, and is here to speak with nodes of the C
-// implementation. TLS is the better choice between nodes that have it.
+// The scheme does not protect against an attacker who can modify traffic. It exists for
+// compatibility with Dynomite's C nodes, so prefer TLS between nodes that support it.
+//
 // Source:    Netflix Dynomite; RFC 8017 (OAEP with SHA-1 and an empty label).
-// Errors:    in words for people, with OpenSSL's reason where there is one.
-// Threads:   open(): any one, it reads a file. A RingKey may be used by any number of threads.
+// Errors:    Messages include OpenSSL's reason if there is one.
+// Threads:   Any number of threads may use a RingKey. open() blocks while it reads a file.
 #pragma once
 
 #include <array>
@@ -25,14 +26,13 @@ struct evp_pkey_st;
 
 namespace kvferry::dnode {
 
-/// The first half is the key of the cipher, and its first block; the C implementation sends the
-/// other half too.
+/// The first half is the AES key and the IV. The second half exists because C nodes send it.
 using SessionKey = std::array<std::uint8_t, 32>;
 
-/// Random bytes; an error when the system has none.
+/// Returns a random key, or an error if the system cannot supply random bytes.
 base::Result<SessionKey> make_session_key();
 
-/// Nodes of the C implementation read no other size.
+/// C nodes accept only this key size.
 inline constexpr std::size_t kRingKeyBitsCompatible = 1024;
 inline constexpr std::size_t kRingKeyBitsMax = 4096;
 
@@ -43,9 +43,9 @@ class RingKey {
   static base::Result<RingKey> open(const std::string& path);
 
   std::size_t bits() const noexcept;
-  /// For the data field of a frame: bits() / 8 bytes, others each time.
+  /// Returns bits() / 8 bytes for a frame's data field. The result differs at each call.
   base::Result<std::string> encrypt(const SessionKey& key) const;
-  /// What came in a data field; nothing when it was not made with this key.
+  /// Decrypts a frame's data field. Returns nothing if it was not encrypted with this key.
   std::optional<SessionKey> decrypt(std::string_view data) const;
 
  private:

@@ -1,4 +1,4 @@
-// What the parsers of requests and responses do with the lines of a head.
+// The request parser and the response parser share these helpers for header lines.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +23,7 @@ inline std::string_view trim_blanks(std::string_view text) noexcept {
   return text.substr(first, text.find_last_not_of(" \t") - first + 1);
 }
 
-/// Cuts the text up to `mark` from the front of `rest`; all of it when there is no mark.
+/// Removes and returns the front of `rest` up to `mark`, or all of it if `mark` is absent.
 inline std::string_view take_until(std::string_view& rest, std::string_view mark) noexcept {
   const std::size_t end = rest.find(mark);
   const std::string_view taken = rest.substr(0, end);

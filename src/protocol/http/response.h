@@ -1,8 +1,7 @@
-// Response: what the admin server answers, and its bytes. (HTTP's own word; "reply" stays the word
-// of the data plane.)
+// Response is an HTTP response of the admin server, and compose_response() serialises it.
 //
-// Source:    RFC 9112 section 6: every response states its length.
-// Threads:   pure functions.
+// Source:    RFC 9112 section 6. Every response states its length.
+// Threads:   The functions are pure.
 #pragma once
 
 #include <string>
@@ -16,24 +15,24 @@ struct Response {
   int status = 200;
   std::string content_type = "text/plain; charset=utf-8";
   std::string body = {};
-  /// Further headers. Names and values come from our own code and hold no line ends.
+  /// Further headers. They are not escaped, so they must not contain line ends.
   std::vector<std::pair<std::string, std::string>> fields = {};
 };
 
-/// How a response goes onto the connection.
+/// The properties of the request that affect how its response is sent.
 struct ResponseFraming {
   bool keep_alive = true;
   bool is_http10 = false;
   bool is_head = false;  // Answers HEAD: the head alone, with the length that the body would have.
 };
 
-/// "OK" for 200; "Unknown" for codes that this program never sends.
+/// Returns the reason phrase, such as "OK", or "Unknown" for a code that kvferry never sends.
 std::string_view reason_of(int status) noexcept;
 
 /// Appends the bytes of `response`.
 void compose_response(std::string& out, const Response& response, const ResponseFraming& framing);
 
-/// Interim answer to "Expect: 100-continue".
+/// The interim response to "Expect: 100-continue".
 inline constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 
 }  // namespace kvferry::http

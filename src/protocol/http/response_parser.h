@@ -1,16 +1,17 @@
-// ResponseParser: the response to one request of ours, from a stream of bytes.
+// ResponseParser parses one HTTP response from a byte stream.
 //
 //   Status --> Fields --> Sized | UntilEnd ----------------> Done
 //                 +-----> ChunkSize --(size 0)---------------^
 //                           ^  +--> Chunk --> ChunkEnd --+
 //                           +----------------------------+
 //
-// Source:    RFC 9112 sections 4 to 7. Lines may end with LF alone, as those of simple services do.
-//            A connection carries one response, so what follows it, trailers too, is ignored.
-// Units:     bytes. The head, and each line between chunks, has at most kHeadBytesMax. A body may
-//            be endless: its limit is the caller's.
-// Errors:    final; close the connection.
-// Threads:   none of its own; one parser a connection.
+// A connection carries one response, so the parser ignores what follows it, including trailers.
+//
+// Source:    RFC 9112 sections 4 to 7. Lines may end with a bare LF, which simple services send.
+// Limits:    kHeadBytesMax limits the head and each line between chunks. The caller must limit the
+//            body, which can be endless.
+// Errors:    After an error the caller must close the connection.
+// Threads:   Each connection needs its own parser.
 #pragma once
 
 #include <cstddef>
@@ -24,13 +25,13 @@ namespace kvferry::http {
 
 class ResponseParser {
  public:
-  /// Takes the next `bytes` of the stream, and appends what they have of the body to `body`.
+  /// Consumes the next `bytes` of the stream, and appends their share of the body to `body`.
   base::Result<void> parse(std::string_view bytes, std::string& body);
 
-  /// 0 until the status line is there.
+  /// Returns 0 until the status line has arrived.
   int status() const noexcept { return status_; }
   bool is_done() const noexcept { return phase_ == Phase::Done; }
-  /// Whether the response is whole if the stream ends here.
+  /// Whether the response is complete if the stream ends here.
   bool may_end() const noexcept { return is_done() || phase_ == Phase::UntilEnd; }
 
  private:
@@ -52,7 +53,7 @@ class ResponseParser {
   base::Result<void> on_field(std::string_view line);
 
   Phase phase_ = Phase::Status;
-  Phase body_phase_ = Phase::UntilEnd;  // What follows the head, by the fields so far.
+  Phase body_phase_ = Phase::UntilEnd;  // Phase after the head, given the headers so far.
   int status_ = 0;
   std::size_t left_bytes_ = 0;     // Of the body or the chunk.
   std::size_t framing_bytes_ = 0;  // Since the last byte of the body.

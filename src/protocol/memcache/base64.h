@@ -1,7 +1,5 @@
-// Base64 of keys (meta flag b): the alphabet with '+' and '/', padded to groups of four.
-//
-// Units:     sizes in bytes. Neither direction allocates.
-// Threads:   pure functions.
+// These pure functions encode and decode the base64 keys of the meta flag b, without allocating.
+// They use the alphabet with '+' and '/', and pad to groups of four.
 #pragma once
 
 #include <cstddef>
@@ -17,16 +15,16 @@ inline constexpr std::size_t encoded_base64_bytes(std::size_t plain_bytes) noexc
   return (plain_bytes + 2) / 3 * 4;
 }
 
-/// Space that any decoded key fits into. Text clients cannot use all of it, since the limit of 250
-/// bytes holds on the wire for them; keys of binary clients are encoded by us.
+/// Every decoded key fits into this size. Only binary clients reach it, because the limit of 250
+/// bytes applies to the encoded key of a text client.
 inline constexpr std::size_t kDecodedKeyBytesMax = kKeyBytesMax;
 
-/// Decodes `encoded` into `out` and returns what was written; nullopt when it is empty, not base64,
-/// or does not fit. Bits that padding leaves over are ignored, as memcached does it.
+/// Decodes `encoded` into `out` and returns the result. Returns nothing if the input is empty, is
+/// not base64, or does not fit. Like memcached, it ignores the bits that padding leaves over.
 std::optional<std::string_view> decode_base64_key(std::string_view encoded,
                                                   std::span<char> out) noexcept;
 
-/// Encodes `plain` into `out` and returns what was written; empty when it does not fit.
+/// Encodes `plain` into `out` and returns the result, which is empty if it does not fit.
 std::string_view encode_base64_key(std::string_view plain, std::span<char> out) noexcept;
 
 }  // namespace kvferry::memcache

@@ -1,4 +1,4 @@
-// The commands of the memcached text and meta protocol.
+// Command enumerates the commands of memcached's text and meta protocols.
 //
 // Source: memcached protocol.txt.
 #pragma once
@@ -34,7 +34,7 @@ enum class Command : std::uint8_t {
   Decr,
   Touch,
   Delete,
-  // Without a key: answered by the server that reads them.
+  // These have no key, and are answered by the server that receives them.
   Version,
   Quit,
   Stats,
@@ -54,9 +54,9 @@ enum class Command : std::uint8_t {
 };
 inline constexpr std::size_t kCommandCount = static_cast<std::size_t>(Command::Misbehave) + 1;
 
-/// The word on the wire; "?" for Unknown.
+/// Returns the command's name on the wire, or "?" for Unknown.
 std::string_view command_name(Command command) noexcept;
-/// Unknown when `word` is none (commands are lower case only).
+/// Returns Unknown if `word` is not a command. Commands are in lower case only.
 Command find_command(std::string_view word) noexcept;
 
 inline bool is_retrieval(Command command) noexcept {
@@ -68,11 +68,11 @@ inline bool is_storage(Command command) noexcept {
 inline bool is_meta(Command command) noexcept {
   return command >= Command::Mg && command <= Command::Me;
 }
-/// Carries a value behind its line.
+/// Whether a value follows the command's line.
 inline bool has_value(Command command) noexcept {
   return is_storage(command) || command == Command::Ms;
 }
-/// Has at least one key, so a pool can place it.
+/// Whether the command has at least one key, so that a pool can route it.
 inline bool has_key(Command command) noexcept {
   return command >= Command::Mg && command <= Command::Delete && command != Command::Mn;
 }

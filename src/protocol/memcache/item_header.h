@@ -1,13 +1,13 @@
-// The line before an item of a Retrieval reply, as servers write it, read in one pass.
+// peek_item_header() parses the line before an item of a retrieval reply in one pass.
 //
 //   VALUE <key> <flags> <bytes> [<cas>]\r\n
 //
-// A wide get has such a line for each key. Searching its end, then its first word, then its blanks
-// takes three calls into libc for some forty bytes. This is a short cut and no second grammar: it
-// refuses nothing, and what it reads, read_value_header() reads the same.
+// A multi-key get has one such line per key, and the general parser needs three libc calls for its
+// 40 or so bytes. This fast path rejects nothing, and agrees with read_value_header() on every line
+// that it parses.
 //
 // Source:    memcached's protocol.txt, "Retrieval command".
-// Threads:   any.
+// Threads:   The function is pure.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ namespace kvferry::memcache {
 
 /// The sizes of one header line.
 struct ItemHeader {
-  /// What stands before the key.
+  /// The text before the key.
   static constexpr std::string_view kWord = "VALUE ";
 
   std::uint32_t line_bytes = 0;  // With its line end; 0 when no header was read.
@@ -25,8 +25,8 @@ struct ItemHeader {
   std::uint64_t value_bytes = 0;
 };
 
-/// The header at the front of `bytes`. None for another line, and it may be none for a header that
-/// is unusual (several blanks, a bare LF, control bytes in the key) or has nothing behind it.
+/// Parses the header at the front of `bytes`. line_bytes is 0 for any other line. It may also be 0
+/// if nothing follows the header, or if that has extra spaces, a bare LF or control bytes.
 ItemHeader peek_item_header(std::string_view bytes) noexcept;
 
 }  // namespace kvferry::memcache

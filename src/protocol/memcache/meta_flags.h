@@ -1,10 +1,10 @@
-// The flags of a meta request, read and validated, for whoever executes it (a proxy passes them on
-// unread).
+// parse_meta_flags() parses and validates the flags of a meta request, for code that executes it. A
+// proxy forwards the flags without parsing them.
 //
 // Source:    memcached protocol.txt, "Meta Commands".
-// Lifetime:  views point into the request line.
-// Errors:    MetaError, with the exact line that memcached answers; the first bad flag counts.
-// Threads:   pure functions.
+// Lifetime:  Views point into the request line.
+// Errors:    The first bad flag sets a MetaError, which maps to memcached's exact error line.
+// Threads:   The functions are pure.
 #pragma once
 
 #include <array>
@@ -17,29 +17,28 @@
 
 namespace kvferry::memcache {
 
-/// The letter O and its text together.
+/// The limit includes the letter O.
 inline constexpr std::size_t kOpaqueTokenBytesMax = 32;
 
 enum class MetaError : std::uint8_t {
   None,
   InvalidFlag,
   DuplicateFlag,
-  InvalidOrDuplicateFlag,  // What ma says for any bad flag.
+  InvalidOrDuplicateFlag,  // ma reports this for any bad flag.
   TooManyTokens,
   BadLine,   // F
   BadToken,  // T, N, R, C, E
   BadInitialValue,
   BadDelta,
   OpaqueTooLong,
-  BadKey,  // Not base64 although b is there; found by whoever decodes the key.
+  BadKey,  // The key is not base64 despite b. The code that decodes the key reports this.
   BadSetMode,
   BadArithMode,
 };
-/// The line to answer with, its "\r\n" included.
+/// Returns the reply for `error`, including its "\r\n".
 std::string_view meta_error_line(MetaError error) noexcept;
 
-/// All flags of one request. All letters are known to all commands; a command ignores those that
-/// mean nothing to it.
+/// The flags of one request. Every command accepts every flag, and ignores those it does not use.
 struct MetaFlags {
   MetaError error = MetaError::None;
   char mode = 0;  // Text of M; 0 when absent.
@@ -57,7 +56,7 @@ struct MetaFlags {
 
   /// Whether flag `letter` was given.
   bool has(char letter) const noexcept { return (present & bit_of(letter)) != 0; }
-  /// The letters in the order of the request, which is the order of the echoes.
+  /// Returns the letters in request order, which is also the order in which the reply echoes them.
   std::span<const char> letters() const noexcept { return {letter_list.data(), letter_count}; }
 
   /// `letter` is one of 'A' to 'z'.
@@ -67,7 +66,7 @@ struct MetaFlags {
   std::uint64_t present = 0;  // Bits of bit_of().
 };
 
-/// Reads the flags of mg, ms, md, ma or me. Look at `error` first.
+/// Parses the flags of mg, ms, md, ma or me. The caller must check `error` first.
 MetaFlags parse_meta_flags(const Request& request) noexcept;
 
 }  // namespace kvferry::memcache

@@ -1,4 +1,5 @@
-// Decimal numbers of the memcached protocol: digits only, no blanks, no plus sign, range checked.
+// These functions parse the decimal numbers of the memcached protocol. They check the range, and
+// accept neither spaces nor a plus sign.
 #pragma once
 
 #include <charconv>
@@ -8,8 +9,8 @@
 
 namespace kvferry::memcache {
 
-/// Reads all of `text` as a decimal `Number`; false when it is none or out of range. Signed types
-/// accept one minus sign.
+/// Parses all of `text`. Returns false if it is not a number or is out of range. Signed types
+/// accept a minus sign.
 template <typename Number>
 bool read_number(std::string_view text, Number& number) noexcept {
   const char* const end = text.data() + text.size();
@@ -18,7 +19,7 @@ bool read_number(std::string_view text, Number& number) noexcept {
   return error == std::errc{} && stop == end;
 }
 
-/// Reads the announced length of a value, 0 to `bytes_max`.
+/// Parses the announced length of a value, which must not exceed `bytes_max`.
 inline bool read_value_length(std::string_view text, std::uint64_t bytes_max,
                               std::uint64_t& bytes) noexcept {
   std::uint64_t sum = 0;

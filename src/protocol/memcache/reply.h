@@ -1,4 +1,4 @@
-// The vocabulary of memcached replies: shapes, codes, and why a reply is refused.
+// These types classify memcached replies, and the reasons for rejecting one.
 #pragma once
 
 #include <cstddef>
@@ -9,10 +9,10 @@
 
 namespace kvferry::memcache {
 
-/// Longest line of a reply that is accepted, its line end included.
+/// The longest reply line that is accepted, including its line end.
 inline constexpr std::size_t kReplyLineBytesMax = 2048;
 
-/// What shape of reply a request is answered with.
+/// The form of the reply that a request expects.
 enum class ReplyKind : std::uint8_t {
   Line,       // One line: STORED, 42, VERSION ...
   Retrieval,  // Any number of VALUE blocks, then END; or one error line.
@@ -20,8 +20,8 @@ enum class ReplyKind : std::uint8_t {
 };
 ReplyKind reply_kind_of(Command command) noexcept;
 
-/// First word of a reply. Retrieval: Value when there is at least one hit, whatever follows, End
-/// for a miss.
+/// The first word of a reply. A retrieval has Value if it has at least one hit, whatever follows,
+/// and End for a miss.
 enum class ReplyCode : std::uint8_t {
   None,
   Value,
@@ -58,25 +58,25 @@ inline bool is_meta(ReplyCode code) noexcept {
 /// The line that ends the reply to a classic retrieval command.
 inline constexpr std::string_view kEndLine = "END\r\n";
 
-/// Code of a reply line by its first word; None when it begins as no reply of memcached does.
-/// `line` may hold its line end.
+/// Returns the code for the first word of `line`, or None if no memcached reply starts that way.
+/// `line` may include its line end.
 ReplyCode find_reply_code(std::string_view line) noexcept;
 
-/// Why the bytes of a backend cannot be its reply; the connection is out of step.
+/// Why a backend's bytes are not a valid reply. The connection's framing is lost.
 enum class ReplyError : std::uint8_t {
   None,
   Unexpected,   // A word that does not answer this kind of request.
-  BadLength,    // The length of a value is missing, no number, or out of range.
+  BadLength,    // The length of a value is missing, not a number, or out of range.
   BadValueEnd,  // The value does not end in "\r\n".
   LineTooLong,
 };
-/// Some words for logs.
+/// Returns a description for the log.
 std::string_view reply_error_text(ReplyError error) noexcept;
 
-/// A run of bytes of one reply.
+/// A consecutive part of one reply.
 struct ReplyChunk {
   std::size_t size_bytes = 0;
-  ReplyCode code = ReplyCode::None;  // Of the whole reply; the same in all its chunks.
+  ReplyCode code = ReplyCode::None;  // The same in all chunks of a reply.
   bool is_first = false;
   bool is_last = false;
 };

@@ -1,14 +1,14 @@
-// Finds the end of a memcached reply in bytes that arrive in any pieces, and passes on early what
-// already belongs to it, so that a large value is never held as a whole.
+// ReplyParser finds the end of a memcached reply that arrives in arbitrary pieces. It returns each
+// part as soon as possible, so that a large value is never buffered whole.
 //
 //   Idle --start--> Line --line with a value--> Value --its line end--> Line (Retrieval) or Idle
 //                     \--last line--> Idle
 //
-// Chunks end at line ends or inside of a value; a line that is not complete stays with the caller.
+// A chunk ends at a line end or inside a value. The caller keeps an incomplete line.
 //
-// Errors:    ReplyError. The backend connection is out of step; close it. Chunks of the same reply
-//            may have been passed on before.
-// Threads:   one parser a backend connection.
+// Errors:    After a ReplyError the caller must close the backend connection, whose framing is
+//            lost. Earlier chunks of the reply may already have been forwarded.
+// Threads:   Each backend connection needs its own parser.
 #pragma once
 
 #include <cstddef>
@@ -22,21 +22,21 @@ namespace kvferry::memcache {
 
 class ReplyParser {
  public:
-  /// Begins a reply of shape `kind`; what was begun before is forgotten.
+  /// Starts a reply of the form `kind`, and discards any unfinished one.
   void start(ReplyKind kind) noexcept;
 
-  /// Takes the longest prefix of `bytes` that belongs to the reply. `bytes` begins where the last
-  /// chunk ended and may lie elsewhere at each call. After the last chunk, or a failure, call
-  /// start() first.
+  /// Consumes the longest prefix of `bytes` that belongs to the reply. `bytes` must start where the
+  /// last chunk ended, but may have moved in memory. After the last chunk or a failure, the caller
+  /// must call start() again.
   base::Parsed<ReplyChunk, ReplyError> next(std::string_view bytes) noexcept;
 
-  /// Bytes that the value in progress still needs, its line end included; 0 outside of values.
+  /// Returns the missing bytes of the current value and its line end, or 0 outside a value.
   std::uint64_t value_bytes_left() const noexcept { return left_bytes_; }
 
   /// The number of values that the reply has had so far.
   std::uint32_t value_count() const noexcept { return value_count_; }
 
-  /// How many bytes of lines were looked at since the parser was made: a measure of work for tests.
+  /// Returns how many bytes of lines the parser has examined since its construction.
   std::uint64_t scanned_bytes_for_test() const noexcept { return scanned_bytes_; }
 
  private:
@@ -54,8 +54,8 @@ class ReplyParser {
   Outcome chunk_so_far(std::size_t size_bytes) noexcept;
   Outcome failed() noexcept;
 
-  std::uint64_t left_bytes_ = 0;    // Of the value in progress, its line end included.
-  std::size_t searched_bytes_ = 0;  // Of the line in progress: these hold no line end.
+  std::uint64_t left_bytes_ = 0;    // Rest of the current value, with its line end.
+  std::size_t searched_bytes_ = 0;  // Bytes of the current line known to hold no line end.
   std::uint64_t scanned_bytes_ = 0;
   std::uint32_t value_count_ = 0;
   Phase phase_ = Phase::Idle;
@@ -65,12 +65,12 @@ class ReplyParser {
   bool is_first_chunk_ = true;
 };
 
-/// Reads the header line of a value: "VALUE <key> <flags> <bytes> ..." or "VA <bytes> ...".
+/// The header line of a value: "VALUE <key> <flags> <bytes> ..." or "VA <bytes> ...".
 struct ValueHeader {
   std::string_view key;  // Empty for VA.
   std::uint64_t value_bytes = 0;
 };
-/// False when the key is missing or the length cannot be read. `line` may hold its line end.
+/// Returns false if the key is missing or the length is invalid. `line` may include its line end.
 bool read_value_header(std::string_view line, ValueHeader& header) noexcept;
 
 }  // namespace kvferry::memcache

@@ -1,17 +1,17 @@
-// Cuts memcached text and meta requests out of bytes that arrive in any pieces.
+// RequestParser parses memcached text and meta requests that arrive in arbitrary pieces.
 //
 //   Line --line end, value expected--> Value --value complete--> Line
 //    |  \--line end, no value--------------------------------> Line
 //    \--over the limit, no line end yet--> LongLine --line end--> Line
 //
-// The caller gives all bytes of the current request that it holds, from the first one; they may lie
-// elsewhere at each call. Bytes that were looked at are not looked at again, except that the head
-// line of a request with a value is cut a second time when the value is complete.
+// The caller passes all buffered bytes of the current request, from its first byte. They may move
+// in memory between calls. The parser examines each byte once, except that it parses a storage line
+// again when the value is complete.
 //
-// Errors:    ParseFailure. The caller consumes size_bytes, swallows skip_bytes, answers with
-//            error_line(), and goes on unless closes_connection(). After LineTooLong the rest of
-//            the line is reported as failures with RequestError::None, which are only consumed.
-// Threads:   one parser a session.
+// Errors:    On a ParseFailure the caller consumes size_bytes, discards skip_bytes, replies with
+//            error_line(), and continues unless closes_connection(). After LineTooLong, the rest of
+//            the line comes as failures with RequestError::None, which the caller only consumes.
+// Threads:   Each session needs its own parser.
 #pragma once
 
 #include <cstddef>
@@ -27,19 +27,18 @@ class RequestParser {
  public:
   explicit RequestParser(const ParserLimits& limits) noexcept : limits_(limits) {}
 
-  /// Parses the request at the front of `bytes`. After need_more call again with at least one byte
-  /// more; after done or failed the parser is ready for the next request. Never reads outside of
-  /// `bytes`, never allocates.
+  /// Parses the request at the front of `bytes`, without allocating or reading beyond them. After
+  /// need_more, the next call must have at least one more byte. After any other result, the parser
+  /// is ready for the next request.
   base::Parsed<Request, ParseFailure> parse(std::string_view bytes) noexcept;
 
-  /// Bytes that the request needs in all, as far as is known: a hint for the size of a buffer.
-  /// 0 while the head line is not complete.
+  /// Returns the request's total size as a hint for the buffer, or 0 while its line is incomplete.
   std::size_t needed_bytes() const noexcept { return phase_ == Phase::Value ? needed_bytes_ : 0; }
 
   /// Returns true while the rest of a refused line is being discarded.
   bool is_skipping_line() const noexcept { return phase_ == Phase::LongLine; }
 
-  /// How many bytes were looked at since the parser was made: a measure of work for tests.
+  /// Returns how many bytes the parser has examined since its construction.
   std::uint64_t scanned_bytes_for_test() const noexcept { return scanned_bytes_; }
 
  private:
@@ -53,7 +52,7 @@ class RequestParser {
 
   ParserLimits limits_;
   Phase phase_ = Phase::Line;
-  std::size_t searched_bytes_ = 0;  // Of the line: these hold no line end.
+  std::size_t searched_bytes_ = 0;  // Bytes of the line known to hold no line end.
   std::size_t line_bytes_ = 0;      // In phase Value.
   std::size_t needed_bytes_ = 0;    // In phase Value: line, value, and its line end.
   std::uint64_t scanned_bytes_ = 0;

@@ -1,9 +1,9 @@
-// The numbers of classic commands, for whoever executes them (a proxy passes them on unread).
+// These pure functions parse the numeric arguments of the classic commands, for code that executes
+// them. A proxy forwards the arguments without parsing them.
 //
-// Source:    memcached protocol.txt; all numbers are decimal and checked for their range.
-// Errors:    ArgsError, with the exact line that memcached answers. A value that belongs to the
-//            request has been read by then.
-// Threads:   pure functions.
+// Source:    memcached protocol.txt. All numbers are decimal, and their ranges are checked.
+// Errors:    An ArgsError maps to memcached's exact error line. The request's value has already
+//            been read by then.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +14,14 @@
 namespace kvferry::memcache {
 
 enum class ArgsError : std::uint8_t { None, BadLine, BadExptime, BadDelta };
-/// The line to answer with, its "\r\n" included.
+/// Returns the reply for `error`, including its "\r\n".
 std::string_view args_error_line(ArgsError error) noexcept;
 
-/// Of set, add, replace, append, prepend, cas.
+/// The arguments of set, add, replace, append, prepend and cas.
 struct StorageArgs {
   ArgsError error = ArgsError::None;
   std::uint32_t client_flags = 0;
-  std::int32_t exptime = 0;      // As sent: seconds or an instant; the store knows which.
+  std::int32_t exptime = 0;      // As sent: relative seconds or a Unix time.
   std::uint64_t cas_unique = 0;  // Of cas only.
 };
 StorageArgs parse_storage_args(const Request& request) noexcept;
@@ -29,14 +29,14 @@ StorageArgs parse_storage_args(const Request& request) noexcept;
 /// such lines.
 bool has_surplus_words(const Request& request) noexcept;
 
-/// Of incr, decr.
+/// The argument of incr and decr.
 struct ArithArgs {
   ArgsError error = ArgsError::None;
   std::uint64_t delta = 0;
 };
 ArithArgs parse_arith_args(const Request& request) noexcept;
 
-/// Of touch, gat, gats.
+/// The argument of touch, gat and gats.
 struct TouchArgs {
   ArgsError error = ArgsError::None;
   std::int32_t exptime = 0;

@@ -1,7 +1,6 @@
-// Words of a line, one after the other. One or more spaces separate words; tabs do not.
+// TokenWalker iterates over the words of a line. Spaces separate words, and tabs do not.
 //
-// Lifetime:  views point into the text that was given.
-// Threads:   a value; one user at a time.
+// Lifetime:  The returned views point into the caller's text.
 #pragma once
 
 #include <cstddef>
@@ -11,10 +10,10 @@ namespace kvferry::memcache {
 
 class TokenWalker {
  public:
-  /// `text` has no line end.
+  /// `text` must not include a line end.
   explicit TokenWalker(std::string_view text) noexcept : rest_(text) {}
 
-  /// The next word; empty when there is none left.
+  /// Returns the next word, or an empty view at the end.
   std::string_view next() noexcept {
     skip_blanks();
     const std::size_t size = rest_.find(' ');
@@ -23,8 +22,7 @@ class TokenWalker {
     return token;
   }
 
-  /// The same for a word that is likely to be short, such as a number: a loop over a few bytes
-  /// costs less than the call of a search.
+  /// Like next(), but faster for a short word such as a number, because it avoids a libc call.
   std::string_view next_short() noexcept {
     skip_blanks();
     std::size_t size = 0;
@@ -36,7 +34,7 @@ class TokenWalker {
     return token;
   }
 
-  /// What follows the last word that was returned, blanks included.
+  /// Returns the text after the last returned word, including spaces.
   std::string_view rest() const noexcept { return rest_; }
 
  private:
@@ -52,7 +50,7 @@ class TokenWalker {
 /// Walks Request::keys.
 using KeyWalker = TokenWalker;
 
-/// Word number `index` of `text` (the command is number 0); empty when there are fewer.
+/// Returns word `index` of `text`, where the command is word 0, or an empty view if there is none.
 inline std::string_view token_at(std::string_view text, std::size_t index) noexcept {
   TokenWalker walker(text);
   std::string_view token = walker.next();

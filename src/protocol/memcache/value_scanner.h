@@ -1,10 +1,10 @@
-// Cuts the chunks of a Retrieval reply into items, so that the replies of several backends can be
-// merged item by item.
+// ValueScanner splits the chunks of a retrieval reply into items, so that the replies of several
+// backends can be merged item by item.
 //
-// Source:    chunks as ReplyParser makes them: they end at line ends or inside of a value, and are
-//            well formed.
-// Lifetime:  views point into the chunk that was given last.
-// Threads:   one scanner a reply.
+// The chunks must come from ReplyParser, so they are well formed and never end inside a line.
+//
+// Lifetime:  Views point into the latest chunk.
+// Threads:   Each reply in progress needs its own scanner.
 #pragma once
 
 #include <cstddef>
@@ -31,13 +31,13 @@ struct ScanEvent {
 
 class ValueScanner {
  public:
-  /// Forgets all; a new reply begins.
+  /// Prepares the scanner for a new reply.
   void reset() noexcept { *this = ValueScanner(); }
 
-  /// Gives the next chunk; the one before must be used up.
+  /// Supplies the next chunk. The previous one must have been consumed.
   void feed(std::string_view chunk) noexcept;
 
-  /// The next event of the chunk. What comes after End or Error belongs to another reply.
+  /// Returns the chunk's next event. Bytes after End or Error belong to another reply.
   ScanEvent next() noexcept;
 
  private:

@@ -1,9 +1,10 @@
-// What the reply to a request of meta_request.h says, in the terms of a binary response.
+// read_meta_reply() translates the reply to a request from meta_request.h into the fields of a
+// binary response.
 //
-// Lifetime:  the text is a view of the line that was given, or lives for ever.
-// Errors:    a line that cannot be read is an internal error: of us, or of a backend that does not
-//            know meta commands.
-// Threads:   pure functions.
+// Lifetime:  MetaReply::text points into the given line, or is a constant.
+// Errors:    An unreadable line yields Status::InternalError. It means a bug, or a backend that
+//            lacks the meta commands.
+// Threads:   The function is pure.
 #pragma once
 
 #include <cstddef>
@@ -19,11 +20,11 @@ struct MetaReply {
   Status status = Status::Ok;
   std::uint32_t client_flags = 0;
   std::uint64_t cas = 0;
-  std::uint64_t value_bytes = 0;  // Of the value that follows the line.
-  std::string_view text{};        // Of an error.
+  std::uint64_t value_bytes = 0;  // Size of the value that follows the line.
+  std::string_view text{};        // The message of an error.
 };
 
-/// Reads the first line of the reply to a request of opcode `plain`; `line` has no line end.
+/// Parses the first line, without its line end, of the reply to a request with the opcode `plain`.
 MetaReply read_meta_reply(Opcode plain, memcache::ReplyCode code, std::string_view line) noexcept;
 
 }  // namespace kvferry::memcache_binary

@@ -1,10 +1,8 @@
-// What a binary request is in the text protocol, which is what the rest of kvferry executes; see
-// README.md for the table.
+// compose_text_request() translates a binary request into the text protocol, which the rest of
+// kvferry executes. README.md has the table of translations.
 //
-// Lifetime:  the made request has views into `text`, which the caller keeps as long as it needs
-//            them.
-// Errors:    a key that no text line can carry.
-// Threads:   pure functions.
+// Lifetime:  The resulting request points into `text`, which the caller must keep.
+// Threads:   The function is pure.
 #pragma once
 
 #include <cstddef>
@@ -16,15 +14,15 @@
 
 namespace kvferry::memcache_binary {
 
-/// How long the key on a line may be.
+/// The form of a key to which the limit of 250 bytes applies.
 enum class KeyLimit : std::uint8_t {
-  Wire,     // As memcached limits it: in base64 too, 250 bytes stand on the line.
-  Decoded,  // 250 bytes whatever the line needs for them. The embedded store takes those.
+  Wire,     // The key on the line, even if it is base64, as in memcached.
+  Decoded,  // The decoded key, as in the embedded store.
 };
 
-/// Makes the line of `packet`, and behind it its value where it is complete, into `text`, and
-/// shows them as `made`. Takes opcodes with a key (but stat, and SASL), and flush. False when the
-/// key is too long for a line; nothing can be done then.
+/// Writes the line for `packet` and its value, if complete, to `text`, and describes them in
+/// `made`. `packet` must be a flush, or have a key and be neither stat nor SASL. Returns false if
+/// the key is too long for a line, so that the request cannot run.
 [[nodiscard]] bool compose_text_request(const Request& packet, KeyLimit limit, std::string& text,
                                         memcache::Request& made);
 

@@ -1,15 +1,14 @@
-// Packets of memcached's binary protocol: their numbers, and the bytes of responses.
+// This header defines the codes of memcached's binary protocol, and composes response headers.
 //
 //    0        1        2            4        5        6            8           12          16    24
 //   +--------+--------+------------+--------+--------+------------+-----------+-----------+-----+
 //   | magic  | opcode | key length | extras | 0      | status     | body      | opaque    | CAS |
 //   |        |        |            | length |        |            | length    |           |     |
 //   +--------+--------+------------+--------+--------+------------+-----------+-----------+-----+
-//   then extras, key and value, which together are the body. Numbers have their high byte first.
+// The body follows, and consists of the extras, the key and the value. Numbers are big-endian.
 //
-// Source:    memcached protocol-binary.txt; what memcached 1.6.18 answers to every opcode.
-// Units:     lengths are in bytes.
-// Threads:   pure functions.
+// Source:    memcached protocol-binary.txt, and the responses of memcached 1.6.18 to every opcode.
+// Threads:   The functions are pure.
 #pragma once
 
 #include <array>
@@ -23,9 +22,9 @@ namespace kvferry::memcache_binary {
 inline constexpr char kRequestMagic = '\x80';
 inline constexpr char kResponseMagic = '\x81';
 inline constexpr std::size_t kHeaderBytes = 24;
-/// Extras of a response to a read: the client flags.
+/// The extras of a response to a read are the client flags.
 inline constexpr std::size_t kFlagsBytes = 4;
-/// Exptime of increment and decrement that says: create nothing.
+/// With this exptime, increment and decrement do not create a missing item.
 inline constexpr std::uint32_t kNoCreation = 0xffffffff;
 
 enum class Opcode : std::uint8_t {
@@ -80,10 +79,10 @@ enum class Status : std::uint16_t {
   OutOfMemory = 0x82,
   InternalError = 0x84,
 };
-/// What memcached says for it in the body of a response; empty for Ok.
+/// Returns memcached's response body for `status`, which is empty for Ok.
 std::string_view status_text(Status status) noexcept;
 
-/// What the body of a request is made of.
+/// The layout of a request's body.
 enum class Shape : std::uint8_t {
   Unknown,   // No such opcode.
   Bare,      // Nothing.
@@ -95,21 +94,21 @@ enum class Shape : std::uint8_t {
   Join,      // Key, value.
   Flush,     // Exptime (4) or nothing.
   Level,     // A number (4).
-  Auth,      // Key (the mechanism), value (what it sends).
+  Auth,      // Key (the mechanism), value (its data).
 };
 
-/// What an opcode asks for.
+/// The properties of an opcode.
 struct Order {
-  Opcode plain = Opcode::Get;  // The opcode that does the same and answers always, without a key.
+  Opcode plain = Opcode::Get;  // The equivalent opcode that is not quiet and returns no key.
   Shape shape = Shape::Unknown;
-  bool is_quiet = false;     // Misses of reads, and the success of everything else, stay unsaid.
+  bool is_quiet = false;     // A read's miss, or another command's success, gets no response.
   bool returns_key = false;  // The response repeats the key.
 };
 Order order_of(Opcode opcode) noexcept;
 
 /// The parts of a response header that vary.
 struct ResponseHead {
-  Opcode opcode{};  // As it was asked with.
+  Opcode opcode{};  // The request's opcode.
   Status status = Status::Ok;
   std::uint32_t opaque = 0;
   std::uint64_t cas = 0;
@@ -120,7 +119,6 @@ struct ResponseHead {
 using HeaderBytes = std::array<char, kHeaderBytes>;
 HeaderBytes compose_header(const ResponseHead& head) noexcept;
 
-/// `Number` from its bytes, high byte first.
 template <typename Number>
 Number read_big_endian(std::string_view bytes) noexcept {
   Number number = 0;
@@ -130,7 +128,6 @@ Number read_big_endian(std::string_view bytes) noexcept {
   return number;
 }
 
-/// The bytes of `number`, high byte first.
 template <typename Number>
 std::array<char, sizeof(Number)> big_endian(Number number) noexcept {
   std::array<char, sizeof(Number)> bytes{};

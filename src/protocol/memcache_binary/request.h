@@ -1,12 +1,11 @@
-// A request of memcached's binary protocol, cut into views.
+// parse_request() parses a request of memcached's binary protocol.
 //
-// The caller gives all bytes of the current packet that it holds, from the first one; they may lie
-// elsewhere at each call. Nothing is kept between calls.
+// The caller passes all buffered bytes of the current packet, from its first byte. They may move in
+// memory between calls, because the parser keeps no state.
 //
-// Lifetime:  views point into the caller's bytes and die when those bytes are consumed or moved.
-// Errors:    ParseFailure. The caller consumes size_bytes, swallows skip_bytes, answers with
-//            status_of(), and goes on unless closes_connection().
-// Threads:   pure functions.
+// Lifetime:  Views point into the caller's bytes, and are valid until those are consumed or moved.
+// Errors:    On a ParseFailure the caller consumes size_bytes, discards skip_bytes, responds with
+//            status_of(), and continues unless closes_connection().
 #pragma once
 
 #include <cstddef>
@@ -19,22 +18,22 @@
 
 namespace kvferry::memcache_binary {
 
-/// Longest value of the opcodes of SASL: an authorisation identity, a name, a password.
+/// The limit on a SASL value, which holds an authorisation identity, a name and a password.
 inline constexpr std::size_t kAuthValueBytesMax = 1024;
 
 enum class RequestError : std::uint8_t {
-  NoRequest,     // It does not begin as a request does: close without a word.
+  NoRequest,     // The packet does not start like a request. Close without a response.
   BadLengths,    // Key and extras are longer than the body.
-  BadArguments,  // Not what a request of this opcode is made of, or a key that is too long.
+  BadArguments,  // The body does not fit the opcode, or the key is too long.
   UnknownOpcode,
   TooLarge,  // The value is over memcache::ParserLimits::value_bytes_max.
 };
 
-/// What memcached answers to it. Not for NoRequest, to which nothing is answered.
+/// Returns memcached's status for `error`, which must not be NoRequest.
 Status status_of(RequestError error) noexcept;
 
-/// memcached closes after an error for which none of its programs is known, since what a client
-/// means that does not know the lengths of a request cannot be known.
+/// Like memcached, the server closes the connection after a packet with wrong lengths, because it
+/// cannot trust that client's framing.
 inline bool closes_connection(RequestError error) noexcept {
   return error <= RequestError::BadArguments;
 }
@@ -44,14 +43,13 @@ struct Request {
   Order order;
   std::uint32_t opaque = 0;
   std::uint64_t cas = 0;
-  std::string_view extras{};  // As long as the opcode wants it.
+  std::string_view extras{};  // Has the length that the opcode requires.
   std::string_view key{};
-  std::string_view value{};       // When it is complete.
+  std::string_view value{};       // Set if the value is complete.
   std::uint64_t value_bytes = 0;  // Announced.
-  /// False: only what stands before the value has come, and the value is above the streaming
-  /// threshold.
+  /// False if the value exceeds the streaming threshold, and only the bytes before it were parsed.
   bool has_complete_value = true;
-  /// Bytes of the packet that lie in the buffer.
+  /// The packet's bytes in the buffer.
   std::size_t size_bytes = 0;
 };
 
@@ -64,8 +62,8 @@ struct ParseFailure {
   std::uint64_t skip_bytes = 0;
 };
 
-/// Parses the request at the front of `bytes`. After need_more call again with at least one byte
-/// more. Never reads outside of `bytes`, never allocates.
+/// Parses the request at the front of `bytes`, without allocating or reading beyond them. After
+/// need_more, the next call must have at least one more byte.
 base::Parsed<Request, ParseFailure> parse_request(std::string_view bytes,
                                                   const memcache::ParserLimits& limits) noexcept;
 

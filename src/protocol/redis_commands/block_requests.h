@@ -1,7 +1,6 @@
-// The requests of a transaction, read again from its bytes.
+// for_each_request() parses the queued requests of a transaction again from its bytes.
 //
-// Lifetime:  each request is valid while it is being used.
-// Threads:   one user at a time.
+// Lifetime:  Each request is valid only during the call of `use`.
 #pragma once
 
 #include <string_view>
@@ -12,7 +11,7 @@
 
 namespace kvferry::redis {
 
-/// Calls `use` with each request of `block` in order, until it returns false. False: it has.
+/// Calls `use` with each request of `block` in order. Stops and returns false if `use` does.
 template <typename Use>
 bool for_each_request(const Block& block, Use use) {
   resp::RequestParser parser({.stream_bytes_min = block.bytes.size() + 1});

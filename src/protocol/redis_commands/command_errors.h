@@ -1,7 +1,9 @@
-// Error texts about requests, in the words of redis-server 7.0: what is said before a command runs.
+// These functions produce the errors with which redis-server 7.0 rejects a request before it runs.
 //
-// Texts begin with "ERR ", or another word, and are for ReplyWriter::error(): one line, since line
-// ends in them have become blanks. Threads:   pure functions.
+// Each text starts with an error code such as "ERR", and is meant for ReplyWriter::error(). Line
+// ends in quoted arguments are replaced by spaces.
+//
+// Threads:   The functions are pure.
 #pragma once
 
 #include <cstddef>
@@ -16,27 +18,27 @@
 
 namespace kvferry::redis {
 
-/// Names and lists of arguments are cut to this length in error texts.
+/// Error texts truncate names and argument lists to this length.
 inline constexpr std::size_t kErrorPartBytesMax = 128;
 
-/// `arg_count` counts the name and the subcommand.
+/// Checks the arity. `arg_count` includes the name and the subcommand.
 constexpr bool has_good_count(const Command& command, std::uint32_t arg_count) noexcept {
   const std::int64_t count = arg_count;
   return command.arity > 0 ? count == command.arity : count >= -command.arity;
 }
 
-/// unknown command 'FOO', with args beginning with: 'a' 'b'
+/// Appends "unknown command 'FOO', with args beginning with: 'a' 'b'".
 void append_unknown_command(std::span<const std::string_view> args, std::string& text);
-/// unknown subcommand 'foo'. Try CLIENT HELP. `args` are at least two, unless the second one is too
-/// long to be here.
+/// Appends "unknown subcommand 'foo'. Try CLIENT HELP.". `args` lacks the subcommand only if that
+/// is long enough to be streamed.
 void append_unknown_subcommand(std::span<const std::string_view> args, std::string& text);
-/// wrong number of arguments for 'get' command
+/// Appends "wrong number of arguments for 'get' command".
 void append_wrong_count(const Command& command, std::string& text);
-/// What find_keys() found to be wrong; empty when that is for the server to say.
+/// Returns the error for an outcome of find_keys(), or an empty text if the server must report it.
 std::string_view key_error(const Command& command, KeyOutcome outcome) noexcept;
 
-/// Whether the request can be run as far as name and count tell; otherwise `text` gets the error.
-/// Unknown commands can: they may be known to a backend.
+/// Returns false and appends an error to `text` if the subcommand or the arity is wrong. Unknown
+/// commands pass, because a backend may know them.
 bool check_count(const Resolution& resolution, std::span<const std::string_view> args,
                  std::uint32_t arg_count, std::string& text);
 

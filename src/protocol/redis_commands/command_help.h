@@ -1,6 +1,6 @@
-// What `... HELP` answers: the subcommands of a command, in our words.
+// compose_help() answers the HELP subcommand of CLIENT, CONFIG and the other containers.
 //
-// Threads: pure.
+// Threads:   The function is pure.
 #pragma once
 
 #include "protocol/redis_commands/command.h"

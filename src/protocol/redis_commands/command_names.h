@@ -1,8 +1,7 @@
-// The words for flags, categories and the like: those of COMMAND INFO and ACL, and our own of
-// commands.csv.
+// These tables name the flags, categories and routing rules, as COMMAND INFO, ACL rules and
+// commands.csv spell them.
 //
-// Source:    Redis 8.8: COMMAND INFO, ACL CAT.
-// Threads:   constants and pure functions.
+// Source:    COMMAND INFO and ACL CAT of Redis 8.8.
 #pragma once
 
 #include <array>
@@ -14,7 +13,7 @@
 
 namespace kvferry::redis {
 
-/// Bit n of Command::flags has the name n.
+/// Element n names bit n of Command::flags.
 inline constexpr std::array<std::string_view, 20> kFlagNames{"write",
                                                              "readonly",
                                                              "denyoom",
@@ -35,16 +34,15 @@ inline constexpr std::array<std::string_view, 20> kFlagNames{"write",
                                                              "no_multi",
                                                              "movablekeys",
                                                              "allow_busy"};
-/// Bit n of Command::categories has the name n; clients write an @ before it.
-/// Those from "bloom" on belong to the modules that come with Redis 8, so only commands that were
-/// learned from a backend have them.
+/// Element n names bit n of Command::categories. Clients write an @ before the name. The categories
+/// from "bloom" on belong to the modules of Redis 8, so only learned commands have them.
 inline constexpr std::array<std::string_view, 30> kCategoryNames{
     "keyspace",  "read",       "write",       "set",       "sortedset",   "list",
     "hash",      "string",     "array",       "bitmap",    "hyperloglog", "geo",
     "stream",    "pubsub",     "admin",       "fast",      "slow",        "blocking",
     "dangerous", "connection", "transaction", "scripting", "bloom",       "cms",
     "cuckoo",    "json",       "search",      "tdigest",   "timeseries",  "topk"};
-/// Bit n of KeySpec::access has the name n.
+/// Element n names bit n of KeySpec::access.
 inline constexpr std::array<std::string_view, 11> kAccessNames{
     "RO",     "RW",     "OW",      "RM",         "access",        "update",
     "insert", "delete", "not_key", "incomplete", "variable_flags"};
@@ -68,7 +66,7 @@ inline constexpr std::array<std::string_view, 6> kInMultiNames{"queued", "refuse
 inline constexpr std::array<std::string_view, 10> kKeyRuleNames{
     "-", "one", "specs", "set", "bitfield", "sort", "geo-store", "streams", "script", "migrate"};
 
-/// The place of `name` among `names`; nothing when it is not there.
+/// Returns the index of `name` in `names`, or nothing if it is absent.
 constexpr std::optional<std::size_t> find_name(std::span<const std::string_view> names,
                                                std::string_view name) noexcept {
   for (std::size_t at = 0; at < names.size(); ++at) {
@@ -79,8 +77,7 @@ constexpr std::optional<std::size_t> find_name(std::span<const std::string_view>
   return std::nullopt;
 }
 
-/// The bit of the category `name`, which has no @ and is in small letters; 0 when there is no such
-/// category.
+/// Returns the bit of a category, or 0 if there is none. `name` is in lower case and has no @.
 constexpr std::uint32_t category_bit(std::string_view name) noexcept {
   const std::optional<std::size_t> at = find_name(kCategoryNames, name);
   return at ? std::uint32_t{1} << *at : 0;

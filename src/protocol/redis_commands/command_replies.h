@@ -1,10 +1,11 @@
-// The replies to COMMAND and its subcommands, from the command table, as redis-server 7.0.15 gives
-// them.
+// compose_command_reply() answers COMMAND and its subcommands from the command table.
 //
-// What differs: commands that its version does not have are told too; descriptions that are written
-// for people (the summary, complexity, history and arguments of DOCS, the notes of key specs, HELP)
-// are left out, or are ours; names are in the order of the alphabet, where the server has none.
-// GETKEYS tells what find_keys() finds. Threads:   pure functions.
+// The replies are those of redis-server 7.0.15, with these differences:
+// - They include the commands of later versions, and list names in alphabetical order.
+// - They omit the summary, complexity, history and arguments of DOCS, and the notes of key specs.
+// - HELP has kvferry's own text, and GETKEYS returns what find_keys() finds.
+//
+// Threads:   The function is pure.
 #pragma once
 
 #include <span>
@@ -16,11 +17,11 @@
 
 namespace kvferry::redis {
 
-/// Whether a client is told of a command: whether it may run it, and the pool can serve it. Without
-/// one it is told of all.
+/// Decides whether a reply shows a command, which the client must be allowed to run and the pool
+/// able to serve. An empty filter shows all commands.
 using CommandFilter = base::Delegate<bool(const Command&)>;
 
-/// Answers a request that names COMMAND or a subcommand of it and whose count was checked.
+/// `args` must name COMMAND or one of its subcommands, and have the right arity.
 void compose_command_reply(std::span<const std::string_view> args, const CommandFilter& is_shown,
                            resp::ReplyWriter& reply);
 

@@ -1,8 +1,4 @@
-// What the program that makes the table (generate_table.cc) writes, for command_table.cc and
-// command_replies.cc.
-//
-// Lifetime:  constants of the program.
-// Threads:   any.
+// CommandRows is the constant data that generate_table.cc writes. Use it through command_table.h.
 #pragma once
 
 #include <cstdint>
@@ -14,16 +10,15 @@
 
 namespace kvferry::redis {
 
-/// An empty slot of CommandRows::slots.
+/// Marks an empty element of CommandRows::slots.
 inline constexpr CommandId kNoCommandId = 0xffff;
 
 struct CommandRows {
-  std::span<const Command>
-      commands;  // By CommandId, sorted; subcommands stand behind their container.
+  std::span<const Command> commands;  // Indexed by CommandId, as are the next two.
   std::span<const CommandFacts> facts;
-  std::span<const PackedWord> words;  // The names; of a subcommand what is behind the bar.
-  /// Commands that are no subcommands, by slot_of(); 2^slot_bits of them. What finds its slot taken
-  /// is in the next free one.
+  std::span<const PackedWord> words;  // The last word of each name.
+  /// A hash table of the top-level commands, with 2^slot_bits slots, slot_of() as its hash
+  /// function, and linear probing.
   std::span<const CommandId> slots;
   unsigned slot_bits;
   std::uint64_t multiplier;

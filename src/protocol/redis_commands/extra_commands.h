@@ -1,13 +1,12 @@
-// Commands that the built-in table does not have: those that the configuration tells of, and those
-// that backends have (learned_commands.h).
+// These classes hold the commands that the built-in table lacks. The configuration defines them, or
+// they are learned from backends (learned_commands.h).
 //
-//   CommandDefinition --CommandShelf::keep()--> Command      what requests in flight point to
-//   several of those --> ExtraCommands                       which one a request names
+// CommandShelf turns a CommandDefinition into a Command that requests can point to. ExtraCommands
+// looks up a set of such commands by name, and is replaced as a whole when the set changes.
 //
-// Lifetime:  a Command lives as long as its shelf, which is that of the process: requests, and
-// transactions that wait for EXEC, point to it. Equal definitions share one, so that reloads do not
-// add up. ExtraCommands are replaced as a whole.
-// Threads:   the shelf is control's; ExtraCommands and Commands are constant, for all.
+// Lifetime:  The shelf must live as long as the process, because requests and queued transactions
+//            point to its Commands. Equal definitions share one Command, so reloads add no memory.
+// Threads:   Only the control thread uses the shelf. Any thread may read the other objects.
 #pragma once
 
 #include <cstddef>
@@ -27,20 +26,20 @@
 
 namespace kvferry::redis {
 
-/// Longest name of such a command, subcommand and bar included; modules have long ones.
+/// The limit includes the bar and the subcommand. Modules have long names.
 inline constexpr std::size_t kExtraNameBytesMax = 128;
-/// A shelf takes no more; further ones stay unknown.
+/// A shelf holds at most this many commands. Further ones stay unknown.
 inline constexpr std::size_t kExtraCommandsMax = 20'000;
 
 struct CommandDefinition {
-  /// KeySpec::keyword is not used: the word is here.
+  /// `keyword` owns the text, and spec.keyword is unused.
   struct Keys {
     KeySpec spec;
     std::string keyword;
     friend bool operator==(const Keys&, const Keys&);
   };
 
-  std::string name;  // Small letters; "json.debug|memory" for a subcommand.
+  std::string name;  // Lower case; "json.debug|memory" for a subcommand.
   std::int16_t arity = 0;
   std::uint32_t flags = kWrite;
   std::uint32_t categories = 0;
@@ -52,10 +51,10 @@ struct CommandDefinition {
   friend bool operator==(const CommandDefinition&, const CommandDefinition&) = default;
 };
 
-/// The rule for keys from argument `first` on, up to argument `last` (negative: from the end, -1 is
-/// the last one), every `step`-th.
+/// Returns the key spec for every `step`-th argument from `first` to `last`. A negative `last`
+/// counts from the end, where -1 is the last argument.
 CommandDefinition::Keys keys_in_range(std::int16_t first, std::int16_t last, std::int16_t step);
-/// The rule for keys whose number is argument `count_at`, and which follow it.
+/// Returns the key spec for keys that follow their count, which is argument `count_at`.
 CommandDefinition::Keys keys_counted_by(std::int16_t count_at);
 
 /// Whether a backend's `arity` for a built-in `command` allows more arguments than the table does,
@@ -69,8 +68,8 @@ class CommandShelf {
   CommandShelf(const CommandShelf&) = delete;
   CommandShelf& operator=(const CommandShelf&) = delete;
 
-  /// The command that `definition` describes; null when the shelf is full. A definition that asks
-  /// for what its keys do not allow (a split whose keys are not all arguments) gets the next best.
+  /// Returns the command for `definition`, or null if the shelf is full. If the keys do not allow
+  /// the requested routing, the command gets SameSlotKeys or Keyless routing.
   const Command* keep(const CommandDefinition& definition);
 
  private:
@@ -92,8 +91,8 @@ class ExtraCommands {
   /// contributes its arity, to allows_count().
   ExtraCommands(CommandShelf& shelf, std::span<const CommandDefinition> definitions);
 
-  /// What a request names of which the built-in table has found `found`, which is not Known; that
-  /// again when it is not known here either.
+  /// Looks up a request that the built-in table has resolved to `found`, whose state must not be
+  /// Known. Returns `found` if the command is not here either.
   Resolution resolve(const Resolution& found, std::span<const std::string_view> args,
                      std::uint32_t arg_count) const noexcept;
   /// Whether a backend accepts `arg_count` arguments for a built-in `command`, although the table
@@ -115,7 +114,7 @@ class ExtraCommands {
     using is_transparent = void;
   };
 
-  /// The entry `name`, or `name`|`word`, in any letter case.
+  /// Finds `name`, or `name`|`word`, in any letter case.
   const Entry* find(std::string_view name, std::string_view word = {}) const noexcept;
 
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> commands_;

@@ -1,12 +1,12 @@
-// Where the keys of a request are, and what the command does with each of them.
+// find_keys() locates the keys of a request, and reports how the command accesses each of them.
 //
-// What is found is what redis-server 7.0 touches when it runs the command. Its own COMMAND GETKEYS
-// differs where names of options are used as values
-// (tests/unit/protocol/redis_commands/command_replies_test.cc has the cases). A destination that is
-// named twice (GEORADIUS ... STORE a STORE b) counts twice, though the last one is written.
-// Units:     places are indexes of arguments; the name of the command has 0.
-// Memory:    KeyPlaces keeps room for kKeysKept keys.
-// Threads:   one user at a time.
+// It finds the keys that redis-server 7.0 touches when it runs the command. That server's COMMAND
+// GETKEYS differs if a value looks like an option name; command_replies_test.cc has the cases. A
+// destination that is named twice (GEORADIUS ... STORE a STORE b) counts twice, although only the
+// last one is written.
+//
+// Units:     A place is the index of an argument. The command's name has index 0.
+// Threads:   A KeyPlaces object is not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,7 @@
 
 namespace kvferry::redis {
 
-/// Room for so many keys is kept from one request to the next.
+/// KeyPlaces keeps memory for this many keys from one request to the next.
 inline constexpr std::size_t kKeysKept = 256;
 
 struct KeyPlace {
@@ -29,7 +29,7 @@ struct KeyPlace {
   friend bool operator==(const KeyPlace&, const KeyPlace&) = default;
 };
 
-/// The keys of one request, in the order of COMMAND GETKEYS; used again for the next one.
+/// Holds the keys of one request, in the order of COMMAND GETKEYS. It can be reused.
 class KeyPlaces {
  public:
   void clear();
@@ -45,18 +45,18 @@ class KeyPlaces {
 };
 
 enum class KeyOutcome : std::uint8_t {
-  Found,     // These are all keys; maybe none.
-  Refused,   // The server refuses the request before it touches a key, with words of its own: ask
-             // any one shard.
-  BadCount,  // A script: the number of keys is none.
-  CountTooLarge,  // A script: more keys than arguments.
-  CountNegative,  // A script.
-  NotHere,        // A key is, or may be, in the part of the request that has not come.
+  Found,          // All keys were found; there may be none.
+  Refused,        // The server will reject the request before it touches a key, so any shard
+                  // can produce the error.
+  BadCount,       // A script's key count is not a number.
+  CountTooLarge,  // A script's key count exceeds its arguments.
+  CountNegative,  // A script's key count is negative.
+  NotHere,        // A key may be in the part of the request that has not arrived.
 };
 
-/// Finds the keys of a request that has_good_count(), of which `args` are there and which has
-/// `arg_count` arguments. `out` is replaced; unless Found it has those that were found before
-/// something was wrong. Time: linear in the number of arguments.
+/// Replaces `out` with the keys of a request, in time linear in its arguments. The request must
+/// satisfy has_good_count(). It has `arg_count` arguments, of which `args` have arrived. After a
+/// failure, `out` holds the keys that were found before it.
 KeyOutcome find_keys(const Command& command, std::span<const std::string_view> args,
                      std::uint32_t arg_count, KeyPlaces& out);
 inline KeyOutcome find_keys(const Command& command, std::span<const std::string_view> args,
@@ -64,13 +64,12 @@ inline KeyOutcome find_keys(const Command& command, std::span<const std::string_
   return find_keys(command, args, static_cast<std::uint32_t>(args.size()), out);
 }
 
-/// What a command with a sole_key does with it: what its row says, but for those where other
-/// arguments decide.
+/// Returns the KeyAccess bits for a command with a sole_key, taking its options into account.
 std::uint16_t sole_key_access(const Command& command, std::span<const std::string_view> args,
                               std::uint32_t arg_count) noexcept;
 
-/// Which other keys SORT and SORT_RO read: they make their names from patterns and the elements, so
-/// no shard has them all.
+/// Describes the patterns of SORT and SORT_RO. A pattern forms key names from the sorted elements,
+/// so those keys can be on any shard.
 struct SortPatterns {
   bool has_by = false;   // BY with a '*' in it.
   bool has_get = false;  // GET of anything but '#'.

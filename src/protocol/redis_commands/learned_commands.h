@@ -1,14 +1,13 @@
-// What a backend tells of its commands (COMMAND): those that the built-in table does not have, with
-// the way in which a proxy treats them.
+// read_command_reply() learns the commands that the built-in table lacks from a backend's reply to
+// COMMAND, and chooses their routing:
 //
-//   has keys at known places          to the shard of its keys; split when it says that it can be
-//   has none                          to any shard, or to all when it says so
-//   blocking                          waits at the shard of its keys
-//   admin, pubsub, connection         refused: they concern one server, or the connection, which is
-//                                     shared
+//   with keys at known positions    to the shard of the keys, or split if a tip allows it
+//   without keys                    to any shard, or to all if a tip asks for it
+//   blocking                        blocks at the shard of the keys
+//   admin, pubsub, connection       refused, because they affect one server or a shared connection
 //
-// Source:    redis.io, COMMAND and "Command tips"; servers before 7.0 tell less.
-// Threads:   pure function.
+// Source:    redis.io, COMMAND and "Command tips". Servers before 7.0 report less.
+// Threads:   The function is pure.
 #pragma once
 
 #include <string_view>
@@ -18,9 +17,9 @@
 
 namespace kvferry::redis {
 
-/// Reads the whole reply to COMMAND, of either version of the protocol. False when it is none;
-/// `commands` has what was read before then. Commands whose keys cannot be told are left out: they
-/// are as unknown as before. A built-in command is included only if the backend extends its arity.
+/// Parses a complete RESP2 or RESP3 reply. Returns false if it is malformed, and `commands` then
+/// holds those that came before the error. Commands whose keys cannot be located are skipped and
+/// stay unknown. A built-in command is included only if the backend extends its arity.
 bool read_command_reply(std::string_view reply, std::vector<CommandDefinition>& commands);
 
 }  // namespace kvferry::redis

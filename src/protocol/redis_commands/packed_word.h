@@ -1,12 +1,10 @@
-// PackedWord: a name of a command as four numbers, small letters whatever was sent, so that names
-// are compared without a loop over their bytes.
+// PackedWord holds a command name in lower case as four integers, so that comparing two names needs
+// no loop. A test checks it against equal_letters().
 //
-//   "GeoRadiusByMember"      first = "georadiu"   middle = "sbymembe" (only above 16 bytes)   last
-//   = "bymember"
+// `first` and `last` hold the first and last 8 bytes, which may overlap. `last` is 0 for a name
+// under 8 bytes, and `middle` holds bytes 8 to 15 of a name over 16 bytes:
 //
-// Words of 8 bytes or more lie in the last 8 bytes and the first 8, which overlap; shorter ones
-// leave `last` empty. Together with the length that is the whole word. The plain version, which a
-// test compares it with, is equal_letters(). Threads:   pure functions.
+//   "GeoRadiusByMember"   first = "georadiu"   middle = "sbymembe"   last = "bymember"
 #pragma once
 
 #include <cstddef>
@@ -31,7 +29,7 @@ struct PackedWord {
   }
 };
 
-/// Capital letters of ASCII among the eight bytes become small ones.
+/// Converts the ASCII letters among eight bytes to lower case.
 constexpr std::uint64_t small_letters(std::uint64_t bytes) noexcept {
   constexpr std::uint64_t kEach = 0x0101010101010101;
   const std::uint64_t low_bits = bytes & (kEach * 0x7f);
@@ -42,7 +40,7 @@ constexpr std::uint64_t small_letters(std::uint64_t bytes) noexcept {
   return bytes | (capital >> 2);
 }
 
-/// Packs `text`; false when it is empty or longer than any command.
+/// Returns false if `text` is empty or longer than kWordBytesMax.
 inline bool pack_word(std::string_view text, PackedWord& word) noexcept {
   const std::size_t size = text.size();
   if (size == 0 || size > kWordBytesMax) {
@@ -68,7 +66,7 @@ inline bool pack_word(std::string_view text, PackedWord& word) noexcept {
   return true;
 }
 
-/// Where the search for a word begins, among 2^bits slots.
+/// Returns the first slot to probe for `word` in a table of 2^bits slots.
 inline std::size_t slot_of(const PackedWord& word, std::uint64_t multiplier,
                            unsigned bits) noexcept {
   const std::uint64_t mixed =
@@ -76,7 +74,7 @@ inline std::size_t slot_of(const PackedWord& word, std::uint64_t multiplier,
   return static_cast<std::size_t>(((mixed + word.size_bytes) * multiplier) >> (64 - bits));
 }
 
-/// Whether two texts are equal but for the case of letters; not on the path of requests.
+/// Compares two texts byte by byte, ignoring letter case. It is slower than comparing PackedWords.
 constexpr bool equal_letters(std::string_view one, std::string_view other) noexcept {
   const auto small = [](char byte) {
     return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;

@@ -1,12 +1,12 @@
-// ReplyShape: what the reply to a command looks like in version 3 of the protocol, told from that
-// of version 2: which arrays become maps or sets, which strings become numbers. ReplyLifter applies
-// it, for servers that know version 2 only and clients that speak version 3.
+// ReplyShape describes how a command's RESP3 reply differs from its RESP2 reply: which arrays
+// become maps or sets, and which strings become doubles. ReplyLifter applies it when a RESP3 client
+// uses a server that speaks only RESP2.
 //
-// Nulls need no shape: every one becomes that of version 3, at any depth. What a shape does not fit
-// stays as it is: a shape that is for arrays leaves an integer alone.
-// Source:    the replies of redis-server 7.0 in both versions.
-// Lifetime:  shapes are constants of the program.
-// Threads:   any.
+// Nulls need no shape, because they are converted at any depth. An element that does not fit its
+// shape stays unchanged, such as an integer where the shape expects an array.
+//
+// Source:    The replies of redis-server 7.0 in both versions.
+// Lifetime:  Shapes are constants, which any thread may read.
 #pragma once
 
 #include <cstdint>
@@ -20,32 +20,32 @@ namespace kvferry::redis {
 struct ReplyShape {
   enum class Form : std::uint8_t {
     Plain,
-    Number,   // A string becomes a number with a point.
-    Text,     // A string becomes a text for people.
+    Number,   // A string becomes a double.
+    Text,     // A string becomes a verbatim string.
     Set,      // An array becomes a set.
     Map,      // An array of names and values becomes a map.
-    Pairs,    // An array of names and values becomes one of arrays of two.
-    PairMap,  // An array of arrays of two becomes a map.
+    Pairs,    // An array of names and values becomes an array of pairs.
+    PairMap,  // An array of pairs becomes a map.
   };
-  /// The value behind this name has a shape of its own.
+  /// Gives the value of the field `name` its own shape.
   struct Field {
     std::string_view name;
     const ReplyShape* shape;
   };
 
   Form form = Form::Plain;
-  const ReplyShape* inner = nullptr;   // Of elements, of values where there are names; null: Plain.
-  const ReplyShape* last = nullptr;    // Of the last element of a Plain array; null: as the others.
+  const ReplyShape* inner = nullptr;   // Shape of the elements or values; null means Plain.
+  const ReplyShape* last = nullptr;    // Overrides `inner` for a Plain array's last element.
   std::span<const Field> fields = {};  // Of a Map.
 };
 
-/// A row of the table.
+/// Assigns a shape to those requests of a command that meet a condition.
 struct ShapeRule {
   enum class When : std::uint8_t {
     Always,
     Count,     // There are more than `at` arguments.
     Word,      // One of the arguments from `at` on is `word`.
-    WordLast,  // As Word, behind the keys, whose number is argument 1.
+    WordLast,  // As Word, but `at` is increased by the key count in argument 1.
   };
 
   CommandId command;
@@ -55,10 +55,10 @@ struct ShapeRule {
   std::string_view word = {};
 };
 
-/// The whole table. Of several rows for a command the first that fits counts.
+/// Returns all rules, sorted by command. The first matching rule of a command applies.
 std::span<const ShapeRule> shape_rules() noexcept;
 
-/// The shape of the reply to a request whose arguments are all there.
+/// Returns the shape of the reply to a request. All its arguments must be in `args`.
 const ReplyShape& shape_of(const Command& command, std::span<const std::string_view> args) noexcept;
 
 }  // namespace kvferry::redis

@@ -1,7 +1,6 @@
-// Request: one request of a Redis client, on its way to whoever answers it.
+// Request and Block describe a Redis client's command or transaction to the target that runs it.
 //
-// Lifetime:  everything it views is valid while it is being sent (call::Target::send), like a
-// memcache::Request. Threads:   values.
+// Lifetime:  Their views are valid only during the call that receives them (call::Target::send).
 #pragma once
 
 #include <cstdint>
@@ -15,22 +14,20 @@ namespace kvferry::redis {
 
 struct Request {
   const Command& command;
-  /// The arguments that are there, the name first: all of them, unless one is so long that it is
-  /// streamed.
+  /// The name and the arguments that have arrived. Some are missing if a long argument is streamed.
   std::span<const std::string_view> args;
-  std::uint32_t arg_count = 0;  // Of the whole request.
-  /// The request as an array of bulk strings. Of a streamed one its begin, up to the line that
-  /// tells the length of the streamed argument; what follows goes through call::Call::body_sink,
-  /// whatever it is, until its last byte.
+  std::uint32_t arg_count = 0;  // Includes the arguments that have not arrived.
+  /// The request as an array of bulk strings. A streamed request ends here with the length line of
+  /// its long argument, and all remaining bytes go through call::Call::body_sink.
   std::string_view bytes;
-  resp::Version version = resp::Version::Two;  // What the reply has to be in.
+  resp::Version version = resp::Version::Two;  // Protocol version of the reply.
   std::uint32_t database = 0;
-  std::uint64_t client_id = 0;  // Of CLIENT ID; 0: not known.
+  std::uint64_t client_id = 0;  // As in CLIENT ID, or 0 if unknown.
 
   bool is_complete() const noexcept { return args.size() == arg_count; }
 };
 
-/// A command that waits for EXEC: where it lies in the bytes of its block.
+/// Locates a queued command within Block::bytes.
 struct QueuedCommand {
   const Command* command = nullptr;
   std::uint32_t arg_count = 0;
@@ -38,13 +35,13 @@ struct QueuedCommand {
   std::uint64_t size_bytes = 0;
 };
 
-/// The commands between MULTI and EXEC, to be run with nothing in between.
+/// The commands between MULTI and EXEC, which must run without other commands in between.
 struct Block {
   std::span<const QueuedCommand> commands;
-  std::string_view bytes;  // Theirs, as arrays of bulk strings, one behind the other.
+  std::string_view bytes;  // The commands as consecutive arrays of bulk strings.
   resp::Version version = resp::Version::Two;
   std::uint32_t database = 0;
-  std::uint64_t client_id = 0;  // As that of a request.
+  std::uint64_t client_id = 0;  // As in Request.
 };
 
 }  // namespace kvferry::redis

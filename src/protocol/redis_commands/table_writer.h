@@ -1,5 +1,5 @@
-// The C++ source that holds the command table, from the rows of commands.csv. Part of the program
-// that makes the table when kvferry is built; not of kvferry.
+// compose_table() turns the rows of commands.csv into C++ source. It is part of the table
+// generator, which runs during the build.
 #pragma once
 
 #include <span>
@@ -9,7 +9,7 @@
 
 namespace kvferry::redis {
 
-/// The text of a source file that defines kCommandRows (command_rows.h).
+/// Returns a source file that defines kCommandRows (command_rows.h).
 std::string compose_table(std::span<const CommandRow> rows);
 
 }  // namespace kvferry::redis

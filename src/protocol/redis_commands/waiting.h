@@ -1,8 +1,7 @@
-// Which requests a server may keep waiting until something comes (BLPOP, XREAD with BLOCK), and how
-// long.
+// waiting_of() finds whether a request may block, like BLPOP or XREAD with BLOCK, and for how long.
 //
-// Source:    redis-server 7.0: where the time stands, and which texts are one.
-// Threads:   pure functions.
+// Source:    redis-server 7.0, for the position and the syntax of timeouts.
+// Threads:   The functions are pure.
 #pragma once
 
 #include <cstddef>
@@ -17,13 +16,13 @@
 namespace kvferry::redis {
 
 struct Waiting {
-  bool is_possible = false;                // Of a request that may wait.
-  std::optional<base::Millis> time_max{};  // None: for ever.
+  bool is_possible = false;                // The request may block.
+  std::optional<base::Millis> time_max{};  // Empty if there is no timeout.
   std::size_t time_index = 0;  // The argument that holds the time, or 0 if that is unknown.
 };
 
-/// `args` are all of a request that has_good_count(). A time that the server refuses is 0: the
-/// answer comes at once.
+/// `args` must be a complete request that satisfies has_good_count(). An invalid timeout counts as
+/// 0, because the server rejects it at once.
 Waiting waiting_of(const Command& command, std::span<const std::string_view> args);
 
 /// Returns `time` as the argument of `command` at Waiting::time_index.
