@@ -1,7 +1,8 @@
-// KeptBackends: the backends of a pool over its snapshots. Servers that stay (same host, port and
-// name) keep their links, removed ones drain.
+// KeptBackends holds a pool's backends across snapshots. A server that stays in the pool (same
+// host, port and name) keeps its connections, and a removed server drains.
 //
-// BackendType is a Backend, or what speaks to a Redis server in several lanes (RedisBackend).
+// BackendType is backend::Backend or RedisBackend.
+//
 // Threads: one worker.
 #pragma once
 
@@ -33,10 +34,10 @@ class KeptBackends {
   KeptBackends(const KeptBackends&) = delete;
   KeptBackends& operator=(const KeptBackends&) = delete;
 
-  /// Takes a new snapshot over. Removed backends that have drained are destroyed if `may_destroy`.
+  /// Applies a new snapshot. Removed backends that have drained are destroyed if `may_destroy`.
   void apply(std::shared_ptr<const PoolSnapshot> snapshot, bool may_destroy = true) {
     List before = std::exchange(backends_, {});
-    // The old snapshot lives until every backend has let go of its options.
+    // The old snapshot must live until no backend refers to its options.
     const std::shared_ptr<const PoolSnapshot> old = std::exchange(snapshot_, std::move(snapshot));
     for (std::size_t i = 0; i < options().servers.size(); ++i) {
       backends_.push_back(keep_or_make(i, before));
@@ -55,14 +56,14 @@ class KeptBackends {
     }
   }
 
-  /// The pool is removed: everything drains.
+  /// Drains all backends, because the pool has been removed.
   void retire() {
     for (auto& backend : backends_) {
       backend->retire();
     }
   }
 
-  /// Fails what is still outstanding.
+  /// Fails all outstanding calls.
   void shut() {
     for (auto& backend : backends_) {
       backend->shut();
@@ -82,7 +83,7 @@ class KeptBackends {
   const PoolSnapshot& snapshot() const { return *snapshot_; }
   const std::shared_ptr<const PoolSnapshot>& shared_snapshot() const { return snapshot_; }
   const backend::PoolOptions& options() const { return snapshot_->options; }
-  /// In the order of the snapshot.
+  /// Returns the backends in the order of the snapshot.
   const List& list() const { return backends_; }
   /// The first part of list(), with one backend for each shard.
   std::span<const std::unique_ptr<BackendType>> primaries() const {
@@ -98,11 +99,11 @@ class KeptBackends {
       use(*backend);
     }
   }
-  /// Of this pool, for what is drawn by lot.
+  /// Returns the state of the pool's random number generator.
   std::uint64_t& random_state() { return random_state_; }
 
  private:
-  /// Removed by a reload; its options stay with it.
+  /// A backend that a reload has removed, with the snapshot that holds its options.
   struct Draining {
     std::shared_ptr<const PoolSnapshot> snapshot;
     std::unique_ptr<BackendType> backend;

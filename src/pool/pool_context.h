@@ -1,4 +1,4 @@
-// What a worker lends its pools.
+// PoolContext holds the resources that a worker provides to its pools.
 #pragma once
 
 #include "backend/backend.h"
@@ -7,7 +7,7 @@
 
 namespace kvferry::pool {
 
-/// All of it outlives the pools.
+/// All members must outlive the pools.
 struct PoolContext {
   net::Loop& loop;
   call::CallPool& calls;

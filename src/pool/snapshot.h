@@ -1,7 +1,7 @@
-// PoolSnapshot: everything that control decides about a pool, immutable, handed to every worker.
+// PoolSnapshot is the immutable state of a pool that the control thread publishes to every worker.
 //
-// A new one is published when the configuration, an address or the health of a backend changes;
-// what is in use lives on until its last holder lets go.
+// A change of the configuration, of an address or of a backend's health publishes a new snapshot.
+// The old one lives until its last user releases it.
 #pragma once
 
 #include <cstddef>
@@ -45,15 +45,15 @@ struct PoolSnapshot {
   std::shared_ptr<const placement::Placement> placement;
   std::vector<net::Address> addresses;  // One per server; unset while a name has no address.
   std::vector<std::shared_ptr<backend::BackendHealth>> health;  // One per server.
-  net::TlsContextPtr tls;                                       // Null: connections in clear.
-  std::shared_ptr<RedisShared> redis;  // Of Redis servers; null: workers share nothing.
-  /// Of Redis only: who hears what on all workers; null: each worker counts for itself.
+  net::TlsContextPtr tls;                                       // Null: no TLS.
+  std::shared_ptr<RedisShared> redis;  // Redis only; if null, workers share nothing.
+  /// Redis only: the subscriptions of all workers. If null, each worker counts its own.
   std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions;
-  /// Where the connections of one worker to each server count, beside others of it; none: by
-  /// themselves.
+  /// Per-server counters to share with another pool of the same worker. If empty, each backend has
+  /// its own.
   std::vector<std::shared_ptr<backend::BackendStats>> stats;
   std::shared_ptr<backend::ConnectRate>
-      connect_rate;  // Null: connections are made as they are needed.
+      connect_rate;  // Null: the rate of new connections is not limited.
 
   std::size_t shard_count() const {
     return shards.empty() ? options.servers.size() : shards.size();

@@ -1,16 +1,17 @@
-// McpBackend: one server as the scripts of one worker see it: its connections, and which of them
-// gets the next calls.
+// McpBackend holds one worker's connections to one server of a Lua script, and chooses the
+// connection for each call.
 //
-// Calls of one turn make a batch, which goes to one connection: the first that is well and idle,
-// else the least loaded that is well. The depth limit looks at a batch when it begins, so a batch
-// may overshoot it. When all connections are bad, calls fail at once.
+// The calls of one event-loop iteration form a batch. It goes to the first connection that is
+// healthy and idle, or else to the least loaded healthy one. The depth limit is checked only at the
+// start of a batch, so a batch may exceed it. If all connections are marked bad, calls fail at
+// once.
 //
 // A client that still waits for a reply on one connection sends its next calls there too, whatever
 // the batch uses. The server therefore runs the requests of each client in order.
 //
-// Source:    docs/lua.md, "Backends".
-// Lifetime:  shared by the pools that name it; see McpBackends.
-// Threads:   one worker.
+// Source: docs/lua.md, "Backends".
+// Lifetime: the pools that name the backend share it; see McpBackends.
+// Threads: one worker.
 #pragma once
 
 #include <bitset>
@@ -32,7 +33,7 @@ namespace kvferry::pool {
 
 class McpBackend final : public McpServer, public McpLinkHost {
  public:
-  /// Connects at the end of this turn. `answerer` lives as long as the worker.
+  /// Connects at the end of this event-loop iteration. `answerer` must live as long as the worker.
   McpBackend(McpContext context, std::shared_ptr<const McpBackendOptions> options,
              const call::Answerer& answerer);
   McpBackend(const McpBackend&) = delete;
@@ -40,7 +41,7 @@ class McpBackend final : public McpServer, public McpLinkHost {
   /// No call may be outstanding.
   ~McpBackend() override;
 
-  // McpServer. An address that is known stays when a look-up brings none.
+  // McpServer. A failed DNS lookup leaves the known address in place.
   void forward(call::Call& call, std::string_view bytes) override;
   void retire(DrainedCallback on_drained) override;
   void shut() override;
@@ -67,7 +68,7 @@ class McpBackend final : public McpServer, public McpLinkHost {
   /// Lanes cannot tell clients apart here, because each listener of each worker counts from 1.
   static constexpr std::size_t kClientGroups = 256;
   struct LastCall {
-    std::uint64_t replies_asked = 0;  // By its link, this call included.
+    std::uint64_t replies_asked = 0;  // The link's count, including this call.
     std::size_t link = 0;
   };
 
@@ -78,12 +79,12 @@ class McpBackend final : public McpServer, public McpLinkHost {
   McpContext context_;
   std::shared_ptr<const McpBackendOptions> options_;
   const call::Answerer& answerer_;
-  std::shared_ptr<McpLabelStats> label_stats_;  // Null: never connected to.
+  std::shared_ptr<McpLabelStats> label_stats_;  // Null if the backend is configured as down.
   std::vector<std::unique_ptr<McpLink>> links_;
   net::Address address_;
   std::uint16_t port_ = 0;
-  bool is_name_ = false;   // The host is no address.
-  bool is_asked_ = false;  // The name is being looked up.
+  bool is_name_ = false;   // The host is a name, and not an address.
+  bool is_asked_ = false;  // A DNS lookup is in progress.
   // The batch is open while the task is queued.
   net::Task batch_task_;
   std::size_t batch_link_ = 0;

@@ -1,17 +1,17 @@
-// McpBackends: the live backends of one worker's scripts, so that pools which name the same one
-// share its connections, and a reload that changes nothing keeps them.
+// McpBackends is one worker's registry of script backends. Pools that name the same backend share
+// its connections, and a reload that does not change the backend keeps them.
 //
-// A backend is known by the prefix of its pool and its label. Asked for with other options, a new
-// one takes its place, and pools that hold the old one keep it. Backends of pools for the whole
-// process are a set of their own; one worker has their connections, and the others ask it
-// (mcp_remote.h).
+// A backend is identified by its pool's prefix and its label. If it is requested with different
+// options, a new backend replaces it, and existing pools keep the old one. The backends of
+// process-wide pools are a separate set: one worker owns their connections, and the others forward
+// to that worker (mcp_remote.h).
 //
-// A script's garbage collector may drop a pool at any time, also while a reply is being delivered:
-// backends that nobody holds are set aside, and destroyed between turns once their calls are
-// answered.
+// Lua's garbage collector may drop a pool at any time, even during the delivery of a reply. An
+// unreferenced backend is therefore set aside, and is destroyed between event-loop iterations once
+// its calls are answered.
 //
-// Lifetime:  outlives everything that acquire() gave out.
-// Threads:   one worker; others come through its door.
+// Lifetime: the registry must outlive everything that acquire() returned.
+// Threads: one worker. Other workers reach it through its McpDoor.
 #pragma once
 
 #include <cstdint>
@@ -41,27 +41,26 @@ class McpBackends {
   /// No call may be outstanding.
   ~McpBackends();
 
-  /// The live backend of `prefix` and the label of `options`; a new one when there is none with
-  /// equal options.
+  /// Returns the live backend with this prefix, label and options, and creates it if there is none.
   std::shared_ptr<McpServer> acquire(const std::string& prefix,
                                      const std::shared_ptr<const McpBackendOptions>& options,
                                      bool is_process_wide = false);
 
-  /// The answer to McpNames::resolve(); an unset address: the name has none.
+  /// Delivers the result of McpNames::resolve(). An unset `address` means that the lookup found
+  /// none.
   void on_resolved(const std::string& host, std::uint16_t port, const net::Address& address);
 
-  /// For the end of the process: fails what is outstanding at backends, and what others have asked
-  /// for.
+  /// Fails all outstanding calls at shutdown, including those that other workers have forwarded.
   void shut();
   /// Whether no backend is left.
   bool is_drained() const { return live_.empty() && aside_.empty() && far_ends_.empty(); }
 
-  // For McpRemote, through the door.
+  // McpRemote calls these through the door.
   void attach_far_end(std::uint64_t id, const std::string& prefix,
                       const std::shared_ptr<const McpBackendOptions>& options,
                       std::shared_ptr<McpDoor> home, std::shared_ptr<McpWaiting> waiting);
   void detach_far_end(std::uint64_t id);
-  /// Null when there is none.
+  /// Returns null if `id` is not attached.
   McpFarEnd* far_end(std::uint64_t id);
 
  private:
@@ -77,10 +76,10 @@ class McpBackends {
   void reap();
 
   McpContext context_;
-  std::shared_ptr<McpDoor> door_;  // To this worker.
+  std::shared_ptr<McpDoor> door_;  // The door to this worker.
   std::map<Key, std::weak_ptr<McpServer>> known_;
   std::map<Place, std::set<McpServer*>> live_;     // Held by some pool. No set is empty.
-  std::vector<std::unique_ptr<McpServer>> aside_;  // Held by none.
+  std::vector<std::unique_ptr<McpServer>> aside_;  // Held by no pool, and draining.
   std::map<std::uint64_t, std::unique_ptr<McpFarEnd>> far_ends_;
   call::Answerers answerers_;
   net::Task reap_task_;

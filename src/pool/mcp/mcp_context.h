@@ -1,4 +1,4 @@
-// What a worker lends the backends of its scripts.
+// McpContext and these interfaces are what a worker provides to the backends of its scripts.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,14 @@
 
 namespace kvferry::pool {
 
-/// Hears what the log must know. Called on the worker; must not send calls from within.
+/// Receives backend events for the log. The methods run on the worker, and must not send calls.
 class McpEvents {
  public:
-  /// A connection that was not bad has failed, and `depth` calls with it. `unread` are the first
-  /// bytes that could not be read, as they came.
+  /// Reports that a connection that was not marked bad has failed, with `depth` calls outstanding.
+  /// `unread` is the start of the bytes that could not be parsed.
   virtual void on_backend_error(const McpBackendOptions& backend, McpFailure failure,
                                 std::size_t depth, std::string_view unread) = 0;
-  /// It rests for `pause`, and its calls fail meanwhile.
+  /// Reports that a connection is marked bad. It fails all calls, and is retried after `pause`.
   virtual void on_marked_bad(const McpBackendOptions& backend, bool is_flapping,
                              base::Seconds pause) = 0;
 
@@ -31,12 +31,12 @@ class McpEvents {
   ~McpEvents() = default;
 };
 
-/// Looks names of backends up, somewhere else.
+/// Resolves the host names of backends outside the worker.
 class McpNames {
  public:
-  /// Asks for an address of `host`. The answer comes through McpBackends::on_resolved(), later, on
-  /// the worker; also when the answer is that there is none. If the name has several addresses,
-  /// they are checked with `tls`, which is null for a backend without TLS.
+  /// Starts resolving `host`. The result, even an empty one, arrives later on the worker through
+  /// McpBackends::on_resolved(). If the name has several addresses, they are probed with `tls`,
+  /// which is null for a backend without TLS.
   virtual void resolve(const std::string& host, std::uint16_t port,
                        const net::TlsContextPtr& tls) = 0;
 
@@ -44,28 +44,28 @@ class McpNames {
   ~McpNames() = default;
 };
 
-/// Counts what replies hold.
+/// Limits the memory of buffered replies.
 class McpMemory {
  public:
-  /// Whether one more reply may be kept; asked when its first line has come.
+  /// Whether one more reply may be buffered. A link calls it when the reply's first line arrives.
   virtual bool has_reply_room() = 0;
 
  protected:
   ~McpMemory() = default;
 };
 
-/// All of it outlives the backends.
+/// Everything that the context refers to must outlive the backends.
 struct McpContext {
   net::Loop& loop;
   McpEvents& events;
   std::shared_ptr<McpStats> stats;
-  McpNames* names = nullptr;    // Null: names have no address.
-  McpMemory* memory = nullptr;  // Null: without limit.
-  /// To the worker that has the connections of pools for the whole process; the same for all
-  /// workers. Null: each worker has its own.
+  McpNames* names = nullptr;    // If null, host names are not resolved.
+  McpMemory* memory = nullptr;  // If null, there is no limit.
+  /// The door to the worker that owns the connections of process-wide pools. All workers have the
+  /// same value. If it is null, each worker makes its own connections.
   std::shared_ptr<McpDoor> process_door;
-  bool is_process_owner = false;    // This is that worker ...
-  call::CallPool* calls = nullptr;  // ... and these are its calls.
+  bool is_process_owner = false;    // This worker owns those connections.
+  call::CallPool* calls = nullptr;  // The call pool of the owner.
 };
 
 }  // namespace kvferry::pool

@@ -1,12 +1,12 @@
-// McpDoor: the way to the backends of one worker from the threads of others.
+// McpDoor is the mailbox through which other threads reach one worker's McpBackends.
 //
-// Pools for the whole process have one set of connections, which one worker drives. The others send
-// it their requests, and it sends back the replies; both go through doors, a batch a turn.
+// A process-wide pool has one set of connections, which one worker owns. The other workers post
+// their requests to it, and it posts the replies back, in one batch per event-loop iteration.
 //
-// Messages that come before the door is open wait; those that come after it was closed are dropped,
-// as the worker is gone and has answered what it held.
+// Messages posted before open() are queued. Messages posted after close() are dropped, because the
+// worker has ended and has answered its calls.
 //
-// Threads:   post() and next_id() from any; open() and close() on the worker.
+// Threads: any for post() and next_id(); the worker for open() and close().
 #pragma once
 
 #include <atomic>
@@ -27,7 +27,7 @@ class McpDoor {
 
   /// Runs `message` on the worker.
   void post(Message message);
-  /// A number that no other caller gets.
+  /// Returns a number that is unique among all callers.
   std::uint64_t next_id() { return last_id_.fetch_add(1, std::memory_order_relaxed) + 1; }
 
   void open(net::Loop& loop, McpBackends& backends);

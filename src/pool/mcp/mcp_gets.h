@@ -1,13 +1,14 @@
-// McpGets: gets of several keys over the backends of scripts. Keys may be those of different pools;
-// a backend gets all of its keys at once, in one of two forms (GetForm).
+// McpGets runs multi-key gets over script backends. The keys may belong to different pools, and
+// each backend receives all its keys at once, in one of the forms of fanout::GetForm.
 //
 //   begin() -> add() for each key -> send(), or abandon()
 //
-// A key whose backend fails has an error line in its place, as if it had been asked for alone.
+// If a key's backend fails, the reply has an error line for that key, as if it were requested
+// alone.
 //
-// Source:    docs/lua.md, "Gets of several keys".
-// Lifetime:  outlives the calls that it has answered for.
-// Threads:   one worker.
+// Source: docs/lua.md, "Gets of several keys".
+// Lifetime: the object must outlive the calls that it accepts.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +22,12 @@
 
 namespace kvferry::pool {
 
-/// Hears what the gets keep and when they are over.
+/// Receives the memory use and the completion of multi-key gets.
 class McpGetEvents {
  public:
-  /// A get of so many keys is about to be answered to its end.
+  /// Reports that a get of `key_count` keys is about to send its last reply part.
   virtual void on_get_over(std::uint32_t key_count) = 0;
-  /// So many bytes more of replies are kept; and so many are not any more.
+  /// These report that `bytes` of replies were buffered, or released.
   virtual void on_kept(std::size_t bytes) = 0;
   virtual void on_dropped(std::size_t bytes) = 0;
 
@@ -40,11 +41,11 @@ class McpGets final : public fanout::MultiGets {
       : fanout::MultiGets(loop, calls, budget), events_(events) {}
 
   void begin(const memcache::Request& request);
-  /// `key` lies in the request's line and is none that is too long. False when it cannot be asked
-  /// for in this way: abandon() then.
+  /// `key` must point into the request's line, and must not be too long. Returns false if the key
+  /// cannot be fetched this way, and the caller must then call abandon().
   bool add(std::string_view key, McpPool& pool);
   void abandon();
-  /// Sends the keys that were added, which are those of `request`, and answers `parent`.
+  /// Sends the added keys, which must be those of `request`, and answers `parent`.
   void send(call::Call& parent, const memcache::Request& request, fanout::GetForm form);
 
  private:
@@ -56,9 +57,9 @@ class McpGets final : public fanout::MultiGets {
                  fanout::GetForm form);
 
   McpGetEvents& events_;
-  // Scratch from begin() to send(), kept to spare allocations.
-  std::vector<McpServer*> servers_;  // Of the parts.
-  std::string bytes_;                // Of one part.
+  // Scratch space from begin() to send(), kept to avoid allocations.
+  std::vector<McpServer*> servers_;  // The server of each part.
+  std::string bytes_;                // The request of one part.
 };
 
 }  // namespace kvferry::pool

@@ -1,11 +1,10 @@
-// McpHealth: whether one connection of a script's backend may be used, and how long it rests.
+// McpHealth decides whether one connection of a script's backend is marked bad, and for how long.
 //
-// Failures in a row are counted until a connection is validated. Beside that, connections that end
-// soon after they were made are counted as flapping; a connection that lasts resets that count.
+// It counts consecutive failures until a connection is validated. It also counts connections that
+// end soon after they were made as flapping, until one lasts.
 //
-// Pure: failures and the time go in, decisions come out.
-// Source:    docs/lua.md, "Backends".
-// Threads:   one.
+// Source: docs/lua.md, "Backends".
+// Threads: one at a time. The class does no I/O, and the caller supplies the time.
 #pragma once
 
 #include <cstdint>
@@ -19,13 +18,13 @@ namespace kvferry::pool {
 class McpHealth {
  public:
   struct Verdict {
-    bool is_bad = false;        // Rest for `pause`; otherwise connect again at once.
-    bool is_newly_bad = false;  // It was not bad before.
-    bool is_flapping = false;   // That is the reason.
+    bool is_bad = false;        // If true, wait for `pause`; otherwise reconnect at once.
+    bool is_newly_bad = false;  // The connection was not marked bad before.
+    bool is_flapping = false;   // Flapping is the reason for is_bad.
     base::Seconds pause{0};
   };
 
-  /// A connection was made and has answered the question for the version.
+  /// Reports that a new connection has answered `version`.
   void on_validated(base::SteadyTime now) noexcept;
   Verdict on_failure(const McpBackendOptions& options, McpFailure failure,
                      base::SteadyTime now) noexcept;
@@ -36,13 +35,13 @@ class McpHealth {
 
  private:
   std::uint32_t failures_ = 0;         // Since the last validation.
-  std::uint32_t flaps_ = 0;            // Connections in a row that did not last.
-  base::SteadyTime last_change_at_{};  // Validated, or failed.
+  std::uint32_t flaps_ = 0;            // Consecutive connections that did not last.
+  base::SteadyTime last_change_at_{};  // The last validation or failure.
   bool is_bad_ = false;
 };
 
-/// The pause of a backend that flaps for the `flaps`th time: the usual pause, growing by the ramp,
-/// in whole seconds, up to the maximum and at least one.
+/// Returns the pause after `flaps` flaps. It is retry_waittime grown by flap_backoff_ramp, in whole
+/// seconds from 1 to flap_backoff_max.
 base::Seconds mcp_flap_pause(const McpBackendOptions& options, std::uint32_t flaps) noexcept;
 
 }  // namespace kvferry::pool

@@ -1,32 +1,29 @@
-// McpLink: one connection to a backend of a script, and the FIFO of calls that wait for its
-// answers.
+// McpLink is one connection to a script's backend, with the FIFO of calls that await its replies.
 //
 //   Starting --address known--> Connecting --on_connected--> Validating --VERSION--> Ready
 //      ^                             |                            |                    |
 //      |                             +---------- any failure -----+--------------------+
 //      |                                             |
-//      +---- not bad: in the next turn --------------+
+//      +---- not bad: in the next iteration ---------+
 //      +---- bad: after the pause ---- Resting <-----+
 //
-// A new connection is asked for its version before it is used. Calls queue until it is ready,
-// unless it is marked bad: it stays bad until a connection is validated, and calls fail at once
-// meanwhile.
+// The link validates a new connection with `version`, and queues calls until it is ready. A link
+// that is marked bad fails calls at once, and stays bad until a connection is validated.
 //
-// It is a class of its own beside Link because nearly every rule differs: what a failure is and
-// what follows from it, when to connect, what an answer may be. What both have, the FIFO and the
-// carry buffer, lies below them.
+// It is separate from backend::Link because it follows memcached's proxy, whose rules for
+// connecting, failing and validating replies differ. The two share only the FIFO and the carry
+// buffer.
 //
-// A call may be several requests in a row (Call::reply_count), and its reply as many replies: each
-// counts as a call of its own where depths are told.
+// One call may carry several requests (Call::reply_count). Each counts separately in queue depths.
 //
-// Replies are matched to calls by order alone, so every doubt about the order closes the connection
-// and fails its calls: a late reply never reaches another request. Bytes that were read before a
+// Replies are matched to calls by order alone. Any doubt about the order closes the connection and
+// fails its calls, so a late reply never reaches another request. Bytes that were read before a
 // call was queued do not answer it.
 //
-// Source:    docs/lua.md, "Backends".
-// Lifetime:  owned by its backend (the McpLinkHost), which outlives it and does not destroy it from
-//            within a callback. Calls are pointed to until their last reply part.
-// Threads:   one worker.
+// Source: docs/lua.md, "Backends".
+// Lifetime: the host owns the link, and must not destroy it inside a callback. A call must stay
+// alive until its last reply part.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -50,25 +47,25 @@ namespace kvferry::pool {
 
 class McpLink;
 
-/// Whose link it is: answers what a link must know and hears what becomes of it.
+/// The owner of a link, which supplies its settings and receives its events.
 class McpLinkHost {
  public:
   virtual const McpBackendOptions& options() const = 0;
-  /// Unset while the name has no address.
+  /// Returns an unset address while the name is unresolved.
   virtual const net::Address& address() const = 0;
-  /// The link is about to connect: look the name up (anew). When address() is unset, on_address()
-  /// follows; never from within this call.
+  /// Asks the host to resolve the name again, because the link is about to connect. If address() is
+  /// unset, the host must call on_address() later, and never inside this call.
   virtual void ask_address() = 0;
-  /// Whether the bytes of one more reply may be kept.
+  /// Whether one more reply may be buffered.
   virtual bool has_reply_room() = 0;
-  /// The link failed and was not bad before. Its calls are answered after this. `unread` holds up
-  /// to kMcpUnreadBytesMax bytes.
+  /// Reports the failure of a link that was not marked bad. Its calls are answered afterwards.
+  /// `unread` holds up to kMcpUnreadBytesMax bytes.
   virtual void on_link_failed(McpFailure failure, std::size_t depth, std::string_view unread) = 0;
-  /// ... and connects again at once.
+  /// Follows on_link_failed() if the link reconnects at once.
   virtual void on_link_retried() = 0;
-  /// ... and is marked bad from now on.
+  /// Follows on_link_failed() if the link is now marked bad.
   virtual void on_link_bad(bool is_flapping, base::Seconds pause) = 0;
-  /// It was marked bad, and is well again.
+  /// Reports that a link that was marked bad is healthy again.
   virtual void on_link_well() = 0;
   /// The last outstanding call of a retired link was answered.
   virtual void on_link_retired() = 0;
@@ -81,7 +78,7 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
  public:
   enum class Phase : std::uint8_t { Starting, Connecting, Validating, Ready, Resting };
 
-  /// Connects at the end of this turn. `lookups` must outlive the link.
+  /// Connects at the end of this event-loop iteration. `lookups` must outlive the link.
   McpLink(McpLinkHost& host, net::Loop& loop, backend::LookupCounts& lookups);
   McpLink(const McpLink&) = delete;
   McpLink& operator=(const McpLink&) = delete;
@@ -90,23 +87,23 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
 
   /// Whether calls fail at once.
   bool is_bad() const { return health_.is_bad() || is_retired_; }
-  /// Queues `call` and sends its bytes as soon as the connection is ready. Not while is_bad().
+  /// Queues `call`, and sends `bytes` as soon as the connection is ready. is_bad() must be false.
   void forward(call::Call& call, std::string_view bytes);
   /// Counts the replies that calls have asked for since the link was made.
   std::uint64_t replies_asked() const { return replies_asked_; }
   /// Whether any of the first `count` of those replies is still due.
   bool is_due(std::uint64_t count) const { return count > replies_asked_ - inflight_; }
 
-  /// The name was looked up; host.address() tells with what success.
+  /// Reports that the DNS lookup has finished. The host's address() has the result.
   void on_address();
-  /// Connects no more; closes at once when no call is outstanding, else after the last.
+  /// Stops reconnecting, and closes the connection once no call is outstanding.
   void retire();
-  /// Fails what is outstanding and closes; after retire().
+  /// Fails outstanding calls and closes the connection. Call retire() first.
   void shut();
 
   Phase phase() const { return phase_; }
   const McpHealth& health() const { return health_; }
-  /// Replies that are due to calls, queued ones included.
+  /// Returns the number of outstanding replies, including those of queued calls.
   std::uint32_t inflight() const { return inflight_; }
 
   // net::StreamHandler
@@ -122,17 +119,17 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
 
  private:
   using CallFifo = base::Fifo<call::Call, &call::Call::next_at_target>;
-  /// A connection that has been given up: whom to tell.
+  /// What report() needs to notify the host and the calls of a failed connection.
   struct Broken {
     McpFailure failure{};
     McpHealth::Verdict verdict;
     CallFifo calls;
     std::uint32_t depth = 0;
     std::string unread;
-    bool is_silent = false;  // It was bad before, or has no future.
+    bool is_silent = false;  // The link was already bad, or is retired.
     bool is_sent = false;    // The calls' requests had been written to the connection.
-    bool is_begun = false;   // The first call has had some of its replies ...
-    bool is_cut = false;     // ... or a part of one.
+    bool is_begun = false;   // The first call has received some of its replies.
+    bool is_cut = false;     // The first call has received part of a reply.
   };
 
   void start();
@@ -149,11 +146,11 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   void finish_replies(const call::Call& call, std::uint32_t replies);
   void continue_delivery();
   void after_delivery();
-  /// What is wrong with the connection although this last part of a reply is good.
+  /// Returns the failure of the connection, if any, that follows a valid last part of a reply.
   std::optional<McpFailure> failure_behind(const call::Call& call, memcache::ReplyCode code,
                                            std::string_view rest) const;
   void fail(McpFailure failure, std::string_view unread) { report(give_up(failure, unread)); }
-  /// Closes the connection and decides what comes next. Nobody has been told when it returns.
+  /// Closes the connection and decides how to continue, but calls neither the host nor any sink.
   Broken give_up(McpFailure failure, std::string_view unread);
   void report(Broken broken);
   void close_stream();
@@ -166,24 +163,24 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   backend::LookupCounts& lookups_;
   net::StreamPtr stream_;
   CallFifo calls_;
-  base::ByteChain queued_;  // Bytes of calls that came before the connection was ready.
+  base::ByteChain queued_;  // Requests that wait for the connection to be ready.
   memcache::AnyReplyParser parser_;
   base::CarryBuffer carry_;
   net::Timer timer_;
   net::Task start_task_;
   net::Task resume_task_;
   McpHealth health_;
-  base::SteadyTime quiet_since_{};  // Since when nothing has come although answers are due.
+  base::SteadyTime quiet_since_{};  // The start of the silence while replies are due.
   std::uint64_t replies_asked_ = 0;
   std::uint32_t inflight_ = 0;
-  std::uint32_t answerable_ = 0;  // So many replies were due at the last read.
-  std::uint32_t begun_ = 0;       // Replies that the front call has had.
+  std::uint32_t answerable_ = 0;  // Replies that were due at the last read.
+  std::uint32_t begun_ = 0;       // Replies that the front call has received.
   Phase phase_ = Phase::Starting;
   bool is_retired_ = false;
-  bool is_in_reply_ = false;    // Parts of a reply to the front call have been taken.
-  bool is_passed_on_ = false;   // ... and at least one was handed to its sink.
-  bool is_paused_ = false;      // The front call's sink said Pause.
-  bool is_discarding_ = false;  // The front call's sink wants no more.
+  bool is_in_reply_ = false;    // Parts of a reply to the front call have been read.
+  bool is_passed_on_ = false;   // At least one of those parts went to its sink.
+  bool is_paused_ = false;      // The front call's sink returned Pause.
+  bool is_discarding_ = false;  // The front call's sink wants no more parts.
   bool is_delivering_ = false;
 };
 

@@ -1,10 +1,10 @@
-// McpPool: the backends of a script behind one hash, as a target for calls.
+// McpPool is the target that distributes calls over a script's backends by the hash of their key.
 //
-// Requests go to the backend of their key as they are, whatever they ask; a bad backend is not
-// skipped. Several keys in one request are not split: others do that (McpGets, fanout::SplitGet).
+// It forwards every request unchanged, and does not skip a backend that is marked bad. It does not
+// split multi-key requests; McpGets and fanout::SplitGet do that.
 //
-// Source:    docs/lua.md, "Pools".
-// Threads:   one worker; place_mcp_pool() anywhere.
+// Source: docs/lua.md, "Pools".
+// Threads: one worker. Any thread may call place_mcp_pool().
 #pragma once
 
 #include <cstdint>
@@ -20,25 +20,24 @@
 
 namespace kvferry::pool {
 
-/// Computes the placement, once for all workers: the value of McpPoolOptions::placed. An error when
-/// the options cannot be served.
+/// Computes McpPoolOptions::placed, once for all workers. Fails if the options give no valid
+/// placement.
 base::Result<std::shared_ptr<const placement::Placement>> place_mcp_pool(
     const McpPoolOptions& options);
 
 class McpPool final : public call::Target {
  public:
   using call::Target::send;
-  /// Connections are opened, or shared, by this. Where options.placed is null the pool makes a
-  /// placement of its own; one that cannot be made is like a pool without backends.
+  /// Opens or shares the connections. If options.placed is null, the pool computes its own
+  /// placement, and acts as if it had no backends if that fails.
   McpPool(std::shared_ptr<const McpPoolOptions> options, McpBackends& backends);
   ~McpPool() override;
 
-  /// A request whose value has not come whole is answered with the failure line: routes that a
-  /// script decides collect requests first. A line that is unsafe to send is answered with the
-  /// error of memcache::find_line_error().
+  /// A streamed request gets kMcpFailureLine, because script routes buffer whole requests first. A
+  /// line that is unsafe to send gets the error of memcache::find_line_error().
   void send(call::Call& call, const memcache::Request& request) override;
 
-  /// The server of `key`; null when there is none.
+  /// Returns the server of `key`, or null if there is none.
   McpServer* select(std::string_view key);
 
   const McpPoolOptions& options() const { return *options_; }
@@ -47,9 +46,9 @@ class McpPool final : public call::Target {
 
  private:
   std::shared_ptr<const McpPoolOptions> options_;
-  std::shared_ptr<const placement::Placement> placement_;  // Null: there is none.
+  std::shared_ptr<const placement::Placement> placement_;  // May be null.
   std::vector<std::shared_ptr<McpServer>> backends_;       // In the order of the options.
-  std::uint64_t random_state_ = 1;                         // Asked for by Placement, and not used.
+  std::uint64_t random_state_ = 1;                         // Required by Placement, but unused.
 };
 
 }  // namespace kvferry::pool

@@ -1,15 +1,15 @@
-// McpRemote and McpFarEnd: the two ends of the way from a pool on one worker to a backend that
-// another worker drives for the whole process.
+// McpRemote and McpFarEnd carry a pool's requests to a process-wide backend, whose connections
+// another worker owns. Each side sends one batch per event-loop iteration.
 //
-//   this worker                                    the worker that has the connections
-//   McpPool -> McpRemote --requests of a turn--> McpFarEnd -> McpBackend -> server
-//                  ^                                 |
-//                  +----- replies of a turn ---------+
+//   this worker                           the worker that owns the connections
+//   McpPool -> McpRemote --requests--> McpFarEnd -> McpBackend -> server
+//                  ^                       |
+//                  +------- replies -------+
 //
-// Requests and replies are copied whole. What is on its way is known by number on both sides, so
-// either side may give up without the other.
+// Requests and replies are copied whole and are identified by number, so either side can give up
+// independently.
 //
-// Threads:   each class on its own worker. McpWaiting on that of the McpRemote.
+// Threads: each class stays on its own worker. McpWaiting belongs to the worker of the McpRemote.
 #pragma once
 
 #include <cstdint>
@@ -40,21 +40,21 @@ struct McpRemoteRequest {
   memcache::Command command{};
   bool is_wide = false;
 };
-/// ... and its reply on the way back.
+/// One reply on its way back from the far end.
 struct McpRemoteReply {
   std::uint64_t id = 0;
   std::string bytes;
   memcache::ReplyCode code{};
   call::ReplyOrigin origin{};
   call::Failure failure{};
-  bool is_cut = false;  // `bytes` is not all of it.
+  bool is_cut = false;  // `bytes` is only part of the reply.
 };
 
-/// The calls of a McpRemote whose replies have not come. It may outlive it, for replies that nobody
-/// waits for any more.
+/// The unanswered calls of a McpRemote. It may outlive the McpRemote, because late replies refer to
+/// it.
 struct McpWaiting {
   std::unordered_map<std::uint64_t, call::Call*> calls;
-  McpRemote* remote = nullptr;  // Null: it is gone.
+  McpRemote* remote = nullptr;  // Null after its destruction.
 };
 
 class McpRemote final : public McpServer {
@@ -62,7 +62,7 @@ class McpRemote final : public McpServer {
   struct Setup {
     net::Loop& loop;
     std::shared_ptr<McpDoor> home;  // To this worker.
-    std::shared_ptr<McpDoor> far;   // To the worker that has the connections.
+    std::shared_ptr<McpDoor> far;   // To the worker that owns the connections.
     std::string prefix;
     std::shared_ptr<const McpBackendOptions> options;
     const call::Answerer& answerer;
@@ -103,7 +103,7 @@ class McpFarEnd final : public call::ReplySink {
     net::Loop& loop;
     call::CallPool& calls;
     std::shared_ptr<McpServer> backend;
-    std::shared_ptr<McpDoor> home;  // To the worker that asks.
+    std::shared_ptr<McpDoor> home;  // To the requesting worker.
     std::shared_ptr<McpWaiting> waiting;
   };
   explicit McpFarEnd(Setup setup);
@@ -113,11 +113,11 @@ class McpFarEnd final : public call::ReplySink {
   ~McpFarEnd();
 
   void send(const std::vector<McpRemoteRequest>& requests);
-  /// The other end is gone, or this worker ends: lets the backend go.
+  /// Releases the backend, because the McpRemote is gone or this worker is shutting down.
   void detach() { setup_.backend.reset(); }
   bool is_detached() const { return setup_.backend == nullptr; }
   bool is_drained() const { return slots_.size() == free_.size(); }
-  /// Sends the replies that have come, before the end of the turn.
+  /// Sends the collected replies now, without waiting for the end of the event-loop iteration.
   void flush();
 
   // call::ReplySink
@@ -127,7 +127,7 @@ class McpFarEnd final : public call::ReplySink {
   std::uint32_t take_slot();
 
   Setup setup_;
-  std::vector<McpRemoteReply> slots_;  // Of outstanding calls, by Call::owner_index.
+  std::vector<McpRemoteReply> slots_;  // One per outstanding call, by Call::owner_index.
   std::vector<std::uint32_t> free_;
   std::vector<McpRemoteReply> outbox_;
   net::Task flush_task_;

@@ -1,4 +1,5 @@
-// McpServer: a server as the pools of one worker see it, wherever its connections are.
+// McpServer is a script's backend as the pools of one worker use it. The connections may be on this
+// worker (McpBackend) or on another (McpRemote).
 #pragma once
 
 #include <cstdint>
@@ -20,14 +21,14 @@ class McpServer {
   /// Sends a whole request, or answers `call` with the failure line.
   virtual void forward(call::Call& call, std::string_view bytes) = 0;
 
-  /// No pool names it any more: connects no more, and calls `on_drained` when its last call is
-  /// answered.
+  /// Stops reconnecting, because no pool names the server any more. Calls `on_drained` when the
+  /// last call is answered.
   virtual void retire(DrainedCallback on_drained) = 0;
-  /// Fails what is outstanding, and what comes from now on.
+  /// Fails all outstanding and future calls.
   virtual void shut() = 0;
   virtual bool is_drained() const = 0;
 
-  /// What a look-up of the name of `host` and `port` brought; unset: nothing.
+  /// Delivers the result of a DNS lookup. `address` is unset if the lookup found none.
   virtual void on_resolved(const std::string& host, std::uint16_t port,
                            const net::Address& address) = 0;
 

@@ -1,9 +1,9 @@
-// Gutter: where the keys of a pool of memcached servers go whose server is down (on_down: pool):
-// another pool, or the embedded store, in which items live no longer than gutter_ttl.
+// Gutter sends the keys of a memcached server that is down to another pool or to the embedded store
+// (`on_down: pool`). It caps their expiry at gutter_ttl.
 //
-// Units:     exptimes are whole seconds there, so gutter_ttl is rounded up. An exptime that is an
-//            instant is far away more often than not, and counts as such.
-// Threads:   one worker.
+// Units: exptimes are whole seconds, so gutter_ttl is rounded up. An absolute exptime is usually
+// far in the future, so it is always capped.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ namespace kvferry::pool {
 
 class Gutter {
  public:
-  /// Null: there is none. It outlives this, or is replaced.
+  /// Sets the gutter, or null for none. `target` must outlive this object, or be replaced first.
   void lead_to(call::Target* target, base::Millis ttl) {
     target_ = target;
     seconds_ = std::chrono::ceil<base::Seconds>(ttl).count();
@@ -27,12 +27,12 @@ class Gutter {
   bool is_there() const { return target_ != nullptr; }
 
   void send(call::Call& call, const memcache::Request& request);
-  /// Sends a get of several keys, as its line.
+  /// Sends the request line of a multi-key get.
   void send_line(call::Call& call, std::string_view line);
 
  private:
   void append_capped(std::string_view exptime);
-  /// Writes `request` with a shorter exptime to text_. False: it has none that is too long.
+  /// Writes `request` with a capped exptime to text_. Returns false if it needs no change.
   bool shorten(const memcache::Request& request);
   bool shorten_meta(const memcache::Request& request);
 

@@ -1,11 +1,11 @@
-// Pool: backends behind one hash. The target that most requests end at.
+// Pool distributes memcached requests over its backends by the hash of their keys.
 //
-//   one key      -> placement -> backend -> link
-//   several keys -> one part per backend, merged again in request order (multiget.h)
-//   dead backend -> another pool, for as long as it is down (gutter.h)
-//   big value    -> an exclusive link of the key's backend, streamed
+//   one key       -> placement -> backend -> link
+//   several keys  -> one part per backend, merged in request order (pool_gets.h)
+//   backend down  -> the gutter pool, until the backend recovers (gutter.h)
+//   large value   -> streamed over an exclusive link to the key's backend
 //
-// Threads: one worker. apply() comes through the worker's mailbox, between turns.
+// Threads: one worker. apply() runs from the worker's mailbox, between event-loop iterations.
 #pragma once
 
 #include <cstdint>
@@ -35,17 +35,16 @@ class Pool final : public call::Target {
 
   void send(call::Call& call, const memcache::Request& request) override;
 
-  /// Takes a new snapshot over: kept servers (same host, port and name) keep their links, removed
-  /// ones drain.
+  /// Applies a new snapshot. Servers that stay keep their connections, and removed ones drain.
   void apply(std::shared_ptr<const PoolSnapshot> snapshot) { kept_.apply(std::move(snapshot)); }
-  /// Removed from the configuration: everything drains.
+  /// Drains all backends, because the pool has been removed from the configuration.
   void retire() { kept_.retire(); }
-  /// Fails what is still outstanding, at the end of a drain.
+  /// Fails the calls that are still outstanding at the end of a drain.
   void shut() { kept_.shut(); }
   bool is_drained() const { return kept_.is_drained(); }
 
-  /// What serves the keys of backends that are down (on_down: pool), or null. It outlives this, or
-  /// is replaced.
+  /// Sets the target for the keys of backends that are down (`on_down: pool`), or null. It must
+  /// outlive the pool, or be replaced first.
   void set_gutter(call::Target* gutter) { gutter_.lead_to(gutter, options().gutter.ttl); }
 
   const backend::PoolOptions& options() const { return kept_.options(); }
@@ -60,7 +59,7 @@ class Pool final : public call::Target {
   KeptBackends<backend::Backend> kept_;
   Gutter gutter_;
   PoolGets gets_;
-  std::string scratch_;  // Requests that must be rewritten.
+  std::string scratch_;  // Holds a request that has to be rewritten.
 };
 
 }  // namespace kvferry::pool

@@ -1,5 +1,5 @@
-// PoolGets: gets of several keys of one pool: each backend is asked once, or, for gat and gats,
-// with as many lines as memcached's limit of such a line wants.
+// PoolGets splits a multi-key get into one request per backend of a pool. For gat and gats, a
+// backend may receive several requests, because memcached limits the length of those lines.
 //
 // Threads: one worker.
 #pragma once
@@ -23,18 +23,19 @@ class Gutter;
 
 class PoolGets final : public fanout::MultiGets {
  public:
-  /// `gutter` gets the keys that have no backend, where it is there; it outlives this.
+  /// `gutter`, if it has a target, receives the keys without a backend. It must outlive this
+  /// object.
   PoolGets(net::Loop& loop, call::CallPool& calls, base::MemoryBudget& budget, Gutter& gutter)
       : fanout::MultiGets(loop, calls, budget), gutter_(gutter) {}
 
-  /// Whether `request` may not go to its backend as it came.
+  /// Whether `request` has to go through start().
   static bool is_for(const memcache::Request& request) {
     return request.key_count > 1 || is_too_long(request);
   }
-  /// Splits `request`, a retrieval that is_for() this, over `backends` as `placement` says and
-  /// answers `parent`. When all keys belong to one backend the request goes there as it came, if it
-  /// may.
-  /// False, with nothing done, when no server is live.
+  /// Splits `request` over `backends` by `placement`, and answers `parent`. If one backend has all
+  /// keys and the line is short enough, the request is forwarded unchanged. Returns false, and does
+  /// nothing, if no server is live.
+  /// `request` must satisfy is_for().
   bool start(call::Call& parent, const memcache::Request& request,
              const placement::Placement& placement,
              const std::vector<std::unique_ptr<backend::Backend>>& backends,
@@ -47,8 +48,8 @@ class PoolGets final : public fanout::MultiGets {
     return request.line.size() > fanout::kTouchLineBytesMax && request.key_count != 0 &&
            memcache::is_retrieval(request.command) && !fanout::may_line_be_long(request.command);
   }
-  /// Puts numbers of parts in place of those of backends. A part has at most `keys_bytes_max` bytes
-  /// of keys and blanks before them.
+  /// Replaces each key's backend index with a part number. The keys of one part, with their leading
+  /// spaces, take at most `keys_bytes_max` bytes.
   void number_parts(std::size_t backend_count, std::size_t keys_bytes_max);
   void send(call::Call& parent, const memcache::Request& request,
             const std::vector<std::unique_ptr<backend::Backend>>& backends,
@@ -58,12 +59,12 @@ class PoolGets final : public fanout::MultiGets {
   void send_to_gutter(const fanout::MultiGet& multiget, std::uint16_t index, std::string_view head);
 
   Gutter& gutter_;
-  // Scratch of start(), kept to spare allocations.
+  // Scratch space of start(), kept to avoid allocations.
   struct OpenPart {
     std::uint32_t number = placement::kNoServer;  // kNoServer outside of number_parts().
     std::size_t keys_bytes = 0;
   };
-  std::vector<OpenPart> open_parts_;  // Of each backend, the last one.
+  std::vector<OpenPart> open_parts_;  // The latest part of each backend.
   std::vector<std::uint32_t> backend_of_part_;
 };
 

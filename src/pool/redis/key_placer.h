@@ -42,9 +42,9 @@ class KeyPlacer {
   std::uint32_t place(std::string_view key) {
     return kept_.snapshot().placement->select(key, kept_.random_state());
   }
-  /// The first healthy shard, where scripts without keys meet.
+  /// Returns the first healthy shard, which runs all scripts without keys.
   std::uint32_t first_up() const;
-  /// The healthy shards in turn, for commands without a key.
+  /// Returns the healthy shards in round-robin order, for commands without a key.
   std::uint32_t next_up();
 
   /// Fills keys(). It fails if they are wrong, or are not all that the request touches.

@@ -1,8 +1,10 @@
-// KnownScripts: which Lua scripts a server has, as far as one worker knows: those that it has run.
+// KnownScripts records the Lua scripts that one worker has seen a server run, so the server has
+// them.
 //
-// A server may lose them all: when it is started anew, which a new connection tells, and when it is
-// told to. Both are in the epoch that the user hands in; another one empties the set.
-// Threads:   one worker.
+// A server loses its scripts on a restart, which shows as a new connection, and on SCRIPT FLUSH.
+// The caller must change `epoch` on both events, which empties the set.
+//
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -16,15 +18,15 @@ namespace kvferry::pool {
 
 class KnownScripts {
  public:
-  /// More than any application has; beyond, all are forgotten and learned anew.
+  /// At this limit, far above normal use, the set is emptied and learned again.
   static constexpr std::size_t kScriptsMax = 4096;
-  /// How often the cache is told that a script is still in use.
+  /// The interval at which a script in use is refreshed in the ScriptCache.
   static constexpr base::Seconds kRenewal{60};
 
   enum class Answer : std::uint8_t {
     Unknown,
     Known,
-    Due,  // Known, and the cache is to be told again that it is in use.
+    Due,  // Known, and the caller should refresh it in the ScriptCache.
   };
 
   Answer has(const ScriptDigest& digest, std::uint64_t epoch, base::SteadyTime now) {

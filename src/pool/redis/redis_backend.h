@@ -1,9 +1,9 @@
-// RedisBackend: one Redis server of a pool, as one worker sees it: a Backend for each lane.
+// RedisBackend holds one worker's connections to one Redis server of a pool, with a Backend per
+// lane.
 //
-// A lane is what connections have to be set up for: the version of the protocol and the database.
-// Most clients use one, so that is found without a search; others are made when they are first
-// asked for, and stay. All lanes share health and counters of the server, and the connections that
-// belong to one client each (redis_pins.h).
+// A lane is a combination of RESP version and database. Most clients use RESP2 and database 0, so
+// that lane is found without a search. Other lanes are created on first use, and are kept. All
+// lanes share the server's health, its counters and its pinned connections (redis_pins.h).
 //
 // Threads: one worker.
 #pragma once
@@ -21,12 +21,12 @@ namespace kvferry::pool {
 
 class RedisBackend {
  public:
-  /// The greeting in `setup` is not used: each lane has its own.
+  /// Ignores the greeting in `setup`, because each lane has its own.
   RedisBackend(backend::Backend::Setup setup, net::Loop& loop, backend::PoolEvents& events,
                std::uint64_t random_seed);
 
-  /// Connections of `version` to `database` of clients. Clients may select only as many databases
-  /// as the pool says, which bounds the number of lanes.
+  /// Returns the lane for `version` and the client's `database`. The pool's limit on databases
+  /// bounds the number of lanes.
   backend::Backend& lane(resp::Version version, std::uint32_t database) {
     if (version == resp::Version::Two && database == 0) [[likely]] {
       return *lanes_.front().backend;
@@ -41,22 +41,23 @@ class RedisBackend {
     return is_of_cluster ? other_lane(version, kReplicaReads) : lane(version, database);
   }
 
-  /// Connections for one client each.
   RedisPins& pins() { return pins_; }
-  /// Connections that carry nothing which takes long, for commands that a server answers while a
-  /// script keeps it busy: it reads nothing behind the script itself. In no particular database.
+  /// Returns the lane for commands that a server answers while a script keeps it busy. It carries
+  /// no slow commands, because a server reads nothing behind a running script. It selects no
+  /// database.
   backend::Backend& control_lane(resp::Version version) { return other_lane(version, kNoDatabase); }
   KnownScripts& known_scripts() { return known_scripts_; }
 
-  // As those of Backend, for all lanes.
+  // These apply the Backend functions of the same name to all lanes.
   void configure(backend::Backend::Setup setup);
   void preconnect() { lanes_.front().backend->preconnect(); }
   void retire();
   void shut();
   bool is_drained() const;
-  /// Closes all connections that nobody waits on; the next request makes new ones.
+  /// Closes all idle connections. The next request reconnects.
   void rest();
-  /// Whether other connections of the worker count where these do: those that keep house first.
+  /// BesideOthers means that another backend of this worker shares the counters, and has already
+  /// run keep_house().
   enum class Counting : std::uint8_t { Alone, BesideOthers };
   void keep_house(Counting counting = Counting::Alone);
 
@@ -68,7 +69,7 @@ class RedisBackend {
     }
   }
 
-  /// For connections beside the lanes: what they are made with, and what health hears of them.
+  /// Connections outside the lanes use these to connect, and to report to the server's health.
   const backend::Backend::Setup& setup() const { return setup_; }
   void note_failure(const backend::Failure& failure);
   void note_well();
@@ -85,7 +86,7 @@ class RedisBackend {
 
   struct Lane {
     resp::Version version;
-    std::uint32_t database;  // Of clients.
+    std::uint32_t database;  // The client's number for it.
     std::unique_ptr<backend::Backend> backend;
   };
 
@@ -96,8 +97,8 @@ class RedisBackend {
   backend::Backend::Setup setup_;
   net::Loop& loop_;
   backend::PoolEvents& events_;
-  std::vector<Lane> lanes_;  // The first one is that of version 2 and database 0.
-  RedisPins pins_;           // They use the lanes.
+  std::vector<Lane> lanes_;  // The first is for RESP2 and database 0.
+  RedisPins pins_;           // The pins refer to the lanes.
   KnownScripts known_scripts_;
   std::uint64_t random_state_;
   bool is_retired_ = false;

@@ -1,15 +1,15 @@
-// RedisBlock: a transaction on its way to one Redis server: MULTI, the commands, EXEC, with nothing
-// in between, as one call on a link that others share, or on that of a pin.
+// RedisBlock sends a transaction to one Redis server. It writes MULTI, the commands and EXEC as one
+// uninterrupted call, on a shared link or on a pin's link.
 //
 //   MULTI  command ... command  EXEC  [SELECT]
-//   +OK    +QUEUED     +QUEUED  reply [+OK]      of which the parent sees that of EXEC
+//   +OK    +QUEUED     +QUEUED  reply [+OK]      The parent receives only the reply to EXEC.
 //
-// A command that the server did not queue is why EXEC fails, so the client is told that. SELECT
-// inside leaves the connection in another database: the one behind EXEC brings it back, and the
-// connection is closed when it does not.
+// If the server refuses to queue a command, the client gets that error as the reason why EXEC
+// failed. A SELECT inside the transaction changes the connection's database, so another SELECT
+// after EXEC restores it. The connection is closed if that fails.
 //
-// Lifetime:  from start() to the last part of its call; the parent may be answered before.
-// Threads:   one worker.
+// Lifetime: from start() to the last reply part of its call. The parent may be answered earlier.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -29,15 +29,15 @@ class RedisPin;
 
 class RedisBlock final : public call::Relay {
  public:
-  /// The link that a block is written to, which takes it.
+  /// The link that carries a block. It must be able to accept the call.
   struct Road {
     backend::Backend& lane;
     backend::Link& link;
-    RedisPin* pin = nullptr;  // Whose link it is, if any; hears that the block has run.
+    RedisPin* pin = nullptr;  // The link's owner, if any, which is notified when the block has run.
   };
 
-  /// Writes `block` to a link of `lane` that is `parent`'s, or answers `parent` with the reason why
-  /// not.
+  /// Writes `block` to the client's link in `lane`, or answers `parent` with the reason why it
+  /// cannot.
   static void start(const PoolContext& context, backend::Backend& lane, call::Call& parent,
                     const redis::Block& block);
   static void start(const PoolContext& context, const Road& road, call::Call& parent,
@@ -62,14 +62,14 @@ class RedisBlock final : public call::Relay {
   backend::Link& link_;
   RedisPin* pin_;
   call::Call* parent_;               // Null once it has its whole reply.
-  std::string refusal_;              // The error line that takes the place of EXEC's.
+  std::string refusal_;              // The error line that replaces that of EXEC.
   call::Failure refusal_failure_{};  // None if refusal_ is an error that Redis would give too.
-  std::uint32_t left_ = 0;           // Replies that have not ended.
-  std::uint32_t total_ = 0;          // Replies in all.
-  std::uint32_t exec_left_ = 1;      // left_ while it is EXEC's turn.
+  std::uint32_t left_ = 0;           // Replies that are not complete yet.
+  std::uint32_t total_ = 0;          // The total number of replies.
+  std::uint32_t exec_left_ = 1;      // The value of left_ during the reply to EXEC.
   bool is_begun_ = false;            // The parent has a part of its reply.
-  bool is_discarding_ = false;       // It wants no more of it.
-  bool is_replaced_ = false;  // The reply is an error in place of which refusal_ is passed on.
+  bool is_discarding_ = false;       // The parent wants no more parts.
+  bool is_replaced_ = false;         // The current reply is an error that refusal_ replaces.
   fanout::Room room_;
 };
 

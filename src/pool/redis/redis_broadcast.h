@@ -1,13 +1,13 @@
-// RedisBroadcast: one command for all backends of a pool, whose replies are merged as the command
-// table says.
+// RedisBroadcast sends one command to all backends of a pool, and merges their replies as the
+// command table specifies.
 //
-// A part that is missing makes it an error, never a smaller sum: a backend that cannot be reached,
-// or has not answered within the pool's broadcast_timeout. Late parts are dropped. Replies are kept
-// whole, within the bounds of merge_limit.h; the merged one flows to the client.
+// If a backend is unreachable or exceeds the pool's broadcast_timeout, the client gets an error and
+// never a partial sum. Late replies are dropped. Replies are buffered whole, within the limits of
+// merge_limit.h, and the merged reply is streamed to the client. The class allocates, because it is
+// not on the steady request path.
 //
-// For administration; never on the steady request path, so it allocates.
-// Lifetime:  from start() until all backends have answered and the parent has its reply.
-// Threads:   one worker.
+// Lifetime: from start() until all backends have replied and the parent has its reply.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +27,7 @@
 
 namespace kvferry::pool {
 
-/// Parts in which a merged reply is passed on.
+/// The size of the parts in which a merged reply is streamed.
 inline constexpr std::size_t kMergedPartBytes = std::size_t{64} * 1024;
 
 class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
@@ -36,15 +36,14 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   /// Merges whole replies in place of fanout::merge_replies(), with the same contract.
   using Combine = std::function<bool(std::span<const std::string> replies, std::string& merged)>;
 
-  /// How the replies become one.
   struct Merging {
     redis::Merge merge;
-    std::string expected{};  // Unless empty: another merged reply is an error.
+    std::string expected{};  // If set, any other merged reply is an error.
     Combine combine{};
   };
 
-  /// Sends `request`, which is complete, to all backends of `kept` and answers `parent` with their
-  /// merged replies.
+  /// Sends the complete `request` to all backends of `kept`, and answers `parent` with the merged
+  /// reply.
   static void start(const PoolContext& context, const Kept& kept, call::Call& parent,
                     const redis::Request& request, Merging merging);
 
@@ -81,14 +80,14 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   const Combine combine_;
   net::Timer timer_;
   net::Task resume_task_;
-  std::vector<std::string> replies_;     // Of each backend; empty while it has none.
-  std::vector<call::Failure> failures_;  // Beside replies_.
-  std::vector<bool> is_over_;            // Of each backend: its reply is whole.
-  std::size_t left_ = 0;                 // Backends that have not answered; one more while sending.
+  std::vector<std::string> replies_;     // By backend; empty until it replies.
+  std::vector<call::Failure> failures_;  // Parallel to replies_.
+  std::vector<bool> is_over_;            // By backend: its reply is complete.
+  std::size_t left_ = 0;                 // Pending backends, plus one while sending.
   std::size_t kept_bytes_ = 0;
-  std::size_t charged_bytes_ = 0;  // To the memory budget: the replies, then the merged one.
+  std::size_t charged_bytes_ = 0;  // The budget charged for the replies, then for the merged one.
   std::string merged_;
-  call::Failure failure_{};  // Of merged_.
+  call::Failure failure_{};  // The failure that goes with merged_.
   std::size_t passed_bytes_ = 0;
   fanout::MergeRefusal refusal_ = fanout::MergeRefusal::None;
   bool is_answered_ = false;  // merged_ is the reply.

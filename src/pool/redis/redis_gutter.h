@@ -1,12 +1,14 @@
-// RedisGutter: where the keys of a pool go whose server is down (on_down: pool): another pool, or
-// the embedded store, in which what is written lives no longer than gutter_ttl.
+// RedisGutter sends the keys of a Redis server that is down to another pool or to the embedded
+// store (`on_down: pool`). It caps the expiry of what is written there at gutter_ttl.
 //
 //   read  --> the gutter
-//   write --> the gutter --its answer, then PEXPIRE key gutter_ttl LT for each key--> the answer
+//   write --> the gutter --its reply, then PEXPIRE key gutter_ttl LT for each key--> the reply
 //
-// Nothing is watched there and nobody waits: the keys return to their server without notice.
-// Lifetime:  of its RedisPool; a write on its way lives by itself.
-// Threads:   one worker.
+// WATCH and blocking commands do not use the gutter, because keys return to their server without
+// notice.
+//
+// Lifetime: the RedisPool owns it. A write in flight owns itself.
+// Threads: one worker.
 #pragma once
 
 #include "base/clock.h"
@@ -20,7 +22,7 @@ class RedisGutter {
  public:
   explicit RedisGutter(const PoolContext& context) : context_(context) {}
 
-  /// Null: there is none. It outlives this, or is replaced.
+  /// Sets the gutter, or null for none. `target` must outlive this object, or be replaced first.
   void lead_to(call::Target* target, base::Millis ttl) {
     target_ = target;
     ttl_ = ttl;

@@ -1,12 +1,10 @@
-// RedisKeyspace: how many keys the servers of a pool have, as INFO keyspace tells it of one server
-// (info_keyspace: sum).
+// RedisKeyspace adds up INFO keyspace over all servers of a pool (`info_keyspace: sum`).
 //
-//   all backends --INFO keyspace--> "db3:keys=5,expires=1,avg_ttl=900" ... --> sums, by the
-//   database of clients
+// It sums lines such as "db3:keys=5,expires=1,avg_ttl=900" by database, and reports them under the
+// clients' database numbers. The class allocates, because it is not on the steady request path.
 //
-// For those who watch; never on the steady request path, so it allocates.
-// Lifetime:  owns itself until all backends have answered.
-// Threads:   one worker.
+// Lifetime: the object owns itself until all backends have replied.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -24,17 +22,17 @@
 
 namespace kvferry::pool {
 
-/// What one database holds.
+/// The totals of one database.
 struct KeyspaceSum {
   std::uint64_t keys = 0;
-  std::uint64_t expires = 0;     // Keys that end at some time.
-  std::uint64_t ttl_ms_sum = 0;  // Of those, their mean times how many they are.
+  std::uint64_t expires = 0;     // Keys with an expiry.
+  std::uint64_t ttl_ms_sum = 0;  // Their number times their average TTL.
 };
 using KeyspaceSums = std::map<std::uint32_t, KeyspaceSum>;
 
-/// Adds what `text`, the answer of one server, tells of its databases.
+/// Adds one server's INFO keyspace reply to `sums`.
 void add_keyspace(std::string_view text, KeyspaceSums& sums);
-/// The lines of the databases from `db_base` on, `count` of them, which clients know from 0 on.
+/// Formats `count` databases starting at `db_base`, and renumbers them from 0.
 std::string keyspace_lines(const KeyspaceSums& sums, std::uint32_t db_base, std::uint32_t count);
 
 class RedisKeyspace final : public call::ReplySink {
@@ -42,8 +40,8 @@ class RedisKeyspace final : public call::ReplySink {
   using Kept = KeptBackends<RedisBackend>;
   using Done = std::function<void(std::string_view lines)>;
 
-  /// `done` is told once, within broadcast_timeout, maybe before this returns. A line says how many
-  /// servers are missing in the sums, if any are.
+  /// Calls `done` once, within broadcast_timeout and possibly before this returns. If servers are
+  /// missing from the sums, an extra line gives their number.
   static void start(const PoolContext& context, const Kept& kept, Done done);
 
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -58,12 +56,12 @@ class RedisKeyspace final : public call::ReplySink {
   PoolContext context_;
   std::uint32_t db_base_;
   std::uint32_t databases_;
-  Done done_;  // Empty once it was told.
+  Done done_;  // Empty once it has been called.
   net::Timer timer_;
-  std::map<const call::Call*, std::string> replies_;  // Those that have begun.
+  std::map<const call::Call*, std::string> replies_;  // Incomplete replies.
   KeyspaceSums sums_;
   std::size_t missing_;   // Servers that are not in the sums.
-  std::size_t left_ = 1;  // Calls that are not answered; one more while they are sent.
+  std::size_t left_ = 1;  // Unanswered calls, plus one while sending.
 };
 
 }  // namespace kvferry::pool

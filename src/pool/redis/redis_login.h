@@ -1,16 +1,15 @@
-// RedisLogin: a user of the servers (auth_mode: passthrough), as the clients on one worker that
-// have logged in with the same name and password share it: a pool of its own connections.
+// RedisLogin is a separate pool of connections for one server-side user (`auth_mode: passthrough`).
+// The clients of a worker that logged in with the same name and password share it.
 //
-//   Resting --a request, where max_user_lanes allows--> Open --unused, or others need its place-->
-//   Resting
-//        \--a server takes the password no more, the pool is gone--> Over
+//   Resting --a request, if max_user_lanes allows--> Open --unused, or evicted--> Resting
+//   either one --a server rejects the password, or the pool is removed--> Over
 //
-// While it rests there are no connections, and all else stays: a client that comes back notices
-// nothing. Once it is over its clients are told that they are not logged in, and closed, so that
-// they come anew and hear from the server what is wrong.
+// A resting login has no connections but keeps all other state, so its clients notice nothing. Once
+// it is over, its clients get an authentication error and are disconnected, so that they log in
+// again and receive the server's own error.
 //
-// Lifetime:  see call/redis_logins.h. The password is kept in memory, and shown nowhere.
-// Threads:   one worker.
+// Lifetime: see call/redis_logins.h. The password stays in memory, and is never shown.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -42,21 +41,21 @@ class RedisLogin final : public call::RedisLogin,
   RedisLogin(const RedisLogin&) = delete;
   RedisLogin& operator=(const RedisLogin&) = delete;
 
-  /// Takes what the pool is now; the first time before anything else.
+  /// Applies the pool's current snapshot. It must be called before any other method.
   void follow(const PoolSnapshot& base,
               const std::vector<std::shared_ptr<backend::BackendStats>>& stats);
-  /// Its connections, whoever may have them; not counted as use.
+  /// Returns the login's pool, without counting that as a use or checking max_user_lanes.
   RedisPool& pool() { return *pool_; }
   Phase phase() const { return phase_; }
-  /// Nobody waits for an answer, for messages, or watches a key.
+  /// Whether no client awaits a reply, is subscribed or watches a key.
   bool is_idle() const { return pool_->is_idle(); }
   base::SteadyTime used_at() const { return used_at_; }
   bool is_of(std::string_view user, std::string_view password) const {
     return user == user_ && password == password_;
   }
-  /// Closes its connections; it is idle.
+  /// Closes the login's connections. is_idle() must be true.
   void rest();
-  /// The pool behind it is gone, or judges logins no longer.
+  /// Ends the login, because the pool was removed or no longer uses passthrough authentication.
   void end();
 
   // call::RedisLogin
@@ -79,7 +78,7 @@ class RedisLogin final : public call::RedisLogin,
     return pool_->list_sources(sources);
   }
 
-  // call::ReplySource, of those who are told that they are not logged in.
+  // call::ReplySource, for the calls that get the authentication error.
   void resume(call::Call& call) override;
   void discard(call::Call& call) override { resume(call); }
 
@@ -94,7 +93,7 @@ class RedisLogin final : public call::RedisLogin,
     events_.on_layout_outdated(pool, server, error);
   }
 
-  /// Whether requests may go to its pool; else `call` is answered.
+  /// Returns true if requests may go to the pool. Otherwise it answers `call`.
   bool is_ready(call::Call& call);
   void dismiss(call::Call& call);
 
@@ -105,7 +104,7 @@ class RedisLogin final : public call::RedisLogin,
   std::string password_;
   std::unique_ptr<RedisPool> pool_;
   base::SteadyTime used_at_{};
-  Phase phase_;  // Who has not logged in takes nobody's place: that one is open from the begin.
+  Phase phase_;  // The anonymous login does not count towards the limit, and starts as Open.
 };
 
 }  // namespace kvferry::pool

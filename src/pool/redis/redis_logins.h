@@ -1,13 +1,11 @@
-// RedisLogins: the users of a pool whose servers judge who its clients are (auth_mode:
-// passthrough), as one worker has them.
+// RedisLogins manages one worker's logins to a pool whose servers authenticate the clients
+// (`auth_mode: passthrough`).
 //
-//   AUTH of a client --one connection for all of them--> a server --OK--> open() --> RedisLogin
+//   a client's AUTH --one shared connection--> a server --OK--> open() --> RedisLogin
 //
-// Limits:    max_user_lanes users have connections at a time: at the limit the one that was not
-// used
-//            for the longest gives its place up, unless all are busy. Those that nobody has used
-//            for kUserRestAfter are closed.
-// Threads:   one worker.
+// Limits: at most max_user_lanes users have connections at a time. At the limit, the least recently
+// used idle login loses its connections. If all are busy, the request is refused.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -23,9 +21,9 @@
 
 namespace kvferry::pool {
 
-/// Connections of a user that were unused for so long are closed.
+/// A user's connections are closed after this long without use.
 inline constexpr base::Millis kUserRestAfter{60000};
-/// Longer names and passwords are wrong without asking: a server closes the connection on them.
+/// Longer names and passwords are rejected locally, because a server would close the connection.
 inline constexpr std::size_t kLoginBytesMax = 16384;
 
 class RedisLogins final : public call::RedisLogins {
@@ -43,19 +41,19 @@ class RedisLogins final : public call::RedisLogins {
   void judge_nobody(call::Call& call) override;
   call::RedisLoginPtr open(std::string_view user, std::string_view password) override;
 
-  /// The pool is this now.
+  /// Applies a new snapshot of the pool.
   void follow(std::shared_ptr<const PoolSnapshot> base, Stats stats);
-  /// All logins end: the pool is removed, or judges them no longer.
+  /// Ends all logins, because the pool was removed or no longer uses passthrough authentication.
   void retire();
   void shut();
   bool is_drained() const;
-  /// Call about once a second, after the pool's backends have done the same.
+  /// Call it about once a second, after keep_house() of the pool's backends.
   void keep_house();
-  /// Users that have connections now.
+  /// Returns the number of users that have connections.
   std::size_t open_count() const;
 
   // For RedisLogin.
-  /// Whether one more user may have connections; makes place where it can.
+  /// Whether one more user may have connections. At the limit, it tries to evict an idle login.
   bool make_room();
   std::string full_line() const;
   void on_refused() { count(RedisEvent::LoginLost); }
@@ -76,10 +74,10 @@ class RedisLogins final : public call::RedisLogins {
   PoolContext context_;
   std::shared_ptr<const PoolSnapshot> base_;
   Stats stats_;
-  std::shared_ptr<RedisLogin> nobody_;  // Clients that have not logged in.
-  std::shared_ptr<RedisLogin> judge_;   // Its connection is whoever was judged last.
+  std::shared_ptr<RedisLogin> nobody_;  // For clients that have not logged in.
+  std::shared_ptr<RedisLogin> judge_;   // Carries AUTH, so it is logged in as the latest user.
   Logins logins_;
-  Logins ended_;  // Until their last client and their last call are gone.
+  Logins ended_;  // Kept until their last client and their last call are gone.
 };
 
 }  // namespace kvferry::pool

@@ -1,16 +1,16 @@
-// RedisPin: one connection to a Redis server that belongs to one client for a while: since WATCH,
-// since MULTI where the server itself queues, or while a request waits until something comes.
+// RedisPin is a connection to a Redis server that is reserved for one client: after WATCH, after
+// MULTI if the server queues the transaction, or during a blocking command.
 //
 //   Idle --take()--> Held --release()--> Leaving --all answered--> Idle
 //     |               |  \--connection lost, keys moved--> Lost --release()--> Gone
 //     \---closed------|------------------------------------------------------> Gone
-//                     \--release() while a request waits, in doubt-----------> Gone
+//                     \--release() while blocked or in an unknown state------> Gone
 //
-// What the client has left behind is undone (UNWATCH, DISCARD) before the next one gets it. A
-// connection that may not be as a fresh one is closed instead.
+// The pin resets the client's state with UNWATCH or DISCARD before the next client gets it. If it
+// cannot be sure that the connection is clean, it closes the connection instead.
 //
-// Lifetime:  owned by its RedisPins, which destroys it, outside of its callbacks, once it is Gone.
-// Threads:   one worker.
+// Lifetime: RedisPins owns the pin, and destroys it outside its callbacks once it is Gone.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -35,8 +35,7 @@ class RedisPins;
 class RedisScripts;
 struct IdlePinTag;
 
-/// A server that keeps a request waiting longer than it was told is given so much beyond the
-/// pool's timeout.
+/// A blocking command may exceed its own timeout by the pool's timeout plus this much.
 inline constexpr base::Millis kWaitGrace{1000};
 
 class RedisPin final : public call::RedisPin,
@@ -46,25 +45,25 @@ class RedisPin final : public call::RedisPin,
  public:
   enum class Phase : std::uint8_t { Idle, Held, Lost, Leaving, Gone };
 
-  /// `lane` says how the connection is set up, and outlives this.
+  /// `lane` supplies the connection's settings, and must outlive the pin.
   RedisPin(RedisPins& home, const PoolContext& context, backend::Backend& lane);
 
-  /// Begins to belong to a client. A value is the reason why it cannot.
+  /// Reserves the pin for a client. Returns the reason if that fails.
   std::optional<call::FailureKind> take(call::PinUse use);
-  /// The server is gone or another one, or the keys are elsewhere (`why`, a constant): whoever has
-  /// it loses it.
+  /// Takes the pin from its client, because the server was removed or replaced, or the keys have
+  /// moved. `why` must be a static string.
   void drop(std::string_view why);
-  /// Fails what is outstanding and closes.
+  /// Fails outstanding calls and closes the connection.
   void shut();
-  /// What knows the scripts that the server may not; outlives this.
+  /// Sets the source of the scripts that the server may lack. It must outlive the pin.
   void set_scripts(RedisScripts& scripts) { scripts_ = &scripts; }
-  /// The transaction that was begun by execute() was answered, and not with an error.
+  /// Reports that the transaction from execute() was answered without an error.
   void on_executed() { debt_ = debt_ == Debt::Close ? Debt::Close : Debt::Nothing; }
 
   Phase phase() const { return phase_; }
   const backend::Backend& lane() const { return lane_; }
   base::SteadyTime idle_since() const { return idle_since_; }
-  /// Whether `is_here(key)` for all the keys that its client counts on.
+  /// Whether `is_here(key)` holds for every key that the client depends on.
   template <typename IsHere>
   bool has_all_keys(IsHere is_here) const {
     std::string_view rest = keys_.view();
@@ -99,17 +98,17 @@ class RedisPin final : public call::RedisPin,
   void on_version_told(bool has_version) override { lane_.on_version_told(has_version); }
   void on_link_proven(backend::Link& link) override;
   void on_link_failed(backend::Link& link, const backend::Failure& failure) override;
-  void on_link_stalled(backend::Link& /*link*/) override {}  // It blocks nobody else.
+  void on_link_stalled(backend::Link& /*link*/) override {}  // It blocks no other client.
   void ask_again(call::Call& /*call*/, std::string_view /*request*/) override { KVF_CHECK(false); }
   void on_link_empty(backend::Link& link) override;
 
-  // call::ReplySink, for what it says by itself.
+  // call::ReplySink, for the pin's own commands.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 
  private:
-  /// What the server has to forget before somebody else may have the connection.
+  /// The cleanup that the connection needs before another client can use it.
   enum class Debt : std::uint8_t { Nothing, Unwatch, Discard, Close };
-  /// What it says by itself.
+  /// The commands that the pin sends on its own behalf.
   enum class Errand : std::uint8_t { AskId, Undo };
 
   bool can_write(call::Call& call);
@@ -130,18 +129,18 @@ class RedisPin final : public call::RedisPin,
   backend::Backend& lane_;
   backend::Link link_;
   RedisScripts* scripts_ = nullptr;
-  base::CarryBuffer keys_;  // Those that its client counts on: of each its length, then its bytes.
-  std::int64_t client_id_ = 0;  // What the server calls this connection; 0: that is not known.
-  std::optional<base::Millis> wait_max_;  // Of the request that waits; none: for ever.
+  base::CarryBuffer keys_;                // The client's keys, each preceded by its length.
+  std::int64_t client_id_ = 0;            // The connection's CLIENT ID; 0 if unknown.
+  std::optional<base::Millis> wait_max_;  // The blocking command's timeout, if it has one.
   std::string_view why_dropped_;
-  call::Call* asker_ = nullptr;  // Has called CLIENT UNBLOCK before client_id_ was known.
+  call::Call* asker_ = nullptr;  // A CLIENT UNBLOCK that waits for client_id_.
   base::SteadyTime idle_since_{};
   Phase phase_ = Phase::Idle;
   Debt debt_ = Debt::Nothing;
-  call::Unblocking unblocking_ = call::Unblocking::Timeout;  // What asker_ wants.
+  call::Unblocking unblocking_ = call::Unblocking::Timeout;  // The mode of asker_.
   call::PinUse use_ = call::PinUse::Transaction;
-  bool is_in_multi_ = false;    // The server queues what it is sent.
-  bool is_counted_on_ = false;  // The client believes that keys are watched, or commands queued.
+  bool is_in_multi_ = false;    // The server has received MULTI.
+  bool is_counted_on_ = false;  // The client relies on watched keys or queued commands.
   bool is_asking_id_ = false;
 };
 

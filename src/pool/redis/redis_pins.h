@@ -1,9 +1,8 @@
-// RedisPins: the connections to one Redis server that belong to one client each (redis_pin.h), as
-// one worker has them: how many there may be, and those that wait for their next client.
+// RedisPins owns one worker's pinned connections to one Redis server (redis_pin.h). It limits their
+// number, and keeps idle ones for reuse.
 //
-// Limits:    max_pins in use, of which max_blocked may be for requests that wait. An idle one goes
-//            after kPinIdleMax.
-// Threads:   one worker.
+// Limits: at most max_pins are in use, and at most max_blocked of them for blocking commands.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +22,7 @@
 
 namespace kvferry::pool {
 
-/// How long a connection waits for its next client.
+/// An idle pin is closed after this long.
 inline constexpr base::Millis kPinIdleMax{10000};
 
 class RedisPins {
@@ -31,41 +30,41 @@ class RedisPins {
   explicit RedisPins(net::Loop& loop);
   RedisPins(const RedisPins&) = delete;
   RedisPins& operator=(const RedisPins&) = delete;
-  /// No client may have one.
+  /// No client may still hold a pin.
   ~RedisPins();
 
-  /// A connection as those of `lane`, which outlives it. Null: there is none, for the reason in
-  /// `why`, whose texts are valid until the next call.
+  /// Returns a pin with the settings of `lane`, which must outlive it. On failure it returns null
+  /// and sets `why`, whose texts are valid until the next call.
   RedisPin* acquire(const PoolContext& context, backend::Backend& lane, call::PinUse use,
                     backend::Failure& why);
-  /// Takes those from their clients that have a key for which `is_here(key)` is false.
+  /// Drops each held pin that has a key for which `is_here(key)` is false.
   template <typename IsHere>
   void drop_moved(IsHere is_here) {
-    // NOLINTNEXTLINE(modernize-loop-convert): whoever is told may acquire another
+    // NOLINTNEXTLINE(modernize-loop-convert): a notified client may acquire another pin
     for (std::size_t i = 0; i < pins_.size(); ++i) {
       if (pins_[i]->phase() == RedisPin::Phase::Held && !pins_[i]->has_all_keys(is_here)) {
         pins_[i]->drop("its keys are on another backend now");
       }
     }
   }
-  /// The server is another one now, or gone: takes all from their clients.
+  /// Drops all held pins, because the server was replaced or removed.
   void drop_all();
-  /// Closes those that have waited for a client since before `oldest`, or since then.
+  /// Closes the pins that have been idle since `oldest` or longer.
   void close_idle(base::SteadyTime oldest);
-  /// Fails what is outstanding.
+  /// Fails all outstanding calls.
   void shut();
-  /// No client has one, and nothing is outstanding.
+  /// Whether no client holds a pin, and no call is outstanding.
   bool is_drained() const;
 
   // For RedisPin.
   void on_let_go(RedisPin& pin, call::PinUse use);
-  /// `pin` waits for its next client.
+  /// Adds `pin` to the idle list.
   void keep(RedisPin& pin);
   void on_reached();
-  /// Others are not tried before some time has passed.
+  /// Starts a back-off, during which no new connection is attempted.
   void on_unreachable(const backend::PoolOptions& options, std::uint64_t random);
   void reap_later() { loop_.defer(reap_task_); }
-  /// To be used within one request.
+  /// Returns scratch space that is valid for one request.
   redis::KeyPlaces& places() { return places_; }
 
  private:
@@ -78,13 +77,13 @@ class RedisPins {
 
   net::Loop& loop_;
   std::vector<std::unique_ptr<RedisPin>> pins_;
-  base::List<RedisPin, IdlePinTag> idle_;  // The one that came last is the first.
+  base::List<RedisPin, IdlePinTag> idle_;  // Most recently released first.
   net::Timer idle_timer_;
-  net::Task reap_task_;  // They are destroyed outside of their own callbacks.
+  net::Task reap_task_;  // Destroys pins outside their own callbacks.
   redis::KeyPlaces places_;
-  std::uint32_t counts_[2] = {};  // In use, by what for.
+  std::uint32_t counts_[2] = {};  // Pins in use, by call::PinUse.
   backend::Backoff backoff_{base::Millis(0), base::Millis(0)};
-  base::SteadyTime closed_until_{};  // No new connection is tried before.
+  base::SteadyTime closed_until_{};  // The end of the back-off.
   std::string refusal_;
 };
 

@@ -1,30 +1,27 @@
-// RedisPool: Redis servers behind one hash.
+// RedisPool routes Redis commands to its servers by the hash of their keys:
 //
-//   one key              -> placement -> backend -> lane -> link
-//   several keys, split  -> one part per backend, merged again (redis_split.h)
-//   several keys, others -> the one backend that has them all, or CROSSSLOT
-//   no key               -> one backend after the other
-//   broadcast            -> all backends, merged (redis_broadcast.h); SCAN: redis_scan.h
-//   transaction          -> the one backend of all its keys, as one block (redis_block.h)
-//   WATCH, BLPOP ...     -> a connection of its own to the backend of its keys (redis_pin.h)
-//   script by its SHA1   -> the backend of its keys, which gets the script first (redis_scripts.h)
-//   keys of a dead server-> another pool, for as long as it is down (redis_gutter.h)
-//   users of the servers -> pools of their own over the same backends (redis_logins.h)
-//   publish, subscribe   -> the backend of the channel; messages come back through redis_hub.h
-//   big argument         -> an exclusive link of the key's backend, streamed
-//   big request          -> the same, or one of each backend of its keys (redis_upload.h)
+//   one key               -> placement -> backend -> lane -> link
+//   splittable multi-key  -> one part per backend, then merged (redis_split.h)
+//   other multi-key       -> the one backend that has all keys, or CROSSSLOT
+//   no key                -> the backends in round-robin order
+//   broadcast             -> all backends, then merged (redis_broadcast.h); SCAN: redis_scan.h
+//   transaction           -> the one backend of all its keys, as one block (redis_block.h)
+//   WATCH, BLPOP ...      -> a pinned connection to the backend of its keys (redis_pin.h)
+//   EVALSHA               -> the backend of its keys, after the script is loaded (redis_scripts.h)
+//   backend down          -> the gutter pool, until the backend recovers (redis_gutter.h)
+//   passthrough users     -> one pool per user over the same servers (redis_logins.h)
+//   publish, subscribe    -> the channel's backend; messages return through pubsub/redis_hub.h
+//   large argument        -> streamed over an exclusive link to the key's backend
+//   large request         -> an exclusive link to each backend of its keys (redis_upload.h)
 //
-// Redirects of a cluster and changes of a primary: redirects/redirector.h.
-// A client that speaks version 3 may have servers that do not: resp3_upgrader.h.
+// The command table decides which case applies. Commands that the session answers or refuses itself
+// should not reach the pool, and get an error if they do. redirects/redirector.h handles cluster
+// redirects and failovers, and resp3_upgrader.h serves RESP3 clients from RESP2 servers.
 //
-// Which of these it is, the command table says. Commands that a session answers by itself, or that
-// are refused, do not come here; when they do, they get an error.
-//
-// Order: a session keeps to one link of a lane. Commands that it sends on two lanes (another
-// version or database) may overtake each other, so it must not change its version while any are
+// Order: a session uses one link per lane. Commands on different lanes (another RESP version or
+// database) may overtake each other, so a session must not change its version while any are
 // outstanding.
-//
-// Threads: one worker. apply() comes through the worker's mailbox, between turns.
+// Threads: one worker. apply() runs from the worker's mailbox, between event-loop iterations.
 #pragma once
 
 #include <cstdint>
@@ -81,33 +78,33 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
 
   // redis_pool_life.cc
   std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
-  /// As those of Pool.
+  /// These four have the same contracts as in Pool (pool/memcache/pool.h).
   void apply(std::shared_ptr<const PoolSnapshot> snapshot);
   void retire();
   void shut();
   bool is_drained() const;
-  /// Nobody waits for an answer or for messages, or watches a key.
+  /// Whether no client awaits a reply, is subscribed or watches a key.
   bool is_idle() const;
-  /// Closes the connections of a pool that is_idle(); the next request makes new ones.
+  /// Closes all connections, which requires is_idle(). The next request reconnects.
   void rest();
-  /// Call about once a second, after the backends have kept house.
+  /// Call it about once a second, after keep_house() of the backends.
   void keep_house();
-  /// The same for a pool whose backends count where those of another one do.
+  /// Replaces keep_house() for a pool whose backends share their counters with another pool.
   void add_house();
 
-  /// What serves the keys of backends that are down (on_down: pool), or null. It outlives this, or
-  /// is replaced.
+  /// Sets the target for the keys of backends that are down (`on_down: pool`), or null. It must
+  /// outlive the pool, or be replaced first.
   void set_gutter(call::Target* gutter);
-  /// The same backends over connections that carry slow requests only (slow_lane); null: there are
-  /// none. A client may have nothing else outstanding while one of its requests is there.
+  /// Returns the target with separate connections for slow requests (`slow_lane`), or null. A
+  /// client must have nothing else outstanding while it has a request there.
   call::Target* slow_lane() const { return slow_lane_.get(); }
 
-  /// Tells `done` the lines of INFO keyspace of all backends together; see redis_keyspace.h.
+  /// Passes the INFO keyspace lines, summed over all backends, to `done`; see redis_keyspace.h.
   void count_keys(std::function<void(std::string_view lines)> done);
 
-  /// The servers judge who clients are (auth_mode: passthrough); null: kvferry does.
+  /// Returns null unless the servers authenticate the clients (`auth_mode: passthrough`).
   call::RedisLogins* logins() const;
-  /// Where scripts without keys run, so that they all meet at one backend.
+  /// Returns the one shard that runs all scripts without keys.
   std::uint32_t first_up() const { return placer_.first_up(); }
 
   const backend::PoolOptions& options() const { return kept_.options(); }
@@ -137,11 +134,11 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   void send_to(std::uint32_t index, call::Call& call, const redis::Request& request);
   void send_by_policy(std::uint32_t index, call::Call& call, const redis::Request& request);
   void send_to_primary(std::uint32_t index, call::Call& call, const redis::Request& request);
-  /// As send_to(), for commands that may name a script.
+  /// Works like send_to(), for commands that may name a script.
   void send_script(std::uint32_t index, call::Call& call, const redis::Request& request);
-  /// As send_to(), for requests that are streamed or large.
+  /// Works like send_to(), for requests that are streamed or large.
   void upload(backend::Backend& lane, call::Call& call, const redis::Request& request);
-  /// Of requests whose keys have no backend now.
+  /// Handles a request whose keys have no live backend.
   void send_elsewhere(call::Call& call, const redis::Request& request);
   void refuse_command(call::Call& call, const redis::Request& request) const;
   void refuse_large(call::Call& call) const;
@@ -161,7 +158,7 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   ReplicaReads reads_;
   FleetPins fleet_pins_;
   std::unique_ptr<RedisPool> slow_lane_;
-  std::unique_ptr<RedisLogins> logins_;  // Since they were first judged by the servers.
+  std::unique_ptr<RedisLogins> logins_;  // Created when passthrough is first enabled.
 };
 
 }  // namespace kvferry::pool

@@ -1,9 +1,10 @@
-// RedisRandomKey: RANDOMKEY over the shards of a pool: one of them, by lot, is asked, and the next
-// one while it has none. Null is the answer only when every shard has said so.
+// RedisRandomKey implements RANDOMKEY for a pool. It asks a random shard, and moves on to the next
+// while shards are empty. It returns null only if every shard does.
 //
-// Shards with few keys are asked as often as others: their keys come up more often.
-// Lifetime:  from start() to the last part of the parent's reply.
-// Threads:   one worker.
+// All shards are equally likely, so the keys of a small shard are returned more often.
+//
+// Lifetime: from start() to the last part of the parent's reply.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +23,7 @@ class RedisRandomKey final : public call::Relay {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
-  /// Answers `parent`, whose request is `request`. `kept` has at least one backend.
+  /// Runs `request` and answers `parent`. `kept` must have at least one backend.
   static void start(const PoolContext& context, Kept& kept, call::Call& parent,
                     const redis::Request& request);
 
@@ -46,14 +47,14 @@ class RedisRandomKey final : public call::Relay {
   PoolContext context_;
   const Kept& kept_;
   call::Call& parent_;
-  std::string error_;                                       // The first one.
-  call::FailureKind error_kind_ = call::FailureKind::None;  // Of error_.
+  std::string error_;                                       // The first error.
+  call::FailureKind error_kind_ = call::FailureKind::None;  // The kind of error_.
   bool may_have_run_ = false;                               // A backend may have run the command.
   resp::Version version_;
   std::uint32_t database_;
   std::uint32_t first_;
-  std::uint32_t left_;  // Shards that were not asked.
-  net::Task ask_task_;  // The next one is not asked from within the answer of another.
+  std::uint32_t left_;  // Shards that have not been asked yet.
+  net::Task ask_task_;  // Defers the next request until the reply callback has returned.
 };
 
 }  // namespace kvferry::pool

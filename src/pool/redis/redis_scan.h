@@ -1,10 +1,10 @@
-// RedisScan: one step of SCAN over the shards of a pool: the shard of the cursor is asked with its
-// own cursor, and its answer gets ours (scan_cursor.h). When a shard is done the next one begins;
-// when the last one is, the cursor is 0. COUNT, MATCH and TYPE are passed on.
+// RedisScan runs one SCAN call on a pool. It sends the backend's own cursor to the shard that the
+// client's cursor names, and translates the cursor in the reply (scan_cursor.h). Shards are scanned
+// one after another, and the cursor is 0 after the last. COUNT, MATCH and TYPE are passed on.
 //
-// A cursor that was made for other shards goes on as well as it can: keys may be missed or seen
-// twice, as with a server that is resized. With `scan_strict` it is refused. After a failover the
-// shard is scanned again from its beginning (fleet/scan_order.h).
+// A cursor from a different set of shards is accepted, but the scan may then miss or repeat keys.
+// With `scan_strict` it is refused. After a failover the shard is scanned again from its start
+// (fleet/scan_order.h).
 //
 // Lifetime:  from start() to the last part of the parent's reply.
 // Threads:   one worker.
@@ -29,7 +29,7 @@ class RedisScan final : public call::Relay {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
-  /// Asks the shard of the cursor in `request`, which is complete, and answers `parent`.
+  /// Sends the complete `request` to the shard of its cursor, and answers `parent`.
   static void start(const PoolContext& context, const Kept& kept, RedisShared& shared,
                     call::Call& parent, const redis::Request& request);
 
@@ -42,26 +42,26 @@ class RedisScan final : public call::Relay {
       : context_(context), kept_(kept), shared_(shared), parent_(parent), position_(position) {}
 
   void send(std::uint32_t backend, const redis::Request& request);
-  /// The first part of a reply with our cursor in place of the backend's.
+  /// Returns the first part of a reply, with the client's cursor in place of the backend's.
   std::string translate(std::string_view bytes) const;
   bool is_server_replaced() const;
-  /// The cursor for what follows.
+  /// Returns the client's cursor for the next call.
   std::uint64_t next_cursor(std::uint64_t backend_cursor) const;
 
   PoolContext context_;
   const Kept& kept_;
   RedisShared& shared_;
   call::Call& parent_;
-  ScanPosition position_;  // Of the shard that is asked.
+  ScanPosition position_;  // The position in the shard that is asked.
   /// The tags of that shard's primary and of the next one's, in a pool that has tags.
   struct Tags {
     std::uint32_t own = 0;
     std::uint32_t next = 0;
   };
   std::optional<Tags> tags_;
-  std::string server_label_;  // Of the primary that was asked, in a pool that has tags.
+  std::string server_label_;  // The primary that was asked, in a pool that has tags.
   bool is_last_shard_ = false;
-  /// The reply is none of SCAN: its parts are dropped, an error takes its place.
+  /// The reply is not a valid SCAN reply, so its parts are dropped and the client gets an error.
   bool is_bad_ = false;
 };
 

@@ -1,7 +1,7 @@
-// RedisScriptCall: one EVALSHA on its way: see redis_scripts.h.
+// RedisScriptCall is one EVALSHA in flight. redis_scripts.h describes when it is retried.
 //
 //   Asked --a reply--> passed on
-//     \--NOSCRIPT--> Waiting (later ones of its client are Asked) --> Asked once more, or passed on
+//     \--NOSCRIPT--> Waiting (for the client's later EVALSHAs) --> Asked once more, or passed on
 //
 // Lifetime:  from RedisScripts::send() to the last part of the parent's reply.
 // Threads:   one worker.
@@ -31,30 +31,30 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
                   call::Call& parent, const ScriptDigest& digest)
       : home_(home), backend_(backend), lane_(lane), parent_(parent), digest_(digest) {}
 
-  /// Where the request lies, behind this object in the same memory.
+  /// Records the allocation that holds this object and, after it, the copy of the request.
   void set_memory(const fanout::Room& room, std::string_view request) {
     room_ = room;
     request_ = request;
   }
-  /// Writes the request to `link`, which has admitted the parent; behind SCRIPT LOAD with a `body`.
+  /// Writes the request to `link`, preceded by SCRIPT LOAD if `body` is set. The link must have
+  /// admitted the parent.
   void ask(backend::Link& link, const Body& body);
-  /// The same over whatever link the client has now. Answers the parent when there is none.
+  /// Sends the request again on the client's current link, or answers the parent if there is none.
   void ask_again();
-  /// Tells the client that the script is missing. This object is gone then.
+  /// Returns NOSCRIPT to the client, and destroys this object.
   void give_up();
 
   const ScriptDigest& digest() const { return digest_; }
   bool is_like(const RedisScriptCall& other) const {
     return link_ == other.link_ && parent_.origin.client == other.parent_.origin.client;
   }
-  /// The server was given the script, and does not have it all the same.
+  /// Whether the script was loaded for this call, so that another SCRIPT LOAD would not help.
   bool was_loaded() const { return is_loaded_; }
-  /// The reply has come from another link than the one that the request was written to, which may
-  /// be gone.
+  /// Whether the reply came from a link other than the original one, which may no longer exist.
   bool is_elsewhere() const { return is_elsewhere_; }
-  /// Calls of the client that wait at the link.
+  /// Returns the number of the client's calls that are outstanding on the link.
   std::uint32_t later_calls() const { return link_->count_client(parent_.origin.client); }
-  /// SCRIPT LOAD was written to `link` with it, and is not answered.
+  /// Whether this call has an unanswered SCRIPT LOAD of `digest` on `link`.
   bool loads(const ScriptDigest& digest, const backend::Link& link) const {
     return has_load_ && link_ == &link && digest_ == digest;
   }
@@ -70,12 +70,12 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   RedisBackend& backend_;
   backend::Backend& lane_;
   call::Call& parent_;
-  backend::Link* link_ = nullptr;  // The last one that it was written to.
+  backend::Link* link_ = nullptr;  // The link of the latest attempt.
   ScriptDigest digest_;
   std::string_view request_;
   fanout::Room room_;
-  std::uint32_t left_ = 0;  // Replies that have not ended.
-  bool has_load_ = false;   // SCRIPT LOAD is what the first of them answers.
+  std::uint32_t left_ = 0;  // Replies that are not complete yet.
+  bool has_load_ = false;   // The next reply is that of SCRIPT LOAD.
   bool is_loaded_ = false;  // The server was given the script.
   bool is_elsewhere_ = false;
 };

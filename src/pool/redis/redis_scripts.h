@@ -1,17 +1,17 @@
-// RedisScripts: lets EVALSHA find its script at whatever server its keys are.
+// RedisScripts makes EVALSHA work on whichever server has its keys, by loading the script there:
 //
-//   the server has run the script since it was connected to    EVALSHA as it came
-//   else, when the pool knows the body                          SCRIPT LOAD, EVALSHA
-//   NOSCRIPT all the same (it was told to forget its scripts)   SCRIPT LOAD, EVALSHA, once more
-//   in a transaction, in a very large request                   EVAL
+//   the server has run the script since the last connect   EVALSHA unchanged
+//   otherwise, if the pool knows the body                  SCRIPT LOAD, EVALSHA
+//   NOSCRIPT anyway, as after SCRIPT FLUSH                 SCRIPT LOAD, EVALSHA, as one retry
+//   in a transaction or a very large request               EVAL
 //
-// "Once more" only while nothing that the client has sent later can have run at that server, but
-// for scripts that are missing too: those wait for each other and are sent again in their order.
-// Otherwise the client hears NOSCRIPT, as from the server itself. Two requests written as one call
-// have nothing in between them, and one reply too many, which is dropped here.
+// The retry happens only if none of the client's later commands can have run on that server. Later
+// EVALSHAs that also got NOSCRIPT wait for each other, and are retried in order. In all other cases
+// the client gets NOSCRIPT. SCRIPT LOAD and EVALSHA are written as one call, so nothing comes
+// between them, and the reply to SCRIPT LOAD is dropped.
 //
-// Lifetime:  of the pool. A RedisScriptCall lives from send() to the last part of its reply.
-// Threads:   one worker.
+// Lifetime: the pool owns it. A RedisScriptCall lives from send() to the last part of its reply.
+// Threads: one worker.
 #pragma once
 
 #include <array>
@@ -35,17 +35,17 @@ namespace kvferry::pool {
 class RedisScriptCall;
 struct ScriptCallTag;
 
-/// What a command has to do with scripts.
+/// How a command uses scripts.
 enum class ScriptUse : std::uint8_t {
   None,
   Eval,     // Its first argument is a script.
-  EvalSha,  // ... the SHA1 of one.
+  EvalSha,  // Its first argument is the SHA1 of a script.
   Load,     // SCRIPT LOAD
   Flush,    // SCRIPT FLUSH
 };
 ScriptUse script_use(const redis::Command& command) noexcept;
 
-/// A transaction in other words.
+/// A transaction in which EVAL replaces EVALSHA.
 struct SpelledBlock {
   std::string bytes;
   std::vector<redis::QueuedCommand> commands;
@@ -53,24 +53,25 @@ struct SpelledBlock {
 
 class RedisScripts {
  public:
-  /// `shared` is the pool's and outlives this.
+  /// `shared` must outlive this object.
   RedisScripts(const PoolContext& context, RedisShared& shared)
       : context_(context), shared_(shared) {}
   RedisScripts(const RedisScripts&) = delete;
   RedisScripts& operator=(const RedisScripts&) = delete;
 
-  /// `request`, which is complete, is about to be sent: keeps the body of a script that is in it,
-  /// and forgets all when the servers are told to.
+  /// Call this before sending the complete `request`. It caches the script body that the request
+  /// contains, and empties the cache on SCRIPT FLUSH.
   void note(const redis::Request& request);
-  /// What every server has to answer to `request`; empty when that cannot be told.
+  /// Returns the reply that every server must give to `request`, or "" if it is not predictable.
   static std::string expected_reply(const redis::Request& request);
-  /// Sends `request`, which is EVALSHA and complete, over `lane` of `backend`, or answers `parent`.
+  /// Sends the complete EVALSHA `request` over `lane` of `backend`, or answers `parent` with an
+  /// error.
   void send(RedisBackend& backend, backend::Backend& lane, call::Call& parent,
             const redis::Request& request);
-  /// `request`, which is complete, as EVAL; empty when it is not EVALSHA of a script that is known.
+  /// Rewrites the complete `request` as EVAL. Returns "" unless it is EVALSHA of a cached script.
   std::string spell_out(const redis::Request& request);
-  /// `block` with EVAL in the place of EVALSHA, the first time for each script whose body is known.
-  /// False: there is nothing to change.
+  /// Copies `block` to `spelled`, with EVAL in place of the first EVALSHA of each cached script.
+  /// Returns false if there is nothing to replace.
   bool spell_out(const redis::Block& block, SpelledBlock& spelled);
 
  private:
@@ -79,17 +80,17 @@ class RedisScripts {
   void remember(std::string_view body);
   using Calls = base::List<RedisScriptCall, ScriptCallTag>;
 
-  /// The body of a script that the server is to be given before it is asked for it over `link`;
-  /// null when it has got it, or nobody knows the body.
+  /// Returns the body to load before EVALSHA on `link`, or null if the server has the script or the
+  /// body is not cached.
   std::shared_ptr<const std::string> missing_body(RedisBackend& backend, const backend::Link& link,
                                                   const ScriptDigest& digest);
-  /// The same for a server that has not got it, unless it is on its way over `link` already.
+  /// Returns the cached body for a server that lacks it, unless a load is in flight on `link`.
   std::shared_ptr<const std::string> body_to_load(const backend::Link& link,
                                                   const ScriptDigest& digest);
   void note_known(RedisBackend& backend, const ScriptDigest& digest);
-  /// `missing` was answered with NOSCRIPT.
+  /// Reports that `missing` has received NOSCRIPT.
   void on_missing(RedisScriptCall& missing);
-  /// Something that `answered`'s client has sent later than those that wait at that link has run.
+  /// Reports that `answered` has run, so its client's earlier calls on that link cannot be retried.
   void on_run(const RedisScriptCall& answered);
   template <typename Use>
   void take_waiting(const RedisScriptCall& like, Use use);
@@ -97,8 +98,9 @@ class RedisScripts {
   PoolContext context_;
   RedisShared& shared_;
   Calls asked_;    // Written to a link.
-  Calls waiting_;  // Answered with NOSCRIPT, while later ones of their client are asked.
-  /// Hashes of bodies that were put into the cache, as long as it has lost none.
+  Calls waiting_;  // These got NOSCRIPT, and wait for their client's later calls.
+  /// Hashes of the bodies that were put into the cache. They are valid until the cache loses an
+  /// entry.
   std::array<std::size_t, 256> remembered_{};
   std::uint64_t losses_ = 0;
 };

@@ -1,24 +1,25 @@
-// RedisSplit: one command of several keys, run part by part, one for each backend, and merged.
+// RedisSplit runs one multi-key command as one part per backend, and merges the replies.
 //
-//   MGET a b c d    parts  0: MGET a c   1: MGET b d    elements return to the places of their keys
-//   DEL a b c       parts  0: DEL a c    1: DEL b       integers are added
-//   MSET a 1 b 2    parts  0: MSET a 1   1: MSET b 2    OK when all say so
-//   MSETNX a 1 b 2  parts as those of MSET             the smallest integer
+//   MGET a b c d    parts  0: MGET a c   1: MGET b d    the elements, in the order of the keys
+//   DEL a b c       parts  0: DEL a c    1: DEL b       the sum
+//   MSET a 1 b 2    parts  0: MSET a 1   1: MSET b 2    OK if all parts return OK
+//   MSETNX a 1 b 2  parts as for MSET                   the minimum
 //
-// With `split_batch` a backend gets several parts when there are many keys, so that others have
-// their turn between them.
+// With `split_batch`, a backend receives many keys in several parts, so that other clients'
+// requests can run between them.
 //
-// Unlike items of memcached (MultiGet), elements do not name their keys: a part is known by its
-// order alone. All parts are kept until the last one has come, within the bounds of merge_limit.h,
-// so a part that fails can still change what is said of the others (on_partial).
+// Unlike memcached's items (MultiGet), reply elements do not name their keys, and are matched by
+// position. All parts are buffered until the last arrives, within the limits of merge_limit.h, so
+// that a failed part can still change the whole reply (`on_partial`).
 //
 // A cluster needs one part for each slot. The parts of a read that go to one node form a bundle:
 // one call with several requests and as many replies. Redirects and failovers handle single
 // requests, so they first take a bundle apart with separate(). Writes are never bundled, because a
 // half-sent bundle could not tell which of them may have run.
 //
-// Lifetime:  from RedisSplits::start() to the last part of the parent's reply. It owns the calls of
-// its parts. Threads:   one worker.
+// Lifetime: from RedisSplits::start() to the last part of the parent's reply. The split owns the
+// calls of its parts.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -45,7 +46,7 @@ namespace kvferry::pool {
 
 class RedisSplits;
 
-/// Merged replies up to this are passed on in one piece.
+/// A merged reply up to this size is delivered in one piece.
 inline constexpr std::size_t kComposeBytesMax = std::size_t{16} * 1024;
 
 class RedisSplit final : public call::ReplySink, public call::ReplySource {
@@ -69,16 +70,16 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   struct Key {
     std::uint32_t part = 0;
     std::uint32_t next_of_part = kNone;  // The following key of the same part.
-    std::uint32_t element_bytes = 0;     // What of Part::bytes is its element.
+    std::uint32_t element_bytes = 0;     // The size of its element in Part::bytes.
   };
   struct Part {
-    base::ByteChain bytes;  // Its reply; without the head once that has come whole.
+    base::ByteChain bytes;  // The part's reply, without the array header once that is complete.
     /// In place of `bytes`: the elements of a small reply in `small_replies_`, or those of the last
     /// reply while that is being delivered.
     std::string_view elements;
     std::uint32_t first_key = kNone;
     std::uint32_t key_count = 0;
-    std::uint32_t shard = 0;  // The place of its backend.
+    std::uint32_t shard = 0;  // The index of its backend.
     std::uint32_t next_in_bundle = kNone;
     std::uint32_t request_bytes = 0;  // It is set in a bundle only.
     std::uint8_t followers = 0;       // The number of parts behind it in its bundle.
@@ -94,11 +95,12 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   void take(Part& part, const call::ReplyPart& reply);
   void take_number(Part& part, const call::ReplyPart& reply);
   void take_elements(Part& part, const call::ReplyPart& reply);
-  /// As measure(), for a complete reply.
+  /// Works like measure(), for a complete reply.
   bool measure_whole(const Part& part, std::string_view reply, std::size_t& head_bytes);
   void keep_elements(Part& part, std::string_view elements);
   void release_replies();
-  /// Finds the elements of `part` in `bytes`, in which its reply goes on. False when it is none.
+  /// Finds the elements in `bytes`, which continue a part's reply. Returns false if it is
+  /// malformed.
   bool measure(std::string_view bytes, resp::ArrayWalker& walker, std::uint32_t& key,
                std::size_t& head_bytes);
   bool measure_kept(Part& part);
@@ -112,11 +114,11 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   }
   /// Ends the part that `call` is at with the last piece of its reply, and moves on to the next.
   void finish_part(call::Call& call, const call::ReplyPart& reply);
-  /// All parts are there. This object is gone when it returns, or waits for its parent.
+  /// Completes the reply after the last part. It destroys this object, unless the parent is paused.
   void finish_all();
   void finish_elements();
   void finish_numbers();
-  /// What stands for the keys of `part`, which failed.
+  /// Returns the element that replaces each key of the failed `part`.
   std::string_view substitute(const Part& part) const;
   std::size_t merged_bytes_max() const;
   void compose();
@@ -146,14 +148,14 @@ class RedisSplit final : public call::ReplySink, public call::ReplySource {
   std::uint32_t key_count_ = 0;
   std::uint32_t part_count_ = 0;
   std::uint32_t parts_left_ = 0;
-  std::uint32_t next_key_ = 0;  // First one that was not passed on.
+  std::uint32_t next_key_ = 0;  // The first key whose element has not been delivered.
   redis::Merge merge_;
   resp::Version version_;
   backend::OnPartial on_partial_;
   fanout::MergeRefusal refusal_ = fanout::MergeRefusal::None;
   bool has_zero_ = false;    // A part has answered 0.
-  bool is_starting_ = true;  // Parts are being sent: nothing is passed on yet.
-  bool has_passed_ = false;  // The parent's sink has taken something.
+  bool is_starting_ = true;  // Parts are still being sent, so nothing is delivered yet.
+  bool has_passed_ = false;  // The parent's sink has received part of the reply.
   bool is_parent_paused_ = false;
   bool is_discarding_ = false;
 };

@@ -1,4 +1,5 @@
-// RedisSplits: makes the RedisSplits of one pool: places keys, numbers parts, sends them.
+// RedisSplits splits the multi-key commands of one pool. It places the keys, groups them into
+// parts, and sends the parts on behalf of a RedisSplit.
 //
 // Threads: one worker.
 #pragma once
@@ -24,8 +25,7 @@ class RedisSplits {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
-  /// All of it outlives this.
-  /// All of them outlive it.
+  /// All arguments must outlive this object.
   RedisSplits(const PoolContext& context, Kept& kept, RedisCounts& counts, RedisGutter& gutter,
               ReplicaReads& reads)
       : context_(context),
@@ -38,20 +38,21 @@ class RedisSplits {
   RedisSplits(const RedisSplits&) = delete;
   RedisSplits& operator=(const RedisSplits&) = delete;
 
-  /// Where the keys of a split command are: from argument 1 on, every `stride`-th.
+  /// Returns the distance between the keys of a splittable command. The first key is argument 1.
   static std::uint32_t stride_of(const redis::Command& command) {
     return static_cast<std::uint32_t>(command.key_step);
   }
 
-  /// Places the keys of `request`, which is complete and has whole strides of arguments. The
-  /// backend of all of them, or kSeveral, or kNoServer when none is live. More keys than
-  /// `split_batch` are kSeveral too, and so are several slots of a cluster.
+  /// Places the keys of `request`. Returns the backend that has them all, or kSeveral, or kNoServer
+  /// if none is live. More keys than `split_batch`, or several slots of a cluster, also give
+  /// kSeveral.
+  /// The request must be complete, and its arguments must be a multiple of stride_of().
   std::uint32_t place(const redis::Request& request);
   static constexpr std::uint32_t kSeveral = placement::kNoServer - 1;
   /// Crowded means that a link to a cluster node has reached half of `max_inflight`.
   enum class Load : std::uint8_t { Normal, Crowded };
-  /// Sends the parts of `request`, whose keys were just placed: kSeveral. Their replies are merged
-  /// by KeyedArray, Sum, Minimum or AllOk.
+  /// Sends the parts of `request`, for which place() must just have returned kSeveral. `merge` must
+  /// be KeyedArray, Sum, Minimum or AllOk.
   Load start(call::Call& parent, const redis::Request& request, redis::Merge merge);
 
  private:
@@ -79,7 +80,7 @@ class RedisSplits {
   template <typename Use>
   void with_part(const RedisSplit& split, std::uint32_t index, const redis::Request& request,
                  Use use);
-  /// The place of the gutter behind the backends.
+  /// Returns the index that stands for the gutter, which follows those of the backends.
   std::uint32_t gutter_place() const { return static_cast<std::uint32_t>(kept_.list().size()); }
   void note_load(const backend::Link& link, std::uint32_t shard);
   void release(RedisSplit& split);
@@ -92,8 +93,8 @@ class RedisSplits {
   RedisCounts& counts_;
   RedisGutter& gutter_;
   ReplicaReads& reads_;
-  // Scratch, kept to spare allocations.
-  std::vector<std::uint32_t> places_;         // Of each key, its backend or slot; then its part.
+  // Scratch space, kept to avoid allocations.
+  std::vector<std::uint32_t> places_;         // Each key's backend or slot, and later its part.
   std::vector<std::uint32_t> part_of_place_;  // The part that takes further keys.
   std::vector<std::uint32_t> backend_of_part_;
   std::vector<std::uint32_t> keys_of_part_;

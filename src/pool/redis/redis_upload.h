@@ -1,11 +1,11 @@
-// RedisUpload: a large request that has come whole, on its way over a connection that carries
-// nothing else, so that it holds up nobody. It is fed as fast as the server takes it, as a value
-// that comes from a client is.
+// RedisUpload sends a large, fully received request over an exclusive connection, so that it causes
+// no head-of-line blocking. It writes only as fast as the server reads, like a streamed value.
 //
-// Its client has nothing else outstanding (front::RespClient sees to that), so that requests on two
-// connections cannot overtake each other.
-// Lifetime:  from start() to the last part of the parent's reply.
-// Threads:   one worker.
+// The client must have nothing else outstanding, or its requests on two connections could overtake
+// each other. front::RespClient ensures that.
+//
+// Lifetime: from start() to the last part of the parent's reply.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,7 @@ namespace kvferry::pool {
 
 class RedisUpload final : public call::Relay, public call::BodySource {
  public:
-  /// Sends `request`, which is that of `parent`, over an exclusive link of `lane`.
+  /// Sends `request` over an exclusive link of `lane`, and answers `parent`.
   static void start(const PoolContext& context, backend::Backend& lane, call::Call& parent,
                     base::ByteChain request);
 
@@ -38,7 +38,7 @@ class RedisUpload final : public call::Relay, public call::BodySource {
 
   PoolContext context_;
   call::Call& parent_;
-  base::ByteChain rest_;  // What was not passed on.
+  base::ByteChain rest_;  // The unsent part of the request.
   net::Task feed_task_;
 };
 

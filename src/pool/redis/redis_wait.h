@@ -1,18 +1,17 @@
-// RedisWait: WAIT and WAITAOF over a pool: how many replicas have got what was written before.
-// Every server is asked on a connection that nobody else uses meanwhile, since it answers nothing
-// else until it has counted; the smallest number is the answer.
+// RedisWait implements WAIT and WAITAOF for a pool. It asks every primary on a pinned connection,
+// because these commands block, and returns the smallest count.
 //
-//   pin of each backend:  PING, a marker, WAIT n ms  -->  :replicas  -->  the least of them
+//   a pin to each primary:  PING, a marker, WAIT n ms  -->  :replicas  -->  the minimum
 //
-// A server counts for the last command of the connection that asks. PING makes that a command that
-// came after all that its client has written, so the answer is never better than the truth. From
-// Redis 7.2 on only a replicated command counts, so a marker follows that the server replicates.
+// A server counts the replicas that have reached the last command of the calling connection. PING
+// runs after all of the client's writes, so the count is never too high. Since Redis 7.2 only a
+// replicated command counts, so a marker command follows that the server replicates.
 //
-// If a server refuses the marker, one more question shows whether it needs one. If so, a node that
-// has redirected the marker is asked again with another slot, and any other refusal is an error.
+// If a server refuses the marker, its version shows whether it needs one. If it does, a redirected
+// marker is retried with another slot, and any other refusal is an error.
 //
-// Lifetime:  the client's, as of every RedisPin.
-// Threads:   one worker.
+// Lifetime: the client owns it, as it owns every RedisPin.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -37,16 +36,16 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
-  /// For `request`, which is WAIT or WAITAOF. Null when a backend has no connection to give: `call`
-  /// is answered then.
+  /// `request` must be WAIT or WAITAOF. If a backend has no free pin, this answers `call` and
+  /// returns null.
   static call::RedisPinPtr make(const PoolContext& context, const Kept& kept, call::Call& call,
                                 const redis::Request& request);
 
   bool is_lost() const override { return false; }
   void send(call::Call& call, const redis::Request& request) override;
-  /// Nobody has a transaction here.
+  /// Fails, because this pin cannot run a transaction.
   void execute(call::Call& call, const redis::Block& block) override;
-  /// Answers 0: it ends soon by itself.
+  /// Replies with 0, because the wait is bounded and ends soon by itself.
   void unblock(call::Call& asker, call::Unblocking how) override;
   void release() override;
 
@@ -79,14 +78,14 @@ class RedisWait final : public call::RedisPin, public call::ReplySink {
   std::shared_ptr<const PoolSnapshot> snapshot_;  // Its primaries are in the order of pins_.
   std::vector<call::RedisPinPtr> pins_;
   std::vector<std::string> replies_;     // In the order of pins_.
-  std::vector<call::Failure> failures_;  // Beside replies_.
-  std::vector<Marker> markers_;          // Beside replies_.
-  std::vector<std::string> words_;       // Of the request, with its bounded time.
-  base::SteadyTime sent_at_{};           // When that time began.
+  std::vector<call::Failure> failures_;  // Parallel to replies_.
+  std::vector<Marker> markers_;          // Parallel to replies_.
+  std::vector<std::string> words_;       // The request, with its timeout capped.
+  base::SteadyTime sent_at_{};           // The start of that timeout.
   resp::Version version_ = resp::Version::Two;
   std::uint32_t database_ = 0;
   call::Call* parent_ = nullptr;
-  std::size_t left_ = 0;  // Answers that have not come.
+  std::size_t left_ = 0;  // Outstanding replies.
 };
 
 }  // namespace kvferry::pool

@@ -1,12 +1,12 @@
-// Resp3Upgrader: stands between a client that speaks version 3 of the protocol and a server that
-// may not have it: then the reply is in version 2, and is turned into what version 3 has in its
-// place.
+// Resp3Upgrader converts a RESP2 reply to RESP3, for a RESP3 client whose server may not support
+// it.
 //
-// Whether a server has the version is known once a connection to it was greeted, which is before
-// the first reply on it. So only requests to servers that have not said yes are sent through one.
-// Source:    protocol/redis_commands/reply_shapes.h
-// Lifetime:  from over() to the last part of the parent's reply.
-// Threads:   one worker.
+// The handshake of a connection shows whether the server supports RESP3, before the first reply
+// arrives. Only requests to servers that have not confirmed RESP3 need an upgrader.
+//
+// Source: protocol/redis_commands/reply_shapes.h.
+// Lifetime: from over() to the last part of the parent's reply.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -28,21 +28,21 @@ class Resp3Upgrader final : public call::Relay, public call::BodySink, public ca
  public:
   using Kept = KeptBackends<RedisBackend>;
 
-  /// The call to send in the place of `call`: that itself, where nothing is in doubt. `request`
-  /// goes to `lane` alone, ...
+  /// Returns the call to send to `lane` in place of `call`, or `call` itself if no conversion can
+  /// be needed.
   static call::Call& over(const PoolContext& context, const backend::Backend& lane,
                           call::Call& call, const redis::Request& request) {
     const bool is_sure = request.version == resp::Version::Two ||
                          lane.version_answer() == backend::Backend::VersionAnswer::Yes;
     return is_sure ? call : wrap(context, {.lane = &lane}, call, request);
   }
-  /// ... to several of `kept`, ...
+  /// Does the same for a request that goes to several backends of `kept`.
   static call::Call& over(const PoolContext& context, const Kept& kept, call::Call& call,
                           const redis::Request& request);
-  /// ... or is a transaction.
+  /// Does the same for a transaction.
   static call::Call& over(const PoolContext& context, const backend::Backend& lane,
                           call::Call& call, const redis::Block& block);
-  /// The same where everybody who may answer is asked in version 2 only.
+  /// Does the same for a target that always replies in RESP2.
   static call::Call& always(const PoolContext& context, call::Call& call,
                             const redis::Request& request) {
     return wrap(context, {}, call, request);
@@ -59,8 +59,8 @@ class Resp3Upgrader final : public call::Relay, public call::BodySink, public ca
   void discard_body(call::Call& call) override;
 
  private:
-  /// Who may answer: one lane, or the backends of a pool in a database; neither: somebody who does
-  /// not know version 3.
+  /// The possible sources of the reply: one lane, or a pool's backends in one database. If neither
+  /// is set, the reply is always RESP2.
   struct Answerers {
     const backend::Backend* lane = nullptr;
     const Kept* kept = nullptr;
@@ -81,8 +81,8 @@ class Resp3Upgrader final : public call::Relay, public call::BodySink, public ca
   redis::ReplyLifter lifter_;
   std::string text_;
   bool is_lifting_ = false;
-  bool has_passed_ = false;  // The parent's sink has taken something.
-  bool* is_gone_ = nullptr;  // Of whoever wants to know that this has ended.
+  bool has_passed_ = false;  // The parent's sink has received part of the reply.
+  bool* is_gone_ = nullptr;  // Lets a caller detect that this object was destroyed.
 };
 
 }  // namespace kvferry::pool

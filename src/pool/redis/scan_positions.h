@@ -1,9 +1,10 @@
-// ScanPositions: where SCAN is at, when that does not fit into the cursor that clients get: the
-// cursor is the number of an entry here then (scan_cursor.h).
+// ScanPositions stores the SCAN positions that do not fit into a client's cursor. The cursor then
+// holds the number of an entry (scan_cursor.h).
 //
-// An entry lives for ten minutes; when there are too many, the oldest goes. So a client that comes
-// too late, or to another proxy, hears that its cursor is none.
-// Threads:   any; a lock.
+// An entry expires after ten minutes, and the oldest is evicted when the table is full. A client
+// that continues too late, or through another proxy, gets an invalid-cursor error.
+//
+// Threads: any; the methods take a lock.
 #pragma once
 
 #include <cstddef>
@@ -28,14 +29,14 @@ class ScanPositions {
  public:
   static constexpr std::size_t kEntriesMax = 10'000;
   static constexpr base::Seconds kLifetime{600};
-  /// Numbers have so many bits.
+  /// The width of an entry's number.
   static constexpr unsigned kNumberBits = 48;
 
   ScanPositions();
 
-  /// The number under which `position` is found from now on.
+  /// Stores `position`, and returns its number.
   std::uint64_t keep(const ScanPosition& position, base::SteadyTime now);
-  /// Nothing when there is no such, or it is over.
+  /// Returns nothing if the entry is unknown or has expired.
   std::optional<ScanPosition> find(std::uint64_t number, base::SteadyTime now);
 
  private:
@@ -47,8 +48,8 @@ class ScanPositions {
   void drop_old(base::SteadyTime now);
 
   std::mutex mutex_;
-  std::deque<Entry> entries_;  // The first one has number first_, the others follow.
-  std::uint64_t first_;        // Begins anywhere, so that cursors of an earlier run are none.
+  std::deque<Entry> entries_;  // Numbered consecutively from first_.
+  std::uint64_t first_;        // Starts at random, so that cursors from an earlier run are invalid.
 };
 
 }  // namespace kvferry::pool

@@ -1,10 +1,10 @@
-// ScriptCache: the bodies of Lua scripts that clients of a pool have sent, by their SHA1, so that a
-// server that has not got one can be given it.
+// ScriptCache keeps the bodies of the Lua scripts that a pool's clients have sent, by SHA1, so that
+// the proxy can load them into a server that lacks them.
 //
-// Scripts that nobody has asked for the longest go when it is full. Its memory is its own, beside
-// that of requests.
-// Threads:   any; a lock, and therefore not for the path of every request: RedisScripts remembers
-// what it need not ask again.
+// When the cache is full, it evicts the least recently used scripts. Its memory does not count
+// towards the budget for requests.
+//
+// Threads: any. The methods take a lock, so RedisScripts avoids calling them for every request.
 #pragma once
 
 #include <array>
@@ -26,9 +26,9 @@ namespace kvferry::pool {
 class ScriptDigest {
  public:
   static ScriptDigest of(std::string_view body) noexcept;
-  /// Reads 40 hex letters of either case; nothing when `text` is something else.
+  /// Parses 40 hex digits in either case, and returns nothing for any other text.
   static std::optional<ScriptDigest> parse(std::string_view text) noexcept;
-  /// 40 small hex letters.
+  /// Returns 40 lower-case hex digits.
   std::string text() const;
 
   friend bool operator==(const ScriptDigest&, const ScriptDigest&) = default;
@@ -53,18 +53,18 @@ class ScriptCache {
   ScriptCache(const ScriptCache&) = delete;
   ScriptCache& operator=(const ScriptCache&) = delete;
 
-  /// Scripts above the limit go at once.
+  /// Sets the limit, and evicts scripts at once to meet it.
   void set_limit(std::uint64_t bytes_max);
   /// Keeps `body`, unless it alone is above the limit.
   void put(const ScriptDigest& digest, std::string_view body);
-  /// The body, which stays valid when it goes from here; null when there is none.
+  /// Returns the body, which stays valid after an eviction, or null.
   std::shared_ptr<const std::string> find(const ScriptDigest& digest);
   void clear();
 
   std::uint64_t bytes() const;
-  /// Another number whenever something has gone: who remembers having put a script in looks again.
+  /// Changes whenever a script is removed, so a caller can tell that it must put() again.
   std::uint64_t losses() const noexcept { return losses_.load(std::memory_order_relaxed); }
-  /// How often clear() was called: servers were told to forget their scripts then.
+  /// Counts the calls of clear(), which accompany SCRIPT FLUSH.
   std::uint64_t clears() const noexcept { return clears_.load(std::memory_order_relaxed); }
 
  private:
@@ -72,13 +72,13 @@ class ScriptCache {
     ScriptDigest digest;
     std::shared_ptr<const std::string> body;
   };
-  /// What an entry takes besides its body.
+  /// The memory overhead of an entry.
   static constexpr std::uint64_t kEntryBytes = 128;
 
   void shrink();
 
   mutable std::mutex mutex_;
-  std::list<Entry> entries_;  // The one that was asked for last comes first.
+  std::list<Entry> entries_;  // Most recently used first.
   std::unordered_map<ScriptDigest, std::list<Entry>::iterator, ScriptDigest::Hash> places_;
   std::uint64_t bytes_max_;
   std::uint64_t bytes_ = 0;

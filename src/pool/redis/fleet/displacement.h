@@ -1,4 +1,4 @@
-// Displacement: what an error reply shows about the place of a request's keys.
+// These functions recognize error replies which show that a request must go to another server.
 //
 // Threads: one worker.
 #pragma once

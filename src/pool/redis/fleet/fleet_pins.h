@@ -1,5 +1,5 @@
-// FleetPins: makes the pins of a pool, and reports each new snapshot to them. If the pool has a
-// topology source, they follow their keys: see following_wait.h and following_watch.h.
+// FleetPins creates a pool's pinned connections, and reports each new snapshot to them. If the pool
+// has a topology source, they follow their keys: see following_wait.h and following_watch.h.
 //
 // Threads: one worker.
 #pragma once

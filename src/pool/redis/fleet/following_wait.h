@@ -13,7 +13,7 @@
 // XREAD with the ID $ or + is not sent again once a server may have accepted it, because it would
 // skip the entries that were added in between.
 //
-// Lifetime:  the client's, as that of every RedisPin.
+// Lifetime:  the client owns it, as it owns every RedisPin.
 // Threads:   one worker.
 #pragma once
 

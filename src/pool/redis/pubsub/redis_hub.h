@@ -1,4 +1,4 @@
-// RedisHub: publish/subscribe of a pool of Redis servers, as one worker sees it.
+// RedisHub implements one worker's publish/subscribe for a pool of Redis servers.
 //
 //   sessions --channel--> RedisHub --tap--> SubscriberFeed --> server     once for all its sessions
 //
@@ -11,13 +11,13 @@
 // receives what is published after the reply. It fails without the owners, and waits for the other
 // servers for at most kOtherServersWait.
 //
-// When a server is lost its channels stay subscribed and are
-// asked for again (on_gap: resubscribe), or their sessions are closed (disconnect). Messages of the
-// time between are gone, as with a server.
+// When a server is lost, the hub either subscribes to its channels again (`on_gap: resubscribe`) or
+// closes their sessions (`disconnect`). Messages that are published in between are lost, as with
+// Redis.
 //
 // A Redis Cluster has other rules, which redis_hub_cluster.cc states.
 //
-// Threads:   one worker; SharedSubscriptionCounts are shared by those of a pool.
+// Threads:   one worker. The hubs of a pool share their SharedSubscriptionCounts.
 #pragma once
 
 #include <cstddef>
@@ -51,14 +51,14 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
  public:
   using Kept = KeptBackends<RedisBackend>;
 
-  /// Where the hubs of a pool count together.
+  /// The counters that the hubs of a pool share.
   struct Counters {
     std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions;
     std::shared_ptr<pubsub::PubsubStats> stats;
   };
 
-  /// `kept` outlives it. `on_idle`, if given, is called when the last channel is gone, and must not
-  /// destroy the hub.
+  /// `kept` must outlive the hub. `on_idle`, if given, is called when the last channel is gone, and
+  /// must not destroy the hub.
   RedisHub(const PoolContext& context, Kept& kept, const Counters& counters,
            std::function<void()> on_idle = {});
   ~RedisHub();
@@ -72,12 +72,12 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
                    std::string_view name) override;
   void forget(call::Subscriber& subscriber) override;
 
-  /// `kept` has taken a new snapshot over: channels move to where they belong now.
+  /// Moves channels to their new servers. Call it after `kept` has applied a new snapshot.
   void follow();
-  /// Drops all subscribers, and takes no more.
+  /// Drops all subscribers, and accepts no new ones.
   void retire();
 
-  /// Nobody hears or asks for anything.
+  /// Whether there is no subscription and no pending SUBSCRIBE.
   bool is_idle() const { return requests_.empty() && channels_.is_empty(); }
 
  private:
@@ -86,8 +86,8 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
     using call::Channel::Channel;
     bool is_wanted() const { return !subscribers.empty() || !waiting.empty(); }
 
-    std::vector<std::unique_ptr<Tap>> taps;  // One for each feed; some may be on their way out.
-    std::vector<Request*> waiting;           // That name it.
+    std::vector<std::unique_ptr<Tap>> taps;  // One per feed; some may be unsubscribing.
+    std::vector<Request*> waiting;           // The requests that name this channel.
     std::size_t counted_taps = 0;
     /// In a cluster, the node whose messages are delivered. It is only compared, and may be null.
     const SubscriberFeed* lead = nullptr;
@@ -97,7 +97,7 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   /// A SUBSCRIBE that waits for servers.
   struct Request {
     call::Subscriber* subscriber;
-    std::vector<Channel*> channels;  // As they were named.
+    std::vector<Channel*> channels;  // In the order of the command.
     std::size_t missing = 0;         // Channels among them that are not present.
     base::SteadyTime since;
   };
@@ -120,7 +120,7 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   const backend::PoolOptions& options() const { return kept_.options(); }
   static Channel& channel_of(const Tap& tap) { return static_cast<Channel&>(tap.channel); }
 
-  // Where channels are heard.
+  // Placement of channels on servers.
   static bool is_of_keyspace(std::string_view name);
   static bool may_match_keyspace(std::string_view pattern);
   std::vector<Home> homes_of(Channel& channel);
@@ -170,18 +170,18 @@ class RedisHub final : public call::SubscriptionHub, private FeedHost {
   Kept& kept_;
   std::shared_ptr<pubsub::SharedSubscriptionCounts> shared_;
   std::shared_ptr<pubsub::PubsubStats> stats_;
-  std::vector<std::unique_ptr<SubscriberFeed>> feeds_;  // Beside the backends of `kept`.
+  std::vector<std::unique_ptr<SubscriberFeed>> feeds_;  // Parallel to the backends of `kept`.
   /// For each feed, the index of the first one with the same address. It is filled on demand.
   std::vector<std::size_t> first_aliases_;
   call::ChannelTable<Channel> channels_;
   Requests requests_;  // The oldest first.
   std::unordered_map<call::Subscriber*, Requests::iterator> requests_by_subscriber_;
-  net::Timer timer_;  // Until the oldest request has waited for too long.
+  net::Timer timer_;  // The timeout of the oldest request.
   net::Timer other_servers_timer_;
   net::Timer place_timer_;
   std::vector<std::pair<call::ChannelKind, std::string>> unplaced_;  // They wait for place_timer_.
   std::function<void()> on_idle_;
-  std::string scratch_;  // Of MessageText.
+  std::string scratch_;  // Scratch space for MessageText.
   bool is_retired_ = false;
 };
 

@@ -1,4 +1,4 @@
-// RedisHubs: leads each subscriber of a pool to the RedisHub that serves it on this worker.
+// RedisHubs routes each subscriber of a pool to the RedisHub that serves it on this worker.
 //
 // With `subscriber_connections: shared` that is one hub for all. With `dedicated` each subscriber
 // has a hub, and so connections, of its own; the servers then count subscribers exactly, whichever
@@ -22,7 +22,7 @@ namespace kvferry::pool {
 
 class RedisHubs final : public call::SubscriptionHub {
  public:
-  /// `kept` outlives it.
+  /// `kept` must outlive this object.
   RedisHubs(const PoolContext& context, RedisHub::Kept& kept);
   ~RedisHubs();
   RedisHubs(const RedisHubs&) = delete;

@@ -1,20 +1,19 @@
-// SubscriberFeed: the connection over which one Redis server sends a worker the messages of the
-// channels that its clients hear.
+// SubscriberFeed is the RESP2 connection on which one Redis server sends a worker the messages of
+// the channels that its clients subscribe to.
 //
 //   Down --first tap--> Connecting --greeting answered--> Up --closed, silent, bad bytes--> Down
-//     ^--- back-off -----/ refused, late                   \--no taps for a while--> Down
+//     ^--- back-off -----/ refused, timeout                \--no taps for a while--> Down
 //
-// A tap is one channel that is wanted from this server. One command at a time is on its way for it:
+// A tap is the subscription to one channel on this server. It has at most one command in flight:
 //
 //   Absent --SUBSCRIBE--> Asked --answered--> Present --UNSUBSCRIBE--> Leaving --answered--> Absent
 //
-// Commands are sent at the end of a turn, for up to kTapsPerCommand taps together. After a loss all
-// taps that are still wanted are asked for anew. A server that has been silent is asked with PING,
-// since a connection that only listens would never notice that it is dead.
+// The feed sends commands at the end of an event-loop iteration, each for up to kTapsPerCommand
+// taps. After a reconnect it subscribes again to all wanted taps. It sends PING to a silent server,
+// because a connection that only receives would never detect a failure.
 //
-// It speaks version 2 of the protocol, which all servers know.
-// Lifetime:  owned by its hub (the FeedHost), which outlives it, as does the RedisBackend.
-// Threads:   one worker.
+// Lifetime: the FeedHost owns the feed. The host and the RedisBackend must outlive it.
+// Threads: one worker.
 #pragma once
 
 #include <cstdint>
@@ -40,17 +39,17 @@ namespace kvferry::pool {
 
 class SubscriberFeed;
 
-/// Most channels of one (UN)SUBSCRIBE.
+/// The limit on channels in one SUBSCRIBE or UNSUBSCRIBE.
 inline constexpr std::size_t kTapsPerCommand = 512;
-/// A server that has sent nothing for so long is asked with PING, and has as long to answer.
+/// A server that is silent for this long receives PING, and has the same time to reply.
 inline constexpr base::Millis kFeedSilenceMax{10'000};
-/// Messages are passed to so many sessions in one turn; then others get theirs.
+/// After this many deliveries to sessions, the feed yields until the next event-loop iteration.
 inline constexpr std::size_t kDeliveriesPerTurn = std::size_t{32} * 1024;
 
 struct TapTag;
 struct TapWorkTag;
 
-/// One channel at one server.
+/// The subscription to one channel on one server.
 struct Tap : base::ListHook<TapTag>, base::ListHook<TapWorkTag> {
   enum class Phase : std::uint8_t { Absent, Asked, Present, Leaving };
 
@@ -67,31 +66,32 @@ struct Tap : base::ListHook<TapTag>, base::ListHook<TapWorkTag> {
   SubscriberFeed& feed;
   Phase phase = Phase::Absent;
   bool is_wanted = true;
-  bool is_alone = false;  // It was refused among others: it gets a command of its own.
+  bool is_alone = false;  // A batch that included it was refused, so it gets its own command.
   // The remaining fields are the host's.
   bool is_counted = false;   // The server has confirmed it, as far as the host knows.
   bool is_required = false;  // PUBLISH can send to this server, so SUBSCRIBE fails without it.
   bool is_awaited = true;    // SUBSCRIBE waits for it even if it is not required.
 };
 
-/// Whose feed it is. Within its functions it may destroy taps that are Absent, and call update()
-/// and lose(); nothing else of the feed.
+/// The owner of a feed. Its callbacks may destroy Absent taps and call update() and lose(), but
+/// must not call anything else on the feed.
 class FeedHost {
  public:
-  /// A message came; returns how many sessions have got it.
+  /// Delivers a message, and returns the number of sessions that received it.
   virtual std::size_t on_feed_message(SubscriberFeed& feed, const PushFrame& frame,
                                       std::string_view bytes) = 0;
   /// A node of a cluster has ended the subscription to a shard channel, because its slot has moved.
   /// The host passes the channel's tap, if there is one, to lose().
   virtual void on_shard_channel_moved(SubscriberFeed& feed, std::string_view name) = 0;
-  /// The server sends messages of `tap` from now on.
+  /// Reports that the server has confirmed the subscription.
   virtual void on_tap_present(Tap& tap) = 0;
-  /// It does not any more. A tap that is not wanted is destroyed now, and no other.
+  /// Reports that the subscription has ended. The host destroys `tap` if it is not wanted, and must
+  /// not destroy any other tap.
   virtual void on_tap_absent(Tap& tap) = 0;
-  /// The server refuses `tap`, which is Absent, with `error`, a line without its end.
+  /// Reports that the server has refused `tap`, which is Absent. `error` is a line without CRLF.
   virtual void on_tap_refused(Tap& tap, std::string_view error) = 0;
-  /// The connection is lost, or was not made; all taps are Absent. The feed tries again by itself
-  /// while any is wanted.
+  /// Reports a lost connection or a failed attempt. All taps are Absent. The feed reconnects by
+  /// itself while any tap is wanted.
   virtual void on_feed_lost(SubscriberFeed& feed, const backend::Failure& failure) = 0;
 
  protected:
@@ -108,20 +108,21 @@ class SubscriberFeed final : public net::StreamHandler {
   /// No tap may be left.
   ~SubscriberFeed();
 
-  /// `tap`, which is of this feed, is new, or Tap::is_wanted has changed. What is Absent and not
-  /// wanted is not told but destroyed.
+  /// Call this when a tap of this feed is new or its is_wanted has changed. Destroy a tap that is
+  /// Absent and not wanted instead.
   void update(Tap& tap);
   /// Makes `tap`, which is Present, Absent. The server no longer has it.
   static void lose(Tap& tap) { tap.phase = Tap::Phase::Absent; }
   /// Whether the last connection, or attempt at one, has failed.
   bool has_failed() const { return has_failed_; }
-  /// Why a channel that is not Present could not be had now; none: it can be waited for.
+  /// Returns why a new subscription would fail now, or nothing if it is worth waiting for.
   std::optional<backend::Failure> refusal() const;
-  /// The server was there a moment ago: it may be restarting, and is waited for.
+  /// Whether the server was lost so recently that it may be restarting, and subscriptions wait for
+  /// it.
   bool awaits_return() const { return loop_.now() < awaited_until_; }
-  /// The backend was configured anew: a connection that would be made otherwise now is replaced.
+  /// Replaces the connection if the backend's new configuration requires a different one.
   void follow_options();
-  /// Closes, and forgets its taps, which become Absent. Nothing is reported.
+  /// Closes the connection and forgets all taps, which become Absent. The host is not called.
   void shut();
 
   RedisBackend& backend() const { return backend_; }
@@ -135,9 +136,9 @@ class SubscriberFeed final : public net::StreamHandler {
 
  private:
   enum class State : std::uint8_t { Down, Connecting, Up };
-  /// A command that was sent: what its answers are about.
+  /// A command in flight, with the taps that its replies refer to.
   struct Command {
-    std::vector<Tap*> taps;  // None: PING.
+    std::vector<Tap*> taps;  // Empty for PING.
     std::size_t answered = 0;
     /// This is SUNSUBSCRIBE in a cluster, followed by PING. Only the reply to PING ends it, because
     /// its own reply looks like the node's report that the slot has moved.
@@ -172,12 +173,12 @@ class SubscriberFeed final : public net::StreamHandler {
   net::StreamPtr stream_;
   base::CarryBuffer carry_;
   PushReader reader_;
-  // What the connection was made with.
+  // The settings of the current connection.
   backend::Greeting greeting_;
   net::Address address_;
   net::TlsContextPtr tls_;
   std::uint8_t greeted_ = 0;  // Steps of the greeting that were answered.
-  /// Down: the next attempt. Connecting: its end. Up: the next look at silence.
+  /// Fires for the next attempt (Down), the connect timeout (Connecting) or the silence check (Up).
   net::Timer timer_;
   net::Task sync_task_;
   net::Task go_on_task_;
@@ -185,17 +186,17 @@ class SubscriberFeed final : public net::StreamHandler {
   backend::Backoff backoff_;
   std::uint64_t random_state_;
   Taps taps_;
-  Work work_;  // Taps that may have to be asked for, or left.
+  Work work_;  // Taps that may need SUBSCRIBE or UNSUBSCRIBE.
   std::deque<Command> sent_;
-  std::size_t deliveries_ = 0;  // Since the last break.
+  std::size_t deliveries_ = 0;  // Since the feed last yielded.
   State state_ = State::Down;
-  bool is_heard_ = false;   // Something came since the last look.
-  bool is_asked_ = false;   // PING was sent at the last look.
-  bool is_proven_ = false;  // A tap was Present since it was connected.
+  bool is_heard_ = false;   // Data has arrived since the last silence check.
+  bool is_asked_ = false;   // The last silence check sent PING.
+  bool is_proven_ = false;  // A tap has been Present on this connection.
   bool has_failed_ = false;
   bool is_delivering_ = false;
-  bool is_cut_ = false;       // The connection was closed while it was delivering.
-  bool has_a_break_ = false;  // Others get their turn before the next message.
+  bool is_cut_ = false;       // The connection was closed during deliver().
+  bool has_a_break_ = false;  // The feed yields before the next message.
 };
 
 }  // namespace kvferry::pool
