@@ -11,18 +11,8 @@
 #include "protocol/memcache/effect.h"
 #include "protocol/memcache/token_walker.h"
 #include "protocol/redis_commands/effect.h"
-#include "request/held_request.h"
 
 namespace kvferry::convergence {
-
-struct RequestOrder::Unsent {
-  template <typename Request>
-  Unsent(Entry& entry_in, const Request& request_in) : entry(entry_in), request(request_in) {}
-  std::size_t memory_bytes() const { return sizeof(*this) + request.copied_bytes(); }
-
-  Entry& entry;
-  request::HeldRequest request;
-};
 
 /// One request that is being ordered.
 class RequestOrder::Entry final : public call::Relay {

@@ -24,6 +24,7 @@
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
 #include "request/client_queue.h"
+#include "request/held_request.h"
 #include "ring/topology/consistency.h"
 
 namespace kvferry::convergence {
@@ -57,8 +58,15 @@ class RequestOrder final : private call::ReplySink {
   /// Requests of the same mode run together, except for Exclusive.
   enum class Mode : std::uint8_t { Read, Update, Exclusive };
   class Entry;
-  struct Unsent;
 
+  struct Unsent {
+    template <typename Request>
+    Unsent(Entry& entry_in, const Request& request_in) : entry(entry_in), request(request_in) {}
+    std::size_t memory_bytes() const { return sizeof(*this) + request.copied_bytes(); }
+
+    Entry& entry;
+    request::HeldRequest request;
+  };
   /// The requests of one client for one key, or for all its keys.
   struct Queue {
     Mode mode = Mode::Read;
