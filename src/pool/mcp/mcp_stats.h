@@ -1,5 +1,5 @@
-// Counters of the backends that scripts use, on one worker; summed over workers when somebody
-// looks.
+// McpStats holds one worker's counters for the backends of scripts. Readers sum them over all
+// workers.
 //
 // Threads:   written by one worker. Any thread may read the counters and call the const functions.
 #pragma once
@@ -17,7 +17,7 @@
 
 namespace kvferry::pool {
 
-/// Of one backend; lives as long as it does.
+/// The counters of one backend, which live as long as the backend.
 struct McpLabelStats {
   std::string label;
   base::Counter bad_links;        // Gauge: connections that are marked bad now.
@@ -29,13 +29,13 @@ class McpStats {
   base::Counter backends;      // Gauge: live backends, those that are never connected to
                                // included.
   base::Counter marked_bad;    // Times a connection was marked bad.
-  base::Counter failed;        // Failures that were followed by a new attempt at once.
+  base::Counter failed;        // Failures that led to an immediate reconnect.
   base::Counter failed_depth;  // Requests that a depth limit refused.
 
-  /// Makes the counters of a backend; they are listed as long as somebody holds them.
+  /// Creates the counters of a backend. They are listed for as long as the caller holds them.
   std::shared_ptr<McpLabelStats> add_label(std::string label);
 
-  /// Bad connections by label, one entry a backend that has some.
+  /// Returns the label and the number of bad connections of each backend that has any.
   std::vector<std::pair<std::string, std::uint64_t>> bad_links() const;
   /// Returns the counters of all live backends. Several may have the same label.
   std::vector<std::shared_ptr<const McpLabelStats>> labels() const;

@@ -1,7 +1,7 @@
-// RedisShared: what all workers share of a pool of Redis servers, beside what control publishes.
-// Kept over reloads.
+// RedisShared holds the mutable state that all workers share for one Redis pool. It survives
+// reloads.
 //
-// Threads:   any. Counters are for rare events: workers write the same words.
+// Threads: any. All workers write to the same counters, so use them only for rare events.
 #pragma once
 
 #include <array>
@@ -15,15 +15,15 @@
 
 namespace kvferry::pool {
 
-/// What is counted of a pool that has no place in the counters of a backend or a listener.
+/// The events of a pool that belong to no single backend or listener.
 enum class RedisEvent : std::uint8_t {
-  ScriptLoaded,       // A server got a script that a client has named by its SHA1.
-  ScriptMissing,      // A client was told NOSCRIPT.
-  ScanTopologyBreak,  // SCAN went on with a cursor that was made for other servers.
-  PartialNull,        // Nulls, or a smaller sum, stand for what a server did not answer.
-  FunctionsCopied,    // A server got the functions of another.
-  UserOpened,         // A user of the servers got connections (auth_mode: passthrough).
-  LoginLost,          // A server takes the password no more with which clients have logged in.
+  ScriptLoaded,       // A script was loaded into a server for EVALSHA.
+  ScriptMissing,      // A client received NOSCRIPT.
+  ScanTopologyBreak,  // SCAN continued with a cursor from a different set of servers.
+  PartialNull,        // A reply has nulls or a smaller sum because a server failed.
+  FunctionsCopied,    // Functions were copied from one server to another.
+  UserOpened,         // Connections were opened for a user (auth_mode: passthrough).
+  LoginLost,          // A server now rejects the password of logged-in clients.
   Moved,              // A cluster node has replied with MOVED.
   Asked,              // A cluster node has replied with ASK.
   TriedAgain,         // A request was repeated after TRYAGAIN, CLUSTERDOWN or READONLY.

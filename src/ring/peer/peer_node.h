@@ -1,15 +1,13 @@
-// PeerNode: another node of the ring, as one worker sees it: its connections, and who takes
-// requests of clients for it.
+// PeerNode holds one worker's links to one peer, and provides the targets that send requests to it.
 //
-// Replies of Redis are in version 2 of the protocol, whatever the request wants: nodes of the C
-// implementation know no other, and only replies of one version can be compared. Whoever asks turns
-// the one that the client gets into its version.
+// Redis replies are always RESP2, whatever the request asks for, because C nodes know no other
+// version and replies can be compared only within one version. The caller converts the reply that
+// goes to the client.
 //
-// A client keeps to one connection while that stands, so its requests reach the node in their
-// order.
+// Each client uses the same link while that link is up, so its requests reach the peer in order.
 //
-// Lifetime:  the host outlives it, and does not destroy it from within a callback.
-// Threads:   one worker.
+// Lifetime: the host must outlive the node, and must not destroy it inside a callback.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -32,53 +30,54 @@ class PeerNode;
 
 class PeerNodeHost {
  public:
-  /// PeerNode::failure() has changed, or another attempt has failed; `reason` is for the log, and
-  /// empty when all is well.
+  /// Reports that PeerNode::failure() has changed, or that another connection attempt has failed.
+  /// `reason` is for the log, and is empty if the peer is healthy.
   virtual void on_peer_changed(PeerNode& node, std::string_view reason) = 0;
 
  protected:
   ~PeerNodeHost() = default;
 };
 
-/// How long the node may take.
+/// The timeouts of requests to a peer.
 struct PeerTimes {
   base::Millis read{5'200};
   base::Millis write{25'200};
 };
-/// Those of the C implementation, `timeout` being that of the stores.
+/// Returns the timeouts that Dynomite's C implementation derives from the store's `timeout`.
 PeerTimes default_peer_times(base::Millis timeout, bool is_same_dc) noexcept;
 
 class PeerNode final : public PeerLinkHost {
  public:
-  /// There is at least one link.
+  /// `link_count` must be at least 1.
   PeerNode(PeerNodeHost& host, net::Loop& loop, PeerStats& stats, const PeerLinkOptions& options,
            std::size_t link_count, const PeerTimes& times, std::uint64_t random_seed);
   /// No call may be outstanding.
   ~PeerNode() = default;
 
-  /// Requests keep to `rate`, which others may share. Before start().
+  /// Limits requests to `rate`, which other nodes may share. Call it before start().
   void throttle(net::Loop& loop, std::shared_ptr<MessageRate> rate);
   void start();
-  /// Fails what is outstanding, and rests until start().
+  /// Fails outstanding calls. The node stays idle until start().
   void stop();
   /// Calls PeerLink::retry_soon() on all links.
   void retry_soon();
-  /// An operator, or gossip, says whether it is to be asked at all.
+  /// Marks the peer as down, for an operator or gossip. A peer that is down receives no requests.
   void set_down(bool is_down);
-  /// For the requests that follow.
+  /// Applies to future requests.
   void set_times(const PeerTimes& times) noexcept { times_ = times; }
   /// See PeerLinkOptions::failure_limit.
   void set_failure_limit(std::uint32_t limit);
-  /// For the connections that follow.
+  /// Applies to future connections.
   void set_tls(const net::TlsContextPtr& tls);
 
-  /// Why it cannot be asked now, or None.
+  /// Returns why the peer cannot take a request now, or None.
   Failure failure() const;
-  /// The same for a read, which an ejected node is spared.
+  /// Works like failure(), but an ejected peer also takes no reads.
   Failure read_failure() const;
-  /// Takes requests for its own store, or writes that it passes on to all racks of its datacenter.
+  /// Returns the target for the peer's store or, with `is_forward`, for writes that the peer
+  /// forwards to all racks of its datacenter.
   call::Target& target(bool is_forward) { return is_forward ? forward_target_ : store_target_; }
-  /// PeerLink::gossip(), never encrypted with the ring key.
+  /// Works like PeerLink::gossip(), but never encrypts with the ring key.
   bool gossip(std::uint64_t id, std::string_view payload);
 
   // PeerLinkHost
@@ -99,7 +98,7 @@ class PeerNode final : public PeerLinkHost {
     dnode::FrameType type_;
   };
 
-  /// `bytes` are those of the whole request.
+  /// `bytes` must be a complete request.
   void send(call::Call& call, std::string_view bytes, bool is_write, dnode::FrameType type);
   void transmit(call::Call& call, std::string_view bytes, dnode::FrameType type,
                 base::Millis time_max);
@@ -113,10 +112,10 @@ class PeerNode final : public PeerLinkHost {
   PeerTimes times_;
   std::vector<std::unique_ptr<PeerLink>> links_;
   std::unique_ptr<Throttle> throttle_;           // Null: there is no limit.
-  std::unique_ptr<PeerGossipLink> gossip_link_;  // Made when it is needed: few workers gossip.
+  std::unique_ptr<PeerGossipLink> gossip_link_;  // Created on first use; few workers gossip.
   FrameTarget store_target_{*this, dnode::FrameType::Request};
   FrameTarget forward_target_{*this, dnode::FrameType::Forward};
-  std::string scratch_;  // A request without the words that would keep the other node silent.
+  std::string scratch_;  // A request rewritten without noreply or the quiet flag.
   bool is_down_ = false;
 };
 

@@ -1,19 +1,19 @@
-// PeerSession: a connection that another node has made to this one: its requests and its gossip.
+// PeerSession is one incoming connection from a peer, which carries its requests and its gossip.
 //
-//   Open --end, damage, drain()--> Ending --all answered--> Closing --output sent--> Over
+//   Open --EOF, error, drain()--> Ending --all answered--> Closing --output sent--> Over
 //     \_______ on_closed(), shut() __/________________________/ --> Dead --all answered--> Over
 //
-// Replies leave in the order of the requests, each in one frame with its true length: nodes of the
-// C implementation drop the requests of their clients otherwise. A reply that comes in parts waits
-// until it is whole, since its length stands before it.
+// The session sends replies in request order, each in one frame with its exact length, because C
+// nodes otherwise drop their clients' requests. The length comes first, so a streamed reply is
+// buffered until it is complete.
 //
-// A request that cannot be read is answered with an error, and ends the connection. Whoever
-// encrypts is answered encrypted.
+// A malformed request gets an error and ends the connection. If the peer encrypts its requests, the
+// replies are encrypted too.
 //
-// Source:    protocol/dnode; docs/cluster-wire.md.
-// Lifetime:  calls are the session's own; it lives until the last of them is answered, even when
-//            the peer is gone.
-// Threads:   one worker.
+// Source: protocol/dnode; docs/cluster-wire.md.
+// Lifetime: the session owns its calls, and lives until the last is answered, even if the peer has
+// disconnected.
+// Threads: one worker.
 #pragma once
 
 #include <cstddef>
@@ -39,27 +39,28 @@
 
 namespace kvferry::ring {
 
-/// Requests of one peer that are not answered; then it is not read from until some are.
+/// The session stops reading while this many of the peer's requests are unanswered.
 inline constexpr std::size_t kPeerInflightMax = 20'000;
-/// The same, for replies that the peer has not taken.
+/// The session also stops reading while this many bytes of replies are unsent.
 inline constexpr std::size_t kPeerOutputBytesMax = std::size_t{16} * 1024 * 1024;
-/// A peer that does not take the last replies is waited for as long.
+/// A closing session waits this long for the peer to read its remaining replies.
 inline constexpr base::Millis kPeerClosingMax{5'000};
 
-/// Valid while it is handed over.
+/// The views are valid only during on_peer_request().
 struct PeerRequest {
-  /// To be run on all copies in this datacenter; else on the own store, whoever owns the key.
+  /// If true, the request runs on all replicas in this datacenter. Otherwise it runs on the local
+  /// store, whichever node owns the key.
   bool is_forward = false;
-  std::string_view bytes{};  // As they go to a store; of Redis an array of bulk strings.
-  std::span<const std::string_view> args{};     // Of Redis: at least one.
-  const memcache::Request* memcache = nullptr;  // Of memcached.
+  std::string_view bytes{};  // The request as a store receives it; for Redis, in RESP.
+  std::span<const std::string_view> args{};     // For Redis; at least one.
+  const memcache::Request* memcache = nullptr;  // For memcached.
 };
 
 class PeerSession;
 
 class PeerSessionHost {
  public:
-  /// Takes `call` over until its last reply part, which may come before this returns.
+  /// The host owns `call` until its last reply part, which may be sent before this returns.
   virtual void on_peer_request(call::Call& call, const PeerRequest& request) = 0;
   /// Takes a request of the convergence protocol, and answers `call` in one part, which must not be
   /// empty. It is called only with PeerSessionOptions::has_messages.
@@ -67,8 +68,8 @@ class PeerSessionHost {
                                std::string_view /*payload*/) {}
   /// `payload` is for dnode::parse_gossip().
   virtual void on_peer_gossip(std::string_view payload) = 0;
-  /// It has ended, and is to be destroyed now or later. `reason` is for the log; empty: the peer
-  /// has closed the connection in peace.
+  /// Reports that the session has ended; the host may destroy it now or later. `reason` is for the
+  /// log, and is empty if the peer closed the connection normally.
   virtual void on_peer_session_over(PeerSession& session, std::string_view reason) = 0;
 
  protected:
@@ -76,10 +77,10 @@ class PeerSessionHost {
 };
 
 struct PeerSessionOptions {
-  bool is_redis = true;  // What the stores of the ring speak; memcached's text otherwise.
+  bool is_redis = true;  // False if the ring's stores speak memcached's text protocol.
   std::shared_ptr<const dnode::RingKey> ring_key{};  // Null: encrypted frames end the connection.
   std::size_t buffer_bytes = dnode::kBufferBytesDefault;  // mbuf_size of all nodes.
-  bool refuses_plain_frames = false;                      // They end the connection.
+  bool refuses_plain_frames = false;                      // Unencrypted frames end the connection.
   bool has_messages = false;                              // The node has `convergence: on`.
 };
 
@@ -92,11 +93,11 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   /// No call may be outstanding.
   ~PeerSession();
 
-  /// Reads no more requests, and ends when those that came are answered.
+  /// Stops reading requests, and ends the session once the outstanding ones are answered.
   void drain();
   /// Whether the peer has sent a request of the convergence protocol.
   bool carries_messages() const noexcept { return message_ids_.end() != 0; }
-  /// Closes now. It is over once its calls are answered.
+  /// Closes the connection now. The session ends once its calls are answered.
   void shut(std::string_view reason);
 
   // net::StreamHandler
@@ -112,11 +113,11 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
  private:
   enum class Phase : std::uint8_t { Open, Ending, Closing, Dead, Over };
 
-  /// A request, in its place among the replies.
+  /// A request's slot in the reply order.
   struct Answer {
     std::uint64_t id = 0;
     bool is_same_dc = false;
-    bool is_hidden = false;  // The peer wants none.
+    bool is_hidden = false;  // The peer asked for no reply.
     bool is_done = false;
     base::ByteChain reply{};
   };
@@ -161,16 +162,16 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   SlotQueue<Answer> answers_{0};
   MessageSink message_sink_{*this};
   base::Slots<std::uint64_t> message_ids_;  // Of the messages that have no reply yet.
-  std::vector<call::Call*> paused_;         // Their replies wait at the store until the peer reads.
-  std::string rewritten_;                   // A request that came as a line of words.
+  std::vector<call::Call*> paused_;         // Calls paused at the store until the peer reads.
+  std::string rewritten_;                   // An inline command, rewritten as RESP.
   std::string reason_;
   net::Task go_on_task_;
   net::Task over_task_;
   net::Timer closing_timer_;
-  std::uint64_t resyncs_ = 0;  // As far as counted.
+  std::uint64_t resyncs_ = 0;  // The resyncs that stats_ already includes.
   Phase phase_ = Phase::Open;
-  bool is_waiting_ = false;   // Not read from, until replies have left.
-  bool is_spilling_ = false;  // Nothing is paused until the output has left.
+  bool is_waiting_ = false;   // Reading is paused until replies have been sent.
+  bool is_spilling_ = false;  // No call is paused until the output has been sent.
   bool is_consuming_ = false;
 };
 

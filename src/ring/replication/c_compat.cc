@@ -114,7 +114,8 @@ std::string_view c_node_refusal(const redis::Request& request, std::size_t buffe
   for (const redis::KeyPlace& place : keys.all()) {
     const std::string_view key = request.args[place.index];
     if (key.empty() || key.size() + kCKeyMarginBytes > buffer_bytes) {
-      return "ERR kvferry: Dynomite's C nodes take no key that is empty or too long for mbuf_size "
+      return "ERR kvferry: Dynomite's C nodes do not accept a key that is empty or too long for "
+             "mbuf_size "
              "(gossip_compat: c)";
     }
   }
@@ -128,7 +129,7 @@ std::string_view c_node_refusal(const memcache::Request& request) {
            "c)\r\n";
   }
   if (!is_c_line(request, *number_count)) {
-    return "SERVER_ERROR kvferry: Dynomite's C nodes take no signs, extra words, control "
+    return "SERVER_ERROR kvferry: Dynomite's C nodes do not accept signs, extra words, control "
            "characters or bare line feeds (gossip_compat: c)\r\n";
   }
   return {};

@@ -1,5 +1,5 @@
-// Which requests a node of Dynomite's C implementation accepts. On any other one it closes the
-// connection, and so fails the requests of all clients that share it.
+// These functions refuse the requests that Dynomite's C nodes do not accept. A C node closes the
+// connection on such a request, which fails the requests of all clients that share it.
 //
 // Source:    observed on running nodes; docs/cluster-wire.md, "Beside C nodes".
 // Threads:   pure.
@@ -13,10 +13,10 @@
 
 namespace kvferry::ring {
 
-/// The text of the error for a complete `request` that must not go to a C node whose mbuf_size is
-/// `buffer_bytes`; empty when it may.
+/// Returns an error text if the complete `request` must not go to a C node whose mbuf_size is
+/// `buffer_bytes`, and otherwise "".
 std::string_view c_node_refusal(const redis::Request& request, std::size_t buffer_bytes);
-/// The same for a request of memcached that has a key; the error is a whole line.
+/// Does the same for a memcached request with a key. The error is a complete reply line.
 std::string_view c_node_refusal(const memcache::Request& request);
 
 }  // namespace kvferry::ring
