@@ -1,7 +1,5 @@
-// Backoff: how long to wait before the next connection attempt. Doubles with full jitter up to a
-// maximum.
-//
-// Pure: the random word is a parameter.
+// Backoff: the delay before the next connection attempt, which doubles up to a maximum and has
+// jitter. The caller supplies the random numbers.
 #pragma once
 
 #include <algorithm>
@@ -15,23 +13,22 @@ class Backoff {
  public:
   Backoff(base::Millis min, base::Millis max) noexcept : min_(min), max_(max) {}
 
-  /// The delay after one more failure: between half of the current step and the whole of it,
-  /// `random` deciding.
+  /// Doubles the step, and returns a delay between half of it and all of it.
   base::Millis on_failure(std::uint64_t random) noexcept {
     step_ = step_.count() == 0 ? min_ : std::min(step_ * 2, max_);
     return wait(random);
   }
-  /// The delay after a failure that is expected to be over soon: always that of the first step.
+  /// Returns to the first step, for a failure that is expected to end soon, and returns its delay.
   base::Millis on_absence(std::uint64_t random) noexcept {
     step_ = min_;
     return wait(random);
   }
-  /// The delay of the current step once more, for a wait that begins anew.
+  /// Returns a delay for the current step without changing it.
   base::Millis wait(std::uint64_t random) const noexcept {
     const auto half = static_cast<std::uint64_t>(step_.count()) / 2;
     return base::Millis(static_cast<std::int64_t>(half + random % (half + 1)));
   }
-  /// New limits, which hold for the current step too. True when they differ from those before.
+  /// Sets the limits, which also apply to the current step. Returns whether they have changed.
   bool set_limits(base::Millis min, base::Millis max) noexcept {
     if (min == min_ && max == max_) {
       return false;
@@ -53,7 +50,8 @@ class Backoff {
   base::Millis step_{0};
 };
 
-/// xorshift64: spreads retries and random placement; not for secrets. `state` must not be 0.
+/// Returns the next xorshift64 number, for jitter and random placement but not for secrets. `state`
+/// must not be 0.
 inline std::uint64_t next_random(std::uint64_t& state) noexcept {
   state ^= state << 13;
   state ^= state >> 7;

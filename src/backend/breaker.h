@@ -1,10 +1,10 @@
-// Breaker: spares a backend that lets many calls run out of time, as one worker sees it.
+// Breaker: one worker's circuit breaker for a backend on which many calls time out.
 //
-//   Closed --of 20 calls or more in 10 s over half have failed--> a half of the calls may pass
-//   a second in which over half of those fail: half as many, down to one call a second
-//   a better one: twice as many, until it is Closed
+// It opens when more than half of at least 20 calls within 10 s have failed, and then admits half
+// of the calls. Each second in which most admitted calls fail halves that share, down to one call a
+// second. Each better second doubles it, until the breaker closes. An unreachable backend needs no
+// breaker, because its calls are refused at once.
 //
-// A backend that is gone is no matter for this: calls are refused at once then.
 // Threads: one worker.
 #pragma once
 
@@ -23,7 +23,7 @@ class Breaker {
 
   bool is_closed() const noexcept { return halvings_ == 0; }
 
-  /// Call once a second with how many calls there have been in all, and how many have failed.
+  /// The owner must call this once a second, with the running totals.
   void tick(std::uint64_t calls, std::uint64_t failures) noexcept {
     const Sample now{.calls = calls, .failures = failures};
     const Sample second = now - last_;
@@ -37,7 +37,7 @@ class Breaker {
       const bool is_bad = second.is_bad();
       halvings_ += is_bad && halvings_ < kHalvingsMax ? 1 : 0;
       halvings_ -= is_bad ? 0 : 1;
-      window_.fill(now);  // What was before is no reason to begin again.
+      window_.fill(now);  // Earlier failures must not reopen it.
       return;
     }
     Sample& oldest = window_.at(next_);
@@ -49,7 +49,7 @@ class Breaker {
     }
   }
 
-  /// Whether one more call may pass while it is not closed.
+  /// Returns whether one more call may pass while the breaker is open.
   bool admit() noexcept {
     const bool is_turn = (++asked_ & ((std::uint64_t{1} << halvings_) - 1)) == 0;
     const bool may_pass = is_turn || !has_passed_;
@@ -68,7 +68,7 @@ class Breaker {
     bool is_bad() const noexcept { return 2 * failures > calls && failures != 0; }
   };
 
-  std::array<Sample, kWindowSeconds> window_{};  // Of the last seconds, in a ring.
+  std::array<Sample, kWindowSeconds> window_{};  // The totals of the last seconds, circular.
   Sample last_;
   std::size_t next_ = 0;
   std::uint64_t asked_ = 0;

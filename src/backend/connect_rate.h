@@ -1,8 +1,9 @@
-// ConnectRate: how fast new connections to the servers of a pool may begin, over all workers, so
-// that a server which comes back is not met by all of them at once.
+// ConnectRate: limits how fast all workers together open connections to the servers of a pool, so
+// that a returning server does not receive them all at once.
 //
-// Each connection takes the next place in time; places are 1 / rate apart. As many as fit into
-// kConnectBurst may begin together.
+// Each connection reserves the next time slot, and slots are 1 / rate apart. As many connections as
+// fit into kConnectBurst may start together.
+//
 // Threads: any.
 #pragma once
 
@@ -19,12 +20,12 @@ inline constexpr base::Millis kConnectBurst{100};
 
 class ConnectRate {
  public:
-  /// 0: as many as are wanted.
+  /// 0 means no limit.
   void set(std::uint32_t per_second) noexcept {
     per_second_.store(per_second, std::memory_order_relaxed);
   }
 
-  /// Takes a place, and tells how far from `now` it is; 0: the connection may begin.
+  /// Reserves a slot, and returns the wait until it. 0 means that the connection may start now.
   base::Nanos reserve(base::SteadyTime now) noexcept {
     const std::uint32_t rate = per_second_.load(std::memory_order_relaxed);
     if (rate == 0) {
@@ -42,7 +43,7 @@ class ConnectRate {
 
  private:
   std::atomic<std::uint32_t> per_second_{0};
-  std::atomic<std::int64_t> next_{0};  // The first place that is free.
+  std::atomic<std::int64_t> next_{0};  // The first free slot, in nanoseconds.
 };
 
 }  // namespace kvferry::backend

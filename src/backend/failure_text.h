@@ -1,8 +1,8 @@
-// The error lines that a pool makes itself, in the wording that the pool asks for.
+// Composes the error replies that a pool generates itself, in the pool's error style.
 //
-// Kvferry style says what failed, where, and whether the command may have run; twemproxy style is
-// what twemproxy writes: the text of a system error. Clients of Redis get the same facts as an
-// error of their protocol, whose first word is the kind.
+// The kvferry style says what failed, where, and whether the command may have run. The twemproxy
+// style is the text of a system error. Redis clients receive the same facts as a RESP error whose
+// first word is the kind of failure.
 #pragma once
 
 #include <cerrno>
@@ -21,11 +21,11 @@ struct Failure {
   FailureKind kind = FailureKind::Down;
   int error = 0;                // errno of the cause, 0 when there is none.
   bool may_have_run = false;    // Bytes of the request may have reached the backend.
-  std::string_view evidence{};  // What the backend sent, of BadReply and Handshake; for the log,
-                                // valid during the call.
-  std::string_view detail{};  // Of Handshake: which part of it, a constant (backend/greeting.h). Of
-                              // Overload and Draining: what happened, when not the usual.
-  bool is_of_request = false;  // The server has refused one, and may have lost step over it.
+  std::string_view evidence{};  // The backend's bytes, for BadReply and Handshake. They are
+                                // for the log, and valid only during the call.
+  std::string_view detail{};    // A constant: the refused step of a Handshake (greeting.h), or
+                                // an unusual cause of Overload or Draining.
+  bool is_of_request = false;   // The server has refused a request, and may have lost the framing.
   GreetingRefusal refusal = GreetingRefusal::None;  // Of Handshake: why the server refused.
   bool is_backend_behind = false;  // Of Overload: the cause is a backend that answers too slowly.
 
@@ -47,22 +47,22 @@ inline Failure handshake_failure(GreetingRefusal refusal, std::string_view reply
           .refusal = refusal};
 }
 
-/// Whether `failure` says something of the server's health. It does not when the server refuses a
-/// client's request or login, or when we have no descriptor to reach it with.
+/// Whether `failure` counts against the server's health. A refused request, a client's refused
+/// login and a lack of descriptors do not.
 inline bool speaks_against_server(const PoolOptions& options, const Failure& failure) {
   const bool is_of_login = options.redis.is_of_client && failure.kind == FailureKind::Handshake;
   return !is_of_login && !failure.is_of_request && failure.error != EMFILE;
 }
 
-/// One line, with its line end, in the protocol of the pool. `label` is the backend's.
+/// Returns the error line, with its line end, in the pool's protocol. `label` names the backend.
 std::string failure_line(const PoolOptions& options, const std::string& label,
                          const Failure& failure);
 
 /// Fails `call` because the pool has no usable backend for it.
 void answer_no_backend(call::Call& call, const PoolOptions& options);
 
-/// The parenthesis at the end of an error line for clients of Redis, a blank before it; empty where
-/// the pool wants none.
+/// Returns the parenthesis, with a leading space, that ends an error for Redis clients. It is empty
+/// under ErrorDetail::None.
 std::string redis_place(const PoolOptions& options, const std::string& label);
 
 }  // namespace kvferry::backend

@@ -1,17 +1,18 @@
-// Greeting: what a fresh connection to a Redis server says before its first call, and what the
-// answers mean.
+// Greeting: the login and other commands that a new connection to a Redis server sends first, and
+// the rules for their replies.
 //
-//   AUTH [user] password    when the pool has a password
-//   HELLO 3                 on lanes of version 3
+//   AUTH [user] password    if the pool has a password
+//   HELLO 3                 on RESP3 connections
 //   SELECT n                unless n is 0
-//   READONLY                on lanes for reads from a replica of a Redis Cluster
-//   PING                    after the server was lost, or the connection long unused
+//   READONLY                for reads from a replica of a Redis Cluster
+//   PING                    after the server was lost, or the connection was idle for long
 //
-// AUTH comes first so that servers without HELLO (before 6.0) are authenticated nevertheless; such
-// a lane stays in version 2, which clients of version 3 can read.
+// AUTH comes first, so that the login also works on servers before 6.0, which lack HELLO. Such a
+// connection stays in RESP2, which RESP3 clients can read.
 //
-// Errors:    refusals are constants: the line of the server may name what clients must not see.
-// Threads:   values and pure functions.
+// Errors:  refusal texts are constants, because the server's error may hold what clients must not
+// see.
+// Threads: values and pure functions.
 #pragma once
 
 #include <array>
@@ -28,15 +29,15 @@ struct Greeting {
   enum class Step : std::uint8_t { Auth, Hello, Select, Readonly, Ping };
   static constexpr std::size_t kStepsMax = 6;
 
-  std::string bytes;  // Empty: nothing is said. Holds the password.
+  std::string bytes;  // It holds the password, and may be empty.
   std::array<Step, kStepsMax> steps{};
-  std::uint8_t step_count = 0;  // As many replies are expected.
+  std::uint8_t step_count = 0;  // Each step has one reply.
 
   bool empty() const noexcept { return step_count == 0; }
   friend bool operator==(const Greeting&, const Greeting&) = default;
 };
 
-/// `database` is the backend's.
+/// `database` is the number on the backend, which includes db_base.
 Greeting redis_greeting(const RedisOptions& options, resp::Version version, std::uint32_t database);
 
 /// Appends READONLY, without which a cluster's replica redirects every read to its primary.

@@ -1,7 +1,7 @@
-// Health of a backend, shared by all workers and control.
+// BackendHealth: whether one backend is up. `failure_limit` consecutive failures take it down, a
+// reply resets that count, and only a health check brings it back.
 //
-// Threads: any. Workers write the shared word only on failures and on the first reply of a fresh
-// connection.
+// Threads: any. Workers write to it only on failures and on the first reply of a new connection.
 #pragma once
 
 #include <atomic>
@@ -9,35 +9,33 @@
 
 namespace kvferry::backend {
 
-/// `failure_limit` failures in a row take a backend down; a reply clears the count. Down backends
-/// come back by a probe.
 class BackendHealth {
  public:
   explicit BackendHealth(std::uint32_t failure_limit) noexcept : failure_limit_(failure_limit) {}
 
-  /// True exactly once: for the failure that takes the backend down.
+  /// Counts a failure, and returns true only for the one that takes the backend down.
   bool on_failure() noexcept {
     const std::uint32_t count = failures_.fetch_add(1, std::memory_order_relaxed) + 1;
     return count >= failure_limit_.load(std::memory_order_relaxed) &&
            !is_down_.exchange(true, std::memory_order_acq_rel);
   }
-  /// A reply came. Does not lift `down`; on_probed() does.
+  /// Resets the failure count. A backend that is down stays down until on_probed().
   void on_reply() noexcept {
     if (failures_.load(std::memory_order_relaxed) != 0) {
       failures_.store(0, std::memory_order_relaxed);
     }
   }
-  /// Control has found out by itself.
+  /// Marks the backend down after failed health checks.
   void set_down() noexcept { is_down_.store(true, std::memory_order_release); }
-  /// A probe was answered: up again.
+  /// Marks the backend up after passed health checks.
   void on_probed() noexcept {
     failures_.store(0, std::memory_order_relaxed);
     is_down_.store(false, std::memory_order_release);
   }
-  /// What an operator has said, whatever its servers do.
+  /// An operator's override, which applies whatever the server's health is.
   enum class Order : std::uint8_t {
     None,
-    Drain,  // No new requests; those that it has may end.
+    Drain,  // No new requests, but outstanding ones may finish.
     Out,    // No requests.
   };
   void set_order(Order order) noexcept { order_.store(order, std::memory_order_release); }

@@ -1,7 +1,7 @@
-// LateReplies: what a backend still owes to calls that have run out of time.
+// LateReplies: the replies that a backend has yet to send for calls that have timed out.
 //
-// Such a call was answered with a failure, but its reply will come, and must reach nobody else: it
-// is read and dropped. Kept in order; all of them stand before the replies to calls that wait.
+// Those calls have already failed, so the link reads and discards these replies. They are kept in
+// order, and all of them precede the replies to the calls that still wait.
 //
 // Threads: one worker.
 #pragma once
@@ -15,20 +15,19 @@
 namespace kvferry::backend {
 
 struct LateReply {
-  memcache::Command command{};  // Of memcached: what was asked, and ...
-  memcache::ReplyKind kind{};   // ... the shape of the answer.
+  memcache::Command command{};  // For memcached: the request's command.
+  memcache::ReplyKind kind{};   // For memcached: the shape of the reply.
   std::uint32_t sent_at_ms = 0;
-  std::uint32_t count = 1;  // Replies to the same call that have not ended.
+  std::uint32_t count = 1;  // The outstanding replies to this call.
 };
 
 class LateReplies {
  public:
   bool empty() const { return replies_.empty(); }
   std::size_t size() const { return replies_.size(); }
-  /// Whose reply comes next.
   const LateReply& front() const { return replies_.front(); }
   void add(const LateReply& reply) { replies_.push_back(reply); }
-  /// One reply has ended; true when it was the last one to its call.
+  /// Counts the end of a reply, and returns true if it was the last one to its call.
   bool on_ended() {
     if (--replies_.front().count != 0) {
       return false;

@@ -1,4 +1,4 @@
-// The bytes of a request as a backend gets them.
+// Rewrites memcached requests that ask for no reply before they are sent to a backend.
 #pragma once
 
 #include <string>
@@ -9,14 +9,14 @@
 
 namespace kvferry::backend {
 
-/// Whether the client asked for silence, so that the bytes must be rewritten: backends are always
-/// asked for an answer, which keeps replies and calls in step; the session hides it.
+/// Whether the request has noreply or the q flag. Backends must always reply, so that replies match
+/// calls by order, and the session then hides the reply.
 inline bool must_unmute(const memcache::Request& request) noexcept {
   return request.noreply || request.quiet;
 }
 
-/// The line of `request` without its noreply word or q flag, and, when it is there, the value.
-/// `out` is cleared first.
+/// Returns the request's line without noreply or the q flag, followed by its value if that is
+/// buffered. It overwrites `scratch`, into which the result points.
 std::string_view unmute(const memcache::Request& request, std::string& scratch);
 
 }  // namespace kvferry::backend

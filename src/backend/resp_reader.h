@@ -1,11 +1,11 @@
-// RespReader: cuts the replies of a Redis server out of the bytes of a link.
+// RespReader: divides the input of a link into the replies of a Redis server.
 //
-// A reply that has come whole is one chunk. What has come of a reply that has not stays with the
-// caller until it is kReplyPartBytesMin long, and is passed on in chunks from then on. So small
-// replies are never in pieces, and the first chunk of a big one has its first line whole, or at
-// least resp::kReplyLineBytesMax of it.
-// Lifetime:  keeps no bytes; the caller gives those again that no chunk has taken, with more
-// behind. Threads:   one user at a time.
+// A complete reply is one chunk. An incomplete one stays with the caller until it has
+// kReplyPartBytesMin bytes, and is then returned in chunks. Small replies are therefore never
+// split, and a first chunk holds the whole first line, or at least resp::kReplyLineBytesMax of it.
+//
+// Lifetime: it keeps no bytes. The caller passes unconsumed bytes again, followed by new ones.
+// Threads:  one user at a time.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,7 @@
 
 namespace kvferry::backend {
 
-/// A reply is passed on in parts from this length on.
+/// An incomplete reply is forwarded in parts once it has this many bytes.
 inline constexpr std::size_t kReplyPartBytesMin = 4096;
 
 /// A run of bytes of one reply.
@@ -33,10 +33,10 @@ struct RespChunk {
 
 class RespReader {
  public:
-  /// True is a failure: the bytes are no reply, and nobody knows where one begins.
+  /// A failure means that the bytes are not RESP, so the framing is lost.
   using Outcome = base::Parsed<RespChunk, bool>;
 
-  /// Looks at `bytes`, which are not empty and begin where the last chunk ended.
+  /// Returns the next chunk. `bytes` must not be empty, and must begin where the last chunk ended.
   Outcome next(std::string_view bytes) noexcept {
     if (is_between()) [[likely]] {
       const std::size_t size = resp::short_reply_size(bytes);
@@ -50,11 +50,11 @@ class RespReader {
     return scan(bytes);
   }
 
-  /// No byte of a reply was seen that has not ended.
+  /// Whether no reply is in progress.
   bool is_between() const noexcept { return seen_bytes_ == 0 && scanner_.is_between(); }
   /// Describes the last reply if that was an aggregate.
   const resp::ReplyScanner& scanner() const noexcept { return scanner_; }
-  /// Forgets what it has seen: the next byte is the first of a connection.
+  /// Resets the reader for a new connection.
   void restart() noexcept { *this = RespReader(); }
 
  private:
@@ -65,7 +65,7 @@ class RespReader {
   resp::ReplyScanner scanner_;
   std::size_t seen_bytes_ = 0;  // Scanned, and in no chunk yet.
   memcache::ReplyCode code_ = memcache::ReplyCode::None;
-  bool is_begun_ = false;  // A chunk of the reply was given.
+  bool is_begun_ = false;  // A chunk of this reply has been returned.
   bool is_push_ = false;
 };
 

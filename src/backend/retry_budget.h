@@ -1,9 +1,9 @@
-// RetryBudget: how many calls may be sent again after their connection was lost.
+// RetryBudget: limits how many calls are retried after connection losses.
 //
-// Each request earns a share of a repetition, so a backend that fails again and again gets only a
-// little more than it was sent in the first place.
+// Each request earns a fraction of a retry, so a backend that keeps failing receives only slightly
+// more than its original load.
 //
-// Threads: one worker; pure.
+// Threads: one worker.
 #pragma once
 
 #include <algorithm>
@@ -13,11 +13,11 @@ namespace kvferry::backend {
 
 class RetryBudget {
  public:
-  /// So many calls may be repeated before any requests have earned it.
+  /// The retries that are available before any request has earned one.
   static constexpr std::uint64_t kFirst = 100;
 
-  /// Takes one repetition when there is one. `requests` have been sent so far, of which `percent`
-  /// may be repeated; at most `saved_max` repetitions are saved up.
+  /// Spends one retry if there is one. `requests` is the running total, of which `percent` may be
+  /// retried. At most `saved_max` unused retries accumulate.
   bool try_spend(std::uint64_t requests, std::uint32_t percent, std::uint64_t saved_max) noexcept {
     saved_ += (requests - requests_seen_) * percent;
     requests_seen_ = requests;
@@ -30,7 +30,7 @@ class RetryBudget {
   }
 
  private:
-  static constexpr std::uint64_t kOne = 100;  // A whole repetition, in hundredths.
+  static constexpr std::uint64_t kOne = 100;  // One retry, in hundredths.
 
   std::uint64_t saved_ = kFirst * kOne;
   std::uint64_t requests_seen_ = 0;

@@ -1,14 +1,14 @@
-// ServerWatch: when a server of a pool is taken out of use, and when it may come back.
+// ServerWatch: decides when a server of a pool is ejected, and when it may return.
 //
-//   In    --failures of workers, or `fall` bad checks-->    Out
-//   Out   --its time is over, and `rise` good checks-->     Held
-//   Held  --well for as long as it is held-->               Change::Ready, on_returned(): In
-//   Held  --a bad check-->                                  Out
+//   In    --failures on the workers, or `fall` failed checks-->  Out
+//   Out   --the ejection time ends, and `rise` checks pass-->    Held
+//   Held  --healthy for the hold time-->                         Change::Ready, on_returned(): In
+//   Held  --a failed check-->                                    Out
 //
-// A server that falls again soon after it has come back stays out for twice as long, up to kOutMax:
-// keys that move to and fro do more harm than a server that rests.
+// A server that fails again soon after its return is ejected for twice as long, because keys that
+// move back and forth do more harm than an unused server.
 //
-// Pure: checks and the time go in, decisions come out. The thread is control's.
+// Threads: control. It does no I/O, and takes the time as an argument.
 #pragma once
 
 #include <cstdint>
@@ -23,39 +23,38 @@ class ServerWatch {
   enum class State : std::uint8_t { In, Out, Held };
   enum class Change : std::uint8_t {
     None,
-    Fallen,  // It is to be taken out of use.
-    Ready,   // It may come back; told again after each good check until on_returned().
+    Fallen,  // The caller must eject the server.
+    Ready,   // It may return. Each passed check repeats this until on_returned().
   };
 
-  /// No server stays out for longer, unless `out` says so itself.
+  /// The longest ejection, unless Rules::out itself is longer.
   static constexpr base::Millis kOutMax{300'000};
 
   struct Rules {
     base::Millis interval{0};  // Between two checks; 0: servers in use are not checked.
-    base::Millis out{0};       // How long a server is out at least.
-    base::Millis hold{0};      // How long it has to be well before it is used.
+    base::Millis out{0};       // The shortest ejection.
+    base::Millis hold{0};      // How long it must be healthy before it is used.
     std::uint32_t rise = 2;
     std::uint32_t fall = 3;
   };
 
-  /// A server in use.
+  /// The server starts as In.
   explicit ServerWatch(const Rules& rules) noexcept : rules_(rules) {}
-  /// Those of a new configuration.
   void set_rules(const Rules& rules) noexcept { rules_ = rules; }
 
-  /// Workers have seen as many failures in a row as the pool allows.
+  /// Reports that the workers have reached the pool's limit of consecutive failures.
   Change on_failures(base::SteadyTime now) noexcept;
   Change on_checked(bool is_well, base::SteadyTime now) noexcept;
-  /// A server that is not In has a new address. It need not wait for the rest of its time out, but
-  /// earlier checks no longer count.
+  /// Reports a new address for a server that is not In. Its ejection time ends, but earlier checks
+  /// no longer count.
   void on_moved(base::SteadyTime now) noexcept;
-  /// After Change::Ready: it is used again.
+  /// Reports, after Change::Ready, that the server is in use again.
   void on_returned(base::SteadyTime now) noexcept;
 
-  /// When the server is to be asked next; none: not at all.
+  /// Returns the time of the next health check, if one is needed.
   std::optional<base::SteadyTime> next_check(base::SteadyTime now) const noexcept;
   State state() const noexcept { return state_; }
-  /// How long it is out this time.
+  /// Returns the length of the current ejection.
   base::Millis out_time() const noexcept { return out_time_; }
 
  private:
@@ -63,7 +62,7 @@ class ServerWatch {
 
   Rules rules_;
   State state_ = State::In;
-  std::uint32_t in_a_row_ = 0;  // Checks with the same outcome: bad ones while In, else good ones.
+  std::uint32_t in_a_row_ = 0;  // Consecutive checks: failed ones while In, else passed ones.
   base::Millis out_time_{0};
   base::SteadyTime out_until_{};
   base::SteadyTime since_{};  // Of the state.

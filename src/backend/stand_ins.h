@@ -1,5 +1,5 @@
-// StandIns: hold the places of calls that were asked again on another connection, and drop the
-// replies that come here.
+// StandIns: placeholder calls that keep a link's order after reads were resent on another link.
+// They discard the replies that still arrive on the old link.
 //
 // Threads: one worker.
 #pragma once
@@ -13,7 +13,7 @@ namespace kvferry::backend {
 
 class StandIns final : public call::ReplySink {
  public:
-  /// A call that is answered as `moved` would have been.
+  /// Returns a placeholder that expects the same replies as `moved`.
   call::Call& add(const call::Call& moved) {
     call::Call& call = calls_.emplace_back();
     call.sink = this;

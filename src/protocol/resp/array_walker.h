@@ -1,10 +1,11 @@
-// ArrayWalker: where the elements of an array end, in bytes that come in any pieces.
+// ArrayWalker: finds where each element of a RESP array ends, in input that arrives in any pieces.
 //
-//   *3\r\n $1\r\na\r\n :2\r\n *1\r\n+x\r\n      a Head of 3, then 3 Elements, then Over
+//   *3\r\n $1\r\na\r\n :2\r\n *1\r\n+x\r\n      gives a Head with count() 3, then three Elements
 //
-// Sets count as arrays; the null array has a Head of -1 and no elements. Elements may be arrays.
-// Lifetime:  keeps no bytes but those of the head.
-// Threads:   one user at a time.
+// A set counts as an array, and a null array has the count -1. Elements may be arrays themselves.
+//
+// Lifetime: it keeps no bytes except those of the header line.
+// Threads:  one user at a time.
 #pragma once
 
 #include <array>
@@ -19,24 +20,23 @@ namespace kvferry::resp {
 class ArrayWalker {
  public:
   enum class Found : std::uint8_t {
-    More,     // All bytes were taken; what they belong to goes on.
-    Head,     // The line with the count() ends.
+    More,     // All bytes were consumed, and nothing has ended.
+    Head,     // The header line has ended, and count() is valid.
     Element,  // An element ends.
-    Bad,      // No array, or bytes behind its end.
+    Bad,      // The input is not an array, or continues after its end.
   };
   struct Step {
     Found found;
     std::size_t taken_bytes;
   };
 
-  /// Goes on with `bytes`, which are not empty, up to the next thing that ends.
+  /// Consumes `bytes`, which must not be empty, up to the end of the header or the next element.
   Step next(std::string_view bytes) noexcept;
 
-  /// Elements of the array, once its Head was found; -1 for null.
+  /// Returns the number of elements once has_head() is true, or -1 for a null array.
   std::int64_t count() const noexcept { return count_; }
-  /// The Head was found.
   bool has_head() const noexcept { return is_counted_; }
-  /// The last element has ended.
+  /// Whether the last element has ended.
   bool is_over() const noexcept { return is_counted_ && left_ == 0; }
 
  private:

@@ -1,10 +1,12 @@
-// Patterns as Redis knows them: KEYS, PSUBSCRIBE, COMMAND LIST FILTERBY PATTERN.
+// Matches Redis's glob patterns, as in KEYS, PSUBSCRIBE and COMMAND LIST FILTERBY PATTERN.
 //
-//   *  any bytes     ?  one byte     [abc] [a-z] [^a]  one of these bytes, or none of them     \x
-//   x itself
+//   *   any bytes        [abc] [a-z]   one of these bytes     \x   the byte x itself
+//   ?   any one byte     [^a]          any other byte
 //
-// Time: at most the length of the pattern times that of the text; a new '*' forgets the one before
-// it. Source:    redis-server 7.0. Threads:   pure function.
+// The time is at most the pattern's length times the text's, because only the last '*' backtracks.
+//
+// Source:  redis-server 7.0.
+// Threads: a pure function.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +16,7 @@ namespace kvferry::resp {
 
 enum class LetterCase : std::uint8_t { Matters, Ignored };
 
-/// Whether all of `text` fits `pattern`.
+/// Returns whether all of `text` matches `pattern`.
 bool matches_glob(std::string_view pattern, std::string_view text,
                   LetterCase letter_case = LetterCase::Matters) noexcept;
 

@@ -1,4 +1,4 @@
-// The words of an inline request: what people type, and old scripts send.
+// Splits an inline request, as typed into telnet or sent by old scripts, into its arguments.
 //
 //   set "a key" 'it''s'     blanks separate; quotes may begin anywhere in a word, and end it
 //   "\x41\n\"\\"            escapes, in double quotes; in single quotes only \'
@@ -20,8 +20,8 @@ struct WordPlace {
   std::size_t size;
 };
 
-/// Appends the words of `line`, which has no line end, to `bytes`, and where they lie to `places`.
-/// False when a quote is not closed, or closed in the middle of a word.
+/// Appends the decoded words of `line`, which must have no line end, to `bytes`, and their
+/// positions to `places`. Returns false if a quote is unclosed, or closes in the middle of a word.
 bool read_inline_words(std::string_view line, std::string& bytes, std::vector<WordPlace>& places);
 
 }  // namespace kvferry::resp

@@ -1,5 +1,5 @@
-// Decimal integers as redis-server reads them: 64 bits with a sign, no zeros in front, no blanks,
-// no plus sign.
+// Parses decimal integers as redis-server does: signed 64-bit values without leading zeros, spaces
+// or a plus sign.
 #pragma once
 
 #include <charconv>
@@ -9,7 +9,7 @@
 
 namespace kvferry::resp {
 
-/// Reads all of `text`; false when it is none or out of range.
+/// Returns false unless all of `text` is such an integer.
 inline bool read_integer(std::string_view text, std::int64_t& number) noexcept {
   const std::string_view digits = text.starts_with('-') ? text.substr(1) : text;
   if (digits.starts_with('0') && text != "0") {

@@ -1,12 +1,12 @@
-// ReplyScanner: finds where the replies of a Redis server end, of both versions of the protocol.
+// ReplyScanner: finds where each RESP2 or RESP3 reply of a Redis server ends.
 //
-// It is given each byte once, in pieces of any size, and keeps none: what is scanned can be passed
-// on at once. An attribute (RESP3) counts as the begin of the reply that it describes. A push is a
-// reply of its own, with type() '>', which answers no request.
-// Source:    redis.io, "Redis serialization protocol specification".
-// Memory:    constant. A script can return any nesting depth and a line of any length, so neither
-//            is limited here.
-// Threads:   one user at a time.
+// The caller passes each byte once, in pieces of any size. The scanner keeps none, so scanned bytes
+// can be forwarded at once. An attribute counts as the start of the reply that it describes. A push
+// is a separate reply with type() '>', which answers no request.
+//
+// Source:  redis.io, "Redis serialization protocol specification".
+// Memory:  constant. Depth and line length are not limited, because a script can return any.
+// Threads: one user at a time.
 #pragma once
 
 #include <array>
@@ -18,27 +18,27 @@ namespace kvferry::resp {
 
 /// Readers keep a simple string, an error or a number in one piece up to this length.
 inline constexpr std::size_t kReplyLineBytesMax = std::size_t{64} * 1024;
-/// Elements of one array, set or push; half as many pairs of a map.
+/// The most elements of an array, set or push. A map may have half as many pairs.
 inline constexpr std::int64_t kElementsMax = (std::int64_t{1} << 31) - 1;
 
 class ReplyScanner {
  public:
   enum class State : std::uint8_t {
-    More,  // All bytes were taken; the reply goes on.
-    End,   // It ends with the last byte that was taken.
-    Bad,   // It is no reply; nobody knows where the next one begins.
+    More,  // All bytes were consumed, and the reply continues.
+    End,   // The reply ends with the last consumed byte.
+    Bad,   // The bytes are not RESP, so the framing is lost.
   };
   struct Scan {
     State state;
     std::size_t taken_bytes;
   };
 
-  /// Goes on with `bytes`. After End the next call begins the next reply; after Bad there is none.
+  /// After End, the next call starts the next reply. The scanner is unusable after Bad.
   Scan scan(std::string_view bytes) noexcept;
 
-  /// The first byte of the reply that is being scanned, or has just ended: "+-:$*_,#!=(%~>".
+  /// Returns the first byte of the current or just completed reply, one of "+-:$*_,#!=(%~>".
   char type() const noexcept { return type_; }
-  /// No byte of the next reply was seen.
+  /// Whether no reply is in progress.
   bool is_between() const noexcept { return is_between_; }
   /// Once a reply that is an aggregate has ended, these return the number of its direct elements
   /// and the number of null values at any depth.

@@ -1,10 +1,8 @@
-// ReplyWriter: composes replies to Redis clients, in the version of the protocol that each of them
-// has asked for.
+// ReplyWriter: appends replies for a Redis client to a string, in RESP2 or RESP3.
 //
-// Source:    redis.io, "Redis serialization protocol specification"; the shapes that redis-server
-// 7.0 gives in both versions.
-// Lifetime:  the text outlives the writer, which only appends to it.
-// Threads:   one user at a time.
+// Source:   redis.io, "Redis serialization protocol specification"; redis-server 7.0.
+// Lifetime: the string must outlive the writer.
+// Threads:  one user at a time.
 #pragma once
 
 #include <cstdint>
@@ -19,37 +17,33 @@ class ReplyWriter {
  public:
   ReplyWriter(Version version, std::string& text) noexcept : version_(version), text_(text) {}
 
-  /// `text` has no line end in it.
+  /// `text` must not contain a line end.
   void simple(std::string_view text) { line('+', text); }
-  /// `text` begins with the word that names the kind, such as ERR; line ends in it become blanks.
+  /// `text` must begin with an error code such as ERR. Line ends in it become spaces.
   void error(std::string_view text);
   void integer(std::int64_t number);
   void bulk(std::string_view bytes);
-  /// Where a value would stand.
   void null() { text_.append(version_ == Version::Two ? "$-1\r\n" : "_\r\n"); }
-  /// Where an array would stand.
   void null_array() { text_.append(version_ == Version::Two ? "*-1\r\n" : "_\r\n"); }
   void boolean(bool is_true);
-  /// In version 2 a bulk string. The shortest text that reads as the same number.
+  /// Writes the shortest text that reads back as the same number, in RESP2 as a bulk string.
   void number(double number);
-  /// A text for people: `format` has three letters, such as txt.
+  /// `format` must have three letters, such as txt.
   void verbatim(std::string_view format, std::string_view bytes);
 
-  /// Of aggregates only the begin: so many elements, or pairs, follow.
+  /// These write only the header. The caller then writes `count` elements, or pairs for a map.
   void array(std::uint64_t count) { begin('*', count); }
-  /// In version 2 an array of twice as many elements.
+  /// RESP2 gets an array of twice as many elements.
   void map(std::uint64_t count);
-  /// In version 2 an array.
   void set(std::uint64_t count) { begin(version_ == Version::Two ? '*' : '~', count); }
-  /// In version 2 an array.
   void push(std::uint64_t count) { begin(version_ == Version::Two ? '*' : '>', count); }
 
   Version version() const noexcept { return version_; }
 
-  /// Once the text is longer than `bytes`, no more bulk strings are written: a short request may
-  /// name a large value any number of times. One value of any size still passes.
+  /// Omits further bulk strings once the text is longer than `bytes`, because a short request can
+  /// name a large value many times. One value of any size still fits.
   void set_limit(std::size_t bytes) noexcept { limit_bytes_ = bytes; }
-  /// One was left out, so the text is no reply.
+  /// Whether a bulk string was omitted, in which case the text must not be sent.
   bool is_cut() const noexcept { return is_cut_; }
 
  private:

@@ -1,8 +1,7 @@
-// A request of a Redis client, and what can be wrong with its bytes.
+// The parsed form of a Redis client's request, its limits and its protocol errors.
 //
-// Source:    redis.io, "Redis serialization protocol specification"; error texts as redis-server
-// 7.0 sends them. Units:     lengths are in bytes.
-// Threads:   values and pure functions.
+// Source:  redis.io, "Redis serialization protocol specification"; redis-server 7.0's error texts.
+// Threads: values and pure functions.
 #pragma once
 
 #include <cstddef>
@@ -13,27 +12,27 @@
 
 namespace kvferry::resp {
 
-/// A line that tells a count or a length, and an inline request.
+/// The limit for an inline request, and for a line that holds a count or a length.
 inline constexpr std::size_t kLineBytesMax = std::size_t{64} * 1024;
 inline constexpr std::uint64_t kBulkBytesMaxDefault = std::uint64_t{512} * 1024 * 1024;
 inline constexpr std::uint32_t kArgsMaxDefault = 1024 * 1024;
-/// Before a client has authenticated itself.
+/// These two limits apply until a client has authenticated.
 inline constexpr std::uint64_t kBulkBytesMaxUnknown = 16384;
 inline constexpr std::uint32_t kArgsMaxUnknown = 10;
 
-/// The arguments of a request that have come, the name of the command being the first one. Mostly
-/// all of them; when one is longer than ParserLimits::stream_bytes_min, those before it come in one
-/// run and those behind it in another.
+/// Consecutive arguments of a request, whose first argument is the command name. A request is
+/// usually one run. An argument that reaches ParserLimits::stream_bytes_min is streamed, and
+/// divides the request into a run before it and a run after it.
 struct RequestRun {
-  /// Views of the parsed bytes; those of an inline request, of the parser.
+  /// They point into the input, or into the parser for an inline request.
   std::span<const std::string_view> args;
-  std::uint32_t first_index = 0;  // That of args.front() in the request.
+  std::uint32_t first_index = 0;  // The index of args.front() in the request.
   std::uint32_t arg_count = 0;    // Of the whole request.
-  /// Not 0: the next argument has so many bytes. They and a line end follow, and do not go through
-  /// the parser.
+  /// If not 0, the size of the next argument. The caller consumes it and its line end without the
+  /// parser.
   std::uint64_t streamed_bytes = 0;
   bool is_inline = false;
-  std::size_t size_bytes = 0;  // What the run takes of the bytes.
+  std::size_t size_bytes = 0;  // The input that the run consumes.
 
   bool is_first() const noexcept { return first_index == 0; }
   /// No other run of the same request follows, though a streamed argument may.
@@ -46,24 +45,24 @@ enum class RequestError : std::uint8_t {
   None,
   BadCount,
   BadLength,
-  NoBulk,  // An element that is no bulk string.
+  NoBulk,  // An element is not a bulk string.
   CountLineTooLong,
   LengthLineTooLong,
   InlineTooLong,
   UnbalancedQuotes,
-  UnknownClientCount,   // More arguments than a client may send before it has authenticated.
-  UnknownClientLength,  // A longer argument than it may.
-  NoLineEnd,            // Other bytes behind a bulk string; redis-server does not look.
-  Browser,              // An HTTP request: closed without a word.
+  UnknownClientCount,   // Too many arguments before authentication.
+  UnknownClientLength,  // Too long an argument before authentication.
+  NoLineEnd,            // A bulk string has no line end. redis-server does not check this.
+  Browser,              // An HTTP request, which is closed without a reply.
 };
 
-/// After any of them the place of the next request is unknown: the connection ends.
+/// Every failure loses the framing, so the caller must close the connection.
 struct ParseFailure {
   RequestError error = RequestError::None;
-  char found = 0;  // NoBulk: the byte that stood there.
+  char found = 0;  // For NoBulk: the unexpected byte.
 };
 
-/// Appends the line that the client is told, its "\r\n" included; nothing for Browser.
+/// Appends the error reply with its line end, or nothing for Browser.
 void append_error_line(const ParseFailure& failure, std::string& line);
 
 }  // namespace kvferry::resp

@@ -1,5 +1,4 @@
-// RequestWriter: composes requests, as arrays of bulk strings: whole, or word by word into whatever
-// takes bytes.
+// Composes Redis requests as arrays of bulk strings, into a string or through a callback.
 //
 // Source:    redis.io, "Redis serialization protocol specification".
 // Threads:   pure functions.
@@ -16,7 +15,7 @@
 
 namespace kvferry::resp {
 
-/// A line such as "*3\r\n" or "$11\r\n", in memory of its own.
+/// A line such as "*3\r\n" or "$11\r\n", formatted without an allocation.
 class LengthLine {
  public:
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): bytes_ is read up to size_ only
@@ -35,7 +34,7 @@ class LengthLine {
   std::size_t size_;
 };
 
-/// Passes `word` as a bulk string to `write(std::string_view)`: short ones in one piece.
+/// Passes `word` as a bulk string to `write(std::string_view)`, in one piece if it is short.
 template <typename Write>
 void write_bulk(std::string_view word, Write write) {
   constexpr std::size_t kShortBytesMax = 96;

@@ -1,6 +1,5 @@
-// The size of a reply that is one line, one bulk string or a flat array of them, found in one pass
-// without state. Most replies have such a shape, and this is several times as fast as a state
-// machine.
+// The fast path of ReplyScanner: measures a reply that is one line, one bulk string or a flat array
+// of them. Most replies have such a shape, and one stateless pass is several times as fast.
 //
 // Threads:   pure functions.
 #pragma once
@@ -15,8 +14,8 @@ namespace kvferry::resp {
 inline constexpr std::size_t kShortLineBytesMax = 256;
 inline constexpr std::size_t kShortDigitsMax = 6;
 
-/// Size of the reply that `bytes`, which are not empty, begin with, when it is short and whole;
-/// 0: ask a ReplyScanner, which agrees wherever this finds one.
+/// Returns the size of the reply at the start of `bytes`, which must not be empty, if it is short
+/// and complete. Otherwise it returns 0, and the caller uses a ReplyScanner. The two always agree.
 std::size_t short_reply_size(std::string_view bytes) noexcept;
 
 struct ShortArray {
