@@ -10,7 +10,7 @@
 #include "durable/lane.h"
 #include "local/redis_store_target.h"
 #include "local/store_hub.h"
-#include "protocol/redis_commands/command_table.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/request.h"
 #include "request/redis_answers.h"
 
@@ -239,11 +239,10 @@ class DurableTarget::Pin final : public call::RedisPin {
 
   bool is_lost() const override { return core_.expired(); }
   void send(call::Call& call, const redis::Request& request) override {
-    static const redis::Command* const kWatch = redis::find_command("watch");
     const std::shared_ptr<Core> core = core_.lock();
     if (core == nullptr) {
       refuse(call);
-    } else if (&request.command == kWatch) {
+    } else if (request.command.id == redis::Id::Watch) {
       core->watch(call, request, watches_, watch_count_++);
     } else {
       core->send(call, request);

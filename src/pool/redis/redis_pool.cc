@@ -13,8 +13,8 @@
 #include "pool/redis/redis_upload.h"
 #include "pool/redis/redis_wait.h"
 #include "pool/redis/resp3_upgrader.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_names.h"
-#include "protocol/redis_commands/command_table.h"
 #include "pubsub/pubsub_replies.h"
 
 namespace kvferry::pool {
@@ -71,7 +71,7 @@ void RedisPool::dispatch(Call& call, const Request& request) {
 /// Only the bytes are translated. A gutter pool gets the client's own numbers, because it has a
 /// `db_base` of its own.
 void RedisPool::send_translated(Call& call, const Request& request) {
-  if (placer_.is_cluster() && request.command.name == "move") {
+  if (placer_.is_cluster() && request.command.id == redis::Id::Move) {
     answer_error(call, "ERR MOVE is not allowed in cluster mode");
     return;
   }
@@ -183,9 +183,8 @@ void RedisPool::send_together(Call& call, const Request& request) {
 
 /// The keys of a command that is for one shard are on several.
 void RedisPool::send_apart(Call& call, const Request& request) {
-  static const redis::Command* const kMsetnx = redis::find_command("msetnx");
-  const bool is_split =
-      options().redis.splits_msetnx && &request.command == kMsetnx && request.args.size() % 2 == 1;
+  const bool is_split = options().redis.splits_msetnx && request.command.id == redis::Id::Msetnx &&
+                        request.args.size() % 2 == 1;
   if (!is_split) {
     answer_error(call, kCrossSlotError);
   } else if (const std::uint32_t index = splits_.place(request); index != RedisSplits::kSeveral) {
@@ -204,12 +203,11 @@ std::uint32_t RedisPool::place_message(std::string_view channel) {
 }
 
 void RedisPool::send_keyless(Call& call, const Request& request) {
-  static const redis::Command* const kRandomKey = redis::find_command("randomkey");
   if (KeyPlacer::is_placed_by_channel(request)) {
     send_to(place_message(request.args[1]), call, request);
     return;
   }
-  if (&request.command == kRandomKey && shard_count() > 1) {
+  if (request.command.id == redis::Id::Randomkey && shard_count() > 1) {
     RedisRandomKey::start(context_, kept_, Resp3Upgrader::over(context_, kept_, call, request),
                           request);
     return;

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "protocol/redis_commands/command_errors.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
 #include "protocol/resp/request_writer.h"
@@ -24,15 +25,15 @@ void answer_error(call::Call& call, std::string_view text) {
 
 /// Commands that concern nothing but the connection.
 void answer_here(call::Call& call, const Command& command, const PeerRequest& request) {
-  if (command.name == "quit") {
+  if (command.id == redis::Id::Quit) {
     call::answer(call, "+OK\r\n", ReplyCode::Ok);
     return;
   }
-  if (command.name == "ping" && request.args.size() == 1) {
+  if (command.id == redis::Id::Ping && request.args.size() == 1) {
     call::answer(call, "+PONG\r\n", ReplyCode::Ok);
     return;
   }
-  if (command.name == "ping" || command.name == "echo") {
+  if (command.id == redis::Id::Ping || command.id == redis::Id::Echo) {
     std::string reply;
     resp::write_bulk(request.args[1], [&](std::string_view piece) { reply += piece; });
     call::answer(call, reply, ReplyCode::Value);

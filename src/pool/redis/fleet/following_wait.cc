@@ -7,6 +7,7 @@
 
 #include "backend/failure_text.h"
 #include "pool/redis/fleet/displacement.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/effect.h"
 #include "protocol/resp/request_writer.h"
@@ -47,7 +48,7 @@ bool is_outage(FailureKind kind) {
 
 /// Whether `request`, which has `key_count` keys, reads a stream from its present end.
 bool has_relative_id(const redis::Request& request, std::size_t key_count) {
-  return request.command.name == "xread" &&
+  return request.command.id == redis::Id::Xread &&
          std::ranges::any_of(request.args.last(key_count),
                              [](std::string_view id) { return id == "$" || id == "+"; });
 }
@@ -182,9 +183,8 @@ void FollowingWait::write(Call& call, const redis::Command& command,
 }
 
 void FollowingWait::write_asking() {
-  static const redis::Command* const kAsking = redis::find_command("asking");
   constexpr std::array<std::string_view, 1> kAskingWords = {"ASKING"};
-  write(home_.make_unheeded_call(), *kAsking, kAskingWords);
+  write(home_.make_unheeded_call(), redis::command(redis::Id::Asking), kAskingWords);
 }
 
 /// A node sends the same MOVED or CLUSTERDOWN whether it declines a command or ends its wait. A
@@ -221,12 +221,11 @@ void FollowingWait::block_on(RedisBackend& backend, bool is_asking) {
 }
 
 void FollowingWait::probe(RedisBackend& backend) {
-  static const redis::Command* const kRole = redis::find_command("role");
   constexpr std::array<std::string_view, 1> kRoleWords = {"ROLE"};
   state_ = State::Probing;
   loop().timers().arm(timer_, loop().now() + kRoleWaitMax);
   if (connect(backend)) {
-    write(*child_, *kRole, kRoleWords);
+    write(*child_, redis::command(redis::Id::Role), kRoleWords);
   }
 }
 
