@@ -43,7 +43,7 @@ class Cluster::Node final : public ring::RingNodes {
         machine_(machine),
         life_(network_.life(machine)),
         scope_(scope),
-        coordinator_(home.calls_, connect(), planner(), *this, {}) {}
+        coordinator_(home.calls_, connect(), *this, {}) {}
 
   void send(call::Call& call) {
     Operation& operation = home_.operations_[call.origin.client];
@@ -79,7 +79,8 @@ class Cluster::Node final : public ring::RingNodes {
     Link(Node& from, std::size_t to, bool is_forward)
         : from_(from), to_(to), is_forward_(is_forward) {}
     void send(call::Call& call, const redis::Request& /*request*/) override {
-      from_.ask({.call = &call, .number = call.origin.client, .to = to_, .is_forward = is_forward_});
+      from_.ask(
+          {.call = &call, .number = call.origin.client, .to = to_, .is_forward = is_forward_});
     }
     std::size_t to() const noexcept { return to_; }
 
@@ -96,11 +97,6 @@ class Cluster::Node final : public ring::RingNodes {
     std::size_t to = 0;
     bool is_forward = false;
   };
-
-  static const ring::RequestPlanner& planner() {
-    static const ring::RequestPlanner kPlanner;
-    return kPlanner;
-  }
 
   /// Makes links to the members that the machine knows by now, and the ring of them.
   ring::RingView connect() {

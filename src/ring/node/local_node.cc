@@ -49,8 +49,7 @@ LocalNode::RingScope::RingScope(LocalNode& node, const RingPart& part, const Pee
       peers_(peers),
       for_reads_(part.members.size(), Failure::None),
       for_writes_(part.members.size(), Failure::None),
-      coordinator(node.context_.calls, RingView(part.ring, part.self), node.planner_, *this,
-                  levels) {
+      coordinator(node.context_.calls, RingView(part.ring, part.self), *this, levels) {
   renew();
 }
 
@@ -146,7 +145,7 @@ void LocalNode::send(call::Call& call, const redis::Request& request, const Leve
     return;
   }
   const NodeConfig& config = epochs_.back()->plan->config;
-  if (config.has_c_nodes && planner_.plan(request, {}).reach != RequestPlan::Reach::OwnStore) {
+  if (config.has_c_nodes && plan_request(request, {}).reach != RequestPlan::Reach::OwnStore) {
     if (const auto refusal = c_node_refusal(request, config.buffer_bytes); !refusal.empty()) {
       reject_redis(call, refusal);
       return;

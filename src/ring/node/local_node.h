@@ -209,7 +209,6 @@ class LocalNode final : private PeerNodeHost,
   LocalNodeHost& host_;
   pool::PoolContext context_;
   PeerStats stats_;
-  RequestPlanner planner_;
   OwnStoreTarget store_;
   ClientLevels client_levels_;
   Peers peers_;  // Current peers, and recent ones that are not freed yet.

@@ -12,6 +12,7 @@
 #include "fanout/redis_parts.h"
 #include "fanout/split_get.h"
 #include "protocol/memcache/base64.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "request/redis_answers.h"
 #include "request/route_command.h"
 #include "ring/replication/failure.h"
@@ -76,9 +77,9 @@ class Coordinator::MemcachePart final : public call::Target {
   LevelOverride wanted_;
 };
 
-Coordinator::Coordinator(call::CallPool& calls, RingView view, const RequestPlanner& planner,
-                         RingNodes& nodes, const Levels& levels)
-    : calls_(calls), view_(std::move(view)), planner_(planner), nodes_(nodes), levels_(levels) {}
+Coordinator::Coordinator(call::CallPool& calls, RingView view, RingNodes& nodes,
+                         const Levels& levels)
+    : calls_(calls), view_(std::move(view)), nodes_(nodes), levels_(levels) {}
 
 Coordinator::~Coordinator() {
   KVF_DCHECK(is_idle());
@@ -101,7 +102,7 @@ void Coordinator::dispatch(Call& call, const Request& request, const LevelOverri
     send_to_site(site, call, request, plan(request, site, wanted).terms);
     return;
   }
-  switch (planner_.plan(request, levels_).reach) {
+  switch (plan_request(request, levels_).reach) {
     case RequestPlan::Reach::Owners:
       send_by_keys(call, request, wanted);
       return;
@@ -142,7 +143,7 @@ RequestPlan Coordinator::plan(const Request& request, const Site& site,
   if (client_levels_ != nullptr) {
     levels = client_levels_->of(request.client_id, levels);
   }
-  return planner_.plan(request, levels.with(wanted));
+  return plan_request(request, levels.with(wanted));
 }
 
 void Coordinator::send_home(Call& call, const Request& request) {
@@ -254,7 +255,7 @@ void Coordinator::send_nondeterministic(Call& call, const Request& request,
                                         const Quorum::Terms& terms) {
   if (const std::string_view refusal = divergence_refusal(request); !refusal.empty()) {
     reject_redis(call, refusal);
-  } else if (request.command.name == "spop") {
+  } else if (request.command.id == redis::Id::Spop) {
     pop_queue_.pop(call, request, terms, replicas_);
   } else {
     take_ring_call().start(call, request, terms, replicas_);

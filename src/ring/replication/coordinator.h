@@ -51,9 +51,8 @@ struct RingCounts {
 
 class Coordinator final : public call::Target, private RingCallHome, private PopQueueHome {
  public:
-  /// `planner` and `nodes` must outlive the coordinator.
-  Coordinator(call::CallPool& calls, RingView view, const RequestPlanner& planner, RingNodes& nodes,
-              const Levels& levels);
+  /// `nodes` must outlive the coordinator.
+  Coordinator(call::CallPool& calls, RingView view, RingNodes& nodes, const Levels& levels);
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
   ~Coordinator() override;
@@ -140,7 +139,6 @@ class Coordinator final : public call::Target, private RingCallHome, private Pop
 
   call::CallPool& calls_;
   RingView view_;
-  const RequestPlanner& planner_;
   RingNodes& nodes_;
   Levels levels_;
   const ClientLevels* client_levels_ = nullptr;

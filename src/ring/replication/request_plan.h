@@ -1,37 +1,35 @@
-// What a request of a Redis client asks of the ring: whether it writes, who has to be asked, how
-// replies are compared.
+// plan_request() decides whether a Redis request writes, which nodes it needs, and how their
+// replies are compared. It takes all this from the command table. A request goes to one of these:
 //
-//   the owners of its keys        at the consistency level for reads or for writes
-//   the own store                 reads without a key: KEYS, SCAN, DBSIZE ...
-//   all nodes                     what changes every store: SCRIPT LOAD, FLUSHALL ...
+//   the replicas of its keys   at the consistency level for reads or for writes
+//   this node's store          reads without a key, such as KEYS, SCAN and DBSIZE
+//   all nodes                  commands that change every store, such as SCRIPT LOAD and FLUSHALL
 //
-// Which is which follows from the command table (protocol/redis_commands). A request writes when it
-// may change something, so SUNIONSTORE and SORT with STORE do, and TTL does not; the original has
-// it the other way round, and loses what SUNIONSTORE has written in other racks. TTL has the
-// stricter one of the two levels, so that it promises no less than there.
+// A request is a write if it may change data. SUNIONSTORE and SORT with STORE are therefore writes,
+// and TTL is a read. Dynomite does the opposite, so its other racks miss SUNIONSTORE's result. TTL
+// uses the stricter of the two levels, so that it guarantees no less than in Dynomite.
 //
 // A read whose replies differ between equal replicas, such as HGETALL or PTTL, keeps its level and
-// gets a comparison that fits it (reply_match.h).
+// gets a suitable comparison (reply_match.h).
 //
+// Threads:   The function is pure.
 // Threads:   constant once made.
 #pragma once
 
 #include <cstdint>
-#include <vector>
 
-#include "protocol/redis_commands/command.h"
 #include "protocol/redis_commands/request.h"
 #include "ring/replication/quorum.h"
 
 namespace kvferry::ring {
 
-/// What the pool is set to, or a client for its connection.
+/// The consistency levels of a pool, or those that a client has set for its connection.
 struct Levels {
   Consistency read = Consistency::DcOne;
   Consistency write = Consistency::DcOne;
   bool fails_over = true;  // Reads at DC_ONE may be answered by another rack.
 
-  /// These, but for what `wanted` sets.
+  /// Returns these levels with the overrides of `wanted`.
   Levels with(const LevelOverride& wanted) const noexcept {
     return {.read = wanted.read.value_or(read),
             .write = wanted.write.value_or(write),
@@ -48,24 +46,7 @@ struct RequestPlan {
   Quorum::Terms terms{};
 };
 
-class RequestPlanner {
- public:
-  RequestPlanner();
-
-  /// `request` is complete.
-  RequestPlan plan(const redis::Request& request, const Levels& levels) const;
-
- private:
-  struct Trait {
-    RequestPlan::Reach reach = RequestPlan::Reach::Owners;
-    bool is_nondeterministic = false;
-    bool takes_stricter_level = false;
-    ReplyMatch match = ReplyMatch::Exact;
-  };
-
-  static Trait trait_of(const redis::Command& command);
-
-  std::vector<Trait> traits_;  // By CommandId.
-};
+/// `request` must be complete.
+RequestPlan plan_request(const redis::Request& request, const Levels& levels);
 
 }  // namespace kvferry::ring

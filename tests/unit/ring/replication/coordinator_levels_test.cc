@@ -59,12 +59,10 @@ class CoordinatorLevelsTest : public ::testing::Test, public RingNodes {
   kvferry::test::LoopRig rig_{kvferry::test::kEpoll};
   call::CallPool calls_{rig_.budget};
   kvferry::test::RecordingSink client_{calls_, *rig_.loop};
-  RequestPlanner planner_;
   ClientLevels clients_;
   std::array<route::FakeRedis, kRacks.size()> stores_;
   std::vector<Failure> failures_ = std::vector<Failure>(kRacks.size(), Failure::None);
-  Coordinator coordinator_{calls_, RingView(make_ring({}, one_node_a_rack()), 0), planner_, *this,
-                           Levels()};
+  Coordinator coordinator_{calls_, RingView(make_ring({}, one_node_a_rack()), 0), *this, Levels()};
 };
 
 TEST_F(CoordinatorLevelsTest, RequestGoesBeforeConnectionBeforeBucketBeforeNode) {

@@ -58,8 +58,8 @@ class FakeNodes final : public RingNodes {
 class CoordinatorTest : public ::testing::Test {
  protected:
   void start(const Levels& levels) {
-    coordinator_ = std::make_unique<Coordinator>(calls_, RingView(make_ring({}, kNodes), kA1),
-                                                 planner_, nodes_, levels);
+    coordinator_ =
+        std::make_unique<Coordinator>(calls_, RingView(make_ring({}, kNodes), kA1), nodes_, levels);
   }
   test::Outcome& send(std::string_view text) {
     route::Asked asked(text);
@@ -82,7 +82,6 @@ class CoordinatorTest : public ::testing::Test {
   test::LoopRig rig_{test::kEpoll};
   call::CallPool calls_{rig_.budget};
   test::RecordingSink client_{calls_, *rig_.loop};
-  RequestPlanner planner_;
   FakeNodes nodes_;
   std::unique_ptr<Coordinator> coordinator_;
 };
@@ -390,7 +389,7 @@ class PartNodes final : public RingNodes {
 
 TEST_F(CoordinatorTest, PassesALargeValueOnWhileItComes) {
   PartNodes nodes;
-  Coordinator coordinator(calls_, RingView(make_ring({}, kNodes), kA1), planner_, nodes, {});
+  Coordinator coordinator(calls_, RingView(make_ring({}, kNodes), kA1), nodes, {});
   const RingRequest asked({"GET", "k"});
   test::Outcome& read = client_.make();
   read.pauses_left = 1;

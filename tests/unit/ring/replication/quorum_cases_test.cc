@@ -200,7 +200,6 @@ void check_reach(const Case& played, const Quorum::Terms& terms, const Ring& rin
 }
 
 TEST(QuorumCases, AreAnsweredAsRecordedInEveryOrderOfReplies) {
-  const RequestPlanner planner;
   std::vector<Case> cases = read_cases();
   ASSERT_GT(cases.size(), 1000U);
   for (Case& played : cases) {
@@ -219,7 +218,7 @@ TEST(QuorumCases, AreAnsweredAsRecordedInEveryOrderOfReplies) {
     std::vector<Replica> replicas;
     view.list_replicas(ring->group_at(ring->last_place()), failures, replicas);
     const RingRequest asked(played.words);
-    const RequestPlan plan = planner.plan(asked.request(), played.levels);
+    const RequestPlan plan = plan_request(asked.request(), played.levels);
     ASSERT_EQ(plan.reach, RequestPlan::Reach::Owners) << played.name;
 
     std::vector<std::uint32_t> order;

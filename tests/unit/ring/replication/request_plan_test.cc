@@ -14,13 +14,11 @@ using Reach = RequestPlan::Reach;
 
 class RequestPlanTest : public ::testing::Test {
  protected:
-  RequestPlan plan(std::string_view text) const {
-    return planner_.plan(RingRequest(read_words(text)).request(),
-                         {.read = Consistency::DcQuorum, .write = Consistency::DcSafeQuorum});
+  static RequestPlan plan(std::string_view text) {
+    return plan_request(RingRequest(read_words(text)).request(),
+                        {.read = Consistency::DcQuorum, .write = Consistency::DcSafeQuorum});
   }
-  Consistency level(std::string_view text) const { return plan(text).terms.level; }
-
-  RequestPlanner planner_;
+  static Consistency level(std::string_view text) { return plan(text).terms.level; }
 };
 
 TEST_F(RequestPlanTest, GoesByWhatARequestMayChange) {

@@ -76,7 +76,6 @@ std::set<std::string> words_of(std::string_view text) {
 
 TEST(RingFanout, ReachesWhomDynomiteReaches) {
   const auto ring = make_ring({}, read_rings().at("twelve"));
-  const RequestPlanner planner;
   const Table table = read_ring_table("fanout.csv");
   std::size_t equal = 0;
   for (const auto& row : table.rows) {
@@ -88,7 +87,7 @@ TEST(RingFanout, ReachesWhomDynomiteReaches) {
     }
     const RingRequest asked(words);
     const redis::Request request = asked.request();
-    const RequestPlan plan = planner.plan(request, {.read = level, .write = level});
+    const RequestPlan plan = plan_request(request, {.read = level, .write = level});
     const std::set<std::string> reached = reach_of(view, plan, request);
     std::set<std::string> recorded = words_of(row[table.column("targets")]);
     if (level == Consistency::DcEachSafeQuorum) {
@@ -113,7 +112,7 @@ TEST(RingFanout, ReachesWhomDynomiteReaches) {
         break;
       case Difference::AtLevel: {
         const RingRequest plain({"GET", words[1]});
-        const RequestPlan of_get = planner.plan(plain.request(), {.read = level, .write = level});
+        const RequestPlan of_get = plan_request(plain.request(), {.read = level, .write = level});
         EXPECT_EQ(reached, reach_of(view, of_get, plain.request())) << where;
         EXPECT_TRUE(std::ranges::includes(reached, recorded)) << where;
         break;
