@@ -415,7 +415,10 @@ void RedisPool::refuse_command(Call& call, const Request& request) const {
 }
 
 void RedisPool::refuse_large(Call& call) const {
-  reject(call, "ERR kvferry: an argument above 64 KiB stands before the keys are known", options());
+  reject(call,
+         "ERR kvferry: cannot route this command: an argument larger than 64 KiB comes before its "
+         "keys",
+         options());
 }
 
 }  // namespace kvferry::pool
