@@ -33,7 +33,7 @@ foreach(name IN LISTS names)
   string(APPEND enumerators ",\n")
 endforeach()
 file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/generated/redis_command_ids.inc" CONTENT "${enumerators}")
-target_include_directories(kvf_redis_commands PUBLIC "${CMAKE_BINARY_DIR}/generated")
+target_include_directories(kvf_flags INTERFACE "${CMAKE_BINARY_DIR}/generated")
 
 if(KVFERRY_TESTS)
   target_link_libraries(redis_commands_test PRIVATE kvf_command_table_maker)
