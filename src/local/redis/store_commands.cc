@@ -17,10 +17,6 @@ namespace kvferry::local {
 
 namespace {
 
-char small(char byte) {
-  return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte | 0x20) : byte;
-}
-
 bool has_good_count(const redis::Command& command, std::span<const std::string_view> args) {
   return redis::has_good_count(command, static_cast<std::uint32_t>(args.size()));
 }
@@ -50,11 +46,6 @@ bool has_good_keys(const redis::Command& command, std::span<const std::string_vi
 }
 
 }  // namespace
-
-bool is_word(std::string_view word, std::string_view lower) noexcept {
-  return std::ranges::equal(word, lower,
-                            [](char byte, char wanted) { return small(byte) == wanted; });
-}
 
 StoreCommands::Handler StoreCommands::handler_of(const redis::Command& command) {
   using C = StoreCommands;

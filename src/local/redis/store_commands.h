@@ -16,6 +16,7 @@
 #include "local/store_command_stats.h"
 #include "protocol/redis_commands/command.h"
 #include "protocol/resp/reply_writer.h"
+#include "protocol/resp/words.h"
 #include "store/store.h"
 
 namespace kvferry::local {
@@ -185,8 +186,7 @@ class StoreCommands {
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 inline constexpr std::string_view kNoIntegerError = "ERR value is not an integer or out of range";
 
-/// Compares `word` with the lower-case text `lower`, ignoring letter case.
-bool is_word(std::string_view word, std::string_view lower) noexcept;
+using resp::is_word;
 
 template <typename Decide>
 bool StoreCommands::edit(Request& request, std::string_view key_bytes, Decide decide) {
