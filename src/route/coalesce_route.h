@@ -1,15 +1,15 @@
-// CoalesceRoute: identical reads that are under way at once become one, whose answer all get.
+// CoalesceRoute merges concurrent identical reads into one backend request, and gives its reply to
+// all of them.
 //
-//   read  --first of its kind--> leader, sent to the child --answer--> the leader and who joined it
-//         --the same line------> joined, waits
-//   write --> no later read joins the reads before it; said once before it is sent and once when it
-//   is
-//             answered (WriteGenerations)
+// The first read is the leader and goes to the child. Later reads with the same request line join
+// it and wait. After a write of the key, no read joins an earlier one; WriteGenerations records a
+// write both before it is sent and when it is answered.
 //
-// A leader that fails fails for all. A reply that tells its client to bring a new value (flag W) is
-// for the leader alone: those who joined it are sent on their own.
-// Source: docs/routelib.md, "route_coalesce". Threads: one worker; reads of different workers do
-// not meet.
+// If the leader fails, all joined reads fail. A reply with flag W, which asks its client to recache
+// the item, goes to the leader alone, and the joined reads are then sent separately.
+//
+// Source:    docs/routelib.md, "route_coalesce".
+// Threads:   It is used on one worker. Reads of different workers are never merged.
 #pragma once
 
 #include <array>
@@ -25,9 +25,9 @@
 
 namespace kvferry::route {
 
-/// So many reads may wait for one leader; the next one is sent, and others can join that.
+/// At most this many reads join one leader. The next one becomes a new leader.
 inline constexpr std::size_t kJoinedReadsMax = 1024;
-/// Flights that are kept for later reads; more are given up when they end.
+/// At most this many finished flights are kept for reuse.
 inline constexpr std::size_t kFreeFlightsMax = 256;
 
 class CoalesceRoute final : public WaitingRoute {
@@ -41,15 +41,15 @@ class CoalesceRoute final : public WaitingRoute {
  private:
   static constexpr std::size_t kBuckets = 1024;
 
-  /// A read that is under way, and who waits for it.
+  /// A leader in flight, and the reads that have joined it.
   struct Flight final : RunNote {
     std::string line;
     std::uint64_t line_hash = 0;
     std::uint64_t generation = 0;
     std::vector<RouteRun*> joined;
-    Flight* next = nullptr;  // In its bucket.
-    bool is_open = false;    // In a bucket: it can be joined.
-    std::size_t place = 0;   // In flights_.
+    Flight* next = nullptr;  // The next flight in its bucket.
+    bool is_open = false;    // It is in a bucket, so reads can join it.
+    std::size_t place = 0;   // Its index in flights_.
   };
 
   void start(RouteRun& run) override;
@@ -67,7 +67,7 @@ class CoalesceRoute final : public WaitingRoute {
 
   WriteGenerations& writes_;
   std::array<Flight*, kBuckets> open_{};
-  std::vector<std::unique_ptr<Flight>> flights_;  // All.
+  std::vector<std::unique_ptr<Flight>> flights_;  // Owns all flights.
   std::vector<Flight*> free_;
 };
 

@@ -1,12 +1,12 @@
-// CommandChoice: which of several words a command of Redis is meant by.
+// CommandChoice matches a Redis command against a list of words from a route's configuration.
 //
-//   "get", "object|freq"   by name; "object" alone means all that begin with it
-//   "@hash"                by category, as ACL CAT names them
+//   "get", "object|freq"   a name; "object" alone matches all its subcommands
+//   "@hash"                a category, as ACL CAT names it
 //
-// The whole name wins, then the beginning of it, then the last category that was added. A
-// transaction counts as a command called "exec" of the categories @transaction and @write.
+// The full name wins, then the container's name, then the category that was added last. A
+// transaction counts as the command "exec" in the categories @transaction and @write.
 //
-// Threads: one worker, or control.
+// Threads: It has no lock, so only one thread may use it at a time.
 #pragma once
 
 #include <cstddef>
@@ -19,24 +19,24 @@
 
 namespace kvferry::route {
 
-/// What a word stands for.
+/// The command or the category that a word names.
 struct CommandWord {
-  const redis::Command* command = nullptr;  // By name; null: by category.
-  std::uint32_t categories = 0;             // Its bit.
+  const redis::Command* command = nullptr;  // Null if the word is not a command.
+  std::uint32_t categories = 0;             // The bit of the category.
 
-  /// False when the table has neither a command nor a category of this name.
+  /// Returns false if the word names neither a command nor a category.
   bool is_known() const noexcept { return command != nullptr || categories != 0; }
 };
 CommandWord read_command_word(std::string_view word) noexcept;
 
-/// The categories of `command`, with what is said above of transactions.
+/// Returns the categories of `command`. EXEC has those of a transaction.
 std::uint32_t categories_of(const redis::Command& command) noexcept;
 
 class CommandChoice {
  public:
-  /// The next word, which is_known().
+  /// Appends a word, for which CommandWord::is_known() must be true.
   void add(std::string_view word) { words_.push_back(read_command_word(word)); }
-  /// The place of the word that `command` is meant by; none: no word means it.
+  /// Returns the index of the word that best matches `command`, if any does.
   std::optional<std::size_t> find(const redis::Command& command) const noexcept;
 
  private:

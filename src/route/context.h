@@ -1,15 +1,15 @@
-// Context: one request on its way through a route: what was sent where, what came back, and what
-// the route waits for.
+// Context tracks the sub-requests that a route or script makes for one request, their replies, and
+// the condition that it waits for. Each child has a handle with these states:
 //
 //   Idle --enqueue()--> Queued --any wait--> Active --last reply part--> Complete
 //
-// A route fills handles (one per child), waits, looks at the replies, and ends. Sub-requests that
-// are still in flight then go on; their replies are dropped when they come, and only when the last
-// has come may the context serve another request (on_settled).
+// A route enqueues requests on handles, waits, inspects the replies and calls end(). Sub-requests
+// that are still in flight continue, and their replies are dropped. The context can be reused only
+// after the last one has arrived (on_settled).
 //
 // Source:    docs/lua.md, "Waiting".
-// Lifetime:  children and the host outlive the context. Replies die with reset().
-// Threads:   one worker.
+// Lifetime:  The children and the host must outlive it. Replies are valid until reset().
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <array>
@@ -31,31 +31,30 @@
 
 namespace kvferry::route {
 
-/// Handles that lie in the context itself, so that with thousands of requests in flight fewer
-/// pieces of memory are to be fetched for each.
+/// This many handles are stored inline, which saves cache misses with thousands of requests in
+/// flight.
 inline constexpr std::uint32_t kHandlesNear = 1;
 
-/// What a wait counts. The numbers are part of the Lua API.
+/// Selects the replies that a wait counts. The numbers are part of the Lua API.
 enum class WaitMode : std::uint8_t { Any = 1, Ok = 2, Good = 3, FastGood = 4 };
 
-/// What a route says to an arrival.
+/// The host's classification of a reply.
 struct Verdict {
   request::ResultClass result_class = request::ResultClass::Any;
-  bool resumes = false;  // The wait is over, whatever it counts.
+  bool resumes = false;  // Ends the wait, whatever its condition.
 };
 
-/// The route that a context serves.
+/// The route or script that uses a context.
 class ContextHost {
  public:
-  /// A reply has come to `handle`; also after the request has ended. May send nothing and wait for
-  /// nothing.
+  /// Classifies the reply on `handle`, even after the request has ended. It must not send or wait.
   virtual Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) = 0;
-  /// What was waited for has come, or its time is over. Not called from within a wait function.
+  /// Reports that the wait is satisfied or has timed out. No wait function calls this itself.
   virtual void on_wait_over(bool has_timed_out) = 0;
-  /// The request has ended and the last of its sub-requests is answered. The context may be reset
-  /// or destroyed by this.
+  /// Reports that the request has ended and its last sub-request is answered. The host may reset or
+  /// destroy the context here.
   virtual void on_settled() = 0;
-  /// A reply is near; see call::ReplySink.
+  /// Announces that a reply is about to arrive; see call::ReplySink.
   virtual void prefetch() const {}
 
  protected:
@@ -71,27 +70,26 @@ class Context final : public call::ReplySink {
   /// No sub-request may be in flight.
   ~Context();
 
-  /// Begins a request on behalf of `client`. What is sent to Redis is sent as if it came from
-  /// `session`.
+  /// Begins a request on behalf of `client`. Redis sub-requests use the settings of `session`.
   void begin(const call::Call& client, const request::RedisSession& session = {});
   const request::RedisSession& session() const { return session_; }
-  /// Marks `handle` to be sent by the next wait. Ignored when it was used before in this request.
-  /// `request` lives until reset().
+  /// Queues `request` on `handle` for the next wait to send, unless this request has already used
+  /// the handle. `request` must live until reset().
   void enqueue(std::uint32_t handle, request::RouteRequest& request);
 
-  // Waits. Each sends what is queued, in the order of the handles. True: it is over already, and
-  // on_wait_over() will not come.
+  // Each wait sends the queued requests in the order of their handles. If it returns true, it is
+  // already over, and on_wait_over() will not be called.
 
-  /// Until `handle` has its reply. A handle that was never sent is no reason to wait.
+  /// Waits for the reply on `handle`. It does not wait for a handle that was never sent.
   bool wait_for(std::uint32_t handle, std::optional<base::Micros> timeout);
-  /// Until `count` replies that `mode` counts have come, or no more can come. done() tells how many
-  /// counted.
+  /// Waits until `count` replies that match `mode` have arrived, or no more can. done() then
+  /// returns how many matched.
   bool wait_until(std::uint32_t count, WaitMode mode, std::optional<base::Micros> timeout);
   void sleep(base::Micros duration);
 
-  /// Gives the wait up; what is in flight stays so.
+  /// Abandons the wait. Sub-requests in flight continue.
   void cancel_wait();
-  /// Makes a handle that is complete idle again, so that it can be sent once more.
+  /// Makes a complete handle idle, so that it can be sent again.
   void reopen(std::uint32_t handle);
 
   bool is_waiting() const { return wait_.kind != Wait::Kind::None; }
@@ -100,14 +98,14 @@ class Context final : public call::ReplySink {
   std::uint32_t handle_count() const { return handle_count_; }
   bool is_used(std::uint32_t handle) const { return at(handle).state != State::Idle; }
   bool is_complete(std::uint32_t handle) const { return at(handle).state == State::Complete; }
-  /// None until it is complete.
+  /// Returns ResultClass::None until the handle is complete.
   request::ResultClass class_of(std::uint32_t handle) const { return at(handle).result_class; }
   request::RouteReply& reply(std::uint32_t handle) { return at(handle).reply; }
-  /// What was enqueued on it; null before.
+  /// Returns the request that was enqueued on `handle`, or null.
   request::RouteRequest* request_of(std::uint32_t handle) { return at(handle).request; }
-  /// First Good in order; else the last Ok; else the last of the rest. None complete: nothing.
+  /// Returns the first Good handle, else the last Ok one, else the last complete one, if any.
   std::optional<std::uint32_t> best_of(std::span<const std::uint32_t> handles) const;
-  /// The worst class, the last one among equals.
+  /// Returns the handle with the worst class, and the last one among equals.
   std::optional<std::uint32_t> worst_of(std::span<const std::uint32_t> handles) const;
 
   /// Returns the failure to report for the whole request when its answer has `cause`, which may be
@@ -119,9 +117,9 @@ class Context final : public call::ReplySink {
     return cause;
   }
 
-  /// The request is answered. on_settled() follows, unless this returns true: nothing is in flight.
+  /// Ends the request. Returns true if nothing is in flight; otherwise on_settled() follows.
   bool end();
-  /// After the end: all handles are idle again.
+  /// Makes all handles idle. The request must have ended and settled.
   void reset();
   std::uint32_t inflight() const { return inflight_; }
   /// Keeps the sub-requests of the current request away from the replicas of Redis pools.
@@ -140,8 +138,8 @@ class Context final : public call::ReplySink {
     base::SteadyTime sent_at{};
     Protocols protocols = Protocols::Memcache;  // Those that the target serves.
     State state = State::Idle;
-    bool is_waited = false;  // Counted by a wait, or looked at by one.
-    bool is_redis = false;   // Its request and its reply are of Redis.
+    bool is_waited = false;  // A wait has already examined its reply.
+    bool is_redis = false;   // Its request and its reply are in RESP.
     request::ResultClass result_class = request::ResultClass::None;
     request::RouteReply reply;
   };
@@ -149,8 +147,8 @@ class Context final : public call::ReplySink {
     enum class Kind : std::uint8_t { None, Handle, Count, Sleep };
     Kind kind = Kind::None;
     WaitMode mode = WaitMode::Any;
-    bool is_for_all = false;  // It lasts until all that it has sent is answered.
-    bool is_resumed = false;  // An arrival's verdict said so.
+    bool is_for_all = false;  // It lasts until all its sub-requests are answered.
+    bool is_resumed = false;  // A Verdict has ended it.
     std::uint32_t handle = 0;
     std::uint32_t count = 0;
     std::uint32_t done = 0;
@@ -170,7 +168,7 @@ class Context final : public call::ReplySink {
   void send_other(std::uint32_t index);
   call::Call& make_call(std::uint32_t index);
   void complete(std::uint32_t index);
-  /// Counts the reply of `handle`; whether the wait is over with it.
+  /// Counts the reply of `handle`, and returns true if that ends the wait.
   bool judge(Handle& handle, bool resumes);
   bool is_wait_over() const;
   void arm(std::optional<base::Micros> timeout);
@@ -178,22 +176,22 @@ class Context final : public call::ReplySink {
   void on_timer();
   void on_next_turn();
 
-  // In the order of their use, and the handle that most routes have to themselves first: whoever
-  // has thousands of contexts fetches them anew for each reply.
+  // The members are in order of use, starting with the only handle that most routes need. With
+  // thousands of contexts, each reply has to load them into the CPU cache again.
   std::array<Handle, kHandlesNear> near_;
   net::Loop& loop_;
   call::CallPool& calls_;
   ContextHost& host_;
   Wait wait_;
-  call::Origin origin_;  // That of the request that is being served.
+  call::Origin origin_;  // The origin of the current request.
   std::uint64_t serial_ =
-      0;  // Which request this is: a reply's handling may end it and begin the next.
+      0;  // Identifies the request, as handling a reply may end it and begin the next.
   request::RedisSession session_;
   std::uint32_t handle_count_;
   std::uint32_t used_ = 0;  // Handles that are not idle.
   std::uint32_t queued_ = 0;
   std::uint32_t inflight_ = 0;
-  bool is_sending_ = false;  // Replies that come meanwhile are judged by the wait that sends.
+  bool is_sending_ = false;  // The wait that is sending examines replies that arrive meanwhile.
   bool has_ended_ = false;
   bool reopened_may_have_run_ = false;  // A sub-request that reopen() has dropped may have run.
   net::Timer timer_;

@@ -1,6 +1,7 @@
-// Routes that turn to other children when one gives no good answer.
+// These routes try other children when one returns an error or, optionally, a miss.
 //
-// Source: docs/routelib.md, "route_failover" and "route_zfailover". Threads: one worker.
+// Source:    docs/routelib.md, "route_failover" and "route_zfailover".
+// Threads:   They are used on one worker.
 #pragma once
 
 #include <cstdint>
@@ -12,21 +13,21 @@
 namespace kvferry::route {
 
 struct FailoverOptions {
-  /// Misses of reads are no reason to stop, only hits are.
+  /// A read also fails over after a miss.
   bool goes_on_after_miss = false;
-  /// Most children that one request is sent to; 0: all.
+  /// One request is sent to at most this many children. 0 means all.
   std::uint32_t tries_max = 0;
-  /// A new order for each request, of the children from `fixed_children` on.
+  /// Each request shuffles the children after the first `fixed_children`.
   bool shuffles = false;
   std::uint32_t fixed_children = 0;
-  /// How long one child is waited for.
+  /// The timeout for each child.
   std::optional<base::Micros> wait{};
   std::uint64_t seed = 1;
   FinalErrors final_errors = FinalErrors::Ignore;
 };
 
-/// Tries its children one after the other, until one gives a good answer. Without any: the last
-/// miss, else the last answer. Counts each try after a request's first.
+/// Tries its children in turn until one gives a good reply. If none does, it returns the last miss,
+/// or else the last reply. It counts each try after a request's first.
 class FailoverRoute final : public WaitingRoute {
  public:
   FailoverRoute(const RouteSetup& setup, const FailoverOptions& options);
@@ -47,8 +48,8 @@ class FailoverRoute final : public WaitingRoute {
   std::uint64_t random_state_;
 };
 
-/// Asks its first child, the one nearby; unless that gives a good answer, all others at once, and
-/// answers with the first hit, else with the best. Counts requests that were sent to the others.
+/// Asks its first child, which is in the local zone. Without a good reply it asks all others at
+/// once, and returns the first hit, or else the best reply. It counts the requests that fail over.
 class ZoneFailoverRoute final : public WaitingRoute {
  public:
   ZoneFailoverRoute(const RouteSetup& setup, bool goes_on_after_miss,

@@ -1,12 +1,12 @@
-// Final errors: errors that say nothing against the child that returned them, so that another
-// child's answer must not replace them.
+// A final error does not indicate a fault of the child that returned it, so another child's reply
+// must not replace it. There are two kinds:
 //
 // - The request is at fault, as with `incr` on a text or WRONGTYPE. A single server would return
 //   this error, while another child might run the write on a key that it does not hold.
 // - A limit of kvferry refused the request. The child is healthy and holds the key, so another
 //   child's miss would be false, and a write there would leave a stale value behind.
 //
-// Threads: one worker.
+// Threads: These functions run on the route's worker.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ namespace kvferry::route {
 /// latter, as memcached's route library does.
 enum class FinalErrors : std::uint8_t { Ignore, Return };
 
-/// `reply` is complete.
+/// `reply` must be complete.
 bool is_final_error(const request::RouteReply& reply);
 
 /// Returns the first child of `context` whose final error `policy` returns to the client.

@@ -1,16 +1,17 @@
-// NativeRoute: a routing policy that runs without any script: one object serves any number of
-// requests at once.
+// NativeRoute is the base of routing policies that run without a script. One object serves any
+// number of concurrent requests.
 //
-// A route is sent client requests as they came, or sub-requests of another route, which are blanked
-// already. What a backend or the store gets is always blanked (RouteRequest::wire), so that it
-// answers; whether the client sees the answer is decided by call.quiet, which the route sets.
+// A route receives client requests unchanged, or sub-requests of another route, which are already
+// blanked: their noreply or q flag is removed. A backend or the store always gets the blanked form
+// (RouteRequest::wire), so it always replies. The route sets call.quiet, which decides whether the
+// client sees that reply.
 //
 // Redis commands and transactions arrive at serve(). Their replies are never hidden.
 //
 // Source:    docs/routelib.md.
-// Lifetime:  children and the host outlive the route; it may be destroyed when nothing of it is
-//            under way, as RouteHost::hold() and let_go() tell.
-// Threads:   one worker.
+// Lifetime:  The children and the host must outlive it. It may be destroyed only when every
+//            RouteHost::hold() has had its let_go().
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <cstdint>
@@ -28,20 +29,20 @@
 
 namespace kvferry::route {
 
-/// Whom a route tells what happens in it.
+/// The owner of a route, which receives its events and accounts for its memory.
 class RouteHost {
  public:
-  /// A reply of somebody whose answers are to be logged (call::ReplyLogging) has come.
+  /// Reports a reply from a target whose replies are logged (call::ReplyLogging).
   virtual void on_logged_reply(const request::RouteReply& reply,
                                const request::RouteRequest& request, int client_fd) = 0;
   virtual void count(RouteEvent event) = 0;
-  /// A request that is answered still has sub-requests in flight; and none any more.
+  /// These bracket the time in which an answered request still has sub-requests in flight.
   virtual void on_lingering() = 0;
   virtual void on_lingered() = 0;
-  /// So many bytes more of values and replies are kept; and so many are not any more.
+  /// These report that the route holds `bytes` more, or fewer, of values and replies.
   virtual void on_kept(std::size_t bytes) = 0;
   virtual void on_dropped(std::size_t bytes) = 0;
-  /// The route must live; and as far as this request goes, it need not any more.
+  /// These bracket the time in which a request needs the route to stay alive.
   virtual void hold() = 0;
   virtual void let_go() = 0;
 
@@ -57,7 +58,7 @@ struct RouteSetup {
 };
 
 inline constexpr std::string_view kBackendFailureLine = "SERVER_ERROR backend failure\r\n";
-/// The same for clients of Redis.
+/// The counterpart of kBackendFailureLine for Redis clients.
 inline constexpr std::string_view kNoAnswerLine =
     "-TIMEOUT kvferry: no answer in the time of this route; the command may have run\r\n";
 
@@ -68,13 +69,13 @@ class NativeRoute : public RoutingTarget {
   /// By default a transaction must fit the first child.
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
-  /// The child that a request for `key` is handed to without anything else being done; null when
-  /// there is more to do, or no child.
+  /// Returns the child that gets a request for `key` unchanged. Returns null if the route has more
+  /// to do, or has no such child.
   virtual const RouteChild* select(memcache::Command /*command*/, std::string_view /*key*/) const {
     return nullptr;
   }
-  /// The same for clients of Redis: a child, or `self`, which is this route, when there is more to
-  /// do; null when no child is for it.
+  /// Like select(), for a Redis command. Returns `self`, which stands for this route, if the route
+  /// has more to do, and null if no child matches.
   virtual const RouteChild* pick(const redis::Command& /*command*/, std::string_view /*key*/,
                                  const RouteChild& self) const {
     return &self;
@@ -93,15 +94,15 @@ class NativeRoute : public RoutingTarget {
   RouteHost& host() const { return setup_.host; }
   const std::vector<RouteChild>& children() const { return setup_.children; }
 
-  /// A request goes to a child that is no route: its value is kept until there is an answer.
+  /// Keeps the value of a request until it is answered, for a child that is not a route.
   void keep_value(call::Call& call, const memcache::Request& request) const;
-  /// Hands the call itself on to `child`, which answers it.
+  /// Forwards the call itself to `child`, which answers it.
   void pass(call::Call& call, const memcache::Request& request, const RouteChild& child);
   static void pass(call::Call& call, const request::RedisAsk& ask, const RouteChild& child);
   /// Answers as if no item existed.
   static void answer_null(call::Call& call, const memcache::Request& request);
   static void answer_null(call::Call& call, const request::RedisAsk& ask);
-  /// Answers with a line of the route's own.
+  /// Answers with `line`.
   static void answer_line(call::Call& call, const memcache::Request& request, std::string_view line,
                           memcache::ReplyCode code);
   /// Fails a request that this route cannot serve. `line` is a SERVER_ERROR line.

@@ -1,16 +1,17 @@
-// NearCopies: copies of backends' items in a store of their own (NearStores), for one near cache.
+// NearCopies stores the entries of one memcached or Redis near cache, in a store from NearStores.
 //
-//   Absent --look_up()--> Reserved --fill()--> Copy --its time is over--> Reserved (in its place)
+//   Absent --look_up()--> Reserved --fill()--> Cached --expires--> Reserved
 //      ^                      |                  |
 //      +------ forget() ------+------------------+
 //
-// A look-up that finds nothing fresh gives a token; only the fill with that token keeps a value.
-// forget() makes all tokens of the key worthless. So a reply that was on its way when the key was
-// written is not kept, whichever worker the write went through: the store decides, under its lock.
+// A lookup that finds no fresh entry returns a token, and only a fill with that token stores a
+// value. forget() invalidates all tokens of the key. So a reply that was in flight during a write
+// is not cached, whichever worker made the write, because the store decides under its lock.
 //
-// Units:    a copy is fresh until `ttl` after the instant at which its read was sent.
-// Lifetime: Found::value dies with the next look_up().
-// Threads:  one worker; the copies are those of all workers.
+// An entry is fresh for `ttl` from the moment at which its read was sent.
+//
+// Lifetime: The value in a Found is valid until the next look_up().
+// Threads:  Each worker has its own object, and all of them share the entries.
 #pragma once
 
 #include <cstddef>
@@ -29,17 +30,17 @@
 
 namespace kvferry::route {
 
-/// A reply that takes longer than this is not kept.
+/// A reply that takes longer than this is not cached.
 inline constexpr std::uint32_t kReservationSeconds = 10;
-/// Buffers that have grown beyond this are given back after use.
+/// Buffers that have grown beyond this are freed after use.
 inline constexpr std::size_t kNearBufferBytesKept = std::size_t{64} * 1024;
 
 struct NearOptions {
-  base::Millis ttl{0};              // How old what is served may be.
-  std::size_t value_bytes_max = 0;  // Larger values are not kept.
+  base::Millis ttl{0};              // The maximum age of a served entry.
+  std::size_t value_bytes_max = 0;  // Larger values are not cached.
 };
 
-/// What is known of an item. Some reads leave out client flags or CAS unique.
+/// A cached item. Some reads do not return the client flags or the CAS value.
 struct NearItem {
   std::string_view value;
   std::optional<std::uint32_t> client_flags{};
@@ -49,33 +50,33 @@ struct NearItem {
 class NearCopies {
  public:
   using Token = std::uint64_t;
-  /// Fills nothing.
+  /// A fill with this token stores nothing.
   static constexpr Token kNoToken = 0;
 
   struct Found {
-    std::optional<NearItem> item{};  // None: nothing fresh.
+    std::optional<NearItem> item{};  // Empty if there is no fresh entry.
     Token token = kNoToken;
-    bool is_on_flash = false;  // There is a copy, which is being read; see NearFlash::wait().
+    bool is_on_flash = false;  // The entry is being read from flash; see NearFlash::wait().
   };
 
-  /// `clock` says what time it is for stores, and outlives this.
+  /// `clock` provides the store's time, and must outlive this object.
   NearCopies(local::NearStore store, const local::StoreTarget& clock, const NearOptions& options);
 
-  /// Whether items of `key` can be kept. Scripts make requests with any key.
+  /// Returns whether `key` can be cached. Scripts can make requests with any key.
   static bool can_keep(std::string_view key) noexcept {
     return !key.empty() && key.size() <= store::kKeyBytesMax;
   }
   std::size_t value_bytes_max() const noexcept { return options_.value_bytes_max; }
 
-  /// A copy that is fresh at `now`; reserves the place when there is none at all.
+  /// Returns the entry if it is fresh at `now`. If there is no entry, this reserves the key.
   Found look_up(std::string_view key, base::SteadyTime now);
-  /// Keeps `item`, which was read at `read_at`, unless the key was forgotten or filled meanwhile.
+  /// Stores `item`, which was read at `read_at`, unless the key was forgotten or filled meanwhile.
   void fill(std::string_view key, Token token, const NearItem& item, base::SteadyTime read_at);
-  /// There was nothing to keep: frees the place.
+  /// Releases a reservation whose read returned nothing to cache.
   void give_up(std::string_view key, Token token);
-  /// The item changes: there is no copy now, and none comes of what was read before.
+  /// Removes the entry of `key`, and keeps earlier reads from filling it.
   void forget(std::string_view key);
-  /// The same for all keys.
+  /// Does the same for all keys.
   void forget_all() { store_->flush(base::kNever, clock_.now()); }
   /// Returns null without a flash tier.
   NearFlash* flash() noexcept { return flash_.get(); }

@@ -1,13 +1,15 @@
-// NearRoute: keeps what its child has answered to reads for a short time, and answers the next
-// reads of the key itself.
+// NearRoute is the near cache for memcached clients. It keeps its child's replies to reads for a
+// short time, and answers later reads of the key itself.
 //
-// Nothing that is served is older than the time to live, counted from when its read was sent. A
-// write, delete or touch that goes through the route drops the copy before it is sent and again
-// when it is answered; what a racing read brings is not kept (NearCopies).
+// No served item is older than the TTL, counted from when its read was sent. A write, delete or
+// touch through the route removes the entry before it is sent and again when it is answered. The
+// reply to a concurrent read is not cached (NearCopies).
 //
-// Served from copies: get, gets (when the copy has the backend's CAS unique), and mg with no flags
-// but v, f, s, c, k, O, q. Other flags of mg are for the backend to answer.
-// Source: docs/routelib.md, "route_nearcache". Threads: one worker.
+// The cache answers get, gets (if the entry has the backend's CAS value), and mg with only the
+// flags v, f, s, c, k, O and q. An mg with other flags goes to the backend.
+//
+// Source:    docs/routelib.md, "route_nearcache".
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <string>
@@ -20,7 +22,7 @@ namespace kvferry::route {
 
 class NearRoute final : public WaitingRoute {
  public:
-  /// `store` is where it keeps copies. `clock` outlives the route.
+  /// `store` holds the entries. `clock` must outlive the route.
   NearRoute(const RouteSetup& setup, local::NearStore store, const local::StoreTarget& clock,
             const NearOptions& options)
       : WaitingRoute(setup), copies_(std::move(store), clock, options) {}

@@ -1,7 +1,8 @@
-// Routes that decide at once and then have nothing more to do: they hand the call itself on, or
+// These routes decide at once and keep no state for a request: they forward the call itself or
 // answer it.
 //
-// Source: docs/routelib.md. Threads: one worker.
+// Source:    docs/routelib.md.
+// Threads:   They are used on one worker.
 #pragma once
 
 #include <charconv>
@@ -33,7 +34,7 @@ class DirectRoute final : public NativeRoute {
   void serve(call::Call& call, const request::RedisAsk& ask) override;
 };
 
-/// Answers as if no item existed; has no children.
+/// Answers as if no item existed. It has no children.
 class NullRoute final : public NativeRoute {
  public:
   using NativeRoute::NativeRoute;
@@ -44,7 +45,7 @@ class NullRoute final : public NativeRoute {
   void serve(call::Call& call, const request::RedisAsk& ask) override;
 };
 
-/// Forwards each request to one of its children, drawn by lot.
+/// Forwards each request to a randomly chosen child.
 class RandomRoute final : public NativeRoute {
  public:
   RandomRoute(const RouteSetup& setup, std::uint64_t seed)
@@ -59,12 +60,12 @@ class RandomRoute final : public NativeRoute {
   std::uint64_t state_;
 };
 
-/// Forwards as many requests as a bucket of tokens allows; the others are answered as if no item
-/// existed (clients of Redis get an error), and counted. Inverted: those above the limit are
-/// forwarded.
+/// Forwards as many requests as a token bucket allows. It counts the others, and answers them as if
+/// no item existed, or with an error for Redis clients. With `fails_until_limit` it forwards only
+/// the requests above the limit.
 class RateLimitRoute final : public NativeRoute {
  public:
-  /// The bucket is this worker's own, or one for all workers.
+  /// The bucket belongs to this worker, or is shared by all workers.
   using Bucket = std::variant<TokenBucket, std::shared_ptr<SharedTokenBucket>>;
 
   RateLimitRoute(const RouteSetup& setup, Bucket bucket, bool fails_until_limit)
@@ -75,18 +76,18 @@ class RateLimitRoute final : public NativeRoute {
  private:
   void serve(call::Call& call, const request::RedisAsk& ask) override;
   bool take_token();
-  /// Whether the limit lets a request pass; counts those that it does not.
+  /// Returns whether a request may pass, and counts it if not.
   bool lets_pass();
 
   Bucket bucket_;
   bool fails_until_limit_;
 };
 
-/// Gives everything that is stored through it the same time to live: flag T of ms, the exptime of
-/// set, add and cas. Other commands are refused, and so are clients of Redis.
+/// Overrides the TTL of every stored item: flag T of ms, and the exptime of set, add and cas. It
+/// refuses other commands, and all Redis commands.
 class TtlRoute final : public NativeRoute {
  public:
-  /// `ttl` as a client would write it.
+  /// `ttl` is in the form that a client would send.
   TtlRoute(const RouteSetup& setup, std::string ttl)
       : NativeRoute(setup), ttl_(std::move(ttl)), flag_("T" + ttl_) {}
   using RoutingTarget::send;

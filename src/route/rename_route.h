@@ -1,8 +1,8 @@
-// RenameRoute: gives keys another beginning before they go on, for clients of Redis.
+// RenameRoute replaces a prefix in the keys of Redis commands before it forwards them.
 //
-// Replies are passed on as they come: names of keys in them (XREAD, LMPOP, KEYS) are those of the
-// server.
-// Threads:  one worker.
+// Replies are not changed, so key names in them (XREAD, LMPOP, KEYS) are those of the backend.
+//
+// Threads:  It is used on one worker.
 #pragma once
 
 #include <memory>
@@ -14,7 +14,7 @@
 
 namespace kvferry::route {
 
-/// Keys that begin with `from` begin with `to` then.
+/// The prefix `from` is replaced with `to`.
 struct Renaming {
   std::string from;
   std::string to;
@@ -22,12 +22,12 @@ struct Renaming {
 
 class RenameRoute final : public NativeRoute {
  public:
-  /// For its only child; other keys stay as they are.
+  /// The route has one child. Keys without the prefix `from` are not changed.
   RenameRoute(const RouteSetup& setup, std::string from, std::string to);
   ~RenameRoute() override;
 
   using RoutingTarget::send;
-  /// Clients of memcached get an error: replies to them show the key.
+  /// Refuses memcached requests, because their replies contain the key.
   void send(call::Call& call, const memcache::Request& request) override;
 
  private:
@@ -39,7 +39,7 @@ class RenameRoute final : public NativeRoute {
 
   const Renaming renaming_;
   std::unique_ptr<Child> child_;
-  /// For the next request; null while one is being sent, whose answer may begin another.
+  /// A reusable buffer. It is null while a request is sent, as its reply may start another one.
   std::unique_ptr<request::RouteCommand> spare_ = std::make_unique<request::RouteCommand>();
 };
 

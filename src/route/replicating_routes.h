@@ -1,6 +1,7 @@
-// Routes that send each request to all of their children.
+// These routes send a request to all of their children.
 //
-// Source: docs/routelib.md. Threads: one worker.
+// Source:    docs/routelib.md.
+// Threads:   They are used on one worker.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +30,8 @@ class ReplicatingRoute : public WaitingRoute {
   Replication replication_;
 };
 
-/// Answers with the first answer that is no error (or, with `wants_hit`, the first hit), else with
-/// the best of all.
+/// Returns the first reply that is not an error, or the first hit if `wants_hit` is set. Without
+/// one, it returns the best of all replies.
 class AllFastestRoute final : public ReplicatingRoute {
  public:
   AllFastestRoute(const RouteSetup& setup, bool wants_hit, std::optional<base::Micros> wait,
@@ -49,8 +50,7 @@ class AllFastestRoute final : public ReplicatingRoute {
   std::optional<base::Micros> wait_;
 };
 
-/// Waits for all; answers with the first error in the order of the children, else with the last
-/// child's answer.
+/// Waits for all children. Returns the first error in their order, or else the last child's reply.
 class AllSyncRoute final : public ReplicatingRoute {
  public:
   explicit AllSyncRoute(const RouteSetup& setup) : ReplicatingRoute(setup, {.is_awaited = true}) {}
@@ -60,7 +60,7 @@ class AllSyncRoute final : public ReplicatingRoute {
   void on_wait_over(RouteRun& run) override;
 };
 
-/// Waits for none, and answers as if no item existed.
+/// Waits for no child, and answers as if no item existed.
 class AllAsyncRoute final : public ReplicatingRoute {
  public:
   explicit AllAsyncRoute(const RouteSetup& setup) : ReplicatingRoute(setup, {}) {}
@@ -70,14 +70,14 @@ class AllAsyncRoute final : public ReplicatingRoute {
   void on_wait_over(RouteRun& run) override;
 };
 
-/// Which requests the other children of a split get.
+/// Selects the requests that a SplitRoute mirrors.
 struct SplitOptions {
-  std::uint32_t percent = 100;  // Of keys; those of one key all go the same way.
-  bool writes_only = false;     // What may change an item, and transactions.
+  std::uint32_t percent = 100;  // The share of keys; all requests for one key are treated alike.
+  bool writes_only = false;     // Only transactions and commands that may change an item.
 };
 
-/// Waits for its first child and answers with what that says; the others get copies. With that
-/// child only it is a direct route that looks at the answers.
+/// Returns the reply of its first child, and mirrors the request to the others. With one child it
+/// is a direct route that sees the replies.
 class SplitRoute final : public ReplicatingRoute {
  public:
   explicit SplitRoute(const RouteSetup& setup, const SplitOptions& options = {})

@@ -1,4 +1,4 @@
-// RouteChild: a target that a route sends requests to, and what the route must know about it.
+// RouteChild is a target to which a route sends requests, with what the route must know about it.
 #pragma once
 
 #include <cstdint>

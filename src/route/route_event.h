@@ -1,4 +1,4 @@
-// What routes count.
+// RouteEvent names the events that routes count.
 #pragma once
 
 #include <cstddef>
@@ -7,11 +7,11 @@
 namespace kvferry::route {
 
 enum class RouteEvent : std::uint8_t {
-  Repeat,   // A further try of a failover.
-  Refused,  // A request above a limit.
-  Hit,      // A read that a near cache has answered.
-  Miss,     // One that it has not.
-  Joined,   // A read that got the answer of another one.
+  Repeat,   // A failover tried another child.
+  Refused,  // A rate limit refused a request.
+  Hit,      // A near cache answered a read.
+  Miss,     // A near cache forwarded a read.
+  Joined,   // A read shared the reply of a concurrent one.
 };
 inline constexpr std::size_t kRouteEvents = 5;
 

@@ -1,7 +1,7 @@
-// RouteSpec: a tree of native routes as a value: what a configuration says, before anything runs.
+// RouteSpec describes a tree of native routes as a plain value, as it is read from a configuration.
 //
 // Source:  docs/configuration.md, "Routes". The kinds are those of docs/routelib.md.
-// Threads: plain values.
+// Threads: These are plain values.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@
 namespace kvferry::route {
 
 enum class RouteKind : std::uint8_t {
-  Pool,  // No route: the pool of this name.
+  Pool,  // A leaf: the pool that `text` names.
   Direct,
   Failover,
   ZoneFailover,
@@ -40,49 +40,49 @@ enum class RouteKind : std::uint8_t {
   Bridge,
 };
 
-/// A near cache keeps values up to this unless told otherwise.
+/// The default size limit of a value in a near cache.
 inline constexpr std::size_t kNearValueBytesDefault = std::size_t{64} * 1024;
-/// All copies of a near cache take this much memory at most, unless told otherwise.
+/// The default memory limit of a near cache.
 inline constexpr std::uint64_t kNearMemoryBytesDefault = std::uint64_t{64} << 20;
 
 struct RouteSpec {
   RouteKind kind = RouteKind::Pool;
-  /// Pool: its name. Ttl: the time to live as a client would write it. Error: the line, without its
-  /// end. Rename: how keys begin then.
+  /// Pool: its name. Ttl: the TTL as a client would send it. Error: the message, without a line
+  /// end. Rename: the new prefix.
   std::string text;
   std::vector<RouteSpec> children;
-  std::vector<std::string> zones;  // Names of the children; empty when they have none.
+  std::vector<std::string> zones;  // The names of the children, if they have any.
 
-  /// Prefixes: how the keys of each child begin; there is one child more, for all other keys, or
-  /// not. Rename: how keys begin before, alone.
+  /// Prefixes: the key prefix of each child. An optional extra child gets all other keys. Rename:
+  /// one element, the old prefix.
   std::vector<std::string> prefixes;
-  /// Commands: of each child; there is one child more, for all other commands, or not.
+  /// Commands: the command of each child. An optional extra child gets all other commands.
   std::vector<memcache::Command> commands;
-  /// The same of clients of Redis: words of CommandChoice.
+  /// Like `commands`, for Redis clients. These are words for CommandChoice.
   std::vector<std::string> redis_commands;
 
-  std::uint32_t percent = 100;  // Split: of keys that the second child gets too.
-  bool writes_only = false;     // Split: the second child gets nothing else.
-  /// Failover, ZoneFailover, AllFastest: misses of reads are no reason to stop.
+  std::uint32_t percent = 100;  // Split: the share of keys that is mirrored.
+  bool writes_only = false;     // Split: only writes are mirrored.
+  /// Failover, ZoneFailover, AllFastest: a miss does not end a read.
   bool goes_on_after_miss = false;
   bool shuffles = false;             // Failover.
-  std::uint32_t fixed_children = 0;  // Failover: the first ones that are not shuffled.
-  std::uint32_t tries_max = 0;       // Failover; 0: as many as there are children.
-  std::optional<base::Micros> wait;  // Failover: for each child. AllFastest: for all.
+  std::uint32_t fixed_children = 0;  // Failover: the leading children that are not shuffled.
+  std::uint32_t tries_max = 0;       // Failover: 0 means all children.
+  std::optional<base::Micros> wait;  // Timeout. Failover: for each child. AllFastest: for all.
   TokenBucketOptions bucket;         // RateLimit.
-  bool is_bucket_shared = false;     // RateLimit: one for all workers.
+  bool is_bucket_shared = false;     // RateLimit: all workers share the bucket.
   bool fails_until_limit = false;    // RateLimit.
-  base::Millis near_ttl{0};          // NearCache: how old what it serves may be.
+  base::Millis near_ttl{0};          // NearCache: the maximum age of a served entry.
   std::size_t near_value_bytes_max = kNearValueBytesDefault;  // NearCache.
-  std::uint64_t near_memory_bytes = kNearMemoryBytesDefault;  // NearCache: of all its copies.
+  std::uint64_t near_memory_bytes = kNearMemoryBytesDefault;  // NearCache: for all its entries.
   bool is_near_tracked = false;  // NearCache: the servers report changed keys.
   bool keeps_flags = false;      // Bridge.
-  std::string counter;           // What it counts is found under this name; empty: nowhere.
+  std::string counter;           // The name for its counters, or empty for none.
 
   friend bool operator==(const RouteSpec&, const RouteSpec&) = default;
 };
 
-/// The name under which `event` of `spec` is counted; empty: it is not.
+/// Returns the name of the counter for `event` of `spec`, or an empty string if it has none.
 std::string counter_name(const RouteSpec& spec, RouteEvent event);
 
 /// The languages in which routes are written. Lua has `route_` before the name of each kind.
@@ -99,7 +99,7 @@ constexpr std::string_view route_warning(RouteKind kind, std::size_t child_count
   return {};
 }
 
-/// `visit(spec)` for it and everything below.
+/// Calls `visit` for `spec` and then for every route below it, depth first.
 template <typename Visit>
 void for_each_route(const RouteSpec& spec, const Visit& visit) {
   visit(spec);

@@ -1,13 +1,14 @@
-// RouteTree: the native routes of one RouteSpec, made; what a listener with routes sends to.
+// RouteTree builds and owns the native routes of one RouteSpec. It is the target of a listener with
+// routes.
 //
 //   listener -> RouteTree -> PrefixRoute -> FailoverRoute -> pools, the store
 //
-// A get with several keys goes out as it is when one pool is to have all of them; else each key is
-// a request of its own (SplitGet). What clients of Redis ask goes where its keys lead
-// (RedisDivider). A tree serves one of the two protocols.
+// A multi-key get is forwarded whole if all its keys go to one pool, and is otherwise split by key
+// (SplitGet). Redis commands are divided by the routes of their keys (RedisDivider). A tree serves
+// only one of the two protocols.
 //
-// Lifetime:  pools, counters, buckets and the budget outlive it. It may be destroyed when it is
-// idle. Threads:   one worker.
+// Lifetime:  The pools, counters, buckets and the budget must outlive it.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <cstddef>
@@ -35,12 +36,11 @@
 
 namespace kvferry::route {
 
-/// The budget of the process, a word that all workers share, hears of what a tree keeps in steps of
-/// this.
+/// A tree charges the memory budget in steps of this size, because all workers share that counter.
 inline constexpr std::size_t kChargeStepBytes = std::size_t{64} << 10;
 
-/// Buckets for the routes of `spec` that share one over all workers, in the order in which
-/// for_each_route() comes to them.
+/// Returns the buckets for the routes of `spec` that share theirs between workers, in the order of
+/// for_each_route().
 std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::SteadyTime now);
 
 class RouteTree final : public RoutingTarget,
@@ -49,28 +49,28 @@ class RouteTree final : public RoutingTarget,
                         private fanout::RedisWays {
  public:
   using RoutingTarget::send;
-  /// Used while the tree is made only.
+  /// Only the constructor reads this.
   struct Setup {
     net::Loop& loop;
     call::CallPool& calls;
-    base::MemoryBudget& budget;  // Is charged for what requests under way keep.
-    /// The pool of a name that the spec has.
+    base::MemoryBudget& budget;  // It is charged for the requests in flight.
+    /// Returns the pool for a name in the spec.
     std::function<call::Target&(std::string_view name)> pool;
     bool is_redis = false;  // The clients of the tree speak Redis, not memcached.
-    /// Where a name is counted; null: nowhere.
+    /// Returns the counter for a name, or null if it is not counted.
     std::function<base::Counter*(std::string_view name)> counter;
-    std::span<const SharedBucket> buckets;  // Of make_shared_buckets().
-    /// Of each near cache of the spec, in the order in which for_each_route() comes to them.
+    std::span<const SharedBucket> buckets;  // The result of make_shared_buckets().
+    /// One space for each near cache of the spec, in the order of for_each_route().
     std::span<const local::NearSpace> near_spaces{};
-    /// For near caches: where they keep copies, and the clock of those. Both outlive the tree.
+    /// The stores of near caches, and their clock. Both must outlive the tree.
     local::NearStores* near_stores = nullptr;
     const local::StoreTarget* clock = nullptr;
     WriteGenerations* writes = nullptr;  // For coalescing routes. Outlives the tree.
-    std::uint64_t seed = 1;              // Of what is drawn by lot.
+    std::uint64_t seed = 1;              // Seeds random choices.
   };
 
   RouteTree(const Setup& setup, const RouteSpec& spec);
-  /// It is idle.
+  /// Requires is_idle().
   ~RouteTree() override;
 
   void send(call::Call& call, const memcache::Request& request) override;
@@ -79,7 +79,7 @@ class RouteTree final : public RoutingTarget,
     return divider_.join(request, place);
   }
   std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
-  /// No request is under way in it, and no sub-request of an answered one.
+  /// Returns true if no request or sub-request is in flight.
   bool is_idle() const { return held_ == 0; }
 
  private:
@@ -87,7 +87,7 @@ class RouteTree final : public RoutingTarget,
   class Builder;
   class KeyTarget;
 
-  // call::ReplySink, of requests with noreply.
+  // call::ReplySink, for requests with noreply.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void on_blocked(call::Call& call) override;
 
@@ -111,12 +111,12 @@ class RouteTree final : public RoutingTarget,
   std::vector<std::unique_ptr<NativeRoute>> routes_;
   RouteChild root_;
   std::unique_ptr<RouteSources> sources_;  // Null unless the clients speak Redis.
-  std::vector<std::string> prefixes_;      // Of the root, and "" for all other keys.
+  std::vector<std::string> prefixes_;      // The root's prefixes, and "" for all other keys.
   fanout::RedisDivider divider_;
   std::size_t held_ = 0;
   base::MemoryBudget& budget_;
-  std::size_t kept_bytes_ = 0;     // Values and replies of requests that are under way.
-  std::size_t charged_bytes_ = 0;  // What the budget knows of them.
+  std::size_t kept_bytes_ = 0;     // Values and replies held for requests in flight.
+  std::size_t charged_bytes_ = 0;  // The amount charged to the budget.
 };
 
 }  // namespace kvferry::route

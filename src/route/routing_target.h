@@ -1,10 +1,10 @@
-// RoutingTarget: the base of targets that decide where a request goes, such as routes, script hooks
-// and pool handles.
+// RoutingTarget is the base of targets that decide where a request goes, such as routes, script
+// hooks and pool handles.
 //
 // A subclass serves Redis commands and transactions in one function, serve(). If it also names the
 // next target for a key, then explain(), pin() and hub() follow that choice down to a pool.
 //
-// Threads: one worker.
+// Threads: It is used on one worker.
 #pragma once
 
 #include <string_view>

@@ -1,6 +1,7 @@
-// Routes that pick one of their children by what the request says.
+// These routes select one child by the key or the command of a request.
 //
-// Source: docs/configuration.md, "Routes". Threads: one worker.
+// Source:    docs/configuration.md, "Routes".
+// Threads:   They are used on one worker.
 #pragma once
 
 #include <array>
@@ -16,10 +17,10 @@
 
 namespace kvferry::route {
 
-/// What a request gets that no child is for.
+/// The reply to a request that matches no child.
 inline constexpr std::string_view kNoRouteLine = "SERVER_ERROR no route for this request\r\n";
 
-/// A route that only picks.
+/// The base of routes that only select a child.
 class SelectingRoute : public NativeRoute {
  public:
   using NativeRoute::NativeRoute;
@@ -36,10 +37,10 @@ class SelectingRoute : public NativeRoute {
   call::Target* next_target(const redis::Command& command, std::string_view key) final;
 };
 
-/// By the beginning of the key; the longest one that fits wins.
+/// Selects by the longest matching key prefix.
 class PrefixRoute final : public SelectingRoute {
  public:
-  /// Child i is for keys that begin with `prefixes[i]`; a further child is for all others.
+  /// Child i gets the keys with `prefixes[i]`. An optional extra child gets all other keys.
   PrefixRoute(const RouteSetup& setup, const std::vector<std::string>& prefixes);
 
   const RouteChild* select(memcache::Command /*command*/, std::string_view key) const override {
@@ -61,14 +62,14 @@ class PrefixRoute final : public SelectingRoute {
   };
 
   std::unordered_map<std::string, const RouteChild*, TextHash, std::equal_to<>> by_prefix_;
-  std::vector<std::size_t> sizes_;  // Of the prefixes, each once, longest first.
+  std::vector<std::size_t> sizes_;  // The distinct prefix lengths, longest first.
   const RouteChild* fallback_ = nullptr;
 };
 
-/// By the command.
+/// Selects by the memcached command.
 class CommandRoute final : public SelectingRoute {
  public:
-  /// Child i is for `commands[i]`; a further child is for all others.
+  /// Child i gets `commands[i]`. An optional extra child gets all other commands.
   CommandRoute(const RouteSetup& setup, const std::vector<memcache::Command>& commands);
 
   const RouteChild* select(memcache::Command command, std::string_view /*key*/) const override {
@@ -83,11 +84,11 @@ class CommandRoute final : public SelectingRoute {
   std::array<const RouteChild*, memcache::kCommandCount> by_command_{};
 };
 
-/// By the command of Redis: its name, else the last of its categories that has a child.
+/// Selects by the name of the Redis command, or else by the last of its categories with a child.
 class RedisCommandRoute final : public SelectingRoute {
  public:
-  /// Child i is for `words[i]`: a name ("client|list" too) or a category ("@read"); a further child
-  /// is for all other commands. See CommandChoice.
+  /// Child i gets `words[i]`, a name such as "client|list" or a category such as "@read" (see
+  /// CommandChoice). An optional extra child gets all other commands.
   RedisCommandRoute(const RouteSetup& setup, const std::vector<std::string>& words);
 
   const RouteChild* select(memcache::Command /*command*/, std::string_view /*key*/) const override {
@@ -101,11 +102,11 @@ class RedisCommandRoute final : public SelectingRoute {
 
   CommandChoice choice_;
   const RouteChild* others_ = nullptr;
-  std::vector<const RouteChild*> by_command_;  // Of the built-in table.
+  std::vector<const RouteChild*> by_command_;  // Indexed by the id of a built-in command.
 };
 
-/// Reads go to the first child, everything else to the second one. What may change an item is no
-/// read (KeyEffect), and so is what the tables do not know, and a transaction.
+/// Sends reads to the first child. The second one gets transactions, unknown commands and every
+/// command that may change an item (KeyEffect).
 class ReadWriteRoute final : public SelectingRoute {
  public:
   using SelectingRoute::SelectingRoute;
@@ -119,10 +120,10 @@ class ReadWriteRoute final : public SelectingRoute {
   void send(call::Call& call, const memcache::Request& request) override;
 };
 
-/// Answers with a line of its own; has no children.
+/// Answers every request with a fixed error. It has no children.
 class ErrorRoute final : public NativeRoute {
  public:
-  /// `text` without a line end.
+  /// `text` has no line end.
   ErrorRoute(const RouteSetup& setup, std::string_view text)
       : NativeRoute(setup), line_(std::string("SERVER_ERROR ").append(text).append("\r\n")) {
     request::append_error_reply(text, redis_line_);

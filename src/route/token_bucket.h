@@ -1,11 +1,10 @@
-// TokenBucket: how much of something may pass. Plain, or shared by threads.
+// TokenBucket limits a rate within one thread, and SharedTokenBucket over all threads.
 //
 //   limit       size of the bucket, which starts full
 //   fill_rate   tokens added per tick
 //   tick        length of a tick
 //
-// A bucket is never emptied whole: n tokens are given only when more than n are there, as
-// memcached's proxy counts.
+// As in memcached's proxy, a bucket is never emptied: taking n tokens requires more than n.
 #pragma once
 
 #include <algorithm>
@@ -29,11 +28,11 @@ class TokenBucket {
   TokenBucket(const TokenBucketOptions& options, base::SteadyTime now)
       : options_(options), tokens_(options.limit), updated_(now) {}
 
-  /// Takes `count` tokens if they are there.
+  /// Takes `count` tokens. Returns false, and takes none, if there are too few.
   bool take(std::int64_t count, base::SteadyTime now) {
     const auto ticks = (now - updated_) / options_.tick;
     if (now - updated_ > options_.tick) {
-      // How many ticks fill it; more of them would only overflow.
+      // This many ticks fill the bucket. Multiplying by more could overflow.
       const std::int64_t full = (options_.limit - tokens_) / options_.fill_rate + 1;
       tokens_ = ticks >= full ? options_.limit : tokens_ + ticks * options_.fill_rate;
       updated_ += options_.tick * ticks;
@@ -52,7 +51,7 @@ class TokenBucket {
   base::SteadyTime updated_;
 };
 
-/// One bucket for all workers. Any thread; the lock is held for a few instructions.
+/// Any thread may use this bucket. Its lock is held for a few instructions.
 class SharedTokenBucket {
  public:
   SharedTokenBucket(const TokenBucketOptions& options, base::SteadyTime now)

@@ -1,13 +1,13 @@
-// WaitingRoute: a route that sends sub-requests and looks at what comes back. RouteRun: one request
-// on its way through it.
+// WaitingRoute is the base of routes that send sub-requests and inspect their replies. A RouteRun
+// holds the state of one request in such a route.
 //
 //   Free --begin()--> Running --answer_...()--> Answered --last sub-request answered--> Free
 //
-// Handle i of a run's context is child i of the route. Commands of Redis that wait for something go
-// to the first child alone: they would take elements from each.
+// Handle i of a run's context is child i of the route. A blocking Redis command goes to the first
+// child alone, because it would otherwise pop an element from each.
 //
-// Lifetime:  runs belong to their route; a freed one serves a later request.
-// Threads:   one worker.
+// Lifetime:  The route owns its runs, and reuses them for later requests.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <cstddef>
@@ -22,12 +22,12 @@
 
 namespace kvferry::route {
 
-/// Free runs that a route keeps for later requests; more are given up at the end of the turn.
+/// A route keeps this many free runs. It frees the others at the end of the event-loop iteration.
 inline constexpr std::size_t kFreeRunsMax = 256;
 
 class WaitingRoute;
 
-/// What a route keeps beside a run.
+/// The base of the state that a route attaches to a run.
 class RunNote {
  protected:
   ~RunNote() = default;
@@ -37,46 +37,45 @@ class RouteRun final : private ContextHost {
  public:
   explicit RouteRun(WaitingRoute& route);
 
-  /// Begins a request.
   void begin(call::Call& call, const memcache::Request& request);
   void begin(call::Call& call, const request::RedisAsk& ask);
-  /// Marks a child to be sent the request by the next wait.
+  /// Queues the request for `child`. The next wait sends it.
   void enqueue(std::uint32_t child) { context_.enqueue(child, request_); }
   void enqueue_all();
   Context& context() { return context_; }
   request::RouteRequest& request() { return request_; }
   std::uint32_t child_count() const { return context_.handle_count(); }
-  /// A definite answer, no miss of a read and no error, has come from `child`.
+  /// Returns true if `child` has replied with neither an error nor a miss.
   bool is_hit(std::uint32_t child) const {
     return context_.class_of(child) == request::ResultClass::Good;
   }
-  /// An answer that is no error has come.
+  /// Returns true if `child` has replied without an error.
   bool is_ok(std::uint32_t child) const {
     return is_hit(child) || context_.class_of(child) == request::ResultClass::Ok;
   }
 
-  // The answer to the client; each ends the run, which is not to be touched any more.
+  // Each of these answers the client and ends the run, which must not be used afterwards.
 
-  /// What came back from `child`; a failure when nothing has.
+  /// Answers with the reply of `child`, or with a failure if it has not replied.
   void answer_with(std::uint32_t child);
-  /// What `reply` says, which may be that of another run.
+  /// Answers with `reply`, which may belong to another run.
   void answer_like(const request::RouteReply& reply);
-  /// An answer that the route has composed.
+  /// Answers with a reply that the route has composed.
   void answer_text(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
-  /// Context::best_of() all children.
+  /// Answers with Context::best_of() all children.
   void answer_with_best();
-  /// As if no item existed.
+  /// Answers as if no item existed.
   void answer_null();
-  /// A generic error line that reports `failure`.
+  /// Answers with a generic error line that reports `failure`.
   void answer_failure(call::Failure failure);
 
-  // Notes of the route.
+  // The route may use these members as it likes.
 
   std::uint32_t tries = 0;
   std::uint64_t mark = 0;
   base::SteadyTime begun{};
-  RunNote* note = nullptr;  // The route's own, which outlives its use here.
-  /// The children in the order of this request, where that is not the route's own.
+  RunNote* note = nullptr;  // The route owns it.
+  /// The order of the children for this request, if it differs from the route's.
   std::vector<std::uint32_t> order;
 
  private:
@@ -96,9 +95,9 @@ class RouteRun final : private ContextHost {
   WaitingRoute& route_;
   request::RouteRequest request_;
   Context context_;
-  call::Call* call_ = nullptr;  // Until it is answered.
-  std::size_t kept_bytes_ = 0;  // Of the request's value and of the replies.
-  std::uint64_t serial_ = 0;    // Which request this is.
+  call::Call* call_ = nullptr;  // Null once it is answered.
+  std::size_t kept_bytes_ = 0;  // The size of the request's value and of the replies.
+  std::uint64_t serial_ = 0;    // Identifies the current request.
 };
 
 class WaitingRoute : public NativeRoute {
@@ -111,9 +110,9 @@ class WaitingRoute : public NativeRoute {
   std::size_t free_runs_for_test() const { return free_.size(); }
 
  protected:
-  /// Enqueues and waits, or answers.
+  /// Starts a run. It must either enqueue and wait, or answer.
   virtual void start(RouteRun& run) = 0;
-  /// What `run` has waited for has come, or its time is over.
+  /// Continues a run whose wait is satisfied or has timed out.
   virtual void on_wait_over(RouteRun& run) = 0;
   void serve(call::Call& call, const request::RedisAsk& ask) override;
 
@@ -124,9 +123,9 @@ class WaitingRoute : public NativeRoute {
   void put_back(RouteRun& run);
   void trim();
 
-  std::vector<std::unique_ptr<RouteRun>> runs_;  // All.
+  std::vector<std::unique_ptr<RouteRun>> runs_;  // Owns all runs.
   std::vector<RouteRun*> free_;
-  std::vector<std::uint32_t> indexes_;  // Of all children.
+  std::vector<std::uint32_t> indexes_;  // The index of every child.
   net::Task trim_task_;
 };
 

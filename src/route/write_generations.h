@@ -1,11 +1,11 @@
-// WriteGenerations: how often keys were written through routes that share reads, over all workers.
+// WriteGenerations counts the writes of each key through coalescing routes, over all workers.
 //
-// A read may be shared with a later one only while no write of its key lay between them. The write
-// may have gone through another worker, so the counts are words that all workers write: once before
-// a write is sent and once when it is answered; reads only look. Keys share counts by hash. Two
-// keys that meet cost a read that could have been shared, never a wrong answer.
+// Two reads may share a reply only if no write of their key came between them. Another worker may
+// have made that write, so all workers advance the same counters: once before a write is sent, and
+// once when it is answered. Keys share counters by hash. A collision costs an extra backend read,
+// but never causes a wrong reply.
 //
-// Threads: any.
+// Threads: Any thread may use it.
 #pragma once
 
 #include <array>

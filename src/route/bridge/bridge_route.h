@@ -1,12 +1,12 @@
-// BridgeRoute: lets clients of one protocol use a pool of the other.
+// BridgeRoute lets memcached clients use a Redis pool, and Redis clients use a memcached pool.
 //
-//   memcached's request --CacheCommand-->        Redis pool     --append_cache_answer--> client
-//   command of Redis    --write_cache_request--> memcached pool --append_redis_answer--> client
+//   memcached request --CacheCommand-->        Redis pool     --append_cache_answer--> client
+//   Redis command     --write_cache_request--> memcached pool --append_redis_answer--> client
 //
-// What its child speaks already is passed on as it is.
+// A request that is already in the child's protocol is forwarded unchanged.
 //
 // Source:    docs/lua.md, "Bridges".
-// Threads:   one worker.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <memory>
@@ -21,7 +21,7 @@
 namespace kvferry::route {
 
 struct BridgeOptions {
-  /// Flags of memcached's items are kept before their values; else those that are not 0 are
+  /// The client flags of an item are stored in front of its value. Otherwise nonzero flags are
   /// refused.
   bool keeps_flags = false;
   base::WallTime (*now)() = nullptr;
@@ -29,12 +29,12 @@ struct BridgeOptions {
 
 class BridgeRoute final : public WaitingRoute {
  public:
-  /// It has one child.
+  /// The route has one child.
   BridgeRoute(const RouteSetup& setup, const BridgeOptions& options)
       : WaitingRoute(setup), options_(options) {}
 
  private:
-  /// A request in the words of the other protocol, and the answer to the one that it was.
+  /// The translated request, and the reply in the client's protocol.
   struct Translation final : RunNote {
     request::RouteRequest asked;
     std::string answer;
@@ -55,7 +55,7 @@ class BridgeRoute final : public WaitingRoute {
   void answer(RouteRun& run, Translation& translation);
 
   BridgeOptions options_;
-  std::vector<std::unique_ptr<Translation>> translations_;  // All.
+  std::vector<std::unique_ptr<Translation>> translations_;  // Owns all translations.
   std::vector<Translation*> free_translations_;
   // Used within translate() only.
   CacheCommand command_;

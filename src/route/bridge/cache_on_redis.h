@@ -1,16 +1,16 @@
-// Requests of memcached's protocol as commands of Redis, and the replies the way back.
+// Translates memcached requests into Redis commands, and their replies back.
 //
 //   set k 5 60 3     SET k <mark><5>abc EX 60        +OK    STORED
 //   mg k v f         GET k                           $9...  VA 3 f5
 //
-// What one command of Redis cannot do is a script (cas, incr, append ...), sent by its SHA1 from
-// the second time on.
+// A request that no single Redis command can express, such as cas, incr or append, becomes a
+// script. After its first use a script is sent by its SHA1.
 //
-// Flags of clients: "drop" keeps none, and refuses those that are not 0. "prefix" keeps them before
-// the value, behind a mark of two bytes that no text in UTF-8 has.
+// In the mode "drop", client flags are not stored and nonzero ones are refused. The mode "prefix"
+// stores them in front of the value, after a two-byte marker that cannot occur in UTF-8.
 //
 // Source:    docs/lua.md, "Bridges". memcached protocol.txt; redis.io for the commands.
-// Threads:   values.
+// Threads:   There is no shared state.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +24,10 @@
 
 namespace kvferry::route {
 
-/// The words of a command, with what they are views of.
+/// Holds the arguments of a translated command, and the buffers that they view.
 class CacheCommand {
  public:
-  /// `is_whole`: a script goes with its text, since the server did not know its SHA1.
+  /// `is_whole` forces a script to be sent as text, because the backend did not know its SHA1.
   void compose(const MemcacheOp& op, bool keeps_flags, bool is_whole);
   const std::vector<std::string_view>& words() const { return words_; }
 
@@ -41,18 +41,17 @@ class CacheCommand {
   void add_value(const MemcacheOp& op, bool keeps_flags);
   void add_expiry(const MemcacheOp& op);
 
-  std::uint32_t told_ = 0;  // Scripts whose text has been sent.
+  std::uint32_t told_ = 0;  // One bit for each script whose text has been sent.
   std::vector<std::string_view> words_;
   std::string value_;
   std::string number_;
   std::string unique_;
 };
 
-/// The server has not got the script.
+/// Returns true if `reply` says that the backend does not have the script.
 bool lacks_script(const request::RouteReply& reply);
 
-/// Appends what a client of memcached is told when `reply` has come to the command of `op`, which
-/// `request` asked for.
+/// Appends the memcached reply to `request`. `op` is its parsed form, and `reply` came from Redis.
 void append_cache_answer(const request::RouteRequest& request, const MemcacheOp& op,
                          bool keeps_flags, const request::RouteReply& reply, std::string& out);
 

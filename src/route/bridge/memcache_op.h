@@ -1,9 +1,8 @@
-// MemcacheOp: what a request of memcached's protocol asks for, classic or meta, for those who carry
-// it out in other words.
+// MemcacheOp describes a classic or meta memcached request in a form that a bridge can translate.
 //
 // Source:    memcached protocol.txt.
-// Lifetime:  a op has views of the request that it was read from.
-// Threads:   values.
+// Lifetime:  It views the request that it was read from.
+// Threads:   It is a plain value.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +13,7 @@
 
 namespace kvferry::route {
 
-/// Longer times are seconds since 1970 for memcached.
+/// memcached takes a larger exptime as a Unix time.
 inline constexpr std::int64_t kRelativeTimeMax = std::int64_t{30} * 86400;
 
 struct MemcacheOp {
@@ -33,7 +32,7 @@ struct MemcacheOp {
   };
   Verb verb = Verb::Read;
   bool is_meta = false;
-  bool shows_unique = false;  // gets: a CAS unique is wanted.
+  bool shows_unique = false;  // The reply must have a CAS value, as for gets.
   std::string_view key{};
   std::string_view value{};
   std::string_view delta{};  // Digits.
@@ -43,12 +42,12 @@ struct MemcacheOp {
   bool has_exptime = false;
 };
 
-/// Reads `request` into `op`; what is returned is empty, or the line that refuses it.
+/// Reads `request` into `op`. Returns the error line if it cannot be translated, or an empty view.
 std::string_view read_memcache_op(const request::RouteRequest& request, bool keeps_flags,
                                   MemcacheOp& op);
 
-/// `visit(letter, text)` for each flag of a meta request. What it returns ends this, unless it is
-/// empty.
+/// Calls `visit(letter, text)` for each flag of a meta request. Stops at the first non-empty
+/// result, and returns it.
 template <typename Visit>
 std::string_view for_each_flag(const request::RouteRequest& request, const Visit& visit) {
   std::string_view rest = request.flags_text();

@@ -1,12 +1,12 @@
-// Commands of Redis as requests of memcached's protocol, and the replies the way back.
+// Translates Redis commands into memcached requests, and their replies back.
 //
 //   SET k v EX 60 NX     add k 0 60 1 v     STORED    +OK
 //   INCRBY k 5           ma k N0 J5 D5 v    VA 1 ...  :5
 //
-// Commands have one key here: those with several are divided before.
+// Each command must have one key, so the caller splits multi-key commands first.
 //
 // Source:    docs/lua.md, "Bridges". memcached protocol.txt; redis.io for the commands.
-// Threads:   pure functions.
+// Threads:   These are pure functions.
 #pragma once
 
 #include <string>
