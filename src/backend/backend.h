@@ -1,15 +1,13 @@
-// Backend: one remote server of a pool, as one worker sees it: its links, its limits, what becomes
-// of its failures.
+// Backend: one worker's view of one server of a pool, with its links, limits and failure handling.
 //
-// Shared links carry everything but streamed requests; a session keeps to one of them
-// (call::lane_of()), so its requests run in order. When a client that does not read blocks a
-// shared link, the link is set aside: a fresh one takes its place, and only lanes that still have
-// calls outstanding on the old one stay there.
+// Shared links carry everything except streamed requests. A session always uses the same one, so
+// its requests run in order. When a client that does not read blocks a shared link, a new link
+// replaces it, and only sessions with outstanding calls stay on the old one.
 //
-// A server that was lost is waited for: for restart_wait calls are queued instead of being refused,
-// so a quick restart is a delay and no error.
+// After the server is lost, calls are queued for restart_wait instead of being refused, so a quick
+// restart causes a delay and no errors.
 //
-// Threads: one worker; BackendHealth is shared with the others and with control.
+// Threads: one worker. BackendHealth is shared with the other workers and the control thread.
 #pragma once
 
 #include <cstdint>
@@ -34,10 +32,10 @@ namespace kvferry::backend {
 
 class Backend;
 
-/// Hears what control or the log must know. Called on the worker.
+/// Receives, on the worker, the events that the control thread or the log needs.
 class PoolEvents {
  public:
-  /// The failure that took the backend down; reported by one worker only.
+  /// Reports that the backend has gone down. Only one worker reports it.
   virtual void on_backend_down(const PoolOptions& pool, const placement::ServerOptions& server) = 0;
   virtual void on_backend_failure(const PoolOptions& pool, const placement::ServerOptions& server,
                                   const Failure& failure) = 0;
@@ -46,7 +44,7 @@ class PoolEvents {
   virtual void on_layout_outdated(const PoolOptions& /*pool*/,
                                   const placement::ServerOptions& /*server*/,
                                   std::string_view /*error*/) {}
-  /// What calls that go to `server` name as their answerer; null: nobody.
+  /// Returns the value that calls sent to `server` record as their answerer, or null.
   virtual const call::Answerer* answerer_of(const placement::ServerOptions& /*server*/) {
     return nullptr;
   }
@@ -75,40 +73,39 @@ inline constexpr base::Millis kUploadSilenceMax{1000};
 
 class Backend final : public LinkHost, public call::BodySink {
  public:
-  /// What a backend is made of; `options` must outlive it or be replaced by configure().
+  /// `options` must outlive the backend, or be replaced through configure().
   struct Setup {
     const PoolOptions* options = nullptr;
     placement::ServerOptions server;
     net::Address address;  // Unset while the name has no address.
     std::shared_ptr<BackendHealth> health;
-    net::TlsContextPtr tls{};                     // Null: connections in clear.
-    Greeting greeting{};                          // What fresh connections say first.
-    std::shared_ptr<BackendStats> stats{};        // Null: it counts for itself.
-    std::shared_ptr<ConnectRate> connect_rate{};  // Null: it connects as it needs to.
+    net::TlsContextPtr tls{};  // Null for plain text.
+    Greeting greeting{};
+    std::shared_ptr<BackendStats> stats{};        // Null: the backend creates its own.
+    std::shared_ptr<ConnectRate> connect_rate{};  // Null: no limit.
     RedirectHandler* redirects = nullptr;         // Outlives the backend. May be null.
   };
   Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t random_seed);
   ~Backend();
 
-  /// Sends a whole request, or answers `call` with the reason why not.
+  /// Sends a whole request, or fails `call` with the reason.
   void forward(call::Call& call, std::string_view bytes);
-  /// The link that `call` may be written to (Link::write, then Link::commit), or null with the
-  /// reason in `why`.
+  /// Returns the link for `call`, or null with the reason in `why`. The caller continues with
+  /// Link::write() and Link::commit().
   Link* admit(const call::Call& call, Failure& why);
-  /// Starts a streamed request: its line now, its body through call.body_sink.
+  /// Starts a streamed request by sending `line`. The body follows through call.body_sink.
   void start_upload(call::Call& call, std::string_view line);
   /// Answers `call` with the error line of `failure` and counts it.
   void refuse(call::Call& call, const Failure& failure);
 
-  /// Takes new options, address and health over. Links to another address are set aside; connection
-  /// counts are adjusted.
+  /// Applies a new setup. Links to an old address drain, and the number of links is adjusted.
   void configure(Setup setup);
-  /// Whether connections of `before` are not what `now` asks for.
+  /// Whether `now` needs different connections than `before`.
   static bool has_moved(const Setup& before, const Setup& now);
   void preconnect();
-  /// Removed from its pool: outstanding calls end, then is_drained().
+  /// Starts draining a backend that has left its pool. is_drained() reports the end.
   void retire();
-  /// Fails what is still outstanding.
+  /// Fails all outstanding calls.
   void shut();
   /// The server is no longer a primary: see Link::stop_sending(). Later calls get new links.
   void stop_sending();
@@ -122,15 +119,14 @@ class Backend final : public LinkHost, public call::BodySink {
     }
   }
   bool is_drained() const;
-  /// Closes connections that nobody waits on; the next call makes new ones.
+  /// Closes the connections without outstanding calls. The next call reconnects.
   void rest();
-  /// Notes how many bytes wait to be sent, and which links are unused; call about once a second.
+  /// Samples the queues and finds idle links. The owner must call it about once a second.
   void keep_house();
-  /// Bytes that wait to be sent now.
+  /// Returns the bytes that wait to be sent.
   QueueSample queues() const;
-  /// What its connections do now.
   struct Load {
-    std::size_t links = 0;  // That are up.
+    std::size_t links = 0;  // Connected ones.
     std::size_t inflight = 0;
   };
   Load load() const;
@@ -172,12 +168,11 @@ class Backend final : public LinkHost, public call::BodySink {
   call::Flow on_body(call::Call& call, std::string_view bytes, bool is_last) override;
   void on_body_lost(call::Call& call) override;
 
-  /// Whether the server has the version of the protocol that its greeting asks for, as far as that
-  /// is known.
+  /// Whether the server has accepted the RESP version that the greeting asks for.
   enum class VersionAnswer : std::uint8_t { NotAsked, No, Yes };
   VersionAnswer version_answer() const { return version_answer_; }
 
-  /// Shared with whoever reads statistics; lives on when the backend is gone.
+  /// The counters are shared with their readers, and can outlive the backend.
   const std::shared_ptr<BackendStats>& shared_stats() const { return stats_; }
 
  private:
@@ -190,7 +185,7 @@ class Backend final : public LinkHost, public call::BodySink {
     return *links_[links_.size() == 1 ? 0 : call::lane_of(client) % links_.size()];
   }
   Link* free_upload_link();
-  /// False when it was refused: `call` is answered and gone.
+  /// Returns false after refusing `call`, which then no longer exists.
   bool admit_upload(Link& link, call::Call& call);
   void begin_upload(Link& link, call::Call& call, std::string_view line);
   void start_waiting_uploads();
@@ -213,11 +208,10 @@ class Backend final : public LinkHost, public call::BodySink {
   const call::Answerer* answerer_;
   Links links_;
   Links uploads_;
-  Links aside_;       // Stalled, retired or renumbered: drain, then go.
-  CallFifo waiting_;  // Streamed requests without a link yet; their lines lie in call.stash.
+  Links aside_;       // Stalled, retired or renumbered links, until they have drained.
+  CallFifo waiting_;  // Streamed requests that wait for a link, with their lines in call.stash.
   net::Timer wait_timer_;
-  net::Task reap_task_;  // Links are destroyed, and waiting uploads started, outside of their own
-                         // callbacks.
+  net::Task reap_task_;  // Destroys links and starts waiting uploads outside link callbacks.
   RetryBudget retry_budget_;
   Breaker breaker_;
   base::SteadyTime awaited_until_{};  // Calls wait for the server until then; see restart_wait.

@@ -26,7 +26,8 @@ constexpr base::Millis kStallMin{1000};
 /// A full queue is the backend's fault, not that of a burst, once its oldest call is this old.
 constexpr base::Millis kBehindAge{1000};
 
-constexpr std::string_view kSpared = "most calls to the backend fail, and it is spared";
+constexpr std::string_view kSpared =
+    "the circuit breaker is open because most calls to the backend fail";
 
 /// A backend that has come back is to be used within the pool's retry time.
 base::Millis backoff_max(const PoolOptions& options) {

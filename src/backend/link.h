@@ -2,29 +2,28 @@
 //
 //   Down --admit()/timer--> Connecting --greeted--> Up --unused for idle_check--> Idle
 //     ^  \<-- refused, timeout --/  ^                |                              |
-//     |                             \---- asked whether it is still there ----------/
-//     \--------------------- closed, damaged, silent for too long ------/
+//     |                             \------------ check before the next use --------/
+//     \------------------ closed, malformed, silent for too long -------/
 //
-// Replies are matched to calls by order alone. A call that runs out of time is answered with a
-// failure, and its reply is read and dropped when it comes (late_replies.h). A link whose order is
-// in doubt (damage, stray bytes), or that owes a reply for stall_timeout, is closed: so a reply
-// never reaches another request.
+// Replies are matched to calls by order alone. A call that times out receives a failure, and its
+// reply is discarded on arrival (late_replies.h). Malformed or unsolicited bytes close the link,
+// and so does a reply that is missing for stall_timeout, so a reply never reaches the wrong
+// request.
 //
-// What was written for calls is held back until the connection is ready, and kept until they are
-// answered. When the connection is lost, requests that no backend has seen, and those that may be
-// repeated, are sent again on the next one, in their old order and before anything newer; the
-// others fail (link_loss.cc). After a failed attempt calls are refused at once, unless the host
-// says that the server was there a moment ago and may be back soon.
+// The link holds requests back until the connection is ready, and keeps them until they are
+// answered. After a connection loss it sends the unsent and the retryable ones on the next
+// connection, in their original order and before newer ones, and fails the others (link_loss.cc).
+// After a failed attempt it refuses calls at once, unless the host is waiting for a restart.
 //
-// The greeting of a link to a Redis server (AUTH, SELECT) is answered before any call is sent: a
-// server that refuses to select a database must not run them in another one.
+// A Redis link sends no call until its greeting is answered, because a server that refuses SELECT
+// would run the calls in another database.
 //
-// Ordinary links carry the calls of many sessions. An exclusive link carries one streamed request
-// at a time, whose body would otherwise hold everyone else up. A pinned link is one session's
-// (redis_pin.h): a call that runs out of time there ends the connection.
+// A shared link carries the calls of many sessions. An exclusive link carries one streamed request
+// at a time, which avoids head-of-line blocking. A pinned link belongs to one session
+// (redis_pin.h), and a timeout there closes the connection.
 //
-// Lifetime:  owned by its Backend (the LinkHost), which outlives it. Calls are pointed to until
-// their last reply part. Threads:   one worker.
+// Lifetime: the LinkHost owns the link. A call must live until the last part of its reply.
+// Threads:  one worker.
 #pragma once
 
 #include <array>
@@ -55,52 +54,50 @@ namespace kvferry::backend {
 
 class Link;
 
-/// Whose link it is: answers what a link must know and hears what becomes of it.
+/// The owner of a link, which supplies its settings and receives its events.
 class LinkHost {
  public:
-  /// Unset while the name has no address.
+  /// The address is unset while the host name has none.
   virtual const net::Address& address() const = 0;
   virtual const PoolOptions& options() const = 0;
   /// Returns the name of the backend in traces.
   virtual std::string_view label() const { return {}; }
-  /// The same object for as long as the host has links.
+  /// Must return the same object for as long as the host has links.
   virtual BackendStats& stats() = 0;
   virtual std::string failure_line(const Failure& failure) const = 0;
   virtual std::uint64_t random() = 0;
-  /// Whether a link that failed may try again by itself.
+  /// Whether a failed link may reconnect without a call.
   virtual bool wants_reconnect() const = 0;
-  /// Whether the server was lost so short a time ago that calls wait for it instead of failing.
+  /// Whether the server was lost within restart_wait, so that calls wait instead of failing.
   virtual bool awaits_return() const { return false; }
-  /// Whether one more call may be sent again. It counts as having been.
+  /// Whether one more call may be retried. A true result spends that retry.
   virtual bool may_repeat() { return false; }
-  /// How long a new connection has to wait for its turn, which is taken with this.
+  /// Reserves a slot under the pool's connect_rate, and returns the wait until that slot.
   virtual base::Nanos reserve_connection() { return base::Nanos(0); }
-  /// Whether one more call may go to a backend that is spared.
+  /// Whether the circuit breaker lets one more call through.
   virtual bool may_pass() { return true; }
-  /// Starts TLS on a connection that has begun, where there is to be any. False: it cannot be.
+  /// Starts TLS on a new connection if the pool uses it. Returns false if that fails.
   virtual bool secure(net::Stream& stream) = 0;
-  /// What a fresh connection says first.
   virtual const Greeting& greeting() const = 0;
-  /// A server that was asked for a version of the protocol has it, or does not.
+  /// Reports whether the server has accepted the RESP version that the greeting asks for.
   virtual void on_version_told(bool /*has_version*/) {}
-  /// The first reply of a fresh connection came, or the first one after calls ran out of time.
+  /// Reports the first reply on a new connection, or the first one after timeouts.
   virtual void on_link_proven(Link& link) = 0;
-  /// A connection that had worked has ended, whether or not that did any harm.
+  /// Reports the end of a connection that had worked, even if no call was affected.
   virtual void on_link_lost(Link& /*link*/) {}
-  /// The link failed with calls outstanding, or could not connect, or calls on it ran out of time.
-  /// They are answered after this.
+  /// Reports a loss with calls outstanding, a failed attempt or timeouts, before the calls fail.
   virtual void on_link_failed(Link& link, const Failure& failure) = 0;
   /// A Redis server's reply to `call`, or one of its replies, begins with `error`. The call's sink
   /// receives it next, and the host may replace that sink.
   virtual void on_error_reply(call::Call& /*call*/, std::string_view /*error*/) {}
   /// Whether exclusive links keep what they send, up to kUploadKeptBytesMax, as shared links do.
   virtual bool keeps_uploads() const { return false; }
-  /// A client that does not read has blocked the link for kStallNotice.
+  /// Reports that a client that does not read has blocked the link for kStallNotice.
   virtual void on_link_stalled(Link& link) = 0;
-  /// Sends the read `request` anew: its `call` waits on a link that a client blocks. Only shared
-  /// links ask for this, after on_link_stalled().
+  /// Resends the read `request` on another link, because a client blocks the one where `call`
+  /// waits. Only shared links ask for this, after on_link_stalled().
   virtual void ask_again(call::Call& call, std::string_view request) = 0;
-  /// The last outstanding call was answered; not reported from within admit() or commit().
+  /// Reports that the last outstanding call was answered, but never within admit() or commit().
   virtual void on_link_empty(Link& link) = 0;
 
  protected:
@@ -112,7 +109,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   enum class Phase : std::uint8_t { Down, Connecting, Idle, Up };
   enum class Use : std::uint8_t { Shared, Exclusive, Pinned };
 
-  /// Call::repeats of a call that must not be sent again; above what `retries` may say.
+  /// The value of Call::repeats that forbids a retry. It exceeds every valid `retries`.
   static constexpr std::uint8_t kNeverAgain = 255;
 
   Link(LinkHost& host, net::Loop& loop, Use use);
@@ -121,8 +118,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   /// No call may be outstanding.
   ~Link();
 
-  /// Whether a call may be queued now; starts connecting when that is what it takes. A value is the
-  /// reason of a refusal.
+  /// Returns nothing if a call may be queued now, or else the reason. It connects if necessary.
   std::optional<FailureKind> admit() {
     if (phase_ != Phase::Up) [[unlikely]] {
       if (const auto refusal = prepare()) {
@@ -136,7 +132,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   }
   /// Adds the cause to `refusal`, which admit() has just returned.
   Failure explain(FailureKind refusal) const;
-  /// Where the bytes of an admitted request go, before commit().
+  /// Appends bytes of an admitted request. commit() must follow.
   void write(std::string_view bytes) {
     output_->append_output(loop_.blocks(), bytes);
     written_ += bytes.size();
@@ -150,25 +146,24 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   /// for `silence`. Returns whether it did. The backend is not blamed.
   bool abandon_stalled_upload(base::Millis silence);
 
-  /// Starts connecting ahead of the first call; does nothing unless Down and not in back-off.
+  /// Connects ahead of the first call. It does nothing unless the link is Down and not backing off.
   void preconnect();
-  /// Forgets the back-off: the backend is known to be well again.
+  /// Ends the back-off, because the backend is known to be healthy.
   void clear_backoff();
-  /// Takes over what it keeps of the host's options: limits and times. A wait for the next attempt
-  /// that is under way begins anew within them.
+  /// Rereads the host's limits and timeouts, and restarts a running back-off within the new limits.
   void follow_options();
-  /// From now on the host is asked about each call (LinkHost::may_pass), or is not any more.
+  /// Sets whether each call must pass the circuit breaker (LinkHost::may_pass).
   void spare(bool is_spared);
-  /// Calls wait for their replies as long as this, in the place of the pool's timeout; 0: for ever.
+  /// Replaces the pool's timeout for replies on this link. 0 means no limit.
   void set_reply_time(base::Millis time_max);
   /// Takes the calls of `from`, another shared link, that were not sent to any connection.
   void adopt_unsent(Link& from);
-  /// Call about once a second: notes how long the link has been without work.
+  /// Tracks how long the link has been idle. The host must call it about once a second.
   void keep_house();
-  /// Closes the connection when nobody waits on it; the next call makes a new one.
+  /// Closes the connection if no call is outstanding. The next call reconnects.
   void rest();
-  /// Takes no new connection attempts from now on; closes at once when no call is outstanding, else
-  /// after the last. Calls that would need an attempt fail.
+  /// Stops reconnecting, and closes once no call is outstanding. Calls that would need a new
+  /// connection fail.
   void retire();
   /// Fails every outstanding call and closes.
   void shut(FailureKind kind);
@@ -181,17 +176,15 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   bool is_empty() const { return calls_.empty(); }
   bool is_retired() const { return is_retired_; }
   bool is_paused() const { return (obstacles_ & kPaused) != 0; }
-  /// Calls that the backend owes a reply, those that have run out of time included.
+  /// Returns the number of calls that the backend has yet to answer, including timed-out ones.
   std::uint32_t inflight() const { return inflight_; }
   std::size_t queued_bytes() const {
     return is_connected() ? stream_->output_bytes() : held_.size();
   }
-  /// Linear in the calls while some output is unsent.
+  /// Takes time linear in the number of calls while some output is unsent.
   QueueSample queues() const;
-  /// Whether a call of `client` is outstanding. Linear in the calls; for the rare case of a stalled
-  /// link.
+  /// Whether a call of `client` is outstanding. It takes linear time, and is for stalled links.
   bool has_client(call::ClientId client) const;
-  /// How many of its calls are.
   std::uint32_t count_client(call::ClientId client) const {
     std::uint32_t count = 0;
     for (const call::Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
@@ -219,35 +212,35 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   friend class UnansweredRequests;
   using CallFifo = base::Fifo<call::Call, &call::Call::next_at_target>;
 
-  /// Why the next bytes are not simply the front call's; bits.
+  /// The reasons why the next input does not go straight to the front call, as bits.
   enum Obstacle : std::uint8_t {
     kCut = 1,     // The connection was closed while it was delivering.
-    kPaused = 2,  // The front call's sink said Pause.
-    kGreet = 4,   // They answer what the link itself has said.
-    kLate = 8,    // They are for calls that have run out of time.
+    kPaused = 2,  // The front call's sink has returned Pause.
+    kGreet = 4,   // The input answers the greeting or a check.
+    kLate = 8,    // The input answers calls that have timed out.
   };
 
-  /// What of the host's options is looked at for each call.
+  /// The options that each call needs, copied from the host.
   struct Limits {
     std::uint32_t inflight = 0;
     std::uint64_t queue_bytes = 0;
-    base::Millis reply{0};  // 0: for ever, as the next two.
+    base::Millis reply{0};  // 0 means no limit, here and in the next two.
     base::Millis queue{0};
     base::Millis stall{0};
     bool has_times = false;  // One of them is set.
   };
 
-  /// What was written for the calls of a connection that is gone.
+  /// The request bytes of a lost connection.
   struct Remains {
-    std::string sent;        // May have reached the backend; from the front call's first byte on.
-    base::ByteChain unsent;  // What follows, of which no byte has.
-    bool is_known = false;   // Nothing is missing in between.
+    std::string sent;        // May have reached the backend. It starts with the front call.
+    base::ByteChain unsent;  // The bytes after `sent`.
+    bool is_known = false;   // Together the two are complete.
   };
 
   bool is_connected() const { return phase_ >= Phase::Idle; }
   /// The part of admit() for links that are not Up.
   std::optional<FailureKind> prepare();
-  /// The same where a limit is reached, or seems to be: there is none while the backend is spared.
+  /// The part of admit() for a reached limit. Under the circuit breaker, every call comes here.
   std::optional<FailureKind> look_closely();
 
   void connect();
@@ -256,12 +249,11 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   void ask(std::string_view bytes);
   void on_up();
   void close_stream();
-  /// Whether the connection was of use, or stood for so long that a loop of attempts cannot come of
-  /// replacing it at once.
+  /// Whether the connection worked, or lasted so long that reconnecting at once cannot spin.
   bool has_lasted() const;
 
   // link_loss.cc
-  /// The reply to the front call was damaged when `is_front_damaged`: that one is not asked again.
+  /// With `is_front_damaged`, the front call's reply was malformed, and that call is not retried.
   void fail(const Failure& failure, bool is_front_damaged = false);
   Remains take_remains();
   void await_next_attempt(const Failure& failure);
@@ -272,13 +264,13 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
                    bool is_reply_cut);
 
   // link_replies.cc, link_resp.cc
-  /// Hands over whole parts from the front of `bytes`; returns how many bytes it took.
+  /// Delivers whole parts from the front of `bytes`, and returns the number of bytes consumed.
   std::size_t deliver(std::string_view bytes);
   std::size_t deliver_memcache(std::string_view bytes);
   std::size_t deliver_resp(std::string_view bytes);
   /// Fails the link and returns true if `error`, the reply to `call`, refuses the connection.
   bool fail_if_refused(const call::Call& call, std::string_view error);
-  /// Of bytes that answer no call that waits: those of the greeting, and late replies.
+  /// Handles input that answers no waiting call: replies to the greeting, and late replies.
   void take_other(const memcache::ReplyChunk& chunk, std::string_view bytes);
   void take_greeting_reply(const memcache::ReplyChunk& chunk, std::string_view bytes);
   void drop_late(const memcache::ReplyChunk& chunk, std::string_view bytes);
@@ -328,45 +320,45 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   CallFifo calls_;
   Limits limits_;
   net::QueueGauge gauge_;
-  // Places in all that was written for calls. What the greeting and checks say is not counted.
+  // These three are offsets in the stream of request bytes, without greetings and checks.
   std::uint64_t written_ = 0;      // Its end.
   std::uint64_t answered_to_ = 0;  // Where the front call's request begins.
   std::uint64_t kept_from_ = 0;    // Where kept_ begins.
   std::uint32_t inflight_ = 0;
   Phase phase_ = Phase::Down;
   std::uint8_t obstacles_ = 0;
-  bool is_in_reply_ = false;    // Parts of a reply have been taken, and not its end.
-  bool is_passed_on_ = false;   // ... and at least one was handed to the front call's sink.
-  bool is_discarding_ = false;  // The front call's sink wants no more.
-  bool owes_word_ = false;      // The host is to hear of the next reply.
-  bool is_proven_ = false;      // A reply has come since it was connected.
+  bool is_in_reply_ = false;    // A reply has begun and not ended.
+  bool is_passed_on_ = false;   // A part of it has reached the front call's sink.
+  bool is_discarding_ = false;  // The front call's sink has discarded its reply.
+  bool owes_word_ = false;      // Call on_link_proven() when the next reply arrives.
+  bool is_proven_ = false;      // This connection has delivered a reply.
   bool is_delivering_ = false;
   bool is_retired_ = false;
-  bool is_checking_ = false;  // Connecting: the connection stands, and was asked.
+  bool is_checking_ = false;  // Connecting: the socket is open, and awaits the reply to a check.
   bool is_upload_paused_ = false;
-  bool is_timed_;  // Whether its times say something of the server: some wait there on purpose.
+  bool is_timed_;  // Its latency reflects the server, which a blocking command's does not.
   bool is_spared_ = false;
   bool lacked_descriptor_ = false;                   // The cause of the last failure.
   GreetingRefusal refusal_ = GreetingRefusal::None;  // The cause of the last failure.
-  bool awaits_turn_ = false;  // Down: timer_ is for the turn of a connection that calls wait for.
+  bool awaits_turn_ = false;  // Down: timer_ waits for a slot under connect_rate.
   Use use_;
   net::Timer deadline_timer_;            // Of calls.
-  base::ByteChain held_;                 // What calls have written before the connection was ready.
-  base::ByteChain kept_;                 // What was sent and has not been answered.
+  base::ByteChain held_;                 // Requests that wait for the connection.
+  base::ByteChain kept_;                 // Requests that are sent and unanswered.
   memcache::ReplyParser parser_;         // Of memcached servers.
   std::unique_ptr<RespReader> resp_;     // Null: a memcached server.
-  std::unique_ptr<LateReplies> late_;    // Null until a call runs out of time.
-  std::unique_ptr<StandIns> stand_ins_;  // Null until calls are asked again elsewhere.
+  std::unique_ptr<LateReplies> late_;    // Null until a call times out.
+  std::unique_ptr<StandIns> stand_ins_;  // Null until calls are resent on another link.
   base::CarryBuffer carry_;
   net::Timer timer_;  // Of the connection; see link_timers.cc.
   net::Task resume_task_;
   Backoff backoff_;
   base::SteadyTime connected_at_{};
-  base::SteadyTime late_since_{};  // When the host was last told of calls that ran out of time.
+  base::SteadyTime late_since_{};  // When timeouts were last reported to the host.
   base::SteadyTime idle_since_{};
   std::uint64_t written_before_ = 0;  // written_ at the last keep_house().
   call::Call* upload_ = nullptr;      // The call whose body is being sent.
-  // What the link has asked by itself, and which answer comes next.
+  // The steps of the running greeting or check, and the one whose reply comes next.
   std::array<Greeting::Step, Greeting::kStepsMax> steps_{};
   std::uint8_t step_count_ = 0;
   std::uint8_t step_ = 0;
@@ -377,11 +369,11 @@ inline constexpr base::Millis kStallNotice{200};
 /// The same for a Redis link that has stalled before, where several clients that do not read may be
 /// queued one behind the other.
 inline constexpr base::Millis kRepeatedStallNotice{20};
-/// Unsent bytes of a streamed request from which its sender is paused.
+/// The client of a streamed request is paused once this many of its bytes are unsent.
 inline constexpr std::size_t kUploadWindowBytes = std::size_t{256} * 1024;
 /// A longer request on an exclusive link is not kept, so it cannot follow a redirect.
 inline constexpr std::size_t kUploadKeptBytesMax = std::size_t{16} << 20;
-/// A backend that has refused our credentials is not asked again before this.
+/// The shortest wait before reconnecting to a backend that has refused the credentials.
 inline constexpr base::Millis kCredentialsRetryMin{5000};
 
 }  // namespace kvferry::backend

@@ -1,7 +1,6 @@
-// SentRequests: what the requests that a connection has taken would do if they were sent again on
-// another one.
+// SentRequests: classifies the requests sent on a connection by the effect of retrying them.
 //
-// Threads: one worker. Made when a connection is lost or blocked, never for an ordinary request.
+// Threads: one worker. It is made only when a connection is lost or blocked.
 #pragma once
 
 #include <cstddef>
@@ -18,16 +17,16 @@
 
 namespace kvferry::backend {
 
-/// Takes all bytes of `chain` out of it.
+/// Empties `chain` and returns its bytes.
 std::string take_all(base::ByteChain& chain);
 
 class SentRequests {
  public:
-  /// `bytes` begin with the request of `front`, which begins at `begin` of all that was written.
+  /// `bytes` must start with the request of `front`, at offset `begin` of the link's output.
   SentRequests(Protocol protocol, const call::Call* front, std::uint64_t begin,
                std::string_view bytes);
 
-  /// How many of the calls were sent whole.
+  /// Returns the number of calls that were sent completely.
   std::size_t size() const { return effects_.size(); }
   /// Returns the effect of sending request `number`, of `client`, again. A read that its
   /// session has followed with a write counts as a write, because it would see that write.
