@@ -22,7 +22,7 @@ using fuzz::require;
 
 void check_redis(std::string_view bytes) {
   std::vector<std::string_view> elements;
-  if (split_array(bytes, elements)) {
+  if (resp::split_array(bytes, elements)) {
     std::string joined;
     append_array_header(joined, elements.size());
     for (const std::string_view element : elements) {
@@ -37,10 +37,10 @@ void check_redis(std::string_view bytes) {
         commands, "k",
         {.encoding = static_cast<std::uint8_t>(encoding), .bytes = std::string(bytes)});
     require((count != 0) == (collection_digest(encoding, bytes).value_or(0) != 0));
-    require(split_array("*" + std::to_string(count) + "\r\n" + commands, elements));
+    require(resp::split_array("*" + std::to_string(count) + "\r\n" + commands, elements));
   }
   require(read_scan_reply(bytes).keys.size() <= bytes.size());
-  require(is_inside(line_after(bytes, "role:"), bytes));
+  require(is_inside(resp::info_field(bytes, "role"), bytes));
 }
 
 void check_memcached(std::string_view bytes) {

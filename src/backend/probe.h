@@ -1,84 +1,76 @@
-// Probe: asks a backend whether it is well: one question, one verdict, as often as it is told to.
-// Memcached servers are asked for their `version`; Redis servers get the greeting of their pool and
-// a PING. A server that is there but refuses the credentials, or is loading, is not well.
+// Probe: the health check of one backend. Each start() sends one question and gives one verdict.
 //
-// The connection of a good verdict is kept for the next question.
-// Clients never pay for finding out: only a probe brings an ejected backend back.
-// Lifetime:  each start() is followed by one verdict, unless the probe is destroyed first; never
-// from within start(). Threads:   that of the loop; the control thread's in practice.
+// A memcached server is asked for its `version`, and a Redis server receives its pool's login and
+// PING. A server that refuses the credentials, or is still loading, is unhealthy. After a passed
+// check the connection stays open for the next one. Only a probe restores an ejected backend, so
+// no client request is spent on finding out.
+//
+// Lifetime: the verdict never comes within start(), and may destroy the probe.
+// Threads:  that of the loop, which in practice is the control thread's.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "backend/greeting.h"
-#include "backend/options.h"
-#include "base/clock.h"
-#include "net/loop.h"
+#include "backend/command_connection.h"
 
 namespace kvferry::backend {
 
-/// Of a line that spoke against a backend so much is kept.
-inline constexpr std::size_t kRefusalBytesMax = 256;
-
-/// What a backend is asked, and what it answers when it is well.
+/// The commands of a check, and the replies of a healthy server.
 struct ProbeQuestion {
   std::string bytes = "version\r\n";
-  std::string answer = "VERSION ";           // How each reply begins ...
-  std::uint32_t answers = 1;                 // ... of so many.
-  Greeting greeting{};                       // Redis only: what a fresh connection says first.
-  std::vector<std::string> other_answers{};  // Prefixes of other replies that count as healthy.
+  std::vector<std::string> answers = {"VERSION "};  // Each reply has one of these prefixes.
+  std::uint32_t reply_count = 1;
+  Protocol protocol = Protocol::Memcached;
+  Greeting greeting{};
 };
 
-/// The question for servers of a pool. It may hold the password.
+/// Returns the health check for the servers of a pool. It may hold the password.
 ProbeQuestion probe_question(const PoolOptions& options);
 /// Sends nothing: a server is healthy if it accepts the connection and completes any TLS handshake.
 ProbeQuestion connection_question();
-/// What empties the databases of a pool on a server; its answer says that they are empty.
+/// Returns the commands that empty a pool's databases. The verdict says whether they have run.
 ProbeQuestion flush_question(const PoolOptions& options);
 
-class Probe final : private net::StreamHandler {
+class Probe {
  public:
-  using Verdict = std::function<void(bool is_well)>;
+  using Verdict = std::function<void(bool is_healthy)>;
 
-  Probe(net::Loop& loop, base::Millis timeout, Verdict verdict, ProbeQuestion question = {});
+  Probe(net::Loop& loop, base::Millis timeout, Verdict verdict, ProbeQuestion question = {})
+      : loop_(loop),
+        timeout_(timeout),
+        verdict_(std::move(verdict)),
+        question_(std::move(question)) {}
 
-  /// With `tls` unless it is null; `host` is the backend's name then. Not while a verdict is due.
+  /// No verdict may be outstanding. With `tls`, `host` is the name to verify.
   void start(const net::Address& address, const net::TlsContextPtr& tls = {},
              const std::string& host = {});
   bool is_asking() const { return is_asking_; }
-  /// The last verdict says nothing of the backend: there was no descriptor to ask it with.
+  /// Whether the last verdict says nothing about the backend, because no descriptor was free.
   bool lacked_descriptor() const { return lacked_descriptor_; }
   /// Whether the last verdict is negative because no connection to the address could be made.
   bool is_unreachable() const { return !has_connected_ && !lacked_descriptor_; }
-  /// The line that spoke against the backend, for logs; empty when it said nothing.
+  /// Returns the reply line that failed the last check, or an empty text if there was none.
   const std::string& refusal() const { return refusal_; }
 
  private:
-  void on_connected() override;
-  void on_data(std::string_view bytes) override;
-  void on_end() override { on_closed(0); }
-  void on_closed(int error) override;
-  void on_timeout() { decide(false); }
-  void ask();
-  void decide(bool is_well);
-  bool take_greeting_replies();
+  void on_replies(Replies replies);
+  void on_failure(const base::Error& error);
+  void decide(bool is_healthy);
 
   net::Loop& loop_;
-  net::StreamPtr stream_;
-  net::Address address_;  // Of stream_.
-  net::Timer timer_;
   base::Millis timeout_;
   Verdict verdict_;
   ProbeQuestion question_;
-  std::uint8_t step_ = 0;  // Of the greeting: the one whose reply comes next.
-  std::uint32_t answers_left_ = 0;
+  std::unique_ptr<CommandConnection> connection_;
+  net::Address address_;  // Of connection_.
   bool is_asking_ = false;
   bool lacked_descriptor_ = false;
   bool has_connected_ = false;
-  std::string reply_;
   std::string refusal_;
 };
 

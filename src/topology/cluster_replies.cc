@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "protocol/resp/reply_cursor.h"
+
 namespace kvferry::topology {
 namespace {
 
@@ -259,12 +261,12 @@ Result<ClusterInfo> parse_cluster_info(const ReplyValue& reply) {
     }
     return ClusterInfo{};
   }
-  const std::string_view state = info_field(reply.text, "cluster_state");
+  const std::string_view state = resp::info_field(reply.text, "cluster_state");
   if (state.empty()) {
     return bad_answer("its reply to CLUSTER INFO has no cluster_state");
   }
   const auto number = [&](std::string_view name) {
-    return unsigned_of(info_field(reply.text, name));
+    return unsigned_of(resp::info_field(reply.text, name));
   };
   return ClusterInfo{.is_ok = state == "ok",
                      .has_failing_slots = number("cluster_slots_pfail").value_or(0) != 0 ||

@@ -4,85 +4,43 @@
 #include <limits>
 #include <utility>
 
+#include "protocol/resp/reply_cursor.h"
+
 namespace kvferry::topology {
 namespace {
-
-constexpr std::string_view kLineEnd = "\r\n";
 
 const ReplyValue& null_value() {
   static const ReplyValue kNull;
   return kNull;
 }
 
-class TreeReader {
- public:
-  explicit TreeReader(std::string_view bytes) : rest_(bytes) {}
-
-  bool is_at_end() const { return rest_.empty(); }
-
-  // NOLINTNEXTLINE(misc-no-recursion): kReplyDepthMax limits the depth.
-  bool read(ReplyValue& value, std::size_t depth) {
-    const std::size_t end = rest_.find(kLineEnd);
-    if (end == std::string_view::npos || end == 0 || depth > kReplyDepthMax ||
-        ++value_count_ > kReplyValuesMax) {
-      return false;
-    }
-    const char type = rest_.front();
-    const std::string_view line = rest_.substr(1, end - 1);
-    rest_.remove_prefix(end + kLineEnd.size());
-    if (type != '$' && type != '*') {
-      return read_simple(value, type, line);
-    }
-    if (line == "-1") {
-      return true;
-    }
-    const auto size = unsigned_of(line);
-    if (!size || *size > rest_.size()) {
-      return false;
-    }
-    if (type == '$') {
-      return read_bulk(value, *size);
-    }
-    value.kind = ReplyValue::Kind::Array;
-    while (value.items.size() < *size) {
-      if (!read(value.items.emplace_back(), depth + 1)) {
-        return false;
-      }
-    }
+// NOLINTNEXTLINE(misc-no-recursion): kReplyDepthMax limits the depth.
+bool read_tree(resp::ReplyCursor& cursor, ReplyValue& value, std::size_t depth,
+               std::size_t& total) {
+  using Kind = ReplyValue::Kind;
+  if (depth > kReplyDepthMax || ++total > kReplyValuesMax) {
+    return false;
+  }
+  if (cursor.null()) {
     return true;
   }
-
- private:
-  static bool read_simple(ReplyValue& value, char type, std::string_view line) {
-    value.text = line;
-    switch (type) {
-      case '+':
-        value.kind = ReplyValue::Kind::Text;
-        return true;
-      case '-':
-        value.kind = ReplyValue::Kind::Error;
-        return true;
-      case ':':
-        value.kind = ReplyValue::Kind::Integer;
-        return true;
-      default:
-        return false;
+  const char type = cursor.type();
+  if (std::int64_t count = 0; type == '*' && cursor.array(count)) {
+    value.kind = Kind::Array;
+    while (count > 0 && read_tree(cursor, value.items.emplace_back(), depth + 1, total)) {
+      --count;
     }
+    return count == 0;
   }
-
-  bool read_bulk(ReplyValue& value, std::size_t size) {
-    if (!rest_.substr(size).starts_with(kLineEnd)) {
-      return false;
-    }
-    value.kind = ReplyValue::Kind::Text;
-    value.text = rest_.substr(0, size);
-    rest_.remove_prefix(size + kLineEnd.size());
-    return true;
+  value.kind = Kind::Text;
+  if (type == '-' || type == ':') {
+    value.kind = type == '-' ? Kind::Error : Kind::Integer;
   }
-
-  std::string_view rest_;
-  std::size_t value_count_ = 0;
-};
+  std::string_view text;
+  const bool is_read = value.is_text() ? cursor.text(text) : cursor.line(text);
+  value.text = text;
+  return is_read;
+}
 
 }  // namespace
 
@@ -112,9 +70,10 @@ const ReplyValue& ReplyValue::field(std::string_view name) const {
 }
 
 base::Result<ReplyValue> parse_reply(std::string_view bytes) {
-  TreeReader reader(bytes);
+  resp::ReplyCursor cursor(bytes);
+  std::size_t total = 0;
   ReplyValue value;
-  if (!reader.read(value, 0) || !reader.is_at_end()) {
+  if (!read_tree(cursor, value, 0, total) || !cursor.is_over()) {
     return bad_answer("its reply is not RESP2, or has too many or too deeply nested values");
   }
   return value;
@@ -133,16 +92,6 @@ std::string_view take_until(std::string_view& rest, char separator) {
   const std::string_view taken = rest.substr(0, rest.find(separator));
   rest.remove_prefix(taken.size() == rest.size() ? taken.size() : taken.size() + 1);
   return taken;
-}
-
-std::string_view info_field(std::string_view info, std::string_view name) {
-  while (!info.empty()) {
-    std::string_view line = take_until(info, '\n');
-    if (take_until(line, ':') == name) {
-      return take_until(line, '\r');
-    }
-  }
-  return {};
 }
 
 std::string excerpt(std::string_view text) {

@@ -48,8 +48,6 @@ base::Result<ReplyValue> parse_reply(std::string_view bytes);
 std::optional<std::uint64_t> unsigned_of(std::string_view text);
 /// Removes the text up to the first `separator` from `rest`, and returns it without the separator.
 std::string_view take_until(std::string_view& rest, char separator);
-/// Returns the value of the line `name:value` in a reply to INFO, or an empty text.
-std::string_view info_field(std::string_view info, std::string_view name);
 /// Quotes a server's text for a message, shortened and without unprintable bytes.
 std::string excerpt(std::string_view text);
 /// Returns the error for an answer that cannot be used.

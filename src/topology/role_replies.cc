@@ -2,6 +2,8 @@
 
 #include <cstddef>
 
+#include "protocol/resp/reply_cursor.h"
+
 namespace kvferry::topology {
 namespace {
 
@@ -37,7 +39,7 @@ base::Result<ReplicationState> parse_replication(const ReplyValue& reply) {
   if (!reply.is_text()) {
     return bad_answer("it answered INFO with " + excerpt(reply.text));
   }
-  const auto field = [&](std::string_view name) { return info_field(reply.text, name); };
+  const auto field = [&](std::string_view name) { return resp::info_field(reply.text, name); };
   const auto role = role_named(field("role"));
   if (!role) {
     return role.error();
@@ -53,7 +55,8 @@ base::Result<ReplicationState> parse_replication(const ReplyValue& reply) {
 }
 
 std::string parse_zone(const ReplyValue& reply) {
-  return std::string(info_field(reply.text, "availability_zone").substr(0, kInfoFieldBytesMax));
+  return std::string(
+      resp::info_field(reply.text, "availability_zone").substr(0, kInfoFieldBytesMax));
 }
 
 }  // namespace kvferry::topology

@@ -43,7 +43,7 @@ BAD_ANSWERS = {
     "a node has the invalid port '70000'": lambda low, high: [shard(ALL, high.entry(port=70000))],
     "is not in allow_nodes": lambda low, high: [shard(ALL, high.entry(ip="localhost"))],
     "its reply to CLUSTER SHARDS is not a list": lambda low, high: 7,
-    "its reply is not in the Redis protocol": lambda low, high: Raw(b"HTTP/1.1 400\r\n"),
+    "which is not a reply": lambda low, high: Raw(b"HTTP/1.1 400\r\n"),
 }
 
 
@@ -125,7 +125,7 @@ def test_dead_and_hung_seeds_do_not_hold_up_the_others(kvferry, redis_wire, pair
 @pytest.mark.parametrize("options, keys, reason", [
     ((), {}, "it is not a cluster node; set protocol: redis"),
     (("--requirepass", "right"), {}, "it requires a password; check redis_auth"),
-    (("--requirepass", "right"), {"redis_auth": "mistyped"}, "it refused the login with 'WRONGPASS'; check redis_auth")])
+    (("--requirepass", "right"), {"redis_auth": "mistyped"}, "the server refused the login with 'WRONGPASS'; check redis_auth")])
 def test_a_wrong_seed_is_explained(kvferry, redis_server, options, keys, reason):
     proxy = kvferry(cluster_pool([redis_server(*options)], **keys))
     proxy.wait_log("cannot find the topology.*" + reason, WAIT_SECONDS)

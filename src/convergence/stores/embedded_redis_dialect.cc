@@ -25,13 +25,13 @@ class EmbeddedRedisDialect final : public Dialect {
     return with_value ? 2 : 1;
   }
   std::optional<Probed> take_probe(Replies& replies, bool with_value) const override {
-    const std::optional<std::int64_t> expiry = integer_of(replies.next());
+    const std::optional<std::int64_t> expiry = resp::integer_of(replies.next());
     const std::string_view value = with_value ? replies.next() : std::string_view();
     if (!expiry || is_redis_error(value)) {
       return std::nullopt;
     }
     return Probed{.expiry = value == kNullBulk ? kAbsent : *expiry,
-                  .bytes = bulk_of(value).value_or("")};
+                  .bytes = resp::bulk_of(value).value_or("")};
   }
   void append_set(std::string& out, std::string_view key, const Item& item) const override {
     append_string_set(out, key, item);

@@ -3,14 +3,13 @@
 #include <charconv>
 #include <utility>
 
-#include "protocol/memcache/reply.h"
-
 namespace kvferry::convergence {
 namespace {
 
 /// A walk ends if the server sends nothing, or the engine asks for nothing, for so long. While it
 /// lasts, the server's crawler does no other work.
 constexpr base::Seconds kDumpIdleMax{120};
+constexpr std::size_t kDumpInputBytesMax = std::size_t{1} << 20;
 
 }  // namespace
 
@@ -42,7 +41,7 @@ MemcachedDump::MemcachedDump(const StoreContext& context)
       task_(net::Task::Callback::to<&MemcachedDump::deliver>(this)),
       timer_(net::Timer::Callback::to<&MemcachedDump::give_up>(this)) {}
 
-void MemcachedDump::scan(const Endpoint& endpoint, const std::string& cursor,
+void MemcachedDump::scan(const backend::Endpoint& endpoint, const std::string& cursor,
                          Store::Done<ScanPage> done) {
   if (done_) {
     superseded_.push_back(std::move(done_));
@@ -50,15 +49,19 @@ void MemcachedDump::scan(const Endpoint& endpoint, const std::string& cursor,
   done_ = std::move(done);
   if (cursor.empty()) {
     give_up();
-    std::string problem;
-    stream_ = connect_to(context_.loop, endpoint, *this, problem);
-    if (stream_ != nullptr) {
-      // With `hash`, memcached 1.6.18 holds an item lock while it waits for us, and stops serving.
-      stream_->write("lru_crawler metadump all\r\n");
-      phase_ = Phase::Reading;
-    }
-  } else if (stream_ != nullptr) {
-    stream_->resume_reading();
+    using backend::CommandConnection;
+    connection_ = std::make_unique<CommandConnection>(
+        context_.loop,
+        CommandConnection::Setup{
+            .on_failure = CommandConnection::OnFailure::to<&MemcachedDump::on_failure>(this),
+            .on_push = CommandConnection::OnPush::to<&MemcachedDump::on_line>(this),
+            .input_bytes_max = kDumpInputBytesMax});
+    connection_->connect(endpoint);
+    // With `hash`, memcached 1.6.18 holds an item lock while it waits for us, and stops serving.
+    connection_->send("lru_crawler metadump all\r\n");
+    phase_ = Phase::Reading;
+  } else if (connection_ != nullptr) {
+    connection_->set_paused(false);
   }
   context_.loop.timers().arm(timer_, context_.loop.now() + kDumpIdleMax);
   context_.loop.defer(task_);
@@ -74,48 +77,35 @@ void MemcachedDump::abort() {
   }
 }
 
-void MemcachedDump::on_data(std::string_view bytes) {
-  input_ += bytes;
-  const std::string input = std::exchange(input_, {});
-  std::string_view rest = input;
-  for (std::size_t end = rest.find('\n'); end != std::string_view::npos && phase_ == Phase::Reading;
-       end = rest.find('\n')) {
-    on_line(rest.substr(0, end));
-    rest.remove_prefix(end + 1);
-  }
-  if (phase_ == Phase::Reading && rest.size() > memcache::kReplyLineBytesMax) {
-    give_up();
-  } else if (phase_ == Phase::Reading) {
-    input_ = rest;
+void MemcachedDump::on_line(std::string_view line) {
+  if (std::optional<std::string> key = key_of_dump_line(line)) {
+    keys_.push_back(std::move(*key));
     if (keys_.size() >= kScanPageKeys) {
-      stream_->pause_reading();
+      connection_->set_paused(true);
     }
+  } else if (line.starts_with("END")) {
+    phase_ = Phase::Complete;
+    connection_.reset();
+  } else if (!line.starts_with("OK")) {
+    refuse(backend::first_line(line));
   }
   context_.loop.defer(task_);
 }
 
-void MemcachedDump::on_line(std::string_view line) {
-  if (std::optional<std::string> key = key_of_dump_line(line)) {
-    keys_.push_back(std::move(*key));
-  } else if (line.starts_with("END")) {
-    phase_ = Phase::Complete;
-    stream_.reset();
-  } else if (!line.starts_with("OK")) {
-    if (!line.starts_with("BUSY") && !std::exchange(has_warned_, true)) {
-      context_.log.write(base::LogLevel::Warning, kStoreLogModule,
-                         "memcached does not list its keys, so they cannot be scrubbed; start it "
-                         "without -X and with its LRU crawler",
-                         {{"reply", line}});
-    }
-    give_up();
+void MemcachedDump::refuse(std::string_view line) {
+  if (!line.empty() && !line.starts_with("BUSY") && !std::exchange(has_warned_, true)) {
+    context_.log.write(base::LogLevel::Warning, kStoreLogModule,
+                       "memcached does not list its keys, so they cannot be scrubbed; start it "
+                       "without -X and with its LRU crawler",
+                       {{"reply", line}});
   }
+  give_up();
 }
 
 void MemcachedDump::give_up() {
   phase_ = Phase::None;
-  stream_.reset();
+  connection_.reset();
   timer_.cancel();
-  input_.clear();
   keys_.clear();
   context_.loop.defer(task_);
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,31 +20,30 @@ namespace kvferry::convergence {
 /// Returns the key in a line of the dump, or nothing for any other line.
 std::optional<std::string> key_of_dump_line(std::string_view line);
 
-class MemcachedDump final : private net::StreamHandler {
+class MemcachedDump {
  public:
   explicit MemcachedDump(const StoreContext& context);
-  virtual ~MemcachedDump() = default;
 
-  void scan(const Endpoint& endpoint, const std::string& cursor, Store::Done<ScanPage> done);
+  void scan(const backend::Endpoint& endpoint, const std::string& cursor,
+            Store::Done<ScanPage> done);
   /// Ends the walk. An outstanding scan() fails within this call.
   void abort();
 
  private:
   enum class Phase : std::uint8_t { None, Reading, Complete };
 
-  void on_data(std::string_view bytes) override;
-  void on_end() override { give_up(); }
-  void on_closed(int /*error*/) override { give_up(); }
   void on_line(std::string_view line);
+  void on_failure(const base::Error& /*error*/) { refuse(connection_->refusal()); }
+  /// Ends the walk because of `line`, which is empty if the connection has failed.
+  void refuse(std::string_view line);
   void give_up();
   void deliver();
 
   const StoreContext& context_;
-  net::StreamPtr stream_;
+  std::unique_ptr<backend::CommandConnection> connection_;
   net::Task task_;
   net::Timer timer_;
   Phase phase_ = Phase::None;
-  std::string input_;
   std::vector<std::string> keys_;
   Store::Done<ScanPage> done_;
   std::vector<Store::Done<ScanPage>> superseded_;  // Of walks that the engine abandoned.

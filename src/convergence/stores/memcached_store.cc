@@ -5,7 +5,6 @@
 #include "convergence/stores/memcached_dump.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/saved_state.h"
-#include "convergence/stores/server_session.h"
 #include "convergence/stores/table_store.h"
 
 namespace kvferry::convergence {
@@ -19,12 +18,12 @@ struct MemcachedIdentity {
   std::uint64_t flushes = 0;
 
   static MemcachedIdentity in(std::string_view stats) {
-    const std::uint64_t uptime = leading_number(line_after(stats, "STAT uptime "));
-    const std::uint64_t time = leading_number(line_after(stats, "STAT time "));
-    return {.pid = leading_number(line_after(stats, "STAT pid ")),
+    const std::uint64_t uptime = leading_number(resp::info_field(stats, "STAT uptime", ' '));
+    const std::uint64_t time = leading_number(resp::info_field(stats, "STAT time", ' '));
+    return {.pid = leading_number(resp::info_field(stats, "STAT pid", ' ')),
             .uptime = uptime,
             .started_at = static_cast<std::int64_t>(time - uptime),
-            .flushes = leading_number(line_after(stats, "STAT cmd_flush "))};
+            .flushes = leading_number(resp::info_field(stats, "STAT cmd_flush", ' '))};
   }
 
   /// In a container, a restarted server usually has the same pid.
@@ -34,12 +33,12 @@ struct MemcachedIdentity {
   }
 };
 
-class MemcachedStore final : public TableStore, private SessionHost {
+class MemcachedStore final : public TableStore, private Channel, private backend::SessionHost {
  public:
   MemcachedStore(const StoreContext& context, const pool::PoolSnapshot& pool, std::size_t index)
       : TableStore(context, memcached_dialect()),
         server_count_(pool.options.servers.size()),
-        session_(context.loop, *this, endpoint_of(pool, index)),
+        session_(context.loop, *this, session_setup(pool, index)),
         dump_(context) {}
 
   void open(StoreListener& listener) override {
@@ -48,7 +47,7 @@ class MemcachedStore final : public TableStore, private SessionHost {
   }
   void close(std::string_view reason) override { session_.close(reason); }
   void update(const StorePlace& place, std::size_t index) override {
-    session_.set_endpoint(endpoint_of(*place.pool, index));
+    session_.update(session_setup(*place.pool, index));
   }
 
   void scan(const std::string& cursor, Done<ScanPage> done) override {
@@ -79,7 +78,11 @@ class MemcachedStore final : public TableStore, private SessionHost {
   }
 
  private:
-  Channel& channel() noexcept override { return session_; }
+  Channel& channel() noexcept override { return *this; }
+  void send(std::string_view commands) override { session_.send(commands); }
+  void expect(std::size_t count, base::Millis extra_time, OnReplies done) override {
+    session_.expect(count, extra_time, std::move(done));
+  }
 
   void on_session_started() override {
     // This comes first, so that `stats` reflects all that the earlier connection did.
@@ -110,9 +113,8 @@ class MemcachedStore final : public TableStore, private SessionHost {
     const std::size_t count = append_unsettled_deletes(deletes);
     session_.send(deletes);
     session_.expect(count, {},
-                    [this, has_data = line_after(stats, "STAT curr_items ") != "0"](Replies last) {
-                      on_settled(last, has_data);
-                    });
+                    [this, has_data = resp::info_field(stats, "STAT curr_items", ' ') !=
+                                      "0"](Replies last) { on_settled(last, has_data); });
   }
 
   void on_settled(Replies replies, bool has_data) {
@@ -139,8 +141,9 @@ class MemcachedStore final : public TableStore, private SessionHost {
       on_emptied();
     }
     const std::uint64_t limit = context().options.table_bytes_max;
-    set_table_limit(limit != 0 ? (limit + server_count_ - 1) / server_count_
-                               : leading_number(line_after(stats, "STAT limit_maxbytes ")));
+    set_table_limit(limit != 0
+                        ? (limit + server_count_ - 1) / server_count_
+                        : leading_number(resp::info_field(stats, "STAT limit_maxbytes", ' ')));
     return is_same;
   }
 
@@ -169,7 +172,7 @@ class MemcachedStore final : public TableStore, private SessionHost {
 
   const std::size_t server_count_;
   StoreListener* listener_ = nullptr;
-  ServerSession session_;
+  backend::ServerSession session_;
   MemcachedDump dump_;
   MemcachedIdentity identity_;
   bool is_checking_ = false;

@@ -42,7 +42,7 @@ class ValueReading {
     base::Millis extra_time{0};
     for (std::size_t i = 0; i < self.keys_.size(); ++i) {
       count += self.append_step(commands, self.keys_[i], self.entries_[i]);
-      extra_time += time_for_bytes(self.entries_[i].memory_bytes);
+      extra_time += backend::time_for_bytes(self.entries_[i].memory_bytes);
     }
     self.reads_.query(
         self.keys_, commands, count, extra_time,
@@ -117,7 +117,7 @@ class ValueReading {
 
   /// Returns whether this round has yielded the key. Otherwise it chooses the next step.
   bool take_step(Entry& entry, Replies& replies) {
-    const std::optional<std::int64_t> expiry = integer_of(replies.next());
+    const std::optional<std::int64_t> expiry = resp::integer_of(replies.next());
     std::string_view type = entry.step == Step::String ? "" : replies.next().substr(1);
     type = type.substr(0, type.find('\r'));
     const std::string_view reply = replies.next();
@@ -142,7 +142,7 @@ class ValueReading {
   }
 
   bool take_size(Entry& entry, std::string_view type, std::string_view reply) {
-    const auto memory_bytes = static_cast<std::uint64_t>(integer_of(reply).value_or(0));
+    const auto memory_bytes = static_cast<std::uint64_t>(resp::integer_of(reply).value_or(0));
     if (link_.context.exceeds_value_limit(memory_bytes / kMemoryPerValueByteMax)) {
       is_too_large_ = true;
       entry.state.digest = opaque_digest(type, {});
@@ -157,7 +157,8 @@ class ValueReading {
   bool take_string(Entry& entry, std::string_view reply) {
     constexpr std::string_view kOneElement = "*1\r\n";
     const std::optional<std::string_view> bytes =
-        reply.starts_with(kOneElement) ? bulk_of(reply.substr(kOneElement.size())) : std::nullopt;
+        reply.starts_with(kOneElement) ? resp::bulk_of(reply.substr(kOneElement.size()))
+                                       : std::nullopt;
     if (bytes && purpose_ == Purpose::Digest) {
       entry.state.digest = string_digest(*bytes, 0);
     } else if (bytes) {
@@ -173,7 +174,7 @@ class ValueReading {
     }
     const Encoding encoding = encoding_of(entry);
     if (encoding == Encoding::Dump) {
-      const std::string_view payload = bulk_of(reply).value_or("");
+      const std::string_view payload = resp::bulk_of(reply).value_or("");
       if (payload.size() < kDumpFooterBytes) {
         return false;
       }
@@ -270,7 +271,7 @@ void on_staged(RedisLink& link, Staging& staging, Replies replies) {
     return;
   }
   std::vector<std::string_view> results;
-  const bool is_built = split_array(replies.all.back(), results) &&
+  const bool is_built = resp::split_array(replies.all.back(), results) &&
                         std::ranges::none_of(results, is_redis_error) &&
                         staging.wipes == link.wipes;
   if (!is_built) {
@@ -329,7 +330,7 @@ void install_redis_collection(RedisLink& link, const std::string& key, const Ite
                   .wipes = link.wipes,
                   .done = std::move(done)};
   link.session.send(commands);
-  link.session.expect(count + 5, time_for_bytes(kMemoryPerValueByteMax * commands.size()),
+  link.session.expect(count + 5, backend::time_for_bytes(kMemoryPerValueByteMax * commands.size()),
                       [&link, staged = std::move(staging)](Replies replies) mutable {
                         on_staged(link, staged, replies);
                       });

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "backend/greeting.h"
 #include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/redis_writes.h"
 #include "convergence/stores/resp_text.h"
@@ -39,8 +38,8 @@ std::string_view field_of(std::string_view line, std::string_view name, char sep
 
 std::uint64_t flushes_in(std::string_view info) {
   std::uint64_t flushes = 0;
-  for (const std::string_view name : {"cmdstat_flushall:", "cmdstat_flushdb:", "cmdstat_swapdb:"}) {
-    const std::string_view line = line_after(info, name);
+  for (const std::string_view name : {"cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb"}) {
+    const std::string_view line = resp::info_field(info, name);
     flushes += leading_number(field_of(line, "calls=", ',')) -
                leading_number(field_of(line, "failed_calls=", ','));
   }
@@ -48,13 +47,13 @@ std::uint64_t flushes_in(std::string_view info) {
 }
 
 bool evicts_by(std::string_view info) {
-  return leading_number(line_after(info, "maxmemory:")) != 0 &&
-         line_after(info, "maxmemory_policy:") != "noeviction";
+  return leading_number(resp::info_field(info, "maxmemory")) != 0 &&
+         resp::info_field(info, "maxmemory_policy") != "noeviction";
 }
 
 std::string format_in(std::string_view info) {
-  const std::string_view valkey = line_after(info, "valkey_version:");
-  return valkey.empty() ? "redis " + std::string(line_after(info, "redis_version:"))
+  const std::string_view valkey = resp::info_field(info, "valkey_version");
+  return valkey.empty() ? "redis " + std::string(resp::info_field(info, "redis_version"))
                         : "valkey " + std::string(valkey);
 }
 
@@ -71,18 +70,13 @@ std::string connection_name(const RedisLink& link) {
 }  // namespace
 
 void RedisIdentity::open() {
-  const Endpoint& endpoint = link_.session.endpoint();
-  backend::RedisOptions login;
-  login.user = endpoint.user;
-  login.password = endpoint.password;
-  const backend::Greeting greeting = backend::redis_greeting(login, resp::Version::Two, 0);
-  std::string commands = greeting.bytes + link_.select_data + link_.select_versions;
+  std::string commands = link_.select_data + link_.select_versions;
   append_command(commands, {"CLIENT", "SETNAME", connection_name(link_)});
   append_command(commands, {"INFO", "server"});
   append_command(commands, {"CLIENT", "ID"});
   append_command(commands, {"CLIENT", "LIST", "TYPE", "normal"});
   link_.session.send(commands);
-  link_.session.expect(greeting.step_count + 6U, {}, [this](Replies replies) {
+  link_.session.expect(6, {}, [this](Replies replies) {
     if (link_.accept(replies)) {
       on_greeted({.all = replies.all.last(3)});
     }
@@ -90,17 +84,17 @@ void RedisIdentity::open() {
 }
 
 void RedisIdentity::on_greeted(Replies replies) {
-  const std::string_view version = line_after(replies.next(), "redis_version:");
+  const std::string_view version = resp::info_field(replies.next(), "redis_version");
   if (leading_number(version) < kRedisMajorMin) {
     link_.session.close("the server has version " + quote_reply(version) +
                         "; convergence needs Redis 7.0 or later, or Valkey");
     return;
   }
-  const Decimal own_id(integer_of(replies.next()).value_or(0));
+  const Decimal own_id(resp::integer_of(replies.next()).value_or(0));
   const std::string name = connection_name(link_);
   std::string commands;
   std::size_t kills = 0;
-  for (std::string_view clients = bulk_of(replies.next()).value_or(""); !clients.empty();) {
+  for (std::string_view clients = resp::bulk_of(replies.next()).value_or(""); !clients.empty();) {
     const std::string_view line = clients.substr(0, clients.find('\n'));
     clients.remove_prefix(std::min(clients.size(), line.size() + 1));
     const std::string_view id = field_of(line, "id=", ' ');
@@ -124,13 +118,13 @@ void RedisIdentity::on_greeted(Replies replies) {
 }
 
 void RedisIdentity::on_identified(Replies replies) {
-  if (const std::string_view denied = bulk_of(replies.next()).value_or(""); !denied.empty()) {
+  if (const std::string_view denied = resp::bulk_of(replies.next()).value_or(""); !denied.empty()) {
     link_.session.close("the pool's user cannot run " + std::string(denied) +
                         "; allow these commands and the keys kvf:* with ACL SETUSER");
     return;
   }
   const std::string_view info = replies.next();
-  const std::string_view value = bulk_of(replies.next()).value_or("");
+  const std::string_view value = resp::bulk_of(replies.next()).value_or("");
   if (!accept_role(info)) {
     return;
   }
@@ -141,7 +135,7 @@ void RedisIdentity::on_identified(Replies replies) {
   }
   const RedisState saved =
       unwrap_state<RedisState>(value).value_or(RedisState{.data_db = link_.data_db});
-  RedisState found{.run_id = std::string(line_after(info, "run_id:")),
+  RedisState found{.run_id = std::string(resp::info_field(info, "run_id")),
                    .flushes = flushes_in(info),
                    .data_db = link_.data_db,
                    .state = saved.state};
@@ -152,12 +146,12 @@ void RedisIdentity::on_identified(Replies replies) {
   found.is_intact = saved.is_intact && saved.run_id == found.run_id && !is_flushed &&
                     !has_seen_loss_ && link_.spoiled_keys.empty();
 
-  const bool has_records = integer_of(replies.next()).value_or(0) > (value.empty() ? 0 : 1);
+  const bool has_records = resp::integer_of(replies.next()).value_or(0) > (value.empty() ? 0 : 1);
   replies.next();
   opening_ = {.state = saved.state,
               .is_intact = found.is_intact,
               .has_records = has_records && !is_flushed,
-              .has_data = integer_of(replies.next()) != 0,
+              .has_data = resp::integer_of(replies.next()) != 0,
               .format = format_in(info)};
   note_eviction(info);
   // Records whose data was flushed would pass for tombstones.
@@ -192,7 +186,7 @@ void RedisIdentity::settle(RedisState found, bool drops_records) {
 }
 
 bool RedisIdentity::accept_role(std::string_view info) {
-  if (line_after(info, "role:") == "master") {
+  if (resp::info_field(info, "role") == "master") {
     return true;
   }
   has_seen_loss_ = true;  // A primary replaces the data of its replicas.
@@ -203,7 +197,7 @@ bool RedisIdentity::accept_role(std::string_view info) {
 
 void RedisIdentity::note_eviction(std::string_view info) {
   opening_.evicts = evicts_by(info);
-  const std::string_view policy = line_after(info, "maxmemory_policy:");
+  const std::string_view policy = resp::info_field(info, "maxmemory_policy");
   if (opening_.evicts && policy.starts_with("allkeys-") &&
       !std::exchange(has_warned_of_policy_, true)) {
     link_.context.log.write(
@@ -237,8 +231,8 @@ void RedisIdentity::on_checked(Replies replies) {
     return;
   }
   const std::uint64_t flushes = flushes_in(info);
-  if (line_after(info, "run_id:") != run_id_ || shows_flush(flushes_, flushes) ||
-      bulk_of(replies.next()) != confirmed_value_) {
+  if (resp::info_field(info, "run_id") != run_id_ || shows_flush(flushes_, flushes) ||
+      resp::bulk_of(replies.next()) != confirmed_value_) {
     has_seen_loss_ = true;
     link_.session.close(
         "the server was flushed or has lost the key kvf:state; flush only through the ring");

@@ -92,10 +92,10 @@ std::string_view outage_advice(std::string_view error) noexcept {
   return {};
 }
 
-RedisLink::RedisLink(const StoreContext& store_context, SessionHost& host,
+RedisLink::RedisLink(const StoreContext& store_context, backend::SessionHost& host,
                      const pool::PoolSnapshot& pool, std::size_t index)
     : context(store_context),
-      session(store_context.loop, host, endpoint_of(pool, index)),
+      session(store_context.loop, host, session_setup(pool, index)),
       data_db(pool.options.redis.db_base),
       data_db_text(std::to_string(data_db)),
       version_db_text(std::to_string(store_context.options.version_db)) {
@@ -118,7 +118,7 @@ bool RedisLink::accept(const Replies& replies) {
 }
 
 Version RedisLink::decode_reply(std::uint64_t key_hash, std::string_view reply) {
-  if (const std::optional<std::string_view> record = bulk_of(reply)) {
+  if (const std::optional<std::string_view> record = resp::bulk_of(reply)) {
     return decode_record(key_hash, *record);
   }
   if (reply != kNullBulk) {

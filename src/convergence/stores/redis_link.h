@@ -14,7 +14,6 @@
 #include <string_view>
 #include <vector>
 
-#include "convergence/stores/server_session.h"
 #include "convergence/stores/server_store.h"
 
 namespace kvferry::convergence {
@@ -43,8 +42,8 @@ struct RecordCorrection {
 };
 
 struct RedisLink {
-  RedisLink(const StoreContext& store_context, SessionHost& host, const pool::PoolSnapshot& pool,
-            std::size_t index);
+  RedisLink(const StoreContext& store_context, backend::SessionHost& host,
+            const pool::PoolSnapshot& pool, std::size_t index);
 
   /// Closes the store because of an unexpected reply to one of the node's own commands.
   void close_for(std::string_view reply);
@@ -56,7 +55,7 @@ struct RedisLink {
   Version decode_reply(std::uint64_t key_hash, std::string_view reply);
 
   const StoreContext& context;
-  ServerSession session;
+  backend::ServerSession session;
   const std::uint32_t data_db;
   const std::string data_db_text;
   const std::string version_db_text;

@@ -69,7 +69,7 @@ void RedisReads::flush() {
   if (batch_->reads.empty()) {
     return;
   }
-  ServerSession& session = link_.session;
+  backend::ServerSession& session = link_.session;
   std::size_t count = batch_->key_hashes.size();
   session.send(record_commands_);
   if (value_command_count_ != 0) {
@@ -147,7 +147,7 @@ Inspection RedisReads::inspection_of(const Read& read, std::span<const Version> 
     return inspection;
   }
   for (std::size_t i = 0; i < replies.all.size(); ++i) {
-    const std::optional<std::int64_t> number = integer_of(replies.all[i]);
+    const std::optional<std::int64_t> number = resp::integer_of(replies.all[i]);
     if (!number) {
       link_.close_for(replies.all[i]);
       return {};

@@ -13,7 +13,7 @@
 namespace kvferry::convergence {
 namespace {
 
-class RedisStore final : public ServerStore, private SessionHost {
+class RedisStore final : public ServerStore, private backend::SessionHost {
  public:
   RedisStore(const StoreContext& context, const pool::PoolSnapshot& pool, std::size_t index)
       : flush_(net::Task::Callback::to<&RedisStore::flush>(this)),
@@ -28,7 +28,7 @@ class RedisStore final : public ServerStore, private SessionHost {
   }
   void close(std::string_view reason) override { link_.session.close(reason); }
   void update(const StorePlace& place, std::size_t index) override {
-    link_.session.set_endpoint(endpoint_of(*place.pool, index));
+    link_.session.update(session_setup(*place.pool, index));
   }
 
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
@@ -104,7 +104,7 @@ class RedisStore final : public ServerStore, private SessionHost {
   }
 
   Listing listing_of(std::string_view reply) {
-    if (!split_words(reply, words_) || words_.size() % 2 != 0) {
+    if (!resp::split_words(reply, words_) || words_.size() % 2 != 0) {
       link_.close_for(reply);
       return {};
     }

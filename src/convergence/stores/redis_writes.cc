@@ -177,7 +177,7 @@ void RedisWrites::send(std::unique_ptr<Batch> batch) {
     }
   }
   scratch_ += "*1\r\n$4\r\nEXEC\r\n";
-  ServerSession& session = link_.session;
+  backend::ServerSession& session = link_.session;
   session.send("*1\r\n$5\r\nMULTI\r\n");
   session.send(link_.select_data);
   session.send(batch->commands);
@@ -213,7 +213,8 @@ void RedisWrites::on_executed(Batch& batch, std::string_view reply) {
   for (const Change& change : batch.changes) {
     data_count += change.reply_count();
   }
-  if (!split_array(reply, results_) || results_.size() != 2 + data_count + batch.keys.size()) {
+  if (!resp::split_array(reply, results_) ||
+      results_.size() != 2 + data_count + batch.keys.size()) {
     for (const Change& change : batch.changes) {
       spoil(batch, change);
     }
@@ -275,7 +276,7 @@ void RedisWrites::complete(const Batch& batch, Change& change, Replies replies) 
   }
   if (change.reports_expiry) {
     for (const std::string_view reply : replies.all.last(change.expiry_count)) {
-      written.expiry.push_back(integer_of(reply).value_or(kAbsent));
+      written.expiry.push_back(resp::integer_of(reply).value_or(kAbsent));
     }
   }
   change.finish(std::move(written));
@@ -343,7 +344,8 @@ void RedisWrites::force_removal(std::unique_ptr<Batch> batch) {
     std::vector<std::string_view> results;
     if (replies.is_lost) {
       change.finish({});
-    } else if (!split_array(replies.all[0], results) || results.size() != 1 + sent->keys.size()) {
+    } else if (!resp::split_array(replies.all[0], results) ||
+               results.size() != 1 + sent->keys.size()) {
       link_.close_for(replies.all[0]);
       change.finish({});
     } else {

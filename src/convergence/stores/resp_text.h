@@ -1,4 +1,4 @@
-// Composes Redis commands and takes whole RESP2 replies apart.
+// Composes the Redis commands of the stores, and reads their commands and SCAN replies.
 //
 // Lifetime: returned views point into the argument.
 // Errors:   the readers accept any bytes, and return nothing or false for those of another shape.
@@ -13,9 +13,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "convergence/model/store.h"
+#include "protocol/resp/reply_cursor.h"
 
 namespace kvferry::convergence {
 
@@ -49,13 +49,6 @@ void append_expiry_change(std::string& out, std::string_view key, Expiry expiry)
 inline bool is_redis_error(std::string_view reply) noexcept {
   return reply.starts_with('-');
 }
-std::optional<std::int64_t> integer_of(std::string_view reply) noexcept;
-/// Returns the content of a bulk string that is not null.
-std::optional<std::string_view> bulk_of(std::string_view reply) noexcept;
-/// Sets `elements` to the whole replies in an array.
-bool split_array(std::string_view reply, std::vector<std::string_view>& elements);
-/// Sets `words` to the contents of an array of bulk strings, such as a command.
-bool split_words(std::string_view reply, std::vector<std::string_view>& words);
 /// Whether `command` has the name `lower`, in any letter case.
 bool has_command_name(std::string_view command, std::string_view lower) noexcept;
 
@@ -64,8 +57,6 @@ ScanPage read_scan_reply(std::string_view reply);
 /// Store::replay_form() for Redis commands.
 std::optional<std::string> redis_replay_form(std::string_view command, std::string_view reply);
 
-/// Returns the rest of the line that starts with `prefix` in the text of INFO or `stats`, or "".
-std::string_view line_after(std::string_view text, std::string_view prefix) noexcept;
 /// Returns the number at the start of `text`, or 0.
 std::uint64_t leading_number(std::string_view text) noexcept;
 

@@ -5,12 +5,14 @@
 // Threads: that of the engine.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <string_view>
 
+#include "backend/server_session.h"
+#include "convergence/stores/channel.h"
 #include "convergence/stores/node_store.h"
-#include "convergence/stores/server_connection.h"
 
 namespace kvferry::convergence {
 
@@ -31,6 +33,11 @@ inline constexpr std::string_view kStoreLogModule = "convergence";
 /// The number of keys that scan() aims at for one page.
 inline constexpr std::size_t kScanPageKeys = 512;
 
+inline constexpr base::Millis kStoreReconnectMin{50};
+inline constexpr base::Millis kStoreReconnectMax{500};
+/// The replies of one group of commands are held in memory together.
+inline constexpr std::size_t kStoreGroupBytesMax = std::size_t{2} << 30;
+
 class ServerStore : public Store {
  public:
   void erase(const std::string& key, Done<StoreOutcome> done) final {
@@ -42,16 +49,20 @@ class ServerStore : public Store {
   virtual void update(const StorePlace& place, std::size_t index) = 0;
 };
 
-inline Endpoint endpoint_of(const pool::PoolSnapshot& pool, std::size_t index) {
+inline backend::SessionSetup session_setup(const pool::PoolSnapshot& pool, std::size_t index) {
   const backend::PoolOptions& options = pool.options;
-  return {.address = index < pool.addresses.size() ? pool.addresses[index] : net::Address(),
-          .tls = pool.tls,
-          .host = options.servers[index].host,
-          .user = options.redis.user,
-          .password = options.redis.password,
-          .is_redis = options.protocol == backend::Protocol::Redis,
-          .connect_timeout = options.connect_timeout,
-          .timeout = options.timeout};
+  const bool is_redis = options.protocol == backend::Protocol::Redis;
+  return {.endpoint = {index < pool.addresses.size() ? pool.addresses[index] : net::Address(),
+                       pool.tls, options.servers[index].host,
+                       is_redis ? backend::redis_greeting(options.redis, resp::Version::Two, 0)
+                                : backend::Greeting(),
+                       options.protocol},
+          .opening_timeout =
+              std::max(options.connect_timeout, options.timeout.value_or(base::Millis(0))),
+          .timeout = options.timeout,
+          .backoff_min = kStoreReconnectMin,
+          .backoff_max = kStoreReconnectMax,
+          .input_bytes_max = kStoreGroupBytesMax};
 }
 
 // `context` outlives the store that these return.

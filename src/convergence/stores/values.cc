@@ -45,7 +45,7 @@ std::string_view add_command_of(Encoding encoding) noexcept {
 
 bool split_collection(Encoding encoding, std::string_view bytes,
                       std::vector<std::string_view>& words) {
-  return !add_command_of(encoding).empty() && split_words(bytes, words) && !words.empty() &&
+  return !add_command_of(encoding).empty() && resp::split_words(bytes, words) && !words.empty() &&
          (!has_pairs(encoding) || words.size() % 2 == 0);
 }
 

@@ -19,12 +19,7 @@ constexpr base::Millis kLostWait{200};
 /// So many are asked at once; control has few descriptors to spare.
 constexpr std::size_t kAskedMax = 8;
 constexpr base::Millis kLineWait{100};
-
-std::string request_of(std::initializer_list<std::string_view> words) {
-  std::string bytes;
-  resp::append_request(std::span(words.begin(), words.size()), bytes);
-  return bytes;
-}
+constexpr std::size_t kServerReplyBytesMax = std::size_t{64} << 20;
 
 }  // namespace
 
@@ -44,17 +39,6 @@ std::optional<ServerVersion> parse_server_version(std::string_view text) {
     }
     text.remove_prefix(static_cast<std::size_t>(stop + 1 - text.data()));
   }
-}
-
-std::string_view info_field(std::string_view reply, std::string_view name) {
-  for (std::size_t at = reply.find(name); at != std::string_view::npos;
-       at = reply.find(name, at + 1)) {
-    const std::string_view rest = reply.substr(at + name.size());
-    if (at > 0 && reply[at - 1] == '\n' && rest.starts_with(':')) {
-      return rest.substr(1, std::min(rest.find('\r'), rest.size()) - 1);
-    }
-  }
-  return {};
 }
 
 void RedisServerInfo::configure(const config::RedisClientOptions& clients) {
@@ -150,19 +134,30 @@ void RedisServerInfo::look(Server& server) {
   }
   ++asking_;
   server.is_due = false;
-  ask(server, request_of({"INFO", "server"}), 1,
-      [this, &server](const std::vector<std::string>& replies) { on_info(server, replies); });
+  ask(server, server, {"INFO", "server"},
+      [this, &server](std::string_view reply) { on_info(server, reply); });
 }
 
-void RedisServerInfo::ask(Server& server, std::string_view requests, std::size_t count,
-                          backend::RedisInquiry::Outcome outcome) {
-  server.inquiry =
-      std::make_unique<backend::RedisInquiry>(context_.loop, kAnswerTimeMax, std::move(outcome));
-  server.inquiry->start({.options = snapshot_->options,
-                         .address = server.address,
-                         .tls = snapshot_->tls,
-                         .host = snapshot_->options.servers[server.index].host},
-                        requests, count);
+void RedisServerInfo::ask(Server& server, const Server& target,
+                          std::initializer_list<std::string_view> words, Outcome outcome) {
+  using backend::CommandConnection;
+  const backend::PoolOptions& options = snapshot_->options;
+  std::string request;
+  resp::append_request({words.begin(), words.size()}, request);
+  server.outcome = std::move(outcome);
+  server.inquiry = std::make_unique<CommandConnection>(
+      context_.loop,
+      CommandConnection::Setup{
+          .on_failure = CommandConnection::OnFailure::to<&Server::on_failure>(&server),
+          .timeout = kAnswerTimeMax,
+          .input_bytes_max = kServerReplyBytesMax});
+  server.inquiry->connect(
+      {target.address, snapshot_->tls, options.servers[target.index].host,
+       backend::redis_greeting(options.redis, resp::Version::Two, options.redis.db_base)});
+  server.inquiry->send(request);
+  server.inquiry->expect(1, {}, [&server](backend::Replies replies) {
+    std::exchange(server.outcome, nullptr)(std::string(replies.next()));
+  });
 }
 
 void RedisServerInfo::rest(Server& server) {
@@ -177,8 +172,8 @@ void RedisServerInfo::rest(Server& server) {
   }
 }
 
-void RedisServerInfo::on_info(Server& server, const std::vector<std::string>& replies) {
-  if (replies.empty()) {
+void RedisServerInfo::on_info(Server& server, std::string_view reply) {
+  if (reply.empty()) {
     server.has_joined = true;  // It comes later than others.
     server.backoff.on_failure(backend::next_random(random_state_));
     rest(server);
@@ -186,12 +181,11 @@ void RedisServerInfo::on_info(Server& server, const std::vector<std::string>& re
   }
   server.backoff.on_success();
   if (context_.on_mode) {
-    const std::string_view mode = info_field(replies.front(), "redis_mode");
-    context_.on_mode(server.label,
-                     mode.empty() ? info_field(replies.front(), "server_mode") : mode);
+    const std::string_view mode = resp::info_field(reply, "redis_mode");
+    context_.on_mode(server.label, mode.empty() ? resp::info_field(reply, "server_mode") : mode);
   }
-  const std::string run_id(info_field(replies.front(), "run_id"));
-  const auto version = parse_server_version(info_field(replies.front(), "redis_version"));
+  const std::string run_id(resp::info_field(reply, "run_id"));
+  const auto version = parse_server_version(resp::info_field(reply, "redis_version"));
   const bool is_restarted = !server.run_id.empty() && server.run_id != run_id;
   const bool is_new = server.run_id.empty();
   server.run_id = run_id;
@@ -206,13 +200,13 @@ void RedisServerInfo::on_info(Server& server, const std::vector<std::string>& re
     copy_functions(server);
     return;
   }
-  ask(server, request_of({"COMMAND"}), 1,
-      [this, &server](const std::vector<std::string>& told) { learn_commands(server, told); });
+  ask(server, server, {"COMMAND"},
+      [this, &server](std::string_view list) { learn_commands(server, list); });
 }
 
-void RedisServerInfo::learn_commands(Server& server, const std::vector<std::string>& replies) {
+void RedisServerInfo::learn_commands(Server& server, std::string_view reply) {
   std::vector<redis::CommandDefinition> commands;
-  if (!replies.empty() && redis::read_command_reply(replies.front(), commands)) {
+  if (!reply.empty() && redis::read_command_reply(reply, commands)) {
     context_.log.write(base::LogLevel::Info, "pool", "learned the commands of a server",
                        {{"pool", snapshot_->options.name},
                         {"backend", server.label},
@@ -239,38 +233,27 @@ void RedisServerInfo::copy_functions(Server& to) {
     rest(to);
     return;
   }
-  // The other one may be asked for something itself now: this is the inquiry of `to`.
-  to.inquiry = std::make_unique<backend::RedisInquiry>(
-      context_.loop, kAnswerTimeMax, [this, &to](const std::vector<std::string>& replies) {
-        resp::ReplyCursor reply(replies.empty() ? std::string_view() : replies.front());
-        std::string_view dump;
-        if (reply.text(dump)) {
-          restore_functions(to, std::string(dump));
-        } else {
-          rest(to);
-        }
-      });
-  to.inquiry->start({.options = snapshot_->options,
-                     .address = (*from)->address,
-                     .tls = snapshot_->tls,
-                     .host = snapshot_->options.servers[(*from)->index].host},
-                    request_of({"FUNCTION", "DUMP"}), 1);
+  ask(to, **from, {"FUNCTION", "DUMP"}, [this, &to](std::string_view reply) {
+    if (std::string_view dump; resp::ReplyCursor(reply).text(dump)) {
+      restore_functions(to, dump);
+    } else {
+      rest(to);
+    }
+  });
 }
 
-void RedisServerInfo::restore_functions(Server& to, const std::string& dump) {
-  ask(to, request_of({"FUNCTION", "RESTORE", dump, "REPLACE"}), 1,
-      [this, &to](const std::vector<std::string>& replies) {
-        to.has_functions = !replies.empty() && replies.front() == "+OK\r\n";
-        if (to.has_functions) {
-          if (snapshot_->redis != nullptr) {
-            snapshot_->redis->counts.add(pool::RedisEvent::FunctionsCopied);
-          }
-          context_.log.write(base::LogLevel::Notice, "pool",
-                             "gave a server the functions of others",
-                             {{"pool", snapshot_->options.name}, {"backend", to.label}});
-        }
-        rest(to);
-      });
+void RedisServerInfo::restore_functions(Server& to, std::string_view dump) {
+  ask(to, to, {"FUNCTION", "RESTORE", dump, "REPLACE"}, [this, &to](std::string_view reply) {
+    to.has_functions = reply == "+OK\r\n";
+    if (to.has_functions) {
+      if (snapshot_->redis != nullptr) {
+        snapshot_->redis->counts.add(pool::RedisEvent::FunctionsCopied);
+      }
+      context_.log.write(base::LogLevel::Notice, "pool", "gave a server the functions of others",
+                         {{"pool", snapshot_->options.name}, {"backend", to.label}});
+    }
+    rest(to);
+  });
 }
 
 /// Makes the list of commands anew.

@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "backend/backoff.h"
-#include "backend/redis_inquiry.h"
+#include "backend/command_connection.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "config/model.h"
@@ -37,8 +37,6 @@ namespace kvferry::runtime {
 /// A version as servers tell it: "7.0.15" is {7, 0, 15}.
 using ServerVersion = std::vector<std::uint32_t>;
 std::optional<ServerVersion> parse_server_version(std::string_view text);
-/// The value of `name` in a reply to INFO; empty when it has none.
-std::string_view info_field(std::string_view reply, std::string_view name);
 
 class RedisServerInfo {
  public:
@@ -73,10 +71,14 @@ class RedisServerInfo {
   void describe(front::RespOptions& options) const;
 
  private:
+  /// Receives the whole reply, or an empty text if the connection has failed.
+  using Outcome = std::function<void(const std::string& reply)>;
+
   struct Server {
     explicit Server(RedisServerInfo& owner_in)
         : owner(owner_in), timer(net::Timer::Callback::to<&Server::on_timer>(this)) {}
     void on_timer() { owner.look(*this); }
+    void on_failure(const base::Error& /*error*/) { std::exchange(outcome, nullptr)({}); }
 
     RedisServerInfo& owner;
     std::string label;
@@ -89,18 +91,20 @@ class RedisServerInfo {
     bool has_functions = false;  // It can give them to others.
     backend::Backoff backoff{kRetryMin, kRetryMax};
     net::Timer timer;  // Until it is asked, or asked again.
-    std::unique_ptr<backend::RedisInquiry> inquiry;
+    std::unique_ptr<backend::CommandConnection> inquiry;
+    Outcome outcome;  // Of `inquiry`. It replaces or resets that.
   };
 
   void ask_soon(Server& server, base::Millis wait);
   void wait_for(Server& server, base::Millis time);
   void look(Server& server);
-  void ask(Server& server, std::string_view requests, std::size_t count,
-           backend::RedisInquiry::Outcome outcome);
-  void on_info(Server& server, const std::vector<std::string>& replies);
-  void learn_commands(Server& server, const std::vector<std::string>& replies);
+  /// Sends one command to `target` on a new connection, which becomes the inquiry of `server`.
+  void ask(Server& server, const Server& target, std::initializer_list<std::string_view> words,
+           Outcome outcome);
+  void on_info(Server& server, std::string_view reply);
+  void learn_commands(Server& server, std::string_view reply);
   void copy_functions(Server& to);
-  void restore_functions(Server& to, const std::string& dump);
+  void restore_functions(Server& to, std::string_view dump);
   /// `server` has told all.
   void rest(Server& server);
   void refresh();

@@ -276,7 +276,7 @@ void ServerKeeper::probe() {
         context_.loop, options_.check_timeout,
         [this](bool is_well) {
           if (prober_->lacked_descriptor()) {
-            probe();  // The verdict took check_timeout, so this does not spin.
+            context_.loop.timers().arm(timer_, context_.loop.now() + options_.check_timeout);
           } else {
             on_probed(is_well);
           }

@@ -39,11 +39,6 @@ TEST(ReplyValue, LimitsDepthAndCount) {
   EXPECT_FALSE(parse_reply(wide));
 }
 
-TEST(ReplyValue, InfoFieldsMatchWholeNames) {
-  EXPECT_EQ(info_field("# x\r\nrole_x:1\r\nrole:a:b\r\n", "role"), "a:b");
-  EXPECT_EQ(info_field("role_x:1\r\n", "role"), "");
-}
-
 TEST(ReplyValue, AnExcerptIsShortAndPrintable) {
   EXPECT_EQ(excerpt("a\r\n\x1b"), "'a?\?\?'");
   EXPECT_EQ(excerpt(std::string(999, 'x')), "'" + std::string(kQuotedBytesMax, 'x') + "...'");

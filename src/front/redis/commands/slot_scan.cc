@@ -2,11 +2,10 @@
 
 #include <utility>
 
-#include "base/line_end.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
-#include "protocol/resp/integer.h"
+#include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::front {
@@ -18,28 +17,6 @@ namespace {
 
 /// Places that a server looks at in one step.
 constexpr std::string_view kStepCount = "1000";
-
-/// Cuts a line that begins with `type` and has a number off `bytes`.
-bool cut_count(char type, std::string_view& bytes, std::int64_t& count) {
-  const std::size_t end = bytes.find(base::kLineEnd);
-  if (end == std::string_view::npos || bytes.front() != type ||
-      !resp::read_integer(bytes.substr(1, end - 1), count) || count < 0) {
-    return false;
-  }
-  bytes.remove_prefix(end + base::kLineEnd.size());
-  return true;
-}
-
-/// Cuts a bulk string off `bytes`.
-bool cut_bulk(std::string_view& bytes, std::string_view& text) {
-  std::int64_t size = 0;
-  if (!cut_count('$', bytes, size) || bytes.size() < static_cast<std::size_t>(size) + 2) {
-    return false;
-  }
-  text = bytes.substr(0, static_cast<std::size_t>(size));
-  bytes.remove_prefix(text.size() + base::kLineEnd.size());
-  return true;
-}
 
 }  // namespace
 
@@ -76,16 +53,16 @@ call::Flow SlotScan::on_reply(call::Call& call, const call::ReplyPart& part) {
 }
 
 bool SlotScan::take_keys() {
-  std::string_view rest = reply_;
+  resp::ReplyCursor reply(reply_);
   std::string_view cursor;
   std::int64_t count = 0;
-  if (!cut_count('*', rest, count) || count != 2 || !cut_bulk(rest, cursor) ||
-      !cut_count('*', rest, count)) {
+  if (!reply.array(count) || count != 2 || !reply.text(cursor) || !reply.array(count) ||
+      count < 0) {
     return false;
   }
   cursor_ = cursor;
   for (std::string_view key; count > 0 && keys_.size() < setup_.keys_max; --count) {
-    if (!cut_bulk(rest, key)) {
+    if (!reply.text(key)) {
       return false;
     }
     if (setup_.is_wanted(key) && found_.emplace(key).second) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "fanout/redis_merge.h"
+#include "protocol/resp/reply_cursor.h"
 #include "pubsub/pubsub_replies.h"
 
 namespace kvferry::pool {
@@ -18,13 +19,6 @@ using redis::Merge;
 using resp::ReplyWriter;
 using Row = SubscriptionCounts::Row;
 
-/// The text of a whole bulk string, "$3\r\nfoo\r\n"; empty when it is none.
-std::string_view text_of(std::string_view bulk) {
-  const std::size_t begin = bulk.find("\r\n") + 2;
-  const bool is_bulk = bulk.starts_with('$') && bulk.size() >= begin + 2;
-  return is_bulk ? bulk.substr(begin, bulk.size() - begin - 2) : std::string_view();
-}
-
 /// PUBSUB CHANNELS: what others hear at the servers, and what sessions hear here.
 bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std::string* pattern,
                   const std::vector<std::string>& left, std::string& reply) {
@@ -34,7 +28,7 @@ bool revise_names(const SubscriptionCounts& counts, ChannelKind kind, const std:
   }
   std::vector<std::string_view> names = pubsub::subscribed_names(counts, kind, pattern);
   for (const std::string_view element : elements) {
-    const std::string_view name = text_of(element);
+    const std::string_view name = resp::bulk_of(element).value_or("");
     // With sessions it is there already; without any our own connection is about to leave it, or
     // has left it since the server was asked.
     const Row row = counts.find(kind, name);
@@ -72,7 +66,7 @@ bool merge_channel_counts(const SubscriptionCounts& counts, ChannelKind kind,
   ReplyWriter writer(resp::Version::Two, merged);
   writer.array(elements.size());
   for (std::size_t i = 0; i < largest.size(); ++i) {
-    const std::string_view name = text_of(elements[2 * i]);
+    const std::string_view name = resp::bulk_of(elements[2 * i]).value_or("");
     const Row row = counts.find(kind, name);
     writer.bulk(name);
     writer.integer(std::max<std::int64_t>(largest[i] - row.taps, 0) + row.sessions);

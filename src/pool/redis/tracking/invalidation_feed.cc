@@ -3,16 +3,19 @@
 #include <array>
 #include <utility>
 
-#include "pool/redis/tracking/invalidation_reader.h"
+#include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::pool {
-
 namespace {
 
 constexpr std::size_t kFeedRefusalBytesMax = 120;
-/// A larger input buffer is freed when it is empty.
-constexpr std::size_t kFeedInputBytesKept = std::size_t{256} * 1024;
+/// A longer list of keys is freed after use.
+constexpr std::size_t kFeedKeysKept = 16384;
+/// A feed counts as lost if the server sends no byte for this long after a PING.
+constexpr base::Millis kFeedSilenceMax{3000};
+/// A larger message ends the connection, which invalidates everything.
+constexpr std::size_t kFeedMessageBytesMax = std::size_t{32} << 20;
 
 /// Returns whether `reply` is an error that another attempt would get too, unlike BUSY or LOADING.
 bool is_lasting_error(std::string_view reply) {
@@ -21,151 +24,110 @@ bool is_lasting_error(std::string_view reply) {
           reply.starts_with("-NOPROTO"));
 }
 
+backend::SessionSetup feed_setup(const PoolSnapshot& pool, std::size_t index) {
+  const backend::PoolOptions& options = pool.options;
+  // The feed sends HELLO itself, because the login would also accept a server without RESP3.
+  return {.endpoint = {pool.addresses[index], pool.tls, options.servers[index].host,
+                       backend::redis_greeting(options.redis, resp::Version::Two, 0)},
+          .opening_timeout = options.connect_timeout,
+          .timeout = kFeedSilenceMax,
+          .backoff_min = options.backoff_min,
+          .backoff_max = options.backoff_max,
+          .input_bytes_max = kFeedMessageBytesMax};
+}
+
 }  // namespace
 
-InvalidationFeed::InvalidationFeed(Host& host, net::Loop& loop, Setup setup)
+InvalidationKind read_invalidation(std::string_view push, std::vector<std::string_view>& keys) {
+  constexpr std::string_view kHead = ">2\r\n$10\r\ninvalidate\r\n";
+  if (!push.starts_with(kHead)) {
+    return InvalidationKind::OtherPush;
+  }
+  push.remove_prefix(kHead.size());
+  if (resp::ReplyCursor(push).null()) {
+    return InvalidationKind::Everything;
+  }
+  return resp::split_words(push, keys) ? InvalidationKind::Keys : InvalidationKind::Malformed;
+}
+
+InvalidationFeed::InvalidationFeed(Host& host, net::Loop& loop, const PoolSnapshot& pool,
+                                   std::size_t index)
     : host_(host),
-      loop_(loop),
-      setup_(std::move(setup)),
-      timer_(net::Timer::Callback::to<&InvalidationFeed::on_timer>(this)),
-      backoff_(setup_.backoff_min, setup_.backoff_max) {
-  loop_.timers().arm(timer_, loop_.now());
+      server_(pool.options.servers[index]),
+      session_(loop, *this, feed_setup(pool, index),
+               backend::CommandConnection::OnPush::to<&InvalidationFeed::on_push>(this)) {
+  session_.start();
 }
 
-bool InvalidationFeed::try_keep(const Setup& setup) {
-  const bool has_same_tls = (setup.tls == nullptr) == (setup_.tls == nullptr) &&
-                            (setup.tls == nullptr || setup.tls->options() == setup_.tls->options());
-  if (!has_same_tls || setup.address != setup_.address || setup.greeting != setup_.greeting) {
+bool InvalidationFeed::try_keep(const PoolSnapshot& pool, std::size_t index) {
+  backend::SessionSetup setup = feed_setup(pool, index);
+  if (!setup.endpoint.is_like(session_.endpoint())) {
     return false;
   }
-  setup_ = setup;
-  backoff_.set_limits(setup_.backoff_min, setup_.backoff_max);
+  server_ = pool.options.servers[index];
+  session_.update(std::move(setup));
   return true;
 }
 
-void InvalidationFeed::connect() {
-  state_ = State::Connecting;
-  setup_replies_ = 0;
-  if (!setup_.address.is_set()) {
-    fail();
-    return;
-  }
-  auto opened = loop_.connect(setup_.address, net::ConnectOptions{.keepalive = true}, *this);
-  if (!opened || (setup_.tls != nullptr && !(*opened)->start_tls(setup_.tls, setup_.server.host))) {
-    fail();
-    return;
-  }
-  stream_ = std::move(opened).value();
-  std::string bytes = setup_.greeting.bytes;
-  const std::array<std::string_view, 4> words = {"CLIENT", "TRACKING", "ON", "BCAST"};
-  resp::append_request(words, bytes);
-  stream_->write(bytes);
-  loop_.timers().arm(timer_, loop_.now() + setup_.connect_timeout);
+void InvalidationFeed::on_session_started() {
+  std::string commands;
+  resp::append_request(std::array<std::string_view, 2>{"HELLO", "3"}, commands);
+  resp::append_request(std::array<std::string_view, 4>{"CLIENT", "TRACKING", "ON", "BCAST"},
+                       commands);
+  session_.send(commands);
+  session_.expect(1, {}, [this](backend::Replies replies) { accept(replies, '%'); });
+  session_.expect(1, {}, [this](backend::Replies replies) {
+    if (accept(replies, '+')) {
+      session_.set_open();
+      is_up_ = true;
+      has_tried_ = true;
+      refusal_.clear();
+      host_.on_feed_attempt(*this);
+    }
+  });
 }
 
-void InvalidationFeed::on_data(std::string_view bytes) {
-  silent_intervals_ = 0;
-  input_.append(bytes);
-  if (!take_frames() || input_.size() > kInvalidationBytesMax) {
-    fail();
-  } else if (input_.empty() && input_.capacity() > kFeedInputBytesKept) {
-    std::string().swap(input_);
-    std::vector<std::string_view>().swap(keys_);
-  }
-}
-
-/// Handles the complete frames in input_. Returns false if the connection has to end.
-bool InvalidationFeed::take_frames() {
-  std::string_view rest = input_;
-  while (read_bytes_ < rest.size()) {
-    const backend::RespReader::Outcome parsed = reader_.next(rest.substr(read_bytes_));
-    if (parsed.is_need_more()) {
-      break;
-    }
-    if (parsed.is_failed()) {
-      return false;
-    }
-    read_bytes_ += parsed.value().size_bytes;
-    if (!parsed.value().is_last) {
-      continue;
-    }
-    const std::string_view frame = rest.substr(0, std::exchange(read_bytes_, 0));
-    rest.remove_prefix(frame.size());
-    // Once the feed is up, all that is no push answers a PING.
-    const bool is_good =
-        frame.starts_with('>') ? take_push(frame) : is_up() || take_setup_reply(frame);
-    if (!is_good) {
-      return false;
-    }
-  }
-  input_.erase(0, input_.size() - rest.size());
-  return true;
-}
-
-bool InvalidationFeed::take_setup_reply(std::string_view reply) {
-  const backend::Greeting& greeting = setup_.greeting;
-  const std::uint8_t step = setup_replies_++;
-  const bool is_last = step == greeting.step_count;
-  if (!is_last && greeting.steps.at(step) != backend::Greeting::Step::Hello) {
-    return backend::greeting_refusal(greeting.steps.at(step), reply) ==
-           backend::GreetingRefusal::None;
-  }
-  if (!reply.starts_with(is_last ? '+' : '%')) {
-    const std::string_view line = reply.substr(1, reply.find_first_of("\r\n", 1) - 1);
-    refusal_ = is_lasting_error(reply) ? line.substr(0, kFeedRefusalBytesMax) : std::string_view();
+bool InvalidationFeed::accept(backend::Replies replies, char type) {
+  if (replies.is_lost) {
     return false;
   }
-  if (is_last) {
-    state_ = State::Up;
-    has_tried_ = true;
-    refusal_.clear();
-    loop_.timers().arm(timer_, loop_.now() + kInvalidationPingInterval);
-    host_.on_feed_attempt(*this);
+  const std::string_view reply = replies.next();
+  if (!reply.starts_with(type)) {
+    const std::string_view line = backend::first_line(reply).substr(1, kFeedRefusalBytesMax);
+    refusal_ = is_lasting_error(reply) ? line : std::string_view();
+    session_.close("the server has refused tracking");
   }
-  return true;
+  return reply.starts_with(type);
 }
 
-bool InvalidationFeed::take_push(std::string_view push) {
-  const InvalidationKind kind = read_invalidation(push, keys_);
-  if (kind == InvalidationKind::Keys) {
-    host_.on_feed_keys(keys_);
-  } else if (kind == InvalidationKind::Everything) {
-    host_.on_feed_reset();
+void InvalidationFeed::on_check_due() {
+  if (!std::exchange(awaits_pong_, true)) {
+    session_.send(resp::kPingRequest);
+    session_.expect(1, {}, [this](backend::Replies /*replies*/) { awaits_pong_ = false; });
   }
-  return kind != InvalidationKind::Malformed;
 }
 
-void InvalidationFeed::fail() {
-  const bool was_up = std::exchange(state_, State::Down) == State::Up;
+void InvalidationFeed::on_session_closed(std::string_view /*reason*/) {
   has_tried_ = true;
-  stream_.reset();
-  reader_.restart();
-  std::string().swap(input_);
-  read_bytes_ = 0;
-  silent_intervals_ = 0;
-  const auto jitter = static_cast<std::uint64_t>(loop_.now().time_since_epoch().count());
-  loop_.timers().arm(timer_, loop_.now() + backoff_.on_failure(jitter));
-  if (was_up) {
+  if (std::exchange(is_up_, false)) {
     host_.on_feed_reset();
   } else {
     host_.on_feed_attempt(*this);
   }
 }
 
-void InvalidationFeed::on_timer() {
-  if (state_ == State::Down) {
-    connect();
-    return;
+void InvalidationFeed::on_push(std::string_view push) {
+  const InvalidationKind kind = read_invalidation(push, keys_);
+  if (kind == InvalidationKind::Keys) {
+    host_.on_feed_keys(keys_);
+  } else if (kind == InvalidationKind::Everything) {
+    host_.on_feed_reset();
+  } else if (kind == InvalidationKind::Malformed) {
+    session_.close("the server sent a malformed invalidation");
   }
-  if (state_ == State::Connecting || silent_intervals_ == kInvalidationSilentIntervalsMax) {
-    fail();
-    return;
+  if (keys_.capacity() > kFeedKeysKept) {
+    std::vector<std::string_view>().swap(keys_);
   }
-  backoff_.on_success();  // Not earlier, so that a connection that always fails at once backs off.
-  if (++silent_intervals_ == 1) {
-    stream_->write(resp::kPingRequest);
-  }
-  loop_.timers().arm(timer_, loop_.now() + kInvalidationPingInterval);
 }
 
 }  // namespace kvferry::pool

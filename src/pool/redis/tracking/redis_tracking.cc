@@ -127,42 +127,26 @@ bool RedisTracking::is_covered(std::string_view key) {
   return shard < feeds_.size() && feeds_[shard]->is_up();
 }
 
-std::vector<InvalidationFeed::Setup> RedisTracking::feed_setups() const {
-  const backend::PoolOptions& options = snapshot_->options;
-  std::vector<InvalidationFeed::Setup> setups;
-  for (std::size_t i = 0; i < options.servers.size(); ++i) {
-    if (i < snapshot_->shard_count() || may_be_asked(*snapshot_, i)) {
-      setups.push_back({.server = options.servers[i],
-                        .address = snapshot_->addresses[i],
-                        .tls = snapshot_->tls,
-                        .greeting = backend::redis_greeting(options.redis, resp::Version::Three, 0),
-                        .connect_timeout = options.connect_timeout,
-                        .backoff_min = options.backoff_min,
-                        .backoff_max = options.backoff_max});
-    }
-  }
-  return setups;
-}
-
 /// Makes the feeds match the snapshot. Returns whether any position has another feed now.
 bool RedisTracking::update_feeds() {
-  std::vector<InvalidationFeed::Setup> setups = feed_setups();
   auto before = std::exchange(feeds_, {});
-  bool has_changed = before.size() != setups.size();
-  feeds_.reserve(setups.size());
-  for (InvalidationFeed::Setup& setup : setups) {
+  bool has_changed = false;
+  for (std::size_t i = 0; i < snapshot_->options.servers.size(); ++i) {
+    if (i >= snapshot_->shard_count() && !may_be_asked(*snapshot_, i)) {
+      continue;
+    }
     const auto kept = std::ranges::find_if(
-        before, [&setup](const auto& feed) { return feed != nullptr && feed->try_keep(setup); });
+        before, [&](const auto& feed) { return feed != nullptr && feed->try_keep(*snapshot_, i); });
     if (kept == before.end()) {
       has_changed = true;
       InvalidationFeed::Host& host = *this;
-      feeds_.push_back(std::make_unique<InvalidationFeed>(host, loop_, std::move(setup)));
+      feeds_.push_back(std::make_unique<InvalidationFeed>(host, loop_, *snapshot_, i));
     } else {
       has_changed = has_changed || std::cmp_not_equal(kept - before.begin(), feeds_.size());
       feeds_.push_back(std::move(*kept));
     }
   }
-  return has_changed;
+  return has_changed || before.size() != feeds_.size();
 }
 
 /// Derives the refusal and the end of the start from the feeds.

@@ -69,7 +69,6 @@ class RedisTracking final : public call::ChangeSource, private InvalidationFeed:
   void on_feed_reset() override { report_all(); }
   void on_feed_attempt(InvalidationFeed& feed) override;
 
-  std::vector<InvalidationFeed::Setup> feed_setups() const;
   bool update_feeds();
   void update_status();
   void stop();

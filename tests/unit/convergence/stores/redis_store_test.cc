@@ -124,7 +124,7 @@ TEST_P(RedisStore, KeepsRecordsAndStateInFormat1) {
   EXPECT_EQ(server.ask("GET key\r\nSELECT 15\r\nHGET kvf:48106 key\r\n"),
             "$5\r\nvalue\r\n+OK\r\n$16\r\n"
             "\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10\r\n");
-  const std::string run_id(line_after(server.ask("INFO server\r\n"), "run_id:"));
+  const std::string run_id(resp::info_field(server.ask("INFO server\r\n"), "run_id"));
   const std::string zeros(8, '\0');
   const std::string pool_state = std::string("\x01") + "\x3d\x19\xfc\x16\x26\xc9\xb2\x48" + zeros +
                                  "\x01" + zeros.substr(1) + "\x01S";
@@ -216,7 +216,8 @@ TEST_P(RedisStore, AWipeSparesOtherDatabasesAndPassesTheIdentityCheck) {
   server.ask("SELECT 1\r\nSET other x\r\n");
   node.wipe("state");
   const auto checks = [&server] {
-    return leading_number(line_after(server.ask("INFO commandstats\r\n"), "cmdstat_get:calls="));
+    return leading_number(
+        resp::info_field(server.ask("INFO commandstats\r\n"), "cmdstat_get:calls", '='));
   };
   for (const std::uint64_t before = checks(); checks() == before;) {
     node.run_for(base::Millis(50));

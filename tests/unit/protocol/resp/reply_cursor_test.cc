@@ -50,5 +50,41 @@ TEST(ReplyCursor, IsLostForGoodOnceSomethingElseStandsThere) {
   EXPECT_FALSE(reply.integer(number)) << "it went on";
 }
 
+TEST(ReplyCursor, ANullIsOptional) {
+  ReplyCursor reply("$-1\r\n*-1\r\n_\r\n-ERR x\r\n");
+  EXPECT_TRUE(reply.null() && reply.null() && reply.null());
+  EXPECT_FALSE(reply.null());
+  EXPECT_EQ(reply.type(), '-');
+  std::string_view text;
+  EXPECT_TRUE(reply.line(text) && reply.is_over());
+  EXPECT_EQ(text, "ERR x");
+}
+
+TEST(ReplyCursor, SplitsOnlyWholeArrays) {
+  using Views = std::vector<std::string_view>;
+  Views parts;
+  EXPECT_TRUE(split_array("*2\r\n*1\r\n*0\r\n$-1\r\n", parts));
+  EXPECT_EQ(parts, (Views{"*1\r\n*0\r\n", "$-1\r\n"}));
+  EXPECT_TRUE(split_words("*2\r\n$1\r\na\r\n$0\r\n\r\n", parts));
+  EXPECT_EQ(parts, (Views{"a", ""}));
+  EXPECT_FALSE(split_words("*1\r\n+a\r\n", parts));
+  for (const char* bytes :
+       {"", "*-1\r\n", "~0\r\n", "*0\r\nx", "*2\r\n$1\r\na\r\n", "*9223372036854775807\r\n"}) {
+    EXPECT_FALSE(split_array(bytes, parts) || split_words(bytes, parts)) << bytes;
+  }
+}
+
+TEST(InfoField, IsThatOfTheWholeName) {
+  const std::string_view info =
+      "$40\r\n# Server\r\nxredis_version:1\r\nredis_version:7.0.15\r\nrun_id:ab\r\n\r\n";
+  EXPECT_EQ(info_field(info, "redis_version"), "7.0.15");
+  EXPECT_EQ(info_field(info, "run_id"), "ab");
+  EXPECT_EQ(info_field(info, "id"), "");
+  EXPECT_EQ(info_field("-NOPERM x\r\n", "run_id"), "");
+  EXPECT_EQ(info_field("# x\r\nrole_x:1\r\nrole:a:b\r\n", "role"), "a:b");
+  EXPECT_EQ(info_field("role_x:1\r\n", "role"), "");
+  EXPECT_EQ(info_field("STAT pid 7\r\nEND\r\n", "STAT pid", ' '), "7");
+}
+
 }  // namespace
 }  // namespace kvferry::resp::reply_cursor_test

@@ -19,15 +19,6 @@ TEST(ServerVersion, IsReadFromItsNumbers) {
   }
 }
 
-TEST(InfoField, IsThatOfTheWholeName) {
-  const std::string info =
-      "$40\r\n# Server\r\nxredis_version:1\r\nredis_version:7.0.15\r\nrun_id:ab\r\n\r\n";
-  EXPECT_EQ(info_field(info, "redis_version"), "7.0.15");
-  EXPECT_EQ(info_field(info, "run_id"), "ab");
-  EXPECT_EQ(info_field(info, "id"), "");
-  EXPECT_EQ(info_field("-NOPERM x\r\n", "run_id"), "");
-}
-
 std::string bulk(const std::string& bytes) {
   return "$" + std::to_string(bytes.size()) + "\r\n" + bytes + "\r\n";
 }

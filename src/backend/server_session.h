@@ -1,9 +1,10 @@
-// ServerSession: keeps one connection to a server, and reconnects after every failure.
+// ServerSession: keeps one CommandConnection to a server, and reconnects after every failure.
 //
 //   Waiting --back-off ends--> Opening --set_open()--> Open
 //      ^--------------------------+------close()--------/
 //
-// Threads: that of the engine.
+// Lifetime: it must not be destroyed within one of its callbacks.
+// Threads:  that of the loop.
 #pragma once
 
 #include <cstdint>
@@ -11,9 +12,19 @@
 #include <string_view>
 
 #include "backend/backoff.h"
-#include "convergence/stores/server_connection.h"
+#include "backend/command_connection.h"
 
-namespace kvferry::convergence {
+namespace kvferry::backend {
+
+struct SessionSetup {
+  Endpoint endpoint;
+  // The two timeouts limit the server's silence while replies are outstanding.
+  base::Millis opening_timeout;
+  std::optional<base::Millis> timeout;
+  base::Millis backoff_min;
+  base::Millis backoff_max;
+  std::size_t input_bytes_max = 0;
+};
 
 class SessionHost {
  public:
@@ -28,10 +39,10 @@ class SessionHost {
   ~SessionHost() = default;
 };
 
-class ServerSession final : public Channel {
+class ServerSession {
  public:
-  ServerSession(net::Loop& loop, SessionHost& host, Endpoint endpoint);
-  virtual ~ServerSession() = default;
+  ServerSession(net::Loop& loop, SessionHost& host, SessionSetup setup,
+                CommandConnection::OnPush on_push = {});
 
   /// Makes the first attempt in a later event-loop iteration.
   void start();
@@ -39,34 +50,36 @@ class ServerSession final : public Channel {
   /// Does nothing while the session waits for its next attempt.
   void close(std::string_view reason);
   /// Reconnects if the connection would be set up differently now.
-  void set_endpoint(Endpoint endpoint);
+  void update(SessionSetup setup);
 
   bool is_open() const noexcept { return phase_ == Phase::Open; }
-  const Endpoint& endpoint() const noexcept { return endpoint_; }
+  const Endpoint& endpoint() const noexcept { return setup_.endpoint; }
   /// Whether the memcached server can no longer execute commands of the last open connection.
   bool is_previous_dead() noexcept { return previous_ == nullptr || previous_->wind_down(); }
 
   // These may be used from the first on_session_started() on.
-  void send(std::string_view commands) override { connection_->send(commands); }
-  void expect(std::size_t count, base::Millis extra_time, OnReplies done) override {
+  void send(std::string_view commands) { connection_->send(commands); }
+  void expect(std::size_t count, base::Millis extra_time, CommandConnection::OnReplies done) {
     connection_->expect(count, extra_time, std::move(done));
   }
 
  private:
   enum class Phase : std::uint8_t { Waiting, Opening, Open };
 
+  void on_failure(const base::Error& error);
   void on_timer();
 
   net::Loop& loop_;
   SessionHost& host_;
-  Endpoint endpoint_;
+  SessionSetup setup_;
+  CommandConnection::OnPush on_push_;
   Phase phase_ = Phase::Waiting;
   net::Timer timer_;
-  backend::Backoff backoff_;
+  Backoff backoff_;
   std::uint64_t random_state_;
-  std::unique_ptr<ServerConnection> connection_;
+  std::unique_ptr<CommandConnection> connection_;
   bool must_outlast_connection_ = false;  // connection_ becomes previous_ at the next attempt.
-  std::unique_ptr<ServerConnection> previous_;
+  std::unique_ptr<CommandConnection> previous_;
 };
 
-}  // namespace kvferry::convergence
+}  // namespace kvferry::backend

@@ -1,4 +1,4 @@
-#include "pool/redis/tracking/invalidation_reader.h"
+#include "pool/redis/tracking/invalidation_feed.h"
 
 #include <string>
 #include <string_view>
@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kvferry::pool::invalidation_reader_test {
+namespace kvferry::pool::invalidation_feed_test {
 namespace {
 
 std::string push(std::string_view body) {
@@ -31,4 +31,4 @@ TEST(InvalidationReader, RejectsAnythingButAnArrayOfKeys) {
 }
 
 }  // namespace
-}  // namespace kvferry::pool::invalidation_reader_test
+}  // namespace kvferry::pool::invalidation_feed_test
