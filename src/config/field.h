@@ -68,6 +68,29 @@ YamlValue write_field(const Settled<Target>& source, const Writer& writer) {
 template <typename Target, auto... Path>
 inline constexpr Binding<Target> kField{read_field<Target, Path...>, write_field<Target, Path...>};
 
+/// As read_field(), for a value that `Parse(value, reader, member)` checks and stores.
+template <typename Target, auto Parse, auto... Path>
+void parse_field(Target& target, const Value& value, Reader& reader) {
+  Parse(value, reader, (settled_part(target).*....*Path));
+}
+template <typename Target, auto Parse, auto... Path>
+inline constexpr Binding<Target> kParsedField{parse_field<Target, Parse, Path...>,
+                                              write_field<Target, Path...>};
+
+/// As kField, for a number that is left out of the output while it is 0.
+template <typename Target, auto... Path>
+inline constexpr Binding<Target> kNonZeroField{
+    read_field<Target, Path...>, [](const Settled<Target>& source, const Writer& writer) {
+      const auto number = (source.*....*Path);
+      return number == 0 ? YamlValue() : writer.value(number);
+    }};
+
+/// Stores a value in the draft itself, for a rule that settles it later.
+template <auto Member, typename Draft>
+void read_to_draft(Draft& draft, const Value& value, Reader& /*reader*/) {
+  store_value(value, draft.*Member);
+}
+
 // Fields of a pool, by the struct that holds them.
 template <auto... Path>
 inline constexpr Binding<PoolDraft> kPoolField = kField<PoolDraft, Path...>;
@@ -94,6 +117,9 @@ std::optional<std::size_t> choice_of(const std::array<Enum, Size>& values, Enum 
   }
   return static_cast<std::size_t>(found - values.begin());
 }
+
+/// The read function of a key that needs no more than its checks, or that a rule reads itself.
+inline constexpr auto kNotStored = [](auto&, const Value&, Reader&) {};
 
 /// The write function of a key that leaves no trace of its own in the model: it has no effect, or
 /// another key writes what it has set.

@@ -20,7 +20,6 @@
 #include "config/syntax/source.h"
 #include "config/syntax/suggest.h"
 #include "config/syntax/yaml_tree.h"
-#include "config/text_loader.h"
 
 namespace kvferry::config {
 namespace {
@@ -52,11 +51,7 @@ class Loading {
   }
 
   void fail_file(const std::string& path, std::string message) {
-    Problem problem;
-    problem.code = "E-file";
-    problem.where.file = path;
-    problem.message = std::move(message);
-    state_.problems.add(std::move(problem));
+    state_.problems.add({.code = "E-file", .where = {path}, .message = std::move(message)});
   }
 
   /// W40 and W45. This reads the files that hold secrets, so load_text() leaves it out.
@@ -77,13 +72,12 @@ class Loading {
 
   /// W14.
   void warn_of_skipped_file(const std::string& path) {
-    Problem problem;
-    problem.severity = Severity::Warning;
-    problem.code = "W14";
-    problem.where.file = path;
-    problem.message = "this file is not read, because its name does not end with .yml";
-    problem.hint = "rename it, or move it out of the directory";
-    state_.problems.add(std::move(problem));
+    state_.problems.add(
+        {.severity = Severity::Warning,
+         .code = "W14",
+         .where = {path},
+         .message = "this file is not read, because its name does not end with .yml",
+         .hint = "rename it, or move it out of the directory"});
   }
 
   /// Looks at the files of certificates and keys, so load_text() leaves it out.
@@ -125,7 +119,10 @@ class Loading {
     reader.leave_pool();
     const Node* root = tree.root();
     if (root == nullptr || root->is_absent()) {
-      fail_empty(source);
+      state_.problems.add({.code = "E-root",
+                           .where = {source.name(), 1, 1},
+                           .message = "no pools in this file",
+                           .source_line = source.line(1)});
       return;
     }
     if (!root->is_mapping()) {
@@ -148,15 +145,6 @@ class Loading {
         read_one_pool(entry, reader);
       }
     }
-  }
-
-  void fail_empty(const Source& source) {
-    Problem problem;
-    problem.code = "E-root";
-    problem.where = {source.name(), 1, 1};
-    problem.message = "no pools in this file";
-    problem.source_line = source.line(1);
-    state_.problems.add(std::move(problem));
   }
 
   void refer_to_store(const Node::Entry& ring, Reader& reader) const {
@@ -184,8 +172,8 @@ class Loading {
               : fmt::format("'kvferry' must be a mapping, found {}", entry.value->kind_text()));
       return;
     }
-    reader.read_mapping(*entry.value, process_keys(),
-                        {.noun = "'kvferry'", .path = {}, .is_process = true}, model_.process);
+    reader.read_mapping(*entry.value, process_keys(), {.noun = "'kvferry'", .is_process = true},
+                        model_.process);
     check_admin(entry, reader);
     if (const Node::Entry* routes = entry.value->find("routes");
         routes != nullptr && routes->value->is_sequence()) {
@@ -218,13 +206,7 @@ class Loading {
     if (endpoint == Endpoint{} || (!endpoint.is_unix() && endpoint.port == 0)) {
       return;
     }
-    const auto [other, is_new] = taken_.addresses.emplace(
-        endpoint.to_string(), TakenNames::Address{"pool 'kvferry: admin'", reader.position(node)});
-    if (!is_new) {
-      reader.fail(node, "E-dup", "listen",
-                  fmt::format("address {} is already used by {} ({})", endpoint.to_string(),
-                              other->second.owner, other->second.where.to_string()));
-    }
+    taken_.add_address(endpoint.to_string(), "pool 'kvferry: admin'", node, reader);
   }
 
   /// Routes and pools may stand in any order and in several files, so this comes last.

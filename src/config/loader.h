@@ -45,4 +45,7 @@ Loaded load(const std::vector<std::string>& paths);
 /// for it, and is the first pool of the model.
 Loaded load_beside_ring(const std::vector<std::string>& paths, PoolConfig ring);
 
+/// Does for `text` what load() does for a file, or what load_beside_ring() does if `ring` is set.
+Loaded load_as_file(const NamedText& text, std::optional<PoolConfig> ring);
+
 }  // namespace kvferry::config

@@ -39,15 +39,15 @@ struct Position {
 
 struct Problem {
   Severity severity = Severity::Error;
-  std::string code;  // "E-range", "W10", "N02".
-  Position where;
+  std::string code{};  // "E-range", "W10", "N02".
+  Position where{};
   std::uint32_t width = 1;  // Characters to mark.
-  std::string pool;         // Empty outside pools.
-  std::string key;
-  std::string message;
+  std::string pool{};       // Empty outside pools.
+  std::string key{};
+  std::string message{};
   bool names_pool = false;  // The message begins with a pool, so headline() puts none before it.
-  std::string hint;
-  std::string source_line;  // Empty when there is no line to show.
+  std::string hint{};
+  std::string source_line{};  // Empty when there is no line to show.
 };
 
 /// Returns the number of characters in UTF-8 text.

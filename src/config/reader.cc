@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 #include <utility>
 
-#include "config/syntax/address_text.h"
+#include "config/choices.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/secret.h"
 #include "config/syntax/suggest.h"
@@ -58,18 +58,6 @@ bool is_valid_for_twemproxy(const KeyInfo& info, std::string_view text) {
   const WholeNumber number = parse_whole(text);
   return info.origin == Origin::Twemproxy && number.state == WholeNumber::State::Good &&
          number.value >= info.twemproxy_least && number.value <= kInt32Max;
-}
-
-std::string_view dialect_text(Dialect dialect) {
-  switch (dialect) {
-    case Dialect::Nutcracker:
-      return "nutcracker";
-    case Dialect::Dynomite:
-      return "dynomite";
-    case Dialect::Kvferry:
-      break;
-  }
-  return "kvferry";
 }
 
 }  // namespace
@@ -191,6 +179,31 @@ void Reader::fail_value(const Value& value, std::string_view code, std::string m
   fail(*value.node, code, value.info->name, std::move(message), value.info->hint);
 }
 
+void Reader::require(const Node& mapping, const Node& place, std::string_view key,
+                     std::string_view hint) {
+  if (mapping.find(key) == nullptr) {
+    fail(place, "E-missing", key, fmt::format("'{}' is missing", key), hint);
+  }
+}
+
+bool Reader::check_count(const Node& node, std::string_view key, std::size_t most,
+                         std::string_view hint) {
+  const std::size_t count = node.items.size() + node.entries.size();
+  if (count == 0 || count > most) {
+    fail(node, "E-range", key,
+         fmt::format("'{}' must have 1 to {} entries, found {}", key, most, count), hint);
+  }
+  return count != 0 && count <= most;
+}
+
+bool Reader::check_address(const Node& node, std::string_view key, const AddressError& error) {
+  if (error.is_set()) {
+    fail(node, error.code, key,
+         error.names_key ? fmt::format("'{}' {}", key, error.message) : error.message);
+  }
+  return !error.is_set();
+}
+
 void Reader::read_entries(const Node& node, std::span<const KeyInfo* const> infos,
                           const MappingShape& shape, const Setter& set) {
   std::map<std::string_view, std::uint32_t> seen;
@@ -203,7 +216,7 @@ void Reader::read_entries(const Node& node, std::span<const KeyInfo* const> info
       return candidate->name == key.text;
     });
     if (info == infos.end()) {
-      if (!fail_reserved(key, shape)) {
+      if (!is_script() && !fail_reserved(key, shape)) {
         fail_unknown(key, infos, shape);
       }
       continue;
@@ -266,7 +279,7 @@ bool Reader::fail_reserved(const Node& key, const MappingShape& shape) {
     fail(key, "E-dialect", key.text,
          fmt::format("'{}' belongs to Dynomite files, but this pool {} {}", key.text,
                      dialect_is_written_ ? "says dialect:" : "has the dialect",
-                     dialect_text(dialect_)));
+                     kDialectWords[static_cast<std::size_t>(dialect_)]));
     return true;
   }
   fail(key, "E-unsupported", key.text,
@@ -371,16 +384,9 @@ bool Reader::convert(const KeyInfo& info, Value& value) {
       return false;
     case ValueType::Secret:
       return convert_secret(value);
-    case ValueType::Endpoint: {
-      const AddressError error =
-          parse_endpoint(value.text, {.port_zero_allowed = true}, value.endpoint);
-      if (error.is_set()) {
-        fail_value(
-            value, error.code,
-            error.names_key ? fmt::format("'{}' {}", info.name, error.message) : error.message);
-      }
-      return !error.is_set();
-    }
+    case ValueType::Endpoint:
+      return check_address(*value.node, info.name,
+                           parse_endpoint(value.text, {.port_zero_allowed = true}, value.endpoint));
     case ValueType::Text:
     case ValueType::Mapping:
     case ValueType::Servers:

@@ -18,6 +18,7 @@
 #include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/problem.h"
+#include "config/syntax/address_text.h"
 #include "config/syntax/source.h"
 #include "config/syntax/yaml_tree.h"
 #include "config/tls_reader.h"
@@ -49,12 +50,14 @@ struct LoadState {
   std::optional<Problem> users_place;
   /// Every `tls`, in the order of the files.
   std::vector<TlsUse> tls_uses;
+  /// True for a table of a Lua script, in which unknown and unused keys are no error.
+  bool is_script = false;
 };
 
 /// What a mapping is called in messages and what it may hold.
 struct MappingShape {
   std::string_view noun;                    // "a nutcracker pool", "'log'".
-  std::string_view path;                    // "log." inside `kvferry: log:`; empty in pools.
+  std::string_view path{};                  // "log." inside `kvferry: log:`; empty in pools.
   std::span<const ReservedKey> reserved{};  // Refused as not available yet.
   bool is_process = false;                  // Keys may not repeat over files either.
 };
@@ -67,6 +70,7 @@ class Reader {
   void enter_pool(std::string name, Dialect dialect, bool dialect_is_written);
   void leave_pool();
   Dialect dialect() const noexcept { return dialect_; }
+  bool is_script() const noexcept { return state_.is_script; }
   const Source& source() const noexcept { return source_; }
   std::size_t error_count() const noexcept { return state_.problems.error_count(); }
   bool is_full() const noexcept { return state_.problems.is_full(); }
@@ -97,6 +101,14 @@ class Reader {
   void remember_users(const Node& node) { state_.users_place = place_of(node, node.text); }
   /// For values whose type is right and whose content is not.
   void fail_value(const Value& value, std::string_view code, std::string message);
+
+  /// Reports "'key' is missing" at `place`, unless `mapping` has the key.
+  void require(const Node& mapping, const Node& place, std::string_view key, std::string_view hint);
+  /// Returns true if the list or mapping `node` has 1 to `most` entries, and reports it otherwise.
+  bool check_count(const Node& node, std::string_view key, std::size_t most,
+                   std::string_view hint = {});
+  /// Reports `error` about the address in `node`, if it is set. Returns true if it is not.
+  bool check_address(const Node& node, std::string_view key, const AddressError& error);
 
   /// Reads every entry of `node` into `target`. Reports unknown, repeated, empty, reserved keys.
   template <typename Target>

@@ -82,9 +82,9 @@ void check_required_of_pool(const PoolDraft& pool, Reader& reader) {
   const backend::TopologyKind kind = pool.config.options.topology.kind;
   const bool has_named_shards =
       kind == backend::TopologyKind::Sentinel || kind == backend::TopologyKind::Groups;
-  if (!is_store && !has_named_shards && servers == nullptr) {
-    reader.fail(*pool.name_node, "E-missing", "servers", "'servers' is missing",
-                "add a list such as servers: [\"10.0.0.1:11211:1\"]");
+  if (!is_store && !has_named_shards) {
+    reader.require(*pool.node, *pool.name_node, "servers",
+                   "add a list such as servers: [\"10.0.0.1:11211:1\"]");
   }
 }
 
@@ -234,14 +234,28 @@ void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
 
 }  // namespace
 
-ListenerOptions settle_listener(ListenerDraft& draft, const ListenDefaults& defaults,
-                                const Reader& reader) {
-  ListenerOptions listener = std::move(draft.config);
-  listener.backlog = draft.backlog.value_or(defaults.backlog);
-  listener.max_clients = draft.max_clients.value_or(defaults.max_clients);
-  listener.reuse_port = defaults.reuse_port;
-  listener.where = reader.position(*draft.node);
-  return listener;
+void TakenNames::add_address(const std::string& address, const std::string& owner, const Node& node,
+                             Reader& reader) {
+  const auto [other, is_new] = addresses.emplace(address, Address{owner, reader.position(node)});
+  if (!is_new) {
+    reader.fail(node, "E-dup", "listen",
+                fmt::format("address {} is already used by {} ({})", address, other->second.owner,
+                            other->second.where.to_string()));
+  }
+}
+
+std::vector<ListenerOptions> settle_listeners(std::vector<ListenerDraft>& drafts,
+                                              const ListenDefaults& defaults,
+                                              const Reader& reader) {
+  std::vector<ListenerOptions> listeners;
+  for (ListenerDraft& draft : drafts) {
+    ListenerOptions& listener = listeners.emplace_back(std::move(draft.config));
+    listener.backlog = draft.backlog.value_or(defaults.backlog);
+    listener.max_clients = draft.max_clients.value_or(defaults.max_clients);
+    listener.reuse_port = defaults.reuse_port;
+    listener.where = reader.position(*draft.node);
+  }
+  return listeners;
 }
 
 void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol served,
@@ -283,13 +297,7 @@ void check_addresses(const std::vector<ListenerDraft>& listeners, const std::str
     if (listener.node->text.starts_with(":::")) {
       taken.dual_stack_ports.insert(listener.config.endpoint.port);
     }
-    const auto [other, is_new] = taken.addresses.emplace(
-        address, TakenNames::Address{owner, reader.position(*listener.node)});
-    if (!is_new) {
-      reader.fail(*listener.node, "E-dup", "listen",
-                  fmt::format("address {} is already used by {} ({})", address, other->second.owner,
-                              other->second.where.to_string()));
-    }
+    taken.add_address(address, owner, *listener.node, reader);
   }
 }
 
@@ -333,7 +341,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   backend::PoolOptions& options = pool.config.options;
   options.on_down = pool.on_down.value_or(pool.auto_eject_hosts ? backend::OnDown::Rehash
                                                                 : backend::OnDown::Keep);
-  if (pool.listeners.empty() && !pool.has_restart_wait) {
+  if (pool.listeners.empty() && pool.node->find("restart_wait") == nullptr) {
     options.restart_wait = base::Millis(0);
   }
   options.placement.weights_given = pool.has_weights || options.servers.empty();
@@ -357,12 +365,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
     }
     note_missing_timeout(pool, reader);
   }
-  for (ListenerDraft& listener : pool.listeners) {
-    pool.config.listeners.push_back(settle_listener(
-        listener,
-        {.backlog = pool.backlog, .max_clients = pool.max_clients, .reuse_port = pool.reuse_port},
-        reader));
-  }
+  pool.config.listeners = settle_listeners(pool.listeners, pool, reader);
 }
 
 }  // namespace kvferry::config

@@ -27,18 +27,15 @@ struct TakenNames {
   std::set<std::uint16_t> dual_stack_ports;
   std::map<std::string, std::string, std::less<>> durable_paths;  // With the pool of each.
   SpreadCheck spread;
+
+  /// Records that `owner` listens on `address`, or reports at `node` that it is taken.
+  void add_address(const std::string& address, const std::string& owner, const Node& node,
+                   Reader& reader);
 };
 
-/// What listeners have that do not say it themselves.
-struct ListenDefaults {
-  std::uint32_t backlog = 512;
-  std::uint32_t max_clients = 0;
-  bool reuse_port = false;
-};
-
-/// The listener as the program uses it.
-ListenerOptions settle_listener(ListenerDraft& draft, const ListenDefaults& defaults,
-                                const Reader& reader);
+/// Moves the listeners out of their drafts, and fills in `defaults`.
+std::vector<ListenerOptions> settle_listeners(std::vector<ListenerDraft>& drafts,
+                                              const ListenDefaults& defaults, const Reader& reader);
 /// Reports listeners whose protocol the pool behind them does not speak, and those that only
 /// scripts could tell apart.
 void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol served,

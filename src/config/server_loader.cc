@@ -9,7 +9,6 @@
 #include "config/ring/convergence_rules.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/syntax/variables.h"
-#include "config/text_loader.h"
 
 namespace kvferry::config {
 namespace {

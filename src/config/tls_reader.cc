@@ -163,7 +163,7 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
   const Node& mapping = *value.node;
   const std::size_t errors_before = reader.error_count();
   reader.read_mapping(mapping, is_server ? listener_tls_keys() : server_tls_keys(),
-                      {.noun = "'tls'", .path = {}, .reserved = {}, .is_process = false}, tls);
+                      {.noun = "'tls'"}, tls);
   if (reader.error_count() != errors_before) {
     return;
   }

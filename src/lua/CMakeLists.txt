@@ -15,5 +15,5 @@ file(COPY_FILE "${routelib_source}.new" "${routelib_source}" ONLY_IF_DIFFERENT)
 
 kvferry_library(lua
   GENERATED ${routelib_source}
-  DEPS base net memcache resp redis_commands call placement request fanout pool route ring_topology)
+  DEPS base net memcache resp redis_commands call placement request fanout pool route ring_topology config)
 target_link_libraries(kvf_lua PUBLIC kvf_liblua)

@@ -252,11 +252,6 @@ std::optional<RouteKind> find_route_kind(std::string_view name) {
   return std::nullopt;
 }
 
-int collect_native_hook(lua_State* lua) {
-  std::destroy_at(static_cast<NativeHook*>(lua_touserdata(lua, 1)));
-  return 0;
-}
-
 NativeHook& push_hook(lua_State* lua, WorkerState& state) {
   void* memory = lua_newuserdatauv(lua, sizeof(NativeHook), 1);
   lua_newtable(lua);
@@ -446,8 +441,6 @@ int find_route_warning(lua_State* lua) {
   return 1;
 }
 
-constexpr luaL_Reg kNativeHookMetamethods[] = {{"__gc", &collect_native_hook}, {nullptr, nullptr}};
-
 }  // namespace
 
 NativeHook* native_hook_at(lua_State* lua, int index) {
@@ -455,7 +448,7 @@ NativeHook* native_hook_at(lua_State* lua, int index) {
 }
 
 void define_native_routes(lua_State* lua) {
-  define_type(lua, kNativeHookType, kNoFunctions, kNativeHookMetamethods);
+  define_type(lua, kNativeHookType, kNoFunctions, kCollected<NativeHook>);
   lua_pushcfunction(lua, &make_bridge);
   lua_setfield(lua, -2, "bridge");
 }

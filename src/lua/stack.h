@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string_view>
 
 #include <lua.hpp>
@@ -44,6 +45,32 @@ void define_type(lua_State* lua, const char* name, const luaL_Reg* methods,
 
 /// For a type without methods, or without metamethods.
 inline constexpr luaL_Reg kNoFunctions[] = {{nullptr, nullptr}};
+
+/// Pushes a userdata of the type `name` that holds a new T. T's constructor must not call Lua.
+template <typename T, typename... Arguments>
+T& push_userdata(lua_State* lua, const char* name, const Arguments&... arguments) {
+  T* const object =
+      std::construct_at(static_cast<T*>(lua_newuserdatauv(lua, sizeof(T), 0)), arguments...);
+  luaL_setmetatable(lua, name);
+  return *object;
+}
+/// The __gc metamethod of a userdata that holds a T.
+template <typename T>
+int collect(lua_State* lua) {
+  std::destroy_at(static_cast<T*>(lua_touserdata(lua, 1)));
+  return 0;
+}
+template <typename T>
+inline constexpr luaL_Reg kCollected[] = {{"__gc", &collect<T>}, {nullptr, nullptr}};
+
+/// If the table at `index` has the field `name`, calls `take` with the value on top of the stack.
+template <typename Take>
+void with_field(lua_State* lua, int index, const char* name, Take take) {
+  if (lua_getfield(lua, index, name) != LUA_TNIL) {
+    take();
+  }
+  lua_pop(lua, 1);
+}
 
 /// A constant of `mcp`.
 struct NamedNumber {

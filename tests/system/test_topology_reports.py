@@ -217,10 +217,10 @@ def test_scripts_define_cluster_sentinel_and_group_pools(scripted, redis_wire, c
 
     for backends, options, message in (
             ("at(1)", 'protocol = "redis_cluster", dist = mcp.dist_ketama', "slot map places the keys"),
-            ("at(1)", 'protocol = "redis_cluster", read = "zone"', "needs the option zone"),
-            ("at(1)", 'protocol = "redis_cluster", read = "near"', "read cannot be 'near'"),
-            ("at(1)", 'protocol = "redis_cluster", read = { zones = { 1 } }', "a zone must be one word"),
-            ("at(1)", 'protocol = "redis_sentinel"', "needs masters"),
+            ("at(1)", 'protocol = "redis_cluster", read = "zone"', "'zone' is missing"),
+            ("at(1)", 'protocol = "redis_cluster", read = "near"', "found 'near'"),
+            ("at(1)", 'protocol = "redis_cluster", read = { zones = { 1 } }', "'zones' must be a mapping"),
+            ("at(1)", 'protocol = "redis_sentinel"', "'masters' is missing"),
             ("at(1)", 'protocol = "redis_groups"', "list of lists"),
             ("{ at(1), at(1) }", 'protocol = "redis_groups"', "listed twice")):
         assert not server.reload_and_wait(SCRIPT % ("mcp.pool({ %s }, { %s })" % (backends, options)))

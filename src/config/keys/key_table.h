@@ -5,6 +5,7 @@
 // Threads: constant data.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -59,14 +60,24 @@ enum class Origin : std::uint8_t { Twemproxy, Kvferry };
 /// The pools in which a key has a meaning. Other pools refuse it, and do not write it.
 enum class Scope : std::uint8_t {
   All,
+  Hashed,        // All pools except a Redis Cluster.
   RedisClients,  // Redis pools, and the embedded store, which serves Redis clients too.
-  RedisServers,  // Redis pools only.
+  RedisServers,  // Redis pools only. The scopes below narrow this one by topology.
+  Replicated,    // Cluster, Sentinel and groups.
+  Announcing,    // Cluster and Sentinel.
+  Cluster,
+  Sentinel,
+  Groups,
 };
 
 constexpr bool applies_to(Scope scope, PoolProtocol protocol) {
-  return scope == Scope::All || protocol == PoolProtocol::Redis ||
+  return scope == Scope::All || scope == Scope::Hashed || protocol == PoolProtocol::Redis ||
          (scope == Scope::RedisClients && protocol == PoolProtocol::Store);
 }
+
+/// What Lua's mcp.pool does with an option that has the name of a pool key. Only a key that is
+/// bound to backend::PoolOptions can be accepted, because a script's pool has no listeners.
+enum class InLua : std::uint8_t { Ignored, Accepted, Refused };
 
 /// What a key is, apart from where its value goes.
 struct KeyInfo {
@@ -85,6 +96,8 @@ struct KeyInfo {
   /// The smallest number that twemproxy accepts. In nutcracker pools, a number from here up to
   /// kInt32Max that is outside our range is clamped with a warning.
   std::int64_t twemproxy_least = 0;
+  InLua lua = InLua::Ignored;
+  std::int64_t lua_most = 0;  // If not 0, Lua's own maximum; for an Enum, its last choice.
 };
 
 /// A value that passed the checks of its KeyInfo.
@@ -136,6 +149,11 @@ struct Key {
   KeyInfo info;
   Binding<Target> binding;
 };
+
+template <typename Target>
+bool has_key(std::span<const Key<Target>> keys, std::string_view name) {
+  return std::ranges::any_of(keys, [name](const auto& key) { return key.info.name == name; });
+}
 
 /// A key that some version or dialect knows and that does nothing here yet.
 struct ReservedKey {

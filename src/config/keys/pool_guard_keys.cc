@@ -60,12 +60,8 @@ constexpr Key<Pool> kGuardKeys[] = {
       .doc = "Slow Redis commands, written as in `allow`, that use separate connections to avoid "
              "head-of-line blocking. The client's later requests wait.",
       .scope = Scope::RedisServers},
-     {[](Pool& pool, const Value& value, Reader& reader) {
-        read_denied_commands(value, reader, options(pool).redis.slow_commands);
-      },
-      [](const PoolConfig& pool, const Writer& writer) {
-        return writer.value(pool.options.redis.slow_commands);
-      }}},
+     kParsedField<Pool, read_denied_commands, &PoolConfig::options, &backend::PoolOptions::redis,
+                  &backend::RedisOptions::slow_commands>},
     {{.name = "breaker",
       .type = ValueType::Bool,
       .default_text = "false",

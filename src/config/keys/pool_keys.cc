@@ -13,7 +13,6 @@
 #include "config/pools/pool_reader.h"
 #include "config/pools/pool_writer.h"
 #include "config/pools/redis_reader.h"
-#include "config/pools/topology_values.h"
 #include "config/reader.h"
 #include "config/syntax/output_limit_text.h"
 #include "config/tls_reader.h"
@@ -24,10 +23,23 @@ namespace {
 using base::Millis;
 using Pool = PoolDraft;
 
-/// The full form shows an empty list too, since the lists decide who may run what.
-YamlValue write_command_list(const std::vector<std::string>& names, const Writer& writer) {
-  return writer.form() == YamlForm::Everything ? yaml_flow_list(names) : writer.value(names);
+void read_protocol(PoolDraft& pool, const Value& value, Reader& /*reader*/) {
+  backend::TopologyKind& kind = options(pool).topology.kind;
+  kind = value.text == "redis_cluster"    ? backend::TopologyKind::Cluster
+         : value.text == "redis_sentinel" ? backend::TopologyKind::Sentinel
+                                          : backend::TopologyKind::Fixed;
+  pool.protocol = kind == backend::TopologyKind::Fixed ? static_cast<PoolProtocol>(value.choice)
+                                                       : PoolProtocol::Redis;
 }
+
+/// The full form shows an empty list too, since the lists decide who may run what.
+template <auto Parse, auto Member>
+constexpr Binding<Pool> kCommandListField{
+    parse_field<Pool, Parse, &PoolConfig::redis_clients, Member>,
+    [](const PoolConfig& pool, const Writer& writer) {
+      const std::vector<std::string>& names = pool.redis_clients.*Member;
+      return writer.form() == YamlForm::Everything ? yaml_flow_list(names) : writer.value(names);
+    }};
 
 // The rows with kNotWritten are written as `protocol`, `db_base`, `on_down` and the entries of
 // `listen`.
@@ -49,8 +61,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
              "and `dnssrv+NAME`. An [embedding program](library.md) may add `dispatcher+NAME`. "
              "Required except with `protocol: store`, `masters` or `groups`.",
       .origin = Origin::Twemproxy},
-     {[](Pool& pool, const Value& value, Reader& reader) { read_servers(value, reader, pool); },
-      write_servers}},
+     {read_servers, write_servers}},
     {{.name = "client_connections",
       .type = ValueType::Int,
       .most = kMillion,
@@ -67,7 +78,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .default_text = "fnv1a_64",
       .doc = "Key hash function. The first twelve are twemproxy's.",
       .origin = Origin::Twemproxy,
-      .choices = kHashWords},
+      .choices = kHashWords,
+      .scope = Scope::Hashed},
      kPlacementField<&placement::PlacementOptions::hash>},
     {{.name = "hash_tag",
       .type = ValueType::TwoBytes,
@@ -81,7 +93,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .default_text = "ketama",
       .doc = "Mapping from hashes to servers. `ring_memcached` matches memcached's proxy.",
       .origin = Origin::Twemproxy,
-      .choices = kDistributionWords},
+      .choices = kDistributionWords,
+      .scope = Scope::Hashed},
      kPlacementField<&placement::PlacementOptions::distribution>},
     {{.name = "timeout",
       .type = ValueType::Millis,
@@ -109,7 +122,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .default_text = "512",
       .doc = "Length of the accept queue.",
       .origin = Origin::Twemproxy},
-     {[](Pool& pool, const Value& value, Reader&) { pool.backlog = to_u32(value); }, kNotWritten}},
+     {read_to_draft<&Pool::backlog>, kNotWritten}},
     {{.name = "tcpkeepalive",
       .type = ValueType::Bool,
       .default_text = "true",
@@ -123,7 +136,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .doc = "With `false`, kvferry checks at start that no other process listens on the port. Its "
              "own workers always share it.",
       .origin = Origin::Twemproxy},
-     {[](Pool& pool, const Value& value, Reader&) { pool.reuse_port = value.flag; },
+     {read_to_draft<&Pool::reuse_port>,
       [](const PoolConfig& pool, const Writer& writer) {
         return write_reuseport(pool.listeners, writer);
       }}},
@@ -138,7 +151,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .default_text = "false",
       .doc = "Whether clients and servers use the Redis protocol instead of memcached's.",
       .origin = Origin::Twemproxy},
-     {[](Pool& pool, const Value& value, Reader&) { pool.redis = value.flag; }, kNotWritten}},
+     {read_to_draft<&Pool::redis>, kNotWritten}},
     {{.name = "redis_auth",
       .type = ValueType::Secret,
       .least = 1,
@@ -169,8 +182,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .default_text = "false",
       .doc = "`true` means `on_down: rehash`, unless `on_down` is set.",
       .origin = Origin::Twemproxy},
-     {[](Pool& pool, const Value& value, Reader&) { pool.auto_eject_hosts = value.flag; },
-      kNotWritten}},
+     {read_to_draft<&Pool::auto_eject_hosts>, kNotWritten}},
     {{.name = "server_retry_timeout",
       .type = ValueType::Millis,
       .least = 1,
@@ -195,7 +207,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Enum,
       .doc = "The pool's [dialect](#dialects), which sets its defaults.",
       .choices = kDialectWords},
-     {[](Pool&, const Value&, Reader&) {},
+     {kNotStored,
       [](const PoolConfig&, const Writer& writer) { return writer.value(Dialect::Kvferry); }}},
     {{.name = "protocol",
       .type = ValueType::Enum,
@@ -210,7 +222,8 @@ constexpr Key<Pool> kOurKeys[] = {
       .default_text = "twemproxy",
       .doc =
           "Implementation whose ketama points kvferry reproduces, so that both can share servers.",
-      .choices = kNamingWords},
+      .choices = kNamingWords,
+      .scope = Scope::Hashed},
      kPlacementField<&placement::PlacementOptions::naming>},
     {{.name = "connect_timeout",
       .type = ValueType::Duration,
@@ -249,13 +262,11 @@ constexpr Key<Pool> kOurKeys[] = {
       .hint = "for another pool write on_down: pool, and its name behind gutter:",
       .doc = "Policy for a failed server's keys: `keep` fails them, `rehash` redistributes all "
              "keys, `next` moves only these to the next server, and `pool` uses `gutter`.",
-      .choices = kOnDownWords},
-     {[](Pool& pool, const Value& value, Reader&) {
-        pool.on_down = static_cast<backend::OnDown>(value.choice);
-      },
-      [](const PoolConfig& pool, const Writer& writer) {
-        return writer.value(pool.options.on_down);
-      }}},
+      .choices = kOnDownWords,
+      .lua = InLua::Accepted,
+      .lua_most = static_cast<std::int64_t>(backend::OnDown::Rehash)},
+     {read_to_draft<&Pool::on_down>,
+      write_field<Pool, &PoolConfig::options, &backend::PoolOptions::on_down>}},
     {{.name = "backoff_min",
       .type = ValueType::Duration,
       .least = 1,
@@ -319,7 +330,9 @@ constexpr Key<Pool> kOurKeys[] = {
       .default_text = "16",
       .nutcracker_default_text = "1",
       .doc = "Number of databases that clients may `SELECT`.",
-      .scope = Scope::RedisServers},
+      .scope = Scope::RedisServers,
+      .lua = InLua::Accepted,
+      .lua_most = 65536},
      kRedisField<&backend::RedisOptions::databases>},
     {{.name = "db_base",
       .type = ValueType::Int,
@@ -334,7 +347,8 @@ constexpr Key<Pool> kOurKeys[] = {
       .doc = "The keys of an unsplit command must share a server (`backend`) or their hashed part "
              "(`strict`, which survives resharding).",
       .choices = kSameSlotWords,
-      .scope = Scope::RedisServers},
+      .scope = Scope::RedisServers,
+      .lua = InLua::Accepted},
      kRedisField<&backend::RedisOptions::same_slot>},
     {{.name = "broadcast_timeout",
       .type = ValueType::Duration,
@@ -405,23 +419,13 @@ constexpr Key<Pool> kOurKeys[] = {
       .doc = "Administrative Redis commands that all clients may run: names (`keys`), subcommands "
              "(`config|set`) or categories (`\"@dangerous\"`).",
       .scope = Scope::RedisClients},
-     {[](Pool& pool, const Value& value, Reader& reader) {
-        read_open_commands(value, reader, pool.config.redis_clients.allow);
-      },
-      [](const PoolConfig& pool, const Writer& writer) {
-        return write_command_list(pool.redis_clients.allow, writer);
-      }}},
+     kCommandListField<read_open_commands, &RedisClientOptions::allow>},
     {{.name = "deny",
       .type = ValueType::List,
       .hint = "write a list such as [eval, \"@blocking\"]",
       .doc = "Redis commands refused for all users, written as in `allow`.",
       .scope = Scope::RedisClients},
-     {[](Pool& pool, const Value& value, Reader& reader) {
-        read_denied_commands(value, reader, pool.config.redis_clients.deny);
-      },
-      [](const PoolConfig& pool, const Writer& writer) {
-        return write_command_list(pool.redis_clients.deny, writer);
-      }}},
+     kCommandListField<read_denied_commands, &RedisClientOptions::deny>},
     {{.name = "handshake_timeout",
       .type = ValueType::Duration,
       .most = kHourMillis,
@@ -457,10 +461,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Listen,
       .doc = "Proxy addresses that `present_as: cluster` announces; by default the one that the "
              "client connected to."},
-     {[](Pool& pool, const Value& value, Reader& reader) {
-        read_announced(value, reader, pool.config.cluster_announce);
-      },
-      write_field<Pool, &PoolConfig::cluster_announce>}},
+     kParsedField<Pool, read_announced, &PoolConfig::cluster_announce>},
     {{.name = "latency_monitors",
       .type = ValueType::Mapping,
       .doc = "Named histograms for `INFO latency`, each like `{commands: [get, mget], buckets_us: "

@@ -1,5 +1,4 @@
 // Keys of a pool about its connections: times, retries, limits, and the health of servers.
-#include "base/clock.h"
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
@@ -8,7 +7,6 @@
 namespace kvferry::config {
 namespace {
 
-using base::Millis;
 using Pool = PoolDraft;
 
 constexpr Key<Pool> kLinkKeys[] = {
@@ -31,10 +29,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .default_text = "1s",
       .doc = "Time that requests wait for a lost server, within their timeouts, before they fail "
              "fast. Pools without a listener default to 0s, so that routes fail over at once."},
-     {[](Pool& pool, const Value& value, Reader&) {
-        options(pool).restart_wait = Millis(value.number);
-        pool.has_restart_wait = true;
-      },
+     {read_field<Pool, &PoolConfig::options, &backend::PoolOptions::restart_wait>,
       [](const PoolConfig& pool, const Writer& writer) {
         YamlValue written = writer.value(pool.options.restart_wait);
         written.is_required = pool.listeners.empty();  // Such a pool defaults to 0s.

@@ -218,7 +218,7 @@ constexpr Key<Process> kProcessKeys[] = {
      {[](Process& process, const Value& value, Reader&) {
         process.has_expanded_files = process.has_expanded_files || value.flag;
       },
-      [](const Process&, const Writer&) { return YamlValue(); }}},
+      kNotWritten}},
     {{.name = "watch",
       .type = ValueType::Bool,
       .default_text = "false",
@@ -248,12 +248,10 @@ constexpr Key<Process> kProcessKeys[] = {
       .hint = "each entry begins with - and has the keys listen, map and default",
       .doc = "See [Routes](#routes)."},
      // The loader reads this key and `lua`, since it knows which addresses are taken.
-     {[](Process&, const Value&, Reader&) {},
-      [](const Process& process, const Writer& writer) {
-        return write_routes(process.routes, writer);
-      }}},
+     {kNotStored, [](const Process& process,
+                     const Writer& writer) { return write_routes(process.routes, writer); }}},
     {{.name = "lua", .type = ValueType::Mapping, .doc = "See [Lua](#lua)."},
-     {[](Process&, const Value&, Reader&) {},
+     {kNotStored,
       [](const Process& process, const Writer& writer) {
         return process.lua ? writer.block_mapping(lua_keys(), *process.lua) : YamlValue();
       }}},

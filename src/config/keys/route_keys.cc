@@ -19,8 +19,6 @@ using Draft = RouteDraft;
 using route::RouteKind;
 using route::RouteSpec;
 
-constexpr std::int64_t kIntMax = 2147483647;
-
 constexpr std::array<std::string_view, 2> kRouteProtocolWords = {"memcache", "redis"};
 constexpr std::array<std::string_view, 1> kLaterRouteProtocolWords = {"auto"};
 
@@ -30,7 +28,7 @@ constexpr Key<Entry> kEntryKeys[] = {
       .type = ValueType::Text,
       .default_text = "routes",
       .doc = "Name in messages and metrics."},
-     {[](Entry& entry, const Value& value, Reader&) { entry.config.name = value.text; },
+     {read_field<Entry, &RouteConfig::name>,
       [](const RouteConfig& entry, const Writer&) {
         YamlValue name = yaml_scalar(entry.name);
         name.is_required = true;
@@ -69,20 +67,18 @@ constexpr Key<Entry> kEntryKeys[] = {
       .most = 65535,
       .default_text = "512",
       .doc = "As in a pool."},
-     {[](Entry& entry, const Value& value, Reader&) { entry.backlog = to_u32(value); },
-      kNotWritten}},
+     {read_to_draft<&Entry::backlog>, kNotWritten}},
     {{.name = "client_connections",
       .type = ValueType::Int,
       .most = 1000000,
       .default_text = "0",
       .doc = "As in a pool."},
-     {[](Entry& entry, const Value& value, Reader&) { entry.max_clients = to_u32(value); },
-      kNotWritten}},
+     {read_to_draft<&Entry::max_clients>, kNotWritten}},
     {{.name = "reuseport",
       .type = ValueType::Bool,
       .default_text = "false",
       .doc = "As in a pool."},
-     {[](Entry& entry, const Value& value, Reader&) { entry.reuse_port = value.flag; },
+     {read_to_draft<&Entry::reuse_port>,
       [](const RouteConfig& entry, const Writer& writer) {
         return write_reuseport(entry.listeners, writer);
       }}},
@@ -106,6 +102,11 @@ void set_child(Draft& draft, const Value& value, Reader& reader) {
   if (auto child = read_route(*value.node, draft, reader)) {
     draft.spec.children.push_back(*std::move(child));
   }
+}
+
+template <auto Member>
+void set_named_child(Draft& draft, const Value& value, Reader& reader) {
+  draft.*Member = read_route(*value.node, draft, reader);
 }
 
 template <std::size_t Index>
@@ -187,8 +188,7 @@ constexpr Key<Draft> kStats = {
      .type = ValueType::Bool,
      .default_text = "true",
      .doc = "Whether the route keeps counters."},
-    {[](Draft& draft, const Value& value, Reader&) { draft.counts = value.flag; },
-     [](const RouteSpec& spec, const Writer& writer) {
+    {read_to_draft<&Draft::counts>, [](const RouteSpec& spec, const Writer& writer) {
        return spec.counter.empty() ? writer.value(false) : YamlValue();
      }}};
 constexpr Key<Draft> kStatsName = {
@@ -206,10 +206,7 @@ constexpr Key<Draft> kFailoverKeys[] = {
       .least = 1,
       .most = static_cast<std::int64_t>(kRouteChildrenMax),
       .doc = "Maximum children tried; all by default."},
-     {[](Draft& draft, const Value& value, Reader&) { draft.spec.tries_max = to_u32(value); },
-      [](const RouteSpec& spec, const Writer& writer) {
-        return spec.tries_max == 0 ? YamlValue() : writer.value(spec.tries_max);
-      }}},
+     kNonZeroField<Draft, &RouteSpec::tries_max>},
     {{.name = "shuffle",
       .type = ValueType::Bool,
       .default_text = "false",
@@ -223,15 +220,9 @@ constexpr Key<Draft> kFailoverKeys[] = {
 constexpr Key<Draft> kZoneFailoverKeys[] = {kChildren, kZoneMiss, kZone, kStats, kStatsName};
 constexpr Key<Draft> kSplitKeys[] = {
     {{.name = "child_a", .type = ValueType::Route, .doc = "Child that replies. Required."},
-     {[](Draft& draft, const Value& value, Reader& reader) {
-        draft.child_a = read_route(*value.node, draft, reader);
-      },
-      write_child<0>}},
+     {set_named_child<&Draft::child_a>, write_child<0>}},
     {{.name = "child_b", .type = ValueType::Route, .doc = "Mirror. Required."},
-     {[](Draft& draft, const Value& value, Reader& reader) {
-        draft.child_b = read_route(*value.node, draft, reader);
-      },
-      write_child<1>}},
+     {set_named_child<&Draft::child_b>, write_child<1>}},
     {{.name = "percent",
       .type = ValueType::Int,
       .least = 1,
@@ -247,17 +238,11 @@ constexpr Key<Draft> kSplitKeys[] = {
 };
 constexpr Key<Draft> kReadWriteKeys[] = {
     {{.name = "read", .type = ValueType::Route, .doc = "Route for reads. Required."},
-     {[](Draft& draft, const Value& value, Reader& reader) {
-        draft.child_a = read_route(*value.node, draft, reader);
-      },
-      write_child<0>}},
+     {set_named_child<&Draft::child_a>, write_child<0>}},
     {{.name = "write",
       .type = ValueType::Route,
       .doc = "Route for other commands and transactions. Required."},
-     {[](Draft& draft, const Value& value, Reader& reader) {
-        draft.child_b = read_route(*value.node, draft, reader);
-      },
-      write_child<1>}},
+     {set_named_child<&Draft::child_b>, write_child<1>}},
 };
 constexpr Key<Draft> kRenameKeys[] = {
     kChild,
@@ -278,7 +263,7 @@ constexpr Key<Draft> kTtlKeys[] = {
     {{.name = "ttl",
       .type = ValueType::Int,
       .least = -1,
-      .most = kIntMax,
+      .most = kInt32Max,
       .doc = "Seconds or a Unix time, as in memcached. Required."},
      {[](Draft& draft, const Value& value, Reader&) { draft.spec.text = value.text; },
       [](const RouteSpec& spec, const Writer&) { return yaml_plain(spec.text); }}},
@@ -288,13 +273,13 @@ constexpr Key<Draft> kRateLimitKeys[] = {
     {{.name = "limit",
       .type = ValueType::Int,
       .least = 1,
-      .most = kIntMax,
+      .most = kInt32Max,
       .doc = "Bucket size; the last token is never spent. Required."},
      kField<Draft, &RouteSpec::bucket, &route::TokenBucketOptions::limit>},
     {{.name = "fillrate",
       .type = ValueType::Int,
       .least = 1,
-      .most = kIntMax,
+      .most = kInt32Max,
       .default_text = "1",
       .doc = "Tokens added per tick."},
      kField<Draft, &RouteSpec::bucket, &route::TokenBucketOptions::fill_rate>},

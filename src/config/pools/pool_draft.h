@@ -22,22 +22,25 @@ struct ListenerDraft {
   ListenerOptions& settled() noexcept { return config; }
 };
 
-struct PoolDraft {
+/// The settings of listeners that do not have their own.
+struct ListenDefaults {
+  std::uint32_t backlog = 512;
+  std::uint32_t max_clients = 0;
+  bool reuse_port = false;
+};
+
+struct PoolDraft : ListenDefaults {
   PoolConfig config;
   const Node* name_node = nullptr;
   const Node* node = nullptr;     // The mapping of the pool.
   std::size_t errors_before = 0;  // Errors reported when the pool began.
   std::vector<ListenerDraft> listeners;
   std::vector<const Node*> server_nodes;  // One per entry of config.options.servers.
-  std::uint32_t backlog = 512;            // For listeners that have none of their own.
-  std::uint32_t max_clients = 0;
-  bool reuse_port = false;
   bool auto_eject_hosts = false;
   bool has_weights = false;                // At least one server has a weight.
   std::optional<backend::OnDown> on_down;  // None: from auto_eject_hosts.
   bool redis = false;
   std::optional<PoolProtocol> protocol;  // None: from `redis`.
-  bool has_restart_wait = false;         // Else a pool that only routes name does not wait.
 
   PoolConfig& settled() noexcept { return config; }
 };

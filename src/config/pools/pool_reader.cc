@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "config/field.h"
+#include "config/pools/topology_rules.h"
 #include "config/syntax/address_text.h"
 
 namespace kvferry::config {
@@ -33,26 +35,14 @@ AddressRules rules_of(Dialect dialect) {
   return {.port_zero_allowed = is_ours, .weight_may_be_missing = is_ours};
 }
 
-void fail_address(const Node& node, std::string_view key, const AddressError& error,
-                  Reader& reader) {
-  reader.fail(node, error.code, key,
-              error.names_key ? fmt::format("'{}' {}", key, error.message) : error.message);
-}
-
-bool read_endpoint(const Node& node, std::string_view key, Reader& reader, Endpoint& out) {
-  const AddressError error = parse_endpoint(node.text, rules_of(reader.dialect()), out);
-  if (error.is_set()) {
-    fail_address(node, key, error, reader);
-  }
-  return !error.is_set();
-}
-
 /// One entry of a list: an address, or a mapping with one.
 void read_listener(const Node& node, Reader& reader, std::vector<ListenerDraft>& listeners) {
   ListenerDraft listener;
   listener.node = &node;
   if (node.is_scalar()) {
-    if (read_endpoint(node, "listen", reader, listener.config.endpoint)) {
+    if (reader.check_address(
+            node, "listen",
+            parse_endpoint(node.text, rules_of(reader.dialect()), listener.config.endpoint))) {
       listeners.push_back(std::move(listener));
     }
     return;
@@ -70,10 +60,7 @@ void read_listener(const Node& node, Reader& reader, std::vector<ListenerDraft>&
   }
   listener.node = address->value;
   reader.read_mapping(node, listener_keys(),
-                      {.noun = "an entry of 'listen'",
-                       .path = {},
-                       .reserved = reserved_listener_keys(),
-                       .is_process = false},
+                      {.noun = "an entry of 'listen'", .reserved = reserved_listener_keys()},
                       listener);
   listeners.push_back(std::move(listener));
 }
@@ -93,6 +80,35 @@ void set_dialect_defaults(Dialect dialect, backend::PoolOptions& options) {
 
 std::string_view pool_noun(Dialect dialect) {
   return dialect == Dialect::Kvferry ? "a pool" : "a nutcracker pool";
+}
+
+/// Only scripts have these keys. A file spells them `redis_user`, `redis_auth` and `max_lag`.
+constexpr Key<PoolDraft> kScriptOnlyKeys[] = {
+    {{.name = "user"}, kRedisField<&backend::RedisOptions::user>},
+    {{.name = "password"}, kRedisField<&backend::RedisOptions::password>},
+    {{.name = "max_lag_seconds", .type = ValueType::Duration, .most = kHourMillis},
+     kOptionField<&backend::PoolOptions::reads, &backend::ReadOptions::max_lag_time>},
+};
+
+/// A script's pool without a topology ignores the topology keys.
+std::vector<Key<PoolDraft>> select_script_keys(bool has_topology) {
+  std::vector<Key<PoolDraft>> keys;
+  for (Key<PoolDraft> key : pool_keys()) {
+    KeyInfo& info = key.info;
+    if (info.lua == InLua::Ignored || (!has_topology && has_key(pool_topology_keys(), info.name))) {
+      continue;
+    }
+    if (info.lua_most != 0 && info.type == ValueType::Enum) {
+      info.choices = info.choices.first(static_cast<std::size_t>(info.lua_most) + 1);
+    } else if (info.lua_most != 0) {
+      info.most = info.lua_most;
+    }
+    keys.push_back(key);
+  }
+  if (has_topology) {
+    keys.insert(keys.end(), std::begin(kScriptOnlyKeys), std::end(kScriptOnlyKeys));
+  }
+  return keys;
 }
 
 }  // namespace
@@ -151,12 +167,37 @@ std::optional<PoolDraft> read_pool(const Node& name_node, const Node& node, Read
   pool.config.options.name = name_node.text;
   set_dialect_defaults(choice.dialect, pool.config.options);
   reader.read_mapping(node, pool_keys(),
-                      {.noun = pool_noun(choice.dialect),
-                       .path = {},
-                       .reserved = reserved_pool_keys(),
-                       .is_process = false},
-                      pool);
+                      {.noun = pool_noun(choice.dialect), .reserved = reserved_pool_keys()}, pool);
   return pool;
+}
+
+std::span<const Key<PoolDraft>> script_pool_keys(backend::TopologyKind kind) {
+  static const std::vector<Key<PoolDraft>> kFixed = select_script_keys(false);
+  static const std::vector<Key<PoolDraft>> kWithTopology = select_script_keys(true);
+  return kind == backend::TopologyKind::Fixed ? kFixed : kWithTopology;
+}
+
+std::string read_script_pool(const Node& mapping, backend::PoolOptions& pool) {
+  const Source source({}, {});
+  LoadState state;
+  state.is_script = true;
+  Reader reader(source, state);
+  reader.leave_pool();
+  PoolDraft draft;
+  draft.name_node = draft.node = &mapping;
+  draft.config.protocol = PoolProtocol::Redis;
+  options(draft) = pool;
+  reader.read_mapping(mapping, script_pool_keys(pool.topology.kind), {.noun = "a pool"}, draft);
+  options(draft).on_down = draft.on_down.value_or(pool.on_down);
+  settle_topology(draft, reader);
+  pool = std::move(options(draft));
+  for (const Problem& problem : state.problems.take()) {
+    if (problem.severity == Severity::Error) {
+      // The hints about values show YAML's syntax, so they would mislead.
+      return problem.code == "E-missing" ? problem.message + ": " + problem.hint : problem.message;
+    }
+  }
+  return {};
 }
 
 void read_listen(const Value& value, Reader& reader, std::vector<ListenerDraft>& listeners) {
@@ -165,10 +206,7 @@ void read_listen(const Value& value, Reader& reader, std::vector<ListenerDraft>&
     read_listener(node, reader, listeners);
     return;
   }
-  if (node.items.empty() || node.items.size() > kListenersMax) {
-    reader.fail(node, "E-range", "listen",
-                fmt::format("'listen' must have 1 to {} entries, found {}", kListenersMax,
-                            node.items.size()));
+  if (!reader.check_count(node, "listen", kListenersMax)) {
     return;
   }
   for (const Node* item : node.items) {
@@ -176,12 +214,9 @@ void read_listen(const Value& value, Reader& reader, std::vector<ListenerDraft>&
   }
 }
 
-void read_servers(const Value& value, Reader& reader, PoolDraft& pool) {
+void read_servers(PoolDraft& pool, const Value& value, Reader& reader) {
   const Node& list = *value.node;
-  if (list.items.empty() || list.items.size() > kServersMax) {
-    reader.fail(list, "E-range", "servers",
-                fmt::format("'servers' must have 1 to {} entries, found {}", kServersMax,
-                            list.items.size()));
+  if (!reader.check_count(list, "servers", kServersMax)) {
     return;
   }
   for (const Node* item : list.items) {
@@ -197,8 +232,7 @@ void read_servers(const Value& value, Reader& reader, PoolDraft& pool) {
     bool has_weight = false;
     const AddressError error =
         parse_server(item->text, rules_of(reader.dialect()), server, has_weight);
-    if (error.is_set()) {
-      fail_address(*item, "servers", error, reader);
+    if (!reader.check_address(*item, "servers", error)) {
       continue;
     }
     server.line = item->start.line;

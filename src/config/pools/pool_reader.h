@@ -4,6 +4,8 @@
 #pragma once
 
 #include <optional>
+#include <span>
+#include <string>
 #include <vector>
 
 #include "config/keys/key_table.h"
@@ -26,9 +28,17 @@ DialectChoice choose_dialect(const Node& node);
 /// Reads the pool named by `name_node`. None when it cannot be used at all (an error was reported).
 std::optional<PoolDraft> read_pool(const Node& name_node, const Node& node, Reader& reader);
 
+/// Returns the keys that Lua's mcp.pool looks up for a Redis pool of this kind, with Lua's limits.
+std::span<const Key<PoolDraft>> script_pool_keys(backend::TopologyKind kind);
+
+/// Reads `mapping`, which holds a script's values for script_pool_keys(), into `pool`, and applies
+/// the topology rules. The pool's kind, servers and placement must be set.
+/// Returns the first error, or an empty text.
+std::string read_script_pool(const Node& mapping, backend::PoolOptions& pool);
+
 /// Setters of keys that need more than a line.
 void read_listen(const Value& value, Reader& reader, std::vector<ListenerDraft>& listeners);
-void read_servers(const Value& value, Reader& reader, PoolDraft& pool);
+void read_servers(PoolDraft& pool, const Value& value, Reader& reader);
 void note_client_connections(const Value& value, Reader& reader);
 
 }  // namespace kvferry::config

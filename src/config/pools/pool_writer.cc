@@ -60,7 +60,7 @@ YamlValue write_pool(const PoolConfig& pool, const Writer& writer) {
   std::vector<Key<PoolDraft>> keys = reorder(pool_keys(), kPoolKeyOrder);
   std::erase_if(keys, [&](const auto& key) {
     return !applies_to(key.info.scope, pool.protocol) ||
-           !applies_to_topology(key.info.name, pool.options.topology.kind);
+           !applies_to_topology(key.info.scope, pool.options.topology.kind);
   });
   return writer.block_mapping<PoolDraft>(keys, pool);
 }

@@ -32,10 +32,6 @@ constexpr std::array kMerges = {Merge::Sum,         Merge::Minimum,      Merge::
                                 Merge::Concatenated};
 static_assert(kMerges.size() == kCommandMergeWords.size());
 
-std::int16_t place(const Value& value) {
-  return static_cast<std::int16_t>(value.number);
-}
-
 /// Returns null if the command has no keys, or if an argument gives their number.
 const redis::KeySpec* key_range(const CommandDefinition& command) {
   const bool has_range =
@@ -49,7 +45,7 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .most = kPlaceMax,
       .default_text = "1, or 0 where the class has no keys",
       .doc = "Position of the first key, counted from 1 after the name; 0 means no keys."},
-     {[](CommandDraft& command, const Value& value, Reader&) { command.first = place(value); },
+     {read_to_draft<&CommandDraft::first>,
       [](const CommandDefinition& command, const Writer& writer) {
         if (command.keys.empty()) {
           return writer.value(0);
@@ -63,7 +59,7 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .most = kPlaceMax,
       .default_text = "`first`",
       .doc = "Position of the last key; -1 is the last argument."},
-     {[](CommandDraft& command, const Value& value, Reader&) { command.last = place(value); },
+     {read_to_draft<&CommandDraft::last>,
       [](const CommandDefinition& command, const Writer& writer) {
         const redis::KeySpec* const range = key_range(command);
         if (range == nullptr) {
@@ -77,7 +73,7 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .most = kPlaceMax,
       .default_text = "1",
       .doc = "Distance between keys."},
-     {[](CommandDraft& command, const Value& value, Reader&) { command.step = place(value); },
+     {read_to_draft<&CommandDraft::step>,
       [](const CommandDefinition& command, const Writer& writer) {
         const redis::KeySpec* const range = key_range(command);
         return range == nullptr ? YamlValue() : writer.value(range->step);
@@ -88,7 +84,7 @@ constexpr Key<CommandDraft> kCommandKeys[] = {
       .most = kPlaceMax,
       .doc = "Position of an argument that counts the keys after it. It replaces `first`, `last` "
              "and `step`."},
-     {[](CommandDraft& command, const Value& value, Reader&) { command.count_at = place(value); },
+     {read_to_draft<&CommandDraft::count_at>,
       [](const CommandDefinition& command, const Writer& writer) {
         const bool is_counted = !command.keys.empty() && key_range(command) == nullptr;
         return is_counted ? writer.value(command.keys.front().spec.begin_at) : YamlValue();
@@ -145,9 +141,7 @@ constexpr Key<RedisClientOptions> kEmulationKeys[] = {
       .type = ValueType::Text,
       .default_text = "redis",
       .doc = "Server name in `HELLO`."},
-     {[](RedisClientOptions& clients, const Value& value, Reader&) {
-        clients.server_name = value.text;
-      },
+     {read_field<RedisClientOptions, &RedisClientOptions::server_name>,
       [](const RedisClientOptions& clients, const Writer&) {
         return yaml_scalar(clients.server_name);
       }}},
@@ -256,9 +250,7 @@ void read_commands(const Value& value, Reader& reader, std::vector<CommandDefini
       continue;
     }
     const std::size_t errors_before = reader.error_count();
-    reader.read_mapping(*entry.value, command_keys(),
-                        {.noun = "a command", .path = {}, .reserved = {}, .is_process = false},
-                        draft);
+    reader.read_mapping(*entry.value, command_keys(), {.noun = "a command"}, draft);
     if (const std::string_view why = misfit(draft);
         !why.empty() && reader.error_count() == errors_before) {
       reader.fail(*entry.key, "E-range", "commands", fmt::format("command '{}': {}", name, why));
@@ -269,9 +261,7 @@ void read_commands(const Value& value, Reader& reader, std::vector<CommandDefini
 }
 
 void read_emulation(const Value& value, Reader& reader, RedisClientOptions& clients) {
-  reader.read_mapping(*value.node, emulation_keys(),
-                      {.noun = "'emulate'", .path = {}, .reserved = {}, .is_process = false},
-                      clients);
+  reader.read_mapping(*value.node, emulation_keys(), {.noun = "'emulate'"}, clients);
 }
 
 YamlValue write_commands(const PoolConfig& pool, const Writer& writer) {

@@ -25,11 +25,10 @@ void read_address(const Node& node, Reader& reader, std::vector<std::string>& an
     return;
   }
   Endpoint endpoint;
-  const AddressError error = parse_endpoint(node.text, {}, endpoint);
-  if (error.is_set()) {
-    reader.fail(node, error.code, kAnnounce,
-                error.names_key ? fmt::format("'{}' {}", kAnnounce, error.message) : error.message);
-  } else if (endpoint.is_unix()) {
+  if (!reader.check_address(node, kAnnounce, parse_endpoint(node.text, {}, endpoint))) {
+    return;
+  }
+  if (endpoint.is_unix()) {
     reader.fail(
         node, "E-addr", kAnnounce,
         fmt::format("'{}' must be host:port: clients of clusters use no Unix sockets", kAnnounce));
@@ -94,10 +93,7 @@ void read_announced(const Value& value, Reader& reader, std::vector<std::string>
     read_address(node, reader, announced);
     return;
   }
-  if (node.items.empty() || node.items.size() > kAnnouncedMax) {
-    reader.fail(node, "E-range", kAnnounce,
-                fmt::format("'{}' must have 1 to {} entries, found {}", kAnnounce, kAnnouncedMax,
-                            node.items.size()));
+  if (!reader.check_count(node, kAnnounce, kAnnouncedMax)) {
     return;
   }
   for (const Node* const item : node.items) {

@@ -16,48 +16,33 @@ using backend::TopologyKind;
 
 constexpr base::Millis kClusterRefreshInterval{5000};
 
-/// A set of topology kinds, and what to say when a pool of another kind has the key.
-struct KindSet {
-  unsigned bits = 0;
-  std::string_view refusal;
-};
-
-constexpr unsigned bit_of(TopologyKind kind) {
-  return 1U << static_cast<unsigned>(kind);
+/// Returns why a pool of `kind` refuses the keys of `scope`, or an empty text if it takes them.
+std::string_view scope_refusal(Scope scope, TopologyKind kind) {
+  const bool is_cluster = kind == TopologyKind::Cluster;
+  const bool is_sentinel = kind == TopologyKind::Sentinel;
+  const bool is_groups = kind == TopologyKind::Groups;
+  switch (scope) {
+    case Scope::Hashed:
+      return is_cluster ? "has no use in a Redis Cluster, whose slot map places the keys" : "";
+    case Scope::Replicated:
+      return is_cluster || is_sentinel || is_groups
+                 ? ""
+                 : "needs a pool with replicas: 'protocol: redis_cluster', 'protocol: "
+                   "redis_sentinel' or 'groups'";
+    case Scope::Announcing:
+      return is_cluster || is_sentinel
+                 ? ""
+                 : "needs 'protocol: redis_cluster' or 'protocol: redis_sentinel'";
+    case Scope::Cluster:
+      return is_cluster ? "" : "needs 'protocol: redis_cluster'";
+    case Scope::Sentinel:
+      return is_sentinel ? "" : "needs 'protocol: redis_sentinel'";
+    case Scope::Groups:
+      return is_groups ? "" : "is only for a pool with 'groups' and 'protocol: redis'";
+    default:
+      return {};
+  }
 }
-
-constexpr KindSet kClusterOnly{bit_of(TopologyKind::Cluster), "needs 'protocol: redis_cluster'"};
-constexpr KindSet kSentinelOnly{bit_of(TopologyKind::Sentinel), "needs 'protocol: redis_sentinel'"};
-constexpr KindSet kGroupsOnly{bit_of(TopologyKind::Groups),
-                              "is only for a pool with 'groups' and 'protocol: redis'"};
-constexpr KindSet kAnnouncing{kClusterOnly.bits | kSentinelOnly.bits,
-                              "needs 'protocol: redis_cluster' or 'protocol: redis_sentinel'"};
-constexpr KindSet kReplicated{kAnnouncing.bits | kGroupsOnly.bits,
-                              "needs a pool with replicas: 'protocol: redis_cluster', 'protocol: "
-                              "redis_sentinel' or 'groups'"};
-constexpr KindSet kHashed{~kClusterOnly.bits,
-                          "has no use in a Redis Cluster, whose slot map places the keys"};
-
-constexpr std::pair<std::string_view, KindSet> kKindsOfKey[] = {{"hash", kHashed},
-                                                                {"distribution", kHashed},
-                                                                {"ketama_naming", kHashed},
-                                                                {"sentinels", kSentinelOnly},
-                                                                {"masters", kSentinelOnly},
-                                                                {"sentinel_auth", kSentinelOnly},
-                                                                {"sentinel_user", kSentinelOnly},
-                                                                {"groups", kGroupsOnly},
-                                                                {"role_source", kGroupsOnly},
-                                                                {"refresh_interval", kReplicated},
-                                                                {"refresh_min", kReplicated},
-                                                                {"prefer", kClusterOnly},
-                                                                {"rewrite", kAnnouncing},
-                                                                {"allow_nodes", kAnnouncing},
-                                                                {"tryagain_timeout", kClusterOnly},
-                                                                {"clusterdown_wait", kClusterOnly},
-                                                                {"zone", kReplicated},
-                                                                {"zones", kReplicated},
-                                                                {"max_lag", kReplicated},
-                                                                {"read_your_writes", kReplicated}};
 
 /// The checks of one pool.
 class TopologyRules {
@@ -77,9 +62,7 @@ class TopologyRules {
     reader_.fail(place_of(key), "E-range", key, fmt::format("'{}' {}", key, predicate), hint);
   }
   void require(std::string_view key, std::string_view hint) {
-    if (!has(key)) {
-      reader_.fail(*pool_.name_node, "E-missing", key, fmt::format("'{}' is missing", key), hint);
-    }
+    reader_.require(*pool_.node, *pool_.name_node, key, hint);
   }
 
   bool has_discovery() const;
@@ -123,9 +106,9 @@ void TopologyRules::settle() {
   if (!pool_.config.is_redis()) {
     return;  // The scopes of the key table refuse the other keys.
   }
-  for (const auto& [key, kinds] : kKindsOfKey) {
-    if (has(key) && (kinds.bits & bit_of(kind)) == 0) {
-      refuse(key, kinds.refusal, {});
+  for (const Key<PoolDraft>& key : pool_keys()) {
+    if (has(key.info.name) && !applies_to_topology(key.info.scope, kind)) {
+      refuse(key.info.name, scope_refusal(key.info.scope, kind), {});
     }
   }
   if (!has("refresh_interval")) {
@@ -138,7 +121,7 @@ void TopologyRules::settle() {
   } else if (kind == TopologyKind::Groups && has("servers")) {
     refuse("servers", "cannot be used together with 'groups'", "make each server a group");
   }
-  if ((kReplicated.bits & bit_of(kind)) != 0) {
+  if (applies_to_topology(Scope::Replicated, kind)) {
     check_replicated();
   }
   check_reads();
@@ -170,7 +153,9 @@ void TopologyRules::settle_cluster() {
 }
 
 void TopologyRules::settle_sentinel() {
-  require("sentinels", "add a list such as sentinels: [10.0.0.1:26379]");
+  if (options_.topology.sentinels.empty()) {
+    require("sentinels", "add a list such as sentinels: [10.0.0.1:26379]");
+  }
   if (!has("servers")) {
     require("masters", "add the names that the Sentinels monitor, such as masters: [mymaster]");
   } else if (has("masters")) {
@@ -229,7 +214,9 @@ void TopologyRules::check_replicated() {
   }
   options_.topology.refresh_min = std::min(topology.refresh_min, topology.refresh_interval);
   const auto is_weighted = [](const backend::ServerGroup& shard) { return shard.weight != 1; };
-  if (options_.placement.distribution == placement::DistributionKind::Jump &&
+  // Jump is the default in scripts, which may give weights without choosing a distribution.
+  if (!reader_.is_script() &&
+      options_.placement.distribution == placement::DistributionKind::Jump &&
       (std::ranges::any_of(topology.masters, is_weighted) ||
        std::ranges::any_of(topology.groups, is_weighted))) {
     refuse("distribution", "is jump, which has no weights, so each must be 1",
@@ -242,10 +229,11 @@ void TopologyRules::check_reads() {
   const backend::TopologyOptions& topology = options_.topology;
   const bool uses_zone =
       policy == backend::ReadPolicy::Zone || policy == backend::ReadPolicy::ZoneAny;
-  const bool is_replicated = (kReplicated.bits & bit_of(topology.kind)) != 0;
+  const bool is_replicated = applies_to_topology(Scope::Replicated, topology.kind);
   const auto is_alone = [](const backend::ServerGroup& group) { return group.servers.size() == 1; };
   if (policy != backend::ReadPolicy::Primary && !is_replicated) {
-    refuse("read", kReplicated.refusal, "each entry of 'servers' is a shard of its own");
+    refuse("read", scope_refusal(Scope::Replicated, topology.kind),
+           "each entry of 'servers' is a shard of its own");
   } else if (policy != backend::ReadPolicy::Primary && !topology.groups.empty() &&
              std::ranges::all_of(topology.groups, is_alone)) {
     refuse("read", "needs replicas, but each group has only one server",
@@ -264,10 +252,8 @@ void settle_topology(PoolDraft& pool, Reader& reader) {
   TopologyRules(pool, reader).settle();
 }
 
-bool applies_to_topology(std::string_view key, TopologyKind kind) {
-  return std::ranges::none_of(kKindsOfKey, [&](const auto& row) {
-    return row.first == key && (row.second.bits & bit_of(kind)) == 0;
-  });
+bool applies_to_topology(Scope scope, TopologyKind kind) {
+  return scope_refusal(scope, kind).empty();
 }
 
 base::Millis default_refresh_interval(TopologyKind kind) {

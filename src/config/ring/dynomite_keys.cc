@@ -1,6 +1,7 @@
 // The table of the keys of a node of a ring.
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -64,13 +65,15 @@ void set_address(const Value& value, Reader& reader, ring::NodeAddress& address)
   address = {.host = endpoint.host, .port = endpoint.port, .path = endpoint.path};
 }
 
-ring::Distribution distribution_of(const Value& value, Reader& reader) {
-  if (value.choice >= kFirstLegacyWord) {
+template <typename Member>
+void read_distribution(const Value& value, Reader& reader, Member& member) {
+  const bool is_legacy = value.choice >= kFirstLegacyWord;
+  if (is_legacy) {
     reader.note(Severity::Notice, *value.node, "N03", value.info->name,
                 "'" + value.text + "' is an old name here, and means vnode");
-    return ring::Distribution::Vnode;
   }
-  return value.choice == 0 ? ring::Distribution::Vnode : ring::Distribution::RandomSlicing;
+  member = is_legacy || value.choice == 0 ? ring::Distribution::Vnode
+                                          : ring::Distribution::RandomSlicing;
 }
 
 void ignore_key(NodeDraft& /*draft*/, const Value& value, Reader& reader) {
@@ -83,37 +86,36 @@ constexpr Binding<NodeDraft> kIgnored{ignore_key, kNotWritten};
 template <auto... Path>
 constexpr Binding<NodeDraft> kNodeField = kField<NodeDraft, &RingNodeFile::node, Path...>;
 
+template <auto Member>
+constexpr Binding<NodeDraft> kAddressField{
+    parse_field<NodeDraft, set_address, &RingNodeFile::node, Member>,
+    [](const RingNodeFile& file, const Writer&) { return write_node_address(file.node.*Member); }};
+template <auto Member>
+constexpr Binding<NodeDraft> kConsistencyField{
+    parse_field<NodeDraft, read_consistency, &RingNodeFile::node, Member>,
+    [](const RingNodeFile& file, const Writer&) {
+      return yaml_plain(ring::name_of(file.node.*Member));
+    }};
+
 constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "dialect",
       .type = ValueType::Enum,
       .doc = "Dialect that makes this pool a ring node.",
       .choices = kNodeDialectWords},
-     {[](NodeDraft&, const Value&, Reader&) {},
+     {kNotStored,
       [](const RingNodeFile&, const Writer&) { return yaml_plain(kNodeDialectWords.front()); }}},
     {{.name = "listen", .type = ValueType::Endpoint, .doc = "Client address. Required."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        set_address(value, reader, config(draft).listen);
-      },
-      [](const RingNodeFile& file, const Writer&) {
-        return write_node_address(file.node.listen);
-      }}},
+     kAddressField<&NodeConfig::listen>},
     {{.name = "dyn_listen",
       .type = ValueType::Endpoint,
       .doc = "Address for peers. Required if there are any."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        set_address(value, reader, config(draft).peer_listen);
-      },
-      [](const RingNodeFile& file, const Writer&) {
-        return write_node_address(file.node.peer_listen);
-      }}},
+     kAddressField<&NodeConfig::peer_listen>},
     {{.name = "advertise",
       .type = ValueType::Text,
       .doc = "Address at which peers reach `dyn_listen`: `host` or `host:port`."},
      // complete_advertised() reads this key.
-     {[](NodeDraft&, const Value&, Reader&) {},
-      [](const RingNodeFile& file, const Writer&) {
-        return write_node_address(file.node.advertised);
-      }}},
+     {kNotStored, [](const RingNodeFile& file,
+                     const Writer&) { return write_node_address(file.node.advertised); }}},
     {{.name = "gossip_compat",
       .type = ValueType::Enum,
       .default_text = "none",
@@ -130,12 +132,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Endpoint,
       .default_text = "127.0.0.1:22222",
       .doc = "Address of the admin server."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        set_address(value, reader, config(draft).admin_listen);
-      },
-      [](const RingNodeFile& file, const Writer&) {
-        return write_node_address(file.node.admin_listen);
-      }}},
+     kAddressField<&NodeConfig::admin_listen>},
     {{.name = "stats_interval",
       .type = ValueType::Millis,
       .least = 1,
@@ -147,10 +144,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Servers,
       .doc = "The node's store, as one `host:port:weight [name]` or `/path:weight [name]`; the "
              "weight is ignored. Required unless `store` or `data_store: noxu` is set."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        read_store(value, reader, draft);
-      },
-      write_store}},
+     {read_store, write_store}},
     {{.name = "store",
       .type = ValueType::Text,
       .doc = "Pool of this file that serves as the node's store, instead of `servers`."},
@@ -195,10 +189,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .hint = "write numbers from 0 to 4294967295 with commas between them, in quotes",
       .doc = "Ends of the node's token ranges, from 0 to 4294967295 and separated by commas. "
              "Required if there are peers."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        read_tokens(value, reader, draft);
-      },
-      write_tokens}},
+     {read_tokens, write_tokens}},
     {{.name = "hash",
       .type = ValueType::Enum,
       .default_text = "murmur",
@@ -217,30 +208,19 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .doc = "`vnode` places keys by tokens, and `random_slicing` gives a rack's nodes equal "
              "shares. `ketama`, `modula` and `random` mean `vnode`.",
       .choices = kNodeDistributionWords},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        config(draft).ring.distribution = distribution_of(value, reader);
-      },
-      [](const RingNodeFile& file, const Writer& writer) {
-        return writer.value(file.node.ring.distribution);
-      }}},
+     kParsedField<NodeDraft, read_distribution<ring::Distribution>, &RingNodeFile::node,
+                  &NodeConfig::ring, &ring::RingOptions::distribution>},
     {{.name = "distribution_shadow",
       .type = ValueType::Enum,
       .doc = "A second distribution, used only to count the keys that it would move.",
       .choices = kNodeDistributionWords},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        config(draft).shadow_distribution = distribution_of(value, reader);
-      },
-      [](const RingNodeFile& file, const Writer& writer) {
-        return writer.value(file.node.shadow_distribution);
-      }}},
+     kParsedField<NodeDraft, read_distribution<std::optional<ring::Distribution>>,
+                  &RingNodeFile::node, &NodeConfig::shadow_distribution>},
     {{.name = "dyn_seeds",
       .type = ValueType::List,
       .hint = "write \"- 10.0.0.2:8101:rack:datacenter:0\" below it",
       .doc = "Some or all peers, as `host:port:rack:datacenter:tokens [name]`."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        read_seeds(value, reader, draft);
-      },
-      write_seeds}},
+     {read_seeds, write_seeds}},
     {{.name = "dyn_seed_provider",
       .type = ValueType::Enum,
       .default_text = "simple_provider",
@@ -256,12 +236,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .least = 1,
       .most = 65535,
       .doc = "Port of the peers that a provider lists without one."},
-     {[](NodeDraft& draft, const Value& value, Reader&) {
-        config(draft).peer_port = static_cast<std::uint16_t>(value.number);
-      },
-      [](const RingNodeFile& file, const Writer& writer) {
-        return file.node.peer_port == 0 ? YamlValue() : writer.value(file.node.peer_port);
-      }}},
+     kNonZeroField<NodeDraft, &RingNodeFile::node, &NodeConfig::peer_port>},
     {{.name = "enable_gossip",
       .type = ValueType::Bool,
       .default_text = "false",
@@ -284,31 +259,18 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .default_text = "DC_ONE",
       .doc =
           "Consistency level of reads: DC_ONE, DC_QUORUM, DC_SAFE_QUORUM or DC_EACH_SAFE_QUORUM."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        read_consistency(value, reader, config(draft).read_consistency);
-      },
-      [](const RingNodeFile& file, const Writer&) {
-        return yaml_plain(ring::name_of(file.node.read_consistency));
-      }}},
+     kConsistencyField<&NodeConfig::read_consistency>},
     {{.name = "write_consistency",
       .type = ValueType::Text,
       .default_text = "DC_ONE",
       .doc = "Consistency level of writes. Every write is sent to all replicas at any level."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        read_consistency(value, reader, config(draft).write_consistency);
-      },
-      [](const RingNodeFile& file, const Writer&) {
-        return yaml_plain(ring::name_of(file.node.write_consistency));
-      }}},
+     kConsistencyField<&NodeConfig::write_consistency>},
     {{.name = "bucket_types",
       .type = ValueType::List,
       .hint = "an entry is a mapping with name, read_consistency, write_consistency, n_val and "
               "ordering_datacenter",
       .doc = "Consistency levels for keys with the prefix `name/`."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        read_bucket_types(value, reader, draft);
-      },
-      write_bucket_types}},
+     {read_bucket_types, write_bucket_types}},
     {{.name = "default_bucket_type",
       .type = ValueType::Text,
       .doc = "The entry of `bucket_types` for all other keys."},
@@ -338,13 +300,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .least = 1,
       .most = kInt32Max,
       .doc = "Maximum requests per second to other datacenters; unlimited by default."},
-     {[](NodeDraft& draft, const Value& value, Reader&) {
-        config(draft).remote_messages_per_second = to_u32(value);
-      },
-      [](const RingNodeFile& file, const Writer& writer) {
-        const std::uint32_t rate = file.node.remote_messages_per_second;
-        return rate == 0 ? YamlValue() : writer.value(rate);
-      }}},
+     kNonZeroField<NodeDraft, &RingNodeFile::node, &NodeConfig::remote_messages_per_second>},
     {{.name = "backlog",
       .type = ValueType::Int,
       .least = 1,
@@ -361,9 +317,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
         config(draft).clients_max = to_u32(value);
         note_client_connections(value, reader);
       },
-      [](const RingNodeFile& file, const Writer& writer) {
-        return writer.value(file.node.clients_max);
-      }}},
+      write_field<NodeDraft, &RingNodeFile::node, &NodeConfig::clients_max>}},
     {{.name = "datastore_connections",
       .type = ValueType::Int,
       .least = 1,
@@ -470,10 +424,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Mapping,
       .hint = "write the name of a datacenter, and below it cert, key and ca",
       .doc = "TLS files by datacenter: `{east: {cert: ..., key: ..., ca: ...}}`."},
-     {[](NodeDraft& draft, const Value& value, Reader& reader) {
-        read_peer_profiles(value, reader, draft);
-      },
-      write_peer_profiles}},
+     {read_peer_profiles, write_peer_profiles}},
     {{.name = "mbuf_size",
       .type = ValueType::Int,
       .least = 512,
@@ -487,9 +438,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
         }
         config(draft).buffer_bytes = to_u32(value);
       },
-      [](const RingNodeFile& file, const Writer& writer) {
-        return writer.value(file.node.buffer_bytes);
-      }}},
+      write_field<NodeDraft, &RingNodeFile::node, &NodeConfig::buffer_bytes>}},
     {{.name = "max_msgs",
       .type = ValueType::Int,
       .least = 100'000,
@@ -543,13 +492,13 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .doc = "Transport between nodes.",
       .choices = kTransportWords,
       .later_choices = kLaterTransportWords},
-     {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
+     {kNotStored, kNotWritten}},
     {{.name = "membership",
       .type = ValueType::Enum,
       .doc = "Membership protocol.",
       .choices = kMembershipWords,
       .later_choices = kLaterMembershipWords},
-     {[](NodeDraft&, const Value&, Reader&) {}, kNotWritten}},
+     {kNotStored, kNotWritten}},
     {{.name = "search_index_dir", .type = ValueType::Text, .doc = "No effect."}, kIgnored},
     {{.name = "observability",
       .type = ValueType::Mapping,

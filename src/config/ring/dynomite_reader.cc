@@ -59,19 +59,15 @@ bool check_small_mapping(const Node& mapping, std::string_view owner,
   return errors == reader.error_count();
 }
 
-void fail_level(const Node& node, std::string_view key, Reader& reader) {
-  reader.fail(node, "E-enum", key,
-              fmt::format("'{}' must be one of {}, found '{}'", key, join(ring::kConsistencyWords),
-                          printable(node.text, 80)));
-}
-
 std::optional<Consistency> read_level(const Node* node, std::string_view key, Reader& reader) {
   if (node == nullptr) {
     return std::nullopt;
   }
   const std::optional<Consistency> level = ring::find_consistency(node->text);
   if (!level) {
-    fail_level(*node, key, reader);
+    reader.fail(*node, "E-enum", key,
+                fmt::format("'{}' must be one of {}, found '{}'", key,
+                            join(ring::kConsistencyWords), printable(node->text, 80)));
   }
   return level;
 }
@@ -104,15 +100,12 @@ void check_node_store(NodeDraft& draft, Reader& reader) {
   }
   ignore_noxu_keys(draft, reader);
   const std::string& pool = draft.file.node.store_pool;
-  const bool has_servers = draft.node->find("servers") != nullptr;
   if (pool.empty()) {
-    if (!has_servers) {
-      reader.fail(*draft.name_node, "E-missing", "servers", "'servers' is missing",
-                  "add the store of this node, such as \"- 127.0.0.1:6379:1\", or store: POOL");
-    }
+    reader.require(*draft.node, *draft.name_node, "servers",
+                   "add the store of this node, such as \"- 127.0.0.1:6379:1\", or store: POOL");
     return;
   }
-  if (has_servers) {
+  if (draft.node->find("servers") != nullptr) {
     reader.fail(place_of(draft, "store"), "E-dup", "store",
                 "'store' and 'servers' both name the store of this node", "remove one of them");
   }
@@ -126,10 +119,8 @@ void check_node_store(NodeDraft& draft, Reader& reader) {
 }
 
 void check_required(NodeDraft& draft, Reader& reader) {
-  if (draft.node->find("listen") == nullptr) {
-    reader.fail(*draft.name_node, "E-missing", "listen", "'listen' is missing",
-                "add the address for clients, such as listen: 127.0.0.1:8102");
-  }
+  reader.require(*draft.node, *draft.name_node, "listen",
+                 "add the address for clients, such as listen: 127.0.0.1:8102");
   check_node_store(draft, reader);
   const bool has_others = draft.node->find("dyn_seeds") != nullptr || draft.file.node.has_gossip ||
                           draft.file.node.seed_provider != ring::SeedProvider::Simple;
@@ -242,6 +233,28 @@ void check_buckets(const NodeDraft& draft, Reader& reader) {
   }
 }
 
+/// Checks the rules that span several keys.
+void check_node(NodeDraft& draft, Reader& reader) {
+  NodeConfig& node = draft.file.node;
+  if (node.datacenter.empty() || node.rack.empty()) {
+    const std::string_view key = node.rack.empty() ? "rack" : "datacenter";
+    reader.fail(place_of(draft, key), "E-empty", key, fmt::format("'{}' is empty", key));
+  }
+  check_required(draft, reader);
+  check_addresses(draft, reader);
+  check_pair(node.peer_tls, *draft.name_node, "peer_tls_cert", reader);
+  check_buckets(draft, reader);
+  if (draft.node->find("tokens") == nullptr) {
+    node.tokens = {Token{.sign = Token::Sign::Zero}};  // Alone it has all keys.
+  }
+  complete_advertised(draft, reader);
+  check_peer_options(draft, reader);
+  check_tokens(draft, reader);
+  check_ring(draft, reader);
+  check_convergence(draft, reader);
+  complete_seed_options(draft, reader);
+}
+
 /// Reads the files one after the other; each is about one node.
 class NodesLoading {
  public:
@@ -265,12 +278,10 @@ class NodesLoading {
 
   void fail_file(const std::string& path, std::string_view code, std::string message,
                  std::string_view hint = {}) {
-    Problem problem;
-    problem.code = std::string(code);
-    problem.where.file = path;
-    problem.message = std::move(message);
-    problem.hint = std::string(hint);
-    state_.problems.add(std::move(problem));
+    state_.problems.add({.code = std::string(code),
+                         .where = {path},
+                         .message = std::move(message),
+                         .hint = std::string(hint)});
   }
 
   LoadedNodes finish() {
@@ -310,8 +321,7 @@ class NodesLoading {
     draft.file.where = reader.position(*entry.key);
     draft.file.node.name = entry.key->text;
     draft.file.node.admin_listen = {.host = "127.0.0.1", .port = 22222};
-    reader.read_mapping(*entry.value, node_keys(),
-                        {.noun = "a node of a ring", .path = {}, .reserved = {}}, draft);
+    reader.read_mapping(*entry.value, node_keys(), {.noun = "a node of a ring"}, draft);
     if (errors == reader.error_count()) {
       check_node(draft, reader);
       for (const Node::Entry& key : entry.value->entries) {
@@ -328,7 +338,7 @@ class NodesLoading {
 
 }  // namespace
 
-void read_store(const Value& value, Reader& reader, NodeDraft& draft) {
+void read_store(NodeDraft& draft, const Value& value, Reader& reader) {
   const Node& list = *value.node;
   if (list.items.size() != 1) {
     reader.fail(list, "E-range", "servers",
@@ -354,7 +364,7 @@ void read_store(const Value& value, Reader& reader, NodeDraft& draft) {
   store.port = server.port;
 }
 
-void read_tokens(const Value& value, Reader& reader, NodeDraft& draft) {
+void read_tokens(NodeDraft& draft, const Value& value, Reader& reader) {
   std::string_view rest = value.text;
   draft.file.node.tokens.clear();
   for (bool goes_on = true; goes_on;) {
@@ -370,10 +380,9 @@ void read_tokens(const Value& value, Reader& reader, NodeDraft& draft) {
     goes_on = text.size() < rest.size();
     rest.remove_prefix(std::min(rest.size(), text.size() + 1));
   }
-  draft.has_tokens = true;
 }
 
-void read_seeds(const Value& value, Reader& reader, NodeDraft& draft) {
+void read_seeds(NodeDraft& draft, const Value& value, Reader& reader) {
   const Node& list = *value.node;
   if (list.items.size() > kNodeSeedsMax) {
     reader.fail(
@@ -404,7 +413,7 @@ void read_consistency(const Value& value, Reader& reader, Consistency& level) {
   level = read_level(value.node, value.info->name, reader).value_or(level);
 }
 
-void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft) {
+void read_bucket_types(NodeDraft& draft, const Value& value, Reader& reader) {
   constexpr std::int64_t kCopiesMax = 255;
   std::set<std::string_view> names;
   for (const Node* item : value.node->items) {
@@ -444,7 +453,7 @@ void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft) {
   }
 }
 
-void read_peer_profiles(const Value& value, Reader& reader, NodeDraft& draft) {
+void read_peer_profiles(NodeDraft& draft, const Value& value, Reader& reader) {
   const auto text_of = [](const Node* node) {
     return node == nullptr ? std::string() : node->text;
   };
@@ -463,27 +472,6 @@ void read_peer_profiles(const Value& value, Reader& reader, NodeDraft& draft) {
 const Node& place_of(const NodeDraft& draft, std::string_view key) {
   const Node* const value = value_of(*draft.node, key);
   return value == nullptr ? *draft.name_node : *value;
-}
-
-void check_node(NodeDraft& draft, Reader& reader) {
-  NodeConfig& node = draft.file.node;
-  if (node.datacenter.empty() || node.rack.empty()) {
-    const std::string_view key = node.rack.empty() ? "rack" : "datacenter";
-    reader.fail(place_of(draft, key), "E-empty", key, fmt::format("'{}' is empty", key));
-  }
-  check_required(draft, reader);
-  check_addresses(draft, reader);
-  check_pair(node.peer_tls, *draft.name_node, "peer_tls_cert", reader);
-  check_buckets(draft, reader);
-  if (!draft.has_tokens) {
-    node.tokens = {Token{.sign = Token::Sign::Zero}};  // Alone it has all keys.
-  }
-  complete_advertised(draft, reader);
-  check_peer_options(draft, reader);
-  check_tokens(draft, reader);
-  check_ring(draft, reader);
-  check_convergence(draft, reader);
-  complete_seed_options(draft, reader);
 }
 
 std::string LoadedNodes::errors_text() const {

@@ -46,7 +46,6 @@ struct NodeDraft {
   const Node* name_node = nullptr;
   const Node* node = nullptr;             // The mapping of the pool.
   std::vector<const Node*> seed_nodes{};  // One for each seed.
-  bool has_tokens = false;
   bool is_noxu = false;
 
   RingNodeFile& settled() noexcept { return file; }
@@ -66,15 +65,12 @@ std::span<const Key<NodeDraft>> convergence_keys();
 const Node& place_of(const NodeDraft& draft, std::string_view key);
 
 /// Setters that need more than a line.
-void read_store(const Value& value, Reader& reader, NodeDraft& draft);
-void read_tokens(const Value& value, Reader& reader, NodeDraft& draft);
-void read_seeds(const Value& value, Reader& reader, NodeDraft& draft);
+void read_store(NodeDraft& draft, const Value& value, Reader& reader);
+void read_tokens(NodeDraft& draft, const Value& value, Reader& reader);
+void read_seeds(NodeDraft& draft, const Value& value, Reader& reader);
 void read_consistency(const Value& value, Reader& reader, ring::Consistency& level);
-void read_bucket_types(const Value& value, Reader& reader, NodeDraft& draft);
-void read_peer_profiles(const Value& value, Reader& reader, NodeDraft& draft);
-
-/// What several keys have to agree on.
-void check_node(NodeDraft& draft, Reader& reader);
+void read_bucket_types(NodeDraft& draft, const Value& value, Reader& reader);
+void read_peer_profiles(NodeDraft& draft, const Value& value, Reader& reader);
 
 struct LoadedNodes {
   std::vector<RingNodeFile> nodes{};  // One a file; empty when there are errors.

@@ -43,10 +43,8 @@ void remove_idle_defaults(const RingNodeFile& file, const Model& model,
 std::string node_to_yaml(const RingNodeFile& file, Model model, YamlForm form, Secrets secrets) {
   std::vector<Key<NodeDraft>> keys(node_keys().begin(), node_keys().end());
   if (!file.durable.is_on()) {
-    std::erase_if(keys, [](const Key<NodeDraft>& key) {
-      return std::ranges::any_of(
-          noxu_keys(), [&](const Key<NodeDraft>& noxu) { return noxu.info.name == key.info.name; });
-    });
+    std::erase_if(keys,
+                  [](const Key<NodeDraft>& key) { return has_key(noxu_keys(), key.info.name); });
   }
   if (!file.node.store.is_set()) {
     std::erase_if(keys, [](const Key<NodeDraft>& key) {

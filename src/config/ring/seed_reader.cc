@@ -15,8 +15,6 @@ namespace {
 using ring::SeedOptions;
 using ring::SeedProvider;
 
-constexpr std::int64_t kSeedMillisMax = 3'600'000;
-
 /// "http://host:port", "https://host:port" or "host:port".
 std::optional<ring::SeedEndpoint> parse_seed_endpoint(std::string_view text) {
   const bool has_tls = text.starts_with("https://");
@@ -61,11 +59,11 @@ YamlValue write_seed_endpoints(const SeedOptions& options, const Writer& writer)
 
 // What they mean is in docs/seeds.md.
 constexpr Key<SeedOptions> kSeedKeys[] = {
-    {{.name = "interval", .type = ValueType::Duration, .least = 10, .most = kSeedMillisMax},
+    {{.name = "interval", .type = ValueType::Duration, .least = 10, .most = kHourMillis},
      kField<SeedOptions, &SeedOptions::interval>},
-    {{.name = "timeout", .type = ValueType::Duration, .least = 10, .most = kSeedMillisMax},
+    {{.name = "timeout", .type = ValueType::Duration, .least = 10, .most = kHourMillis},
      kField<SeedOptions, &SeedOptions::timeout>},
-    {{.name = "lease_ttl", .type = ValueType::Duration, .least = 1000, .most = kSeedMillisMax},
+    {{.name = "lease_ttl", .type = ValueType::Duration, .least = 1000, .most = kHourMillis},
      kField<SeedOptions, &SeedOptions::lease_ttl>},
     {{.name = "endpoints",
       .type = ValueType::List,
@@ -185,8 +183,7 @@ class SeedCompletion {
 }  // namespace
 
 void read_seed_options(NodeDraft& draft, const Value& value, Reader& reader) {
-  reader.read_mapping<SeedOptions>(*value.node, kSeedKeys,
-                                   {.noun = "'dyn_seed_options'", .path = {}},
+  reader.read_mapping<SeedOptions>(*value.node, kSeedKeys, {.noun = "'dyn_seed_options'"},
                                    draft.file.node.seed_options);
 }
 
@@ -198,9 +195,7 @@ YamlValue write_seed_options(const RingNodeFile& file, const Writer& writer) {
 }
 
 void complete_seed_options(NodeDraft& draft, Reader& reader) {
-  const Node::Entry* const named = draft.node->find("dyn_seed_provider");
-  SeedCompletion(draft.file.node, named == nullptr ? *draft.name_node : *named->value, reader)
-      .complete();
+  SeedCompletion(draft.file.node, place_of(draft, "dyn_seed_provider"), reader).complete();
 }
 
 }  // namespace kvferry::config

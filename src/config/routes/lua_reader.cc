@@ -85,9 +85,7 @@ void read_lua(const Node::Entry& entry, Reader& reader, TakenNames& taken,
                   "remove the key");
     }
   }
-  for (ListenerDraft& listener : draft.listeners) {
-    draft.config.listeners.push_back(settle_listener(listener, {}, reader));
-  }
+  draft.config.listeners = settle_listeners(draft.listeners, {}, reader);
   process.lua = std::move(draft.config);
 }
 

@@ -17,12 +17,6 @@ using route::RouteSpec;
 constexpr std::string_view kShapeHint =
     "such as pool_a, or {failover: {children: [pool_a, pool_b]}}";
 constexpr std::string_view kOthers = "all";
-/// Kinds that the Lua library or a later version has, and that are not built yet.
-constexpr std::string_view kLaterKinds[] = {"mirror"};
-
-bool is_later_kind(std::string_view word) {
-  return std::find(std::begin(kLaterKinds), std::end(kLaterKinds), word) != std::end(kLaterKinds);
-}
 
 std::vector<std::string_view> kind_words() {
   std::vector<std::string_view> words;
@@ -38,7 +32,7 @@ const RouteKindInfo* find_kind(const Node& node, Reader& reader) {
       return &info;
     }
   }
-  if (is_later_kind(node.text)) {
+  if (node.text == "mirror") {
     reader.fail(node, "E-unsupported", "routes",
                 fmt::format("route '{}' is not available yet in this version; there are {}",
                             node.text, join(kind_words())));
@@ -219,7 +213,7 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
     read_commands(arguments, draft, reader);
   } else if (arguments.is_mapping()) {
     const std::string noun = fmt::format("'{}'", kind->word);
-    reader.read_mapping(arguments, kind->keys, {.noun = noun, .path = {}}, draft);
+    reader.read_mapping(arguments, kind->keys, {.noun = noun}, draft);
     check_required_of_route(*kind, *entry.key, arguments, reader);
   }
   if (kind->kind != RouteKind::RateLimit) {
@@ -245,10 +239,7 @@ std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draf
   spec.kind = RouteKind::Prefixes;
   const std::string name = *draft.label;
   if (entry.map != nullptr) {
-    if (entry.map->entries.empty() || entry.map->entries.size() > kRouteChildrenMax) {
-      reader.fail(*entry.map, "E-range", "map",
-                  fmt::format("'map' must have 1 to {} entries, found {}", kRouteChildrenMax,
-                              entry.map->entries.size()));
+    if (!reader.check_count(*entry.map, "map", kRouteChildrenMax)) {
       return std::nullopt;
     }
     std::set<std::string_view> seen;
@@ -297,8 +288,7 @@ void read_entry(const Node& node, Reader& reader, TakenNames& taken,
   RouteEntryDraft entry;
   entry.config.name = "routes";
   entry.config.where = reader.position(node);
-  reader.read_mapping(node, route_entry_keys(), {.noun = "an entry of 'routes'", .path = {}},
-                      entry);
+  reader.read_mapping(node, route_entry_keys(), {.noun = "an entry of 'routes'"}, entry);
   if (node.find("listen") == nullptr) {
     reader.fail(node, "E-missing", "listen", "'listen' is missing in an entry of 'routes'",
                 "add the address for clients, such as listen: 127.0.0.1:11211");
@@ -329,13 +319,7 @@ void read_entry(const Node& node, Reader& reader, TakenNames& taken,
     return;
   }
   entry.config.spec = *std::move(spec);
-  for (ListenerDraft& listener : entry.listeners) {
-    entry.config.listeners.push_back(settle_listener(listener,
-                                                     {.backlog = entry.backlog,
-                                                      .max_clients = entry.max_clients,
-                                                      .reuse_port = entry.reuse_port},
-                                                     reader));
-  }
+  entry.config.listeners = settle_listeners(entry.listeners, entry, reader);
   out.push_back(std::move(entry.config));
 }
 
@@ -372,10 +356,7 @@ std::optional<RouteSpec> read_route(const Node& node, const RouteDraft& draft, R
 
 void read_routes(const Node& list, Reader& reader, TakenNames& taken,
                  std::vector<RouteConfig>& out) {
-  if (list.items.empty() || list.items.size() > kRouteEntriesMax) {
-    reader.fail(list, "E-range", "routes",
-                fmt::format("'routes' must have 1 to {} entries, found {}", kRouteEntriesMax,
-                            list.items.size()));
+  if (!reader.check_count(list, "routes", kRouteEntriesMax)) {
     return;
   }
   for (const Node* item : list.items) {

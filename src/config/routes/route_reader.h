@@ -30,12 +30,9 @@ inline constexpr std::size_t kRouteNodesMax = 10000;
 inline constexpr std::size_t kRoutePrefixBytesMax = 250;  // The longest key.
 
 /// One entry of `routes` while its keys are being read.
-struct RouteEntryDraft {
+struct RouteEntryDraft : ListenDefaults {
   RouteConfig config;
   std::vector<ListenerDraft> listeners;
-  std::uint32_t backlog = 512;
-  std::uint32_t max_clients = 0;
-  bool reuse_port = false;
   const Node* map = nullptr;
   const Node* fallback = nullptr;
 

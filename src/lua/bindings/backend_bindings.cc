@@ -5,10 +5,9 @@
 #include <utility>
 
 #include "base/text_file.h"
+#include "config/choices.h"
 #include "lua/bindings/config_numbers.h"
-#include "lua/bindings/named_pools.h"
 #include "lua/bindings/redis_pools.h"
-#include "lua/bindings/redis_topologies.h"
 #include "lua/config_state.h"
 #include "lua/stack.h"
 #include "placement/hash_range.h"
@@ -31,18 +30,6 @@ constexpr const char* kHashType = "mcp.hash";
 
 using BackendPointer = std::shared_ptr<ScriptBackend>;
 using PoolPointer = ConfigValue::Pool;
-
-BackendPointer& push_backend(lua_State* lua) {
-  void* memory = lua_newuserdatauv(lua, sizeof(BackendPointer), 0);
-  auto* pointer = std::construct_at(static_cast<BackendPointer*>(memory));
-  luaL_setmetatable(lua, kConfigBackendType);
-  return *pointer;
-}
-
-int collect_backend(lua_State* lua) {
-  std::destroy_at(static_cast<BackendPointer*>(lua_touserdata(lua, 1)));
-  return 0;
-}
 
 /// Copies the text at the top of the stack, and pops it.
 void take_option_text(lua_State* lua, std::string& out, std::size_t bytes_max, const char* missing,
@@ -72,15 +59,6 @@ void check_address_text(lua_State* lua, int index, const char* what) {
   }
 }
 
-/// Calls `take` with field `name` of the table at 1 on top of the stack, when it is there.
-template <typename Take>
-void with_field(lua_State* lua, const char* name, Take take) {
-  if (lua_getfield(lua, 1, name) != LUA_TNIL) {
-    take(lua_gettop(lua));
-  }
-  lua_pop(lua, 1);
-}
-
 void read_logging(lua_State* lua, int index, call::ReplyLogging& logging) {
   if (lua_istable(lua, index) == 0) {
     raise(lua, "backend log option must be a table");
@@ -102,33 +80,28 @@ void read_logging(lua_State* lua, int index, call::ReplyLogging& logging) {
 }
 
 void read_times(lua_State* lua, McpBackendOptions& backend) {
-  with_field(lua, "connecttimeout",
-             [&](int at) { backend.connect_timeout = micros_of(luaL_checknumber(lua, at)); });
-  with_field(lua, "readtimeout",
-             [&](int at) { backend.read_timeout = micros_of(luaL_checknumber(lua, at)); });
-  with_field(lua, "retrywaittime",
-             [&](int at) { backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, at)); });
-  with_field(lua, "retrytimeout",
-             [&](int at) { backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, at)); });
-  with_field(lua, "flaptime",
-             [&](int at) { backend.flap_time = micros_of(luaL_checknumber(lua, at)); });
-  with_field(lua, "flapbackofframp", [&](int at) {
-    backend.flap_backoff_ramp = std::max(luaL_checknumber(lua, at), kRampMin);
-  });
-  with_field(lua, "flapbackoffmax", [&](int at) {
-    backend.flap_backoff_max = truncated_seconds_of(luaL_checknumber(lua, at));
-  });
+  with_field(lua, 1, "connecttimeout",
+             [&] { backend.connect_timeout = micros_of(luaL_checknumber(lua, -1)); });
+  with_field(lua, 1, "readtimeout",
+             [&] { backend.read_timeout = micros_of(luaL_checknumber(lua, -1)); });
+  with_field(lua, 1, "retrywaittime",
+             [&] { backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, -1)); });
+  with_field(lua, 1, "retrytimeout",
+             [&] { backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, -1)); });
+  with_field(lua, 1, "flaptime", [&] { backend.flap_time = micros_of(luaL_checknumber(lua, -1)); });
+  with_field(lua, 1, "flapbackofframp",
+             [&] { backend.flap_backoff_ramp = std::max(luaL_checknumber(lua, -1), kRampMin); });
+  with_field(lua, 1, "flapbackoffmax",
+             [&] { backend.flap_backoff_max = truncated_seconds_of(luaL_checknumber(lua, -1)); });
 }
 
 void read_limits(lua_State* lua, McpBackendOptions& backend) {
-  with_field(lua, "failurelimit", [&](int at) {
-    backend.failure_limit = check_count(lua, at, "failurelimit must be >= 0");
-  });
-  with_field(lua, "depthlimit", [&](int at) {
-    backend.depth_limit = check_count(lua, at, "depthlimit must be >= 0");
-  });
-  with_field(lua, "connections", [&](int at) {
-    const lua_Integer count = luaL_checkinteger(lua, at);
+  with_field(lua, 1, "failurelimit",
+             [&] { backend.failure_limit = check_count(lua, -1, "failurelimit must be >= 0"); });
+  with_field(lua, 1, "depthlimit",
+             [&] { backend.depth_limit = check_count(lua, -1, "depthlimit must be >= 0"); });
+  with_field(lua, 1, "connections", [&] {
+    const lua_Integer count = luaL_checkinteger(lua, -1);
     if (count <= 0) {
       raise(lua, "backend connections argument must be >= 0");
     }
@@ -161,24 +134,31 @@ constexpr backend::TopologyKind kPoolTopologies[] = {
     backend::TopologyKind::Fixed, backend::TopologyKind::Fixed, backend::TopologyKind::Cluster,
     backend::TopologyKind::Sentinel, backend::TopologyKind::Groups};
 
-void read_backend(lua_State* lua, ScriptBackend& backend) {
-  lua_getfield(lua, 1, "label");
+/// `push(position, name)` pushes the label, the host and the port in turn.
+template <typename Push>
+void read_address(lua_State* lua, ScriptBackend& backend, Push push) {
+  push(1, "label");
   take_option_text(lua, backend.label, kLabelBytesMax, "backend must have a label argument",
                    "backend label too long");
-  lua_getfield(lua, 1, "host");
+  push(2, "host");
   check_address_text(lua, -1, "host");
   take_option_text(lua, backend.host, kHostBytesMax, "backend must have a host argument",
                    "backend name too long");
-  lua_getfield(lua, 1, "port");
+  push(3, "port");
   check_address_text(lua, -1, "port");
   take_option_text(lua, backend.port, kPortBytesMax, "backend must have a port argument",
                    "backend port too long");
+}
+
+void read_backend(lua_State* lua, ScriptBackend& backend) {
+  read_address(lua, backend, [lua](int, const char* name) { lua_getfield(lua, 1, name); });
   read_times(lua, backend);
   read_limits(lua, backend);
-  with_field(lua, "tcpkeepalive", [&](int at) { backend.tcp_keepalive = check_bool(lua, at); });
-  with_field(lua, "tls", [&](int at) { backend.is_tls = check_bool(lua, at); });
-  with_field(lua, "down", [&](int at) { backend.is_down = check_bool(lua, at); });
-  with_field(lua, "log", [&](int at) { read_logging(lua, at, backend.logging); });
+  with_field(lua, 1, "tcpkeepalive",
+             [&] { backend.tcp_keepalive = check_bool(lua, lua_gettop(lua)); });
+  with_field(lua, 1, "tls", [&] { backend.is_tls = check_bool(lua, lua_gettop(lua)); });
+  with_field(lua, 1, "down", [&] { backend.is_down = check_bool(lua, lua_gettop(lua)); });
+  with_field(lua, 1, "log", [&] { read_logging(lua, lua_gettop(lua), backend.logging); });
   backend.is_redis = read_protocol(lua, 1, kProtocols) == 1;
   if (backend.is_redis) {
     read_redis_backend(lua, backend);
@@ -186,7 +166,7 @@ void read_backend(lua_State* lua, ScriptBackend& backend) {
 }
 
 int make_backend(lua_State* lua) {
-  BackendPointer& backend = push_backend(lua);
+  auto& backend = push_userdata<BackendPointer>(lua, kConfigBackendType);
   backend = std::make_shared<ScriptBackend>(config_state_of(lua).settings().backend);
   backend->is_tls = config_state_of(lua).settings().uses_tls;
   if (lua_istable(lua, 1) != 0) {
@@ -197,27 +177,13 @@ int make_backend(lua_State* lua) {
   }
   lua_insert(lua, 1);
   lua_settop(lua, 4);
-  lua_pushvalue(lua, 2);
-  take_option_text(lua, backend->label, kLabelBytesMax, "backend must have a label argument",
-                   "backend label too long");
-  lua_pushvalue(lua, 3);
-  check_address_text(lua, -1, "host");
-  take_option_text(lua, backend->host, kHostBytesMax, "backend must have a host argument",
-                   "backend name too long");
-  lua_pushvalue(lua, 4);
-  check_address_text(lua, -1, "port");
-  take_option_text(lua, backend->port, kPortBytesMax, "backend must have a port argument",
-                   "backend port too long");
+  read_address(lua, *backend,
+               [lua](int position, const char*) { lua_pushvalue(lua, 1 + position); });
   lua_settop(lua, 1);
   return 1;
 }
 
 // Pools.
-
-int collect_config_pool(lua_State* lua) {
-  std::destroy_at(static_cast<PoolPointer*>(lua_touserdata(lua, 1)));
-  return 0;
-}
 
 int new_jump(lua_State* lua) {
   return raise(lua, "a distribution is an option of mcp.pool, no function to call");
@@ -331,6 +297,15 @@ void read_filter(lua_State* lua, placement::PlacementOptions& placement) {
   lua_pop(lua, 1);
 }
 
+/// Reads the placement options other than the distribution, which must be set.
+void read_placement(lua_State* lua, placement::PlacementOptions& placement) {
+  read_hash(lua, placement);
+  read_filter(lua, placement);
+  if (placement.distribution == placement::DistributionKind::RingMemcached) {
+    read_ring(lua, placement);
+  }
+}
+
 void read_pool_options(lua_State* lua, McpPoolOptions& options) {
   if (lua_getfield(lua, 2, "iothread") != LUA_TNIL) {
     options.is_process_wide = check_bool(lua, lua_gettop(lua));
@@ -343,11 +318,7 @@ void read_pool_options(lua_State* lua, McpPoolOptions& options) {
   }
   lua_pop(lua, 3);
   read_distribution(lua, options.placement);
-  read_hash(lua, options.placement);
-  read_filter(lua, options.placement);
-  if (options.placement.distribution == placement::DistributionKind::RingMemcached) {
-    read_ring(lua, options.placement);
-  }
+  read_placement(lua, options.placement);
 }
 
 /// The backend at the top of the stack, with the TLS that it wants.
@@ -375,11 +346,6 @@ void warn_of_narrow_hash(lua_State* lua, const placement::PlacementOptions& plac
   }
 }
 
-int collect_redis_pool(lua_State* lua) {
-  std::destroy_at(static_cast<ConfigValue::RedisPool*>(lua_touserdata(lua, 1)));
-  return 0;
-}
-
 /// Reads the list of backends at the top of the stack.
 void read_redis_group(lua_State* lua, backend::PoolOptions& options) {
   begin_redis_group(lua, options);
@@ -394,11 +360,9 @@ void read_redis_group(lua_State* lua, backend::PoolOptions& options) {
 }
 
 int make_redis_pool(lua_State* lua, backend::TopologyKind kind) {
-  void* memory = lua_newuserdatauv(lua, sizeof(ConfigValue::RedisPool), 0);
-  auto* const pointer = std::construct_at(static_cast<ConfigValue::RedisPool*>(memory));
-  luaL_setmetatable(lua, kConfigRedisPoolType);
-  *pointer = std::make_shared<ScriptRedisPool>();
-  backend::PoolOptions& options = (*pointer)->options;
+  auto& pointer = push_userdata<ConfigValue::RedisPool>(lua, kConfigRedisPoolType);
+  pointer = std::make_shared<ScriptRedisPool>();
+  backend::PoolOptions& options = pointer->options;
   options.protocol = backend::Protocol::Redis;
   options.topology.kind = kind;
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, 1));
@@ -414,16 +378,13 @@ int make_redis_pool(lua_State* lua, backend::TopologyKind kind) {
     }
     lua_pop(lua, 1);
   }
+  if (kind != backend::TopologyKind::Cluster) {
+    if (!read_redis_distribution(lua, options.placement)) {
+      read_distribution(lua, options.placement);
+    }
+    read_placement(lua, options.placement);
+  }
   read_redis_pool(lua, options);
-  if (!read_redis_distribution(lua, options.placement)) {
-    read_distribution(lua, options.placement);
-  }
-  read_hash(lua, options.placement);
-  read_filter(lua, options.placement);
-  if (options.placement.distribution == placement::DistributionKind::RingMemcached) {
-    read_ring(lua, options.placement);
-  }
-  read_redis_topology(lua, options);
   if (kind != backend::TopologyKind::Cluster) {
     const auto masters = static_cast<lua_Integer>(options.topology.masters.size());
     warn_of_narrow_hash(lua, options.placement, masters == 0 ? count : masters);
@@ -442,12 +403,10 @@ int make_pool(lua_State* lua) {
   if (const std::size_t protocol = read_protocol(lua, 2, kPoolProtocols); protocol != 0) {
     return make_redis_pool(lua, kPoolTopologies[protocol]);
   }
-  void* memory = lua_newuserdatauv(lua, sizeof(PoolPointer), 0);
-  auto* pointer = std::construct_at(static_cast<PoolPointer*>(memory));
-  luaL_setmetatable(lua, kConfigPoolType);
+  auto& pointer = push_userdata<PoolPointer>(lua, kConfigPoolType);
   auto* options = new McpPoolOptions;  // NOLINT(cppcoreguidelines-owning-memory): the userdata owns
                                        // it from the next line on.
-  pointer->reset(options);
+  pointer.reset(options);
   options->is_process_wide = config_state_of(lua).settings().uses_iothread;
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, 1));
   for (lua_Integer i = 1; i <= count; ++i) {
@@ -463,31 +422,14 @@ int make_pool(lua_State* lua) {
   return 1;
 }
 
-constexpr luaL_Reg kBackendMeta[] = {{"__gc", &collect_backend}, {nullptr, nullptr}};
-constexpr luaL_Reg kConfigPoolMeta[] = {{"__gc", &collect_config_pool}, {nullptr, nullptr}};
-constexpr luaL_Reg kRedisPoolMeta[] = {{"__gc", &collect_redis_pool}, {nullptr, nullptr}};
 constexpr luaL_Reg kBackendFunctions[] = {
     {"backend", &make_backend}, {"pool", &make_pool}, {nullptr, nullptr}};
 
-/// Those of twemproxy, beside hash_xxhash.
-constexpr std::pair<const char*, placement::HashKind> kHashes[] = {
-    {"hash_one_at_a_time", placement::HashKind::OneAtATime},
-    {"hash_md5", placement::HashKind::Md5},
-    {"hash_crc16", placement::HashKind::Crc16},
-    {"hash_crc32", placement::HashKind::Crc32},
-    {"hash_crc32a", placement::HashKind::Crc32a},
-    {"hash_fnv1_64", placement::HashKind::Fnv1_64},
-    {"hash_fnv1a_64", placement::HashKind::Fnv1a_64},
-    {"hash_fnv1_32", placement::HashKind::Fnv1_32},
-    {"hash_fnv1a_32", placement::HashKind::Fnv1a_32},
-    {"hash_hsieh", placement::HashKind::Hsieh},
-    {"hash_murmur", placement::HashKind::Murmur},
-    {"hash_jenkins", placement::HashKind::Jenkins},
-};
+/// The first hashes of config::kHashWords are twemproxy's, and scripts know them as mcp.hash_NAME.
+constexpr std::size_t kTwemproxyHashes = 12;
 
 void push_hash(lua_State* lua, placement::HashKind kind) {
-  *static_cast<placement::HashKind*>(lua_newuserdatauv(lua, sizeof(placement::HashKind), 0)) = kind;
-  luaL_setmetatable(lua, kHashType);
+  push_userdata<placement::HashKind>(lua, kHashType, kind);
 }
 
 }  // namespace
@@ -513,17 +455,20 @@ void define_placement_objects(lua_State* lua) {
     lua_setfield(lua, -2, "new");
     lua_setfield(lua, -2, distribution.name);
   }
-  for (const auto& [name, kind] : kHashes) {
-    push_hash(lua, kind);
-    lua_setfield(lua, -2, name);
+  for (std::size_t i = 0; i < kTwemproxyHashes; ++i) {
+    lua_pushliteral(lua, "hash_");
+    push_text(lua, config::kHashWords[i]);
+    lua_concat(lua, 2);
+    push_hash(lua, static_cast<placement::HashKind>(i));
+    lua_rawset(lua, -3);
   }
 }
 
 void define_backends(lua_State* lua) {
-  define_type(lua, kConfigBackendType, kNoFunctions, kBackendMeta);
-  define_type(lua, kConfigPoolType, kNoFunctions, kConfigPoolMeta);
-  define_type(lua, kConfigRedisPoolType, kNoFunctions, kRedisPoolMeta);
-  define_named_pools(lua);
+  define_type(lua, kConfigBackendType, kNoFunctions, kCollected<BackendPointer>);
+  define_type(lua, kConfigPoolType, kNoFunctions, kCollected<PoolPointer>);
+  define_type(lua, kConfigRedisPoolType, kNoFunctions, kCollected<ConfigValue::RedisPool>);
+  define_redis_pools(lua);
   luaL_setfuncs(lua, kBackendFunctions, 0);
 }
 

@@ -3,8 +3,11 @@
 #include <cmath>
 #include <limits>
 #include <memory>
+#include <string>
+#include <utility>
 
 #include "lua/bindings/config_numbers.h"
+#include "lua/bindings/ring_levels.h"
 #include "lua/config_state.h"
 #include "lua/stack.h"
 
@@ -12,59 +15,59 @@ namespace kvferry::lua {
 
 namespace {
 
+ConfigState::Settings& settings_of(lua_State* lua) {
+  return config_state_of(lua).settings();
+}
+
 // Tunables.
 
 int set_connect_timeout(lua_State* lua) {
-  config_state_of(lua).settings().backend.connect_timeout = micros_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.connect_timeout = micros_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_read_timeout(lua_State* lua) {
-  config_state_of(lua).settings().backend.read_timeout = micros_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.read_timeout = micros_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_retry_waittime(lua_State* lua) {
-  config_state_of(lua).settings().backend.retry_waittime =
-      whole_seconds_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_failure_limit(lua_State* lua) {
-  config_state_of(lua).settings().backend.failure_limit =
+  settings_of(lua).backend.failure_limit =
       check_count(lua, 1, "backend_failure_limit must be >= 0");
   return 0;
 }
 int set_depth_limit(lua_State* lua) {
-  config_state_of(lua).settings().backend.depth_limit =
-      check_count(lua, 1, "backend_depth_limit must be >= 0");
+  settings_of(lua).backend.depth_limit = check_count(lua, 1, "backend_depth_limit must be >= 0");
   return 0;
 }
 int set_flap_time(lua_State* lua) {
-  config_state_of(lua).settings().backend.flap_time = micros_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.flap_time = micros_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_flap_ramp(lua_State* lua) {
-  config_state_of(lua).settings().backend.flap_backoff_ramp =
-      std::max(luaL_checknumber(lua, 1), kRampMin);
+  settings_of(lua).backend.flap_backoff_ramp = std::max(luaL_checknumber(lua, 1), kRampMin);
   return 0;
 }
 int set_flap_max(lua_State* lua) {
-  config_state_of(lua).settings().backend.flap_backoff_max =
-      truncated_seconds_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.flap_backoff_max = truncated_seconds_of(luaL_checknumber(lua, 1));
   return 0;
 }
 int set_keepalive(lua_State* lua) {
-  config_state_of(lua).settings().backend.tcp_keepalive = check_bool(lua, 1);
+  settings_of(lua).backend.tcp_keepalive = check_bool(lua, 1);
   return 0;
 }
 int set_iothread(lua_State* lua) {
-  config_state_of(lua).settings().uses_iothread = check_bool(lua, 1);
+  settings_of(lua).uses_iothread = check_bool(lua, 1);
   return 0;
 }
 int set_tls(lua_State* lua) {
-  config_state_of(lua).settings().uses_tls = check_bool(lua, 1);
+  settings_of(lua).uses_tls = check_bool(lua, 1);
   return 0;
 }
 int set_gc_ratio(lua_State* lua) {
-  config_state_of(lua).settings().gc_ratio = std::max(luaL_checknumber(lua, 1), kRampMin);
+  settings_of(lua).gc_ratio = std::max(luaL_checknumber(lua, 1), kRampMin);
   return 0;
 }
 /// Kibibytes at 1, as bytes.
@@ -76,28 +79,27 @@ std::size_t check_kib(lua_State* lua, const char* error) {
   return static_cast<std::size_t>(kib) * 1024;
 }
 int set_vm_memory_limit(lua_State* lua) {
-  config_state_of(lua).settings().vm_limits.vm_bytes_max =
+  settings_of(lua).vm_limits.vm_bytes_max =
       check_kib(lua, "vm_memory_limit must be kilobytes, 1 or more");
   return 0;
 }
 int set_run_memory_limit(lua_State* lua) {
-  config_state_of(lua).settings().vm_limits.run_bytes_max =
+  settings_of(lua).vm_limits.run_bytes_max =
       check_kib(lua, "run_memory_limit must be kilobytes, 1 or more");
   return 0;
 }
 int set_run_instruction_limit(lua_State* lua) {
   const std::uint32_t count = check_count(lua, 1, "run_instruction_limit must be >= 0");
-  config_state_of(lua).settings().vm_limits.run_instructions_max =
+  settings_of(lua).vm_limits.run_instructions_max =
       std::min(count, static_cast<std::uint32_t>(std::numeric_limits<int>::max()));
   return 0;
 }
 int set_active_limit(lua_State* lua) {
-  config_state_of(lua).settings().active_request_limit =
-      check_count(lua, 1, "active_req_limit must be >= 0");
+  settings_of(lua).active_request_limit = check_count(lua, 1, "active_req_limit must be >= 0");
   return 0;
 }
 int set_buffer_limit(lua_State* lua) {
-  config_state_of(lua).settings().buffer_memory_limit_bytes =
+  settings_of(lua).buffer_memory_limit_bytes =
       std::uint64_t{check_count(lua, 1, "buffer_memory_limit must be >= 0")} * 1024;
   return 0;
 }
@@ -110,7 +112,7 @@ int set_stat_limit(lua_State* lua) {
     config_state_of(lua).host().on_warning(
         "PROXY WARNING: setting ustats limit above default may cause performance problems\n");
   }
-  config_state_of(lua).settings().user_counter_limit =
+  settings_of(lua).user_counter_limit =
       limit <= 0 ? kUserCountersDefault : static_cast<std::size_t>(limit);
   return 0;
 }
@@ -118,7 +120,7 @@ int set_stat_limit(lua_State* lua) {
 int add_stat(lua_State* lua) {
   const lua_Integer index = luaL_checkinteger(lua, 1);
   const std::string_view name = check_text(lua, 2);
-  ConfigState::Settings& settings = config_state_of(lua).settings();
+  ConfigState::Settings& settings = settings_of(lua);
   if (index < 1) {
     return raise(lua, "stat index must be 1 or higher");
   }
@@ -172,15 +174,13 @@ int server_stats(lua_State* lua) {
   const std::string_view words = lua_isnoneornil(lua, 1) ? std::string_view{} : check_text(lua, 1);
   lua_settop(lua, 1);
   // Its text lies in a userdata, so that nothing is lost when Lua raises below.
-  void* memory = lua_newuserdatauv(lua, sizeof(std::string), 0);
-  auto* text = std::construct_at(static_cast<std::string*>(memory));
-  luaL_setmetatable(lua, "mcp.text");
-  if (!config_state_of(lua).host().compose_stats(words, *text)) {
+  auto& text = push_userdata<std::string>(lua, "mcp.text");
+  if (!config_state_of(lua).host().compose_stats(words, text)) {
     return raise(lua, "unknown subcommand passed to server_stats");
   }
   const bool has_groups = words == "items" || words == "slabs" || words == "conns";
   lua_newtable(lua);
-  std::string_view rest = *text;
+  std::string_view rest = text;
   constexpr std::string_view kStat = "STAT ";
   while (rest.starts_with(kStat)) {
     const std::size_t end = rest.find("\r\n");
@@ -194,9 +194,34 @@ int server_stats(lua_State* lua) {
   return 1;
 }
 
-int collect_text(lua_State* lua) {
-  std::destroy_at(static_cast<std::string*>(lua_touserdata(lua, 1)));
-  return 0;
+// Pools and rings of the configuration file.
+
+/// Pushes the pool of the file that argument 1 names.
+const NamedPool& push_declared_pool(lua_State* lua, const ring::LevelOverride& levels) {
+  const std::string_view name = check_text(lua, 1);
+  auto& pointer = push_userdata<ConfigValue::Named>(lua, kConfigNamedPoolType);
+  auto found = std::make_shared<NamedPool>(NamedPool{.name = std::string(name), .levels = levels});
+  found->kind = config_state_of(lua).host().find_pool(found->name);
+  pointer = std::move(found);
+  return *pointer;
+}
+
+int find_named_pool(lua_State* lua) {
+  if (push_declared_pool(lua, {}).kind == NamedPool::Kind::None) {
+    return raise_format(lua, "mcp.named_pool: there is no pool '%s' in the configuration file",
+                        lua_tostring(lua, 1));
+  }
+  return 1;
+}
+
+int find_named_ring(lua_State* lua) {
+  const ring::LevelOverride levels =
+      lua_isnoneornil(lua, 2) ? ring::LevelOverride() : read_ring_levels(lua, 2, {});
+  if (!push_declared_pool(lua, levels).is_ring()) {
+    return raise_format(lua, "mcp.ring: there is no node of a ring '%s' in the configuration file",
+                        lua_tostring(lua, 1));
+  }
+  return 1;
 }
 
 // Cron, limiters, logs.
@@ -226,16 +251,9 @@ int schedule_reload(lua_State* lua) {
 
 int make_shared_limiter(lua_State* lua) {
   const route::TokenBucketOptions options = read_bucket_options(lua, 1);
-  void* memory = lua_newuserdatauv(lua, sizeof(ConfigValue::Limiter), 0);
-  auto* limiter = std::construct_at(static_cast<ConfigValue::Limiter*>(memory));
-  luaL_setmetatable(lua, kConfigLimiterType);
-  *limiter = std::make_shared<route::SharedTokenBucket>(options, std::chrono::steady_clock::now());
+  auto& limiter = push_userdata<ConfigValue::Limiter>(lua, kConfigLimiterType);
+  limiter = std::make_shared<route::SharedTokenBucket>(options, std::chrono::steady_clock::now());
   return 1;
-}
-
-int collect_limiter(lua_State* lua) {
-  std::destroy_at(static_cast<ConfigValue::Limiter*>(lua_touserdata(lua, 1)));
-  return 0;
 }
 
 int log_config_message(lua_State* lua) {
@@ -245,9 +263,6 @@ int log_config_message(lua_State* lua) {
   }
   return 0;
 }
-
-constexpr luaL_Reg kConfigLimiterMeta[] = {{"__gc", &collect_limiter}, {nullptr, nullptr}};
-constexpr luaL_Reg kTextMeta[] = {{"__gc", &collect_text}, {nullptr, nullptr}};
 
 constexpr luaL_Reg kConfigFunctions[] = {{"active_req_limit", &set_active_limit},
                                          {"add_stat", &add_stat},
@@ -265,8 +280,10 @@ constexpr luaL_Reg kConfigFunctions[] = {{"active_req_limit", &set_active_limit}
                                          {"buffer_memory_limit", &set_buffer_limit},
                                          {"log", &log_config_message},
                                          {"luagc_ratio", &set_gc_ratio},
+                                         {"named_pool", &find_named_pool},
                                          {"ratelim_global_tbf", &make_shared_limiter},
                                          {"register_cron", &register_cron},
+                                         {"ring", &find_named_ring},
                                          {"run_instruction_limit", &set_run_instruction_limit},
                                          {"run_memory_limit", &set_run_memory_limit},
                                          {"schedule_config_reload", &schedule_reload},
@@ -280,8 +297,9 @@ constexpr luaL_Reg kConfigFunctions[] = {{"active_req_limit", &set_active_limit}
 
 void define_config_functions(lua_State* lua) {
   define_backends(lua);
-  define_type(lua, kConfigLimiterType, kNoFunctions, kConfigLimiterMeta);
-  define_type(lua, "mcp.text", kNoFunctions, kTextMeta);
+  define_type(lua, kConfigNamedPoolType, kNoFunctions, kCollected<ConfigValue::Named>);
+  define_type(lua, kConfigLimiterType, kNoFunctions, kCollected<ConfigValue::Limiter>);
+  define_type(lua, "mcp.text", kNoFunctions, kCollected<std::string>);
   luaL_setfuncs(lua, kConfigFunctions, 0);
   // Both kinds of states have it; only workers can use it.
   lua_newuserdatauv(lua, 0, 0);

@@ -1,7 +1,10 @@
-// Pools of Redis servers that scripts make: mcp.backend and mcp.pool with protocol = "redis".
+// The Redis side of mcp.backend and mcp.pool. Pool options go through the key tables of
+// config/keys.
 //
-// What backends say of times and logins holds for their pool, so the backends of one must agree.
-// Source:    docs/lua.md, "Redis". Threads: control.
+// A backend's timeouts and login apply to its whole pool, so all backends of a pool must agree.
+// Source:    docs/lua.md, "Redis".
+// Errors:    each function raises a Lua error for invalid options.
+// Threads:   control.
 #pragma once
 
 #include <cstdint>
@@ -13,26 +16,32 @@
 
 namespace kvferry::lua {
 
-/// What mcp.backend makes.
+/// The object that mcp.backend returns.
 struct ScriptBackend : pool::McpBackendOptions {
   explicit ScriptBackend(const pool::McpBackendOptions& defaults)
       : pool::McpBackendOptions(defaults) {}
 
-  // Of Redis servers.
+  // The other members apply only to Redis servers.
   bool is_redis = false;
   std::string user;
   std::string password;
-  std::uint32_t database = 0;  // That is database 0 of clients.
+  std::uint32_t database = 0;  // The database that clients see as 0.
   std::uint32_t weight = 1;
-  std::string zone;  // Of a member of a group, as is its role.
+  std::string zone;  // The zone and the role apply to members of a group.
   std::string role;
 };
 
 /// Reads the fields of the table at 1 that only backends with protocol = "redis" have.
 void read_redis_backend(lua_State* lua, ScriptBackend& backend);
-/// Takes `backend` into the pool; raises when it does not go with those before.
+/// Adds `backend` to the pool. Its settings must match those of the earlier backends.
 void add_redis_backend(lua_State* lua, const ScriptBackend& backend, backend::PoolOptions& pool);
-/// Reads the options at 2 that only such pools have. Placement is read as for others.
+/// Begins a group for the list of backends at the top of the stack.
+void begin_redis_group(lua_State* lua, backend::PoolOptions& pool);
+/// Adds `backend`, which add_redis_backend() has just taken, to the latest group.
+void add_to_redis_group(lua_State* lua, const ScriptBackend& backend, backend::PoolOptions& pool);
+/// Reads the options at 2. The pool's topology kind, backends and placement must be set.
 void read_redis_pool(lua_State* lua, backend::PoolOptions& pool);
+/// Defines the userdata type that read_redis_pool() needs.
+void define_redis_pools(lua_State* lua);
 
 }  // namespace kvferry::lua

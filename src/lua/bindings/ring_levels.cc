@@ -7,15 +7,13 @@ namespace {
 
 void read_ring_level(lua_State* lua, int index, const char* name,
                      std::optional<ring::Consistency>& level) {
-  const int type = lua_getfield(lua, index, name);
-  if (type != LUA_TNIL) {
-    level = ring::find_consistency(type == LUA_TSTRING ? text_at(lua, -1) : std::string_view());
+  with_field(lua, index, name, [&] {
+    level = ring::find_consistency(lua_type(lua, -1) == LUA_TSTRING ? text_at(lua, -1) : "");
     if (!level) {
       raise_format(lua, "%s must be dc_one, dc_quorum, dc_safe_quorum or dc_each_safe_quorum",
                    name);
     }
-  }
-  lua_pop(lua, 1);
+  });
 }
 
 }  // namespace

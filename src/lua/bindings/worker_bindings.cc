@@ -35,18 +35,6 @@ struct PoolBox {
   bool has_depth_limits = false;
 };
 
-int collect_pool(lua_State* lua) {
-  std::destroy_at(static_cast<PoolBox*>(lua_touserdata(lua, 1)));
-  return 0;
-}
-
-PoolBox& push_pool_box(lua_State* lua) {
-  auto* const box =
-      std::construct_at(static_cast<PoolBox*>(lua_newuserdatauv(lua, sizeof(PoolBox), 0)));
-  luaL_setmetatable(lua, kPoolType);
-  return *box;
-}
-
 // mcp.attach
 
 /// A generator around the plain function at `index`; pushes it.
@@ -272,10 +260,7 @@ int take_tokens(lua_State* lua) {
 
 int make_limiter(lua_State* lua) {
   const route::TokenBucketOptions options = read_bucket_options(lua, 1);
-  void* memory = lua_newuserdatauv(lua, sizeof(route::TokenBucket), 0);
-  std::construct_at(static_cast<route::TokenBucket*>(memory), options,
-                    std::chrono::steady_clock::now());
-  luaL_setmetatable(lua, kLimiterType);
+  push_userdata<route::TokenBucket>(lua, kLimiterType, options, std::chrono::steady_clock::now());
   return 1;
 }
 
@@ -286,15 +271,9 @@ int take_shared_tokens(lua_State* lua) {
   return 1;
 }
 
-int collect_shared_limiter(lua_State* lua) {
-  std::destroy_at(static_cast<ConfigValue::Limiter*>(lua_touserdata(lua, 1)));
-  return 0;
-}
-
-constexpr luaL_Reg kPoolMeta[] = {{"__gc", &collect_pool}, {nullptr, nullptr}};
 constexpr luaL_Reg kLimiterMeta[] = {{"__call", &take_tokens}, {nullptr, nullptr}};
 constexpr luaL_Reg kSharedLimiterMeta[] = {
-    {"__call", &take_shared_tokens}, {"__gc", &collect_shared_limiter}, {nullptr, nullptr}};
+    {"__call", &take_shared_tokens}, {"__gc", &collect<ConfigValue::Limiter>}, {nullptr, nullptr}};
 
 constexpr luaL_Reg kFunctions[] = {{"attach", &attach},
                                    {"channel_pool", &set_channel_pool},
@@ -369,7 +348,7 @@ void WorkerState::push_pool(const ConfigValue::Pool& pool) {
   std::unique_ptr<call::Target> target = setup_.pools.make_pool(pool);
   // A pool that was collected may have had the same address.
   logged_.erase(target.get());
-  PoolBox& box = push_pool_box(main());
+  PoolBox& box = push_userdata<PoolBox>(main(), kPoolType);
   for (const auto& backend : pool->backends) {
     if (backend->logging.is_on) {
       logged_.insert(target.get());
@@ -382,14 +361,14 @@ void WorkerState::push_pool(const ConfigValue::Pool& pool) {
 }
 
 void WorkerState::push_redis_pool(const ConfigValue::RedisPool& pool) {
-  PoolBox& box = push_pool_box(main());
+  PoolBox& box = push_userdata<PoolBox>(main(), kPoolType);
   box.child = {.target = &setup_.pools.find_pool(pool->name), .protocols = route::Protocols::Redis};
   box.redis = pool;
   stage_pool();
 }
 
 void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
-  PoolBox& box = push_pool_box(main());
+  PoolBox& box = push_userdata<PoolBox>(main(), kPoolType);
   const bool is_redis =
       pool->kind == NamedPool::Kind::Redis || pool->kind == NamedPool::Kind::RedisRing;
   route::RouteChild& child = box.child;
@@ -419,17 +398,15 @@ void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
 }
 
 void WorkerState::push_limiter(const ConfigValue::Limiter& limiter) {
-  void* memory = lua_newuserdatauv(main(), sizeof(ConfigValue::Limiter), 0);
-  std::construct_at(static_cast<ConfigValue::Limiter*>(memory), limiter);
-  luaL_setmetatable(main(), kSharedLimiterType);
+  push_userdata<ConfigValue::Limiter>(main(), kSharedLimiterType, limiter);
 }
 
 void define_worker_functions(lua_State* lua, WorkerState& state) {
-  define_type(lua, kPoolType, kNoFunctions, kPoolMeta);
+  define_type(lua, kPoolType, kNoFunctions, kCollected<PoolBox>);
   define_type(lua, kLimiterType, kNoFunctions, kLimiterMeta);
   define_type(lua, kSharedLimiterType, kNoFunctions, kSharedLimiterMeta);
   luaL_setfuncs(lua, kFunctions, 0);
-  push_pool_box(lua).child = state.local_child();
+  push_userdata<PoolBox>(lua, kPoolType).child = state.local_child();
   lua_setfield(lua, -2, "internal_handler");
 }
 

@@ -31,7 +31,7 @@ std::string line_of(std::string_view key, std::string_view value) {
 
 /// The other keys need a pool with a topology; topology_rules_test.cc covers them.
 bool suits_fixed_pool(const KeyInfo& info) {
-  return applies_to_topology(info.name, backend::TopologyKind::Fixed);
+  return applies_to_topology(info.scope, backend::TopologyKind::Fixed);
 }
 
 Model model_of(const std::string& text) {
