@@ -1,7 +1,7 @@
-// Reads who may do what: lists of commands, and users of Redis clients.
+// Reads the access rules for Redis clients: command lists and ACL users.
 //
-// Users stand in `users`, or in a file as servers have it (`acl_file`). Both hold lines of
-// "user NAME RULE...". In `users` a password may stand elsewhere: ">file:/path", ">env:NAME".
+// Users come from `users` or from a Redis ACL file (`acl_file`), as lines of "user NAME RULE...".
+// In `users`, a password may be a reference: ">file:/path" or ">env:NAME".
 //
 // Threads: one reader, one thread. load_users() and check_users() read files and the environment.
 #pragma once
@@ -22,26 +22,25 @@ namespace kvferry::config {
 class Reader;
 struct LoadState;
 
-/// Largest file of users that is read.
+/// The maximum size of an ACL file.
 inline constexpr std::size_t kUserFileBytesMax = std::size_t{4} << 20;
 
-/// Setter of `deny`: names of commands and categories.
+/// Reads `deny`, a list of commands and categories.
 void read_denied_commands(const Value& value, Reader& reader, std::vector<std::string>& out);
-/// Setter of `allow`: as above, of commands that are for administrators otherwise.
+/// Reads `allow`, which may name only administrative commands.
 void read_open_commands(const Value& value, Reader& reader, std::vector<std::string>& out);
-/// Setter of `users`.
 void read_users(const Value& value, Reader& reader, std::vector<UserLine>& out);
 
-/// The rules that `names`, which were read above, make.
+/// Returns the ACL rules for `names`, a list that one of the functions above has read.
 acl::CommandRules command_rules(const std::vector<std::string>& names);
 
-/// All users of a configuration.
+/// Loads all users of a configuration.
 base::Result<acl::UserList> load_users(const ProcessOptions& process);
-/// Those of a file alone. The error names each line that is wrong.
+/// Loads the users of an ACL file. The error names each invalid line.
 base::Result<acl::UserList> load_user_file(const std::string& path);
 
-/// Looks at all users when everything is read: errors of their file and of pools that they name,
-/// W42 to W44. `reads_files`: false for texts in memory.
+/// Reports errors in the ACL file, unknown pools in users' rules, and W42 to W44. Call it after all
+/// files are read, with `reads_files` false for texts in memory.
 void check_users(const Model& model, bool reads_files, LoadState& state);
 
 }  // namespace kvferry::config

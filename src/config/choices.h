@@ -1,4 +1,4 @@
-// Words of the enumerations, in the order of their C++ enumerators.
+// These are the values that enumerated keys accept, in the order of their C++ enumerators.
 //
 // Threads: constant data.
 #pragma once

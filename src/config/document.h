@@ -1,4 +1,4 @@
-// docs/configuration.md, made from the tables of keys.
+// Generates docs/configuration.md from the key tables.
 //
 // Threads: pure functions.
 #pragma once
@@ -7,7 +7,7 @@
 
 namespace kvferry::config {
 
-/// The whole document. A test keeps the file equal to it.
+/// Returns the whole page. A test compares it with the file.
 std::string configuration_document();
 
 }  // namespace kvferry::config

@@ -1,7 +1,7 @@
-// Reads configuration files into a Model, or says everything that is wrong with them.
+// Reads configuration files into a Model, or reports all their problems.
 //
-// Errors:   Loaded::problems; there is a model exactly when none of them is an error.
-// Threads:  any thread; load() reads files and so belongs to the control thread.
+// Errors:   Loaded has a model exactly when none of its problems is an error.
+// Threads:  any thread, but the functions that read files belong on the control thread.
 #pragma once
 
 #include <cstddef>
@@ -19,10 +19,10 @@ namespace kvferry::config {
 struct Loaded {
   std::optional<Model> model;
   std::vector<Problem> problems;   // Errors, warnings and notices, in the order of the files.
-  std::vector<std::string> files;  // What was read, directories replaced by their files.
+  std::vector<std::string> files;  // The files that were read, with directories expanded.
   std::size_t rings_built = 0;     // Ketama rings that were built to check how keys spread.
 
-  /// The lines of all problems, for logs and terminals.
+  /// Returns all problems as text, for logs and terminals.
   std::string text() const;
 };
 
@@ -32,17 +32,17 @@ struct NamedText {
   std::string text;
 };
 
-/// Reads texts as one configuration. Pure: touches no file and no clock.
+/// Reads `texts` as one configuration, without using files or the clock.
 Loaded load_texts(std::vector<NamedText> texts);
 
-/// The same for one text.
+/// Calls load_texts() with one text.
 Loaded load_text(std::string name, std::string text);
 
 /// Reads `paths` as one configuration; a directory stands for its *.yml files, sorted by name.
 Loaded load(const std::vector<std::string>& paths);
 
-/// The same for a file whose node of a ring has been read already (server_loader.h). `ring` stands
-/// for it, and is the first pool of the model.
+/// Does what load() does, for a file whose ring node has been read already (server_loader.h).
+/// `ring` represents that node, and becomes the first pool of the model.
 Loaded load_beside_ring(const std::vector<std::string>& paths, PoolConfig ring);
 
 /// Does for `text` what load() does for a file, or what load_beside_ring() does if `ring` is set.

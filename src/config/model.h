@@ -1,7 +1,8 @@
-// A configuration as the program uses it: every default filled in, every rule checked.
+// A Model is a configuration with every default filled in and every rule checked.
 //
-// Reload compares pools with ==, which leaves out where something is written: a comment added to
-// the file changes nothing. Threads: plain values; published to workers as immutable snapshots.
+// A reload compares pools with ==, which ignores positions, so a new comment changes nothing.
+//
+// Threads: plain values, which the workers receive as immutable snapshots.
 #pragma once
 
 #include <cstdint>
@@ -20,16 +21,16 @@
 
 namespace kvferry::config {
 
-/// Whose defaults and quirks a pool has.
+/// The dialect decides a pool's defaults and quirks.
 enum class Dialect : std::uint8_t { Nutcracker, Dynomite, Kvferry };
 
 enum class PoolProtocol : std::uint8_t {
   Memcache,
-  Redis,  // Only `explain` reads such pools so far.
+  Redis,
   Store,  // The embedded store answers.
 };
 
-/// A password or the like, or where it is kept. Never printed.
+/// A password or token, or a reference to one. It is never printed.
 struct Secret {
   enum class Kind : std::uint8_t { None, Text, File, Environment };
 
@@ -41,7 +42,7 @@ struct Secret {
   friend bool operator==(const Secret&, const Secret&) = default;
 };
 
-/// Where to listen: host and port, or the path of a Unix socket.
+/// A listening address: a host and port, or the path of a Unix socket.
 struct Endpoint {
   std::string host;  // Name or address without brackets.
   std::uint16_t port = 0;
@@ -49,18 +50,18 @@ struct Endpoint {
   std::optional<std::uint32_t> mode;  // Permissions of the Unix socket.
 
   bool is_unix() const noexcept { return !path.empty(); }
-  /// "127.0.0.1:22121", "[::1]:22121" or "/run/a.sock".
+  /// Returns a text such as "127.0.0.1:22121", "[::1]:22121" or "/run/a.sock".
   std::string to_string() const;
-  /// The same with 127.0.0.1 for localhost, which is what a listener binds for it.
+  /// Returns the address that a listener binds, which has 127.0.0.1 for localhost.
   Endpoint as_bound() const;
 
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
 };
 
-/// What the clients of a listener speak; Auto: the first byte of each tells.
+/// The protocol of a listener's clients. Auto detects it from each client's first byte.
 enum class ListenerProtocol : std::uint8_t { Memcache, Redis, Auto };
 
-/// What a client is told that asks for version 3 of the Redis protocol where it is not spoken.
+/// The error that `HELLO 3` returns when RESP3 is off.
 enum class HelloReject : std::uint8_t { NoProto, Unknown };
 
 /// The memcached protocols that clients may use (-B).
@@ -71,27 +72,27 @@ struct ListenerOptions {
   std::uint32_t backlog = 512;
   std::uint32_t max_clients = 0;  // 0: no limit.
   bool is_admin = false;          // Administration commands are allowed here.
-  /// None: what the pool speaks; with the embedded store both protocols.
+  /// If unset, the pool's protocol applies. The embedded store serves both protocols.
   std::optional<ListenerProtocol> protocol{};
-  bool reuse_port = false;               // False: starting fails when someone else listens.
-  std::string tag{};                     // Lua routes may be for listeners of one name only.
-  std::optional<net::TlsOptions> tls{};  // None: clients speak in clear.
+  bool reuse_port = false;               // If false, startup fails when the port is in use.
+  std::string tag{};                     // The name by which scripts select this listener.
+  std::optional<net::TlsOptions> tls{};  // If unset, clients use plaintext.
   /// Only memcached's command line sets this (-l proto[NAME]:). It takes precedence over -B, and
   /// the embedded store then serves the listener even if there are scripts.
   std::optional<ClientProtocol> store_protocol{};
-  // Commands of Redis, beside those of the pool.
+  // These Redis commands are added to the pool's lists.
   std::vector<std::string> allow{};
   std::vector<std::string> deny{};
   Position where;
 
-  /// Leaves `where` out.
+  /// Ignores `where`.
   friend bool operator==(const ListenerOptions& left, const ListenerOptions& right);
 };
 
-/// Who queues the commands of a transaction: kvferry, the server, or nobody.
+/// A transaction is queued in kvferry, queued on the server, or refused.
 enum class Transactions : std::uint8_t { Buffered, Session, Off };
 
-/// What clients of Redis get of MULTI and WATCH.
+/// The mode and limits of MULTI and WATCH.
 struct TransactionConfig {
   Transactions mode = Transactions::Buffered;
   std::uint32_t commands_max = 10'000;
@@ -101,26 +102,26 @@ struct TransactionConfig {
   friend bool operator==(const TransactionConfig&, const TransactionConfig&) = default;
 };
 
-/// What clients of Redis meet at a pool; the second part also at the embedded store.
+/// A pool's settings for Redis clients. The second group also applies to the embedded store.
 struct RedisClientOptions {
-  std::uint32_t args_max = 1 << 20;                            // Of a request.
-  std::uint64_t bulk_bytes_max = std::uint64_t{512} << 20;     // Of an argument.
-  std::uint64_t request_bytes_max = std::uint64_t{512} << 20;  // Of a request that is kept whole.
-  bool passes_unknown = true;  // Commands that nobody knows go to the server of argument 1.
-  std::vector<redis::CommandDefinition> commands;  // Beside those that kvferry knows.
+  std::uint32_t args_max = 1 << 20;                            // Per request.
+  std::uint64_t bulk_bytes_max = std::uint64_t{512} << 20;     // Per argument.
+  std::uint64_t request_bytes_max = std::uint64_t{512} << 20;  // Per buffered request.
+  bool passes_unknown = true;  // Unknown commands are routed by their first argument.
+  std::vector<redis::CommandDefinition> commands;  // Additions to the built-in table.
   std::string server_name = "redis";
   std::string server_version;  // Empty: the lowest of the servers'.
 
   base::Millis handshake_timeout{10000};  // 0: none.
   bool has_version_three = true;
   HelloReject hello_reject = HelloReject::NoProto;
-  std::vector<std::string> allow;  // Commands for administrators that everybody may run.
-  std::vector<std::string> deny;   // Commands that nobody may run.
+  std::vector<std::string> allow;  // Administrative commands that all clients may run.
+  std::vector<std::string> deny;   // Commands that no client may run.
 
   friend bool operator==(const RedisClientOptions&, const RedisClientOptions&) = default;
 };
 
-/// What a client of Redis may leave unread before it is closed: front::OutputLimit.
+/// A Redis client is closed when its unread output exceeds these limits (front::OutputLimit).
 struct ClientOutputLimit {
   std::uint64_t hard_bytes = 0;  // 0: no such limit.
   std::uint64_t soft_bytes = 0;
@@ -165,12 +166,12 @@ struct PoolConfig {
   Secret sentinel_auth{};
   TransactionConfig transactions;
   RedisClientOptions redis_clients;
-  bool is_cluster = false;                      // Clients of Redis are shown a cluster, ...
-  std::vector<std::string> cluster_announce{};  // ... whose nodes are at these addresses.
+  bool is_cluster = false;                      // The pool presents itself as a Redis Cluster.
+  std::vector<std::string> cluster_announce{};  // The node addresses that it announces.
   DurableOptions durable{};
 
   bool is_redis() const noexcept { return protocol == PoolProtocol::Redis; }
-  /// Not so the embedded store, and a node of a ring whose store is another pool.
+  /// Returns false for the embedded store, and for a ring node whose store is another pool.
   bool has_servers() const noexcept {
     return protocol != PoolProtocol::Store && (!options.servers.empty() || has_topology());
   }
@@ -180,28 +181,28 @@ struct PoolConfig {
   }
   /// Returns the value of the key `protocol`.
   std::string_view protocol_word() const noexcept;
-  /// It stands for a node of a ring: whoever names it reaches the whole ring.
+  /// Returns true if the pool represents a ring node, so that its requests reach the whole ring.
   bool is_ring() const noexcept { return dialect == Dialect::Dynomite; }
 
-  /// Leaves positions out, those of servers included, and the dialect, which has done its work.
+  /// Ignores all positions, and the dialect, whose defaults are already applied.
   friend bool operator==(const PoolConfig& left, const PoolConfig& right);
 };
 
-/// Listeners whose requests native routes decide on: an entry of `routes`.
+/// An entry of `routes`: listeners, and the native routes for their requests.
 struct RouteConfig {
   std::string name;
   Position where;
   std::vector<ListenerOptions> listeners;
   bool is_redis = false;                // Its clients, and the pools behind it, speak Redis.
   base::Millis client_idle_timeout{0};  // 0: never.
-  Secret redis_auth;                    // Of clients of Redis.
+  Secret redis_auth;                    // The password of Redis clients.
   route::RouteSpec spec;
 
-  /// Leaves `where` out.
+  /// Ignores `where`.
   friend bool operator==(const RouteConfig& left, const RouteConfig& right);
 };
 
-/// Scripts, and the listeners whose requests they decide on: the mapping `lua`.
+/// The mapping `lua`: scripts, and the listeners whose requests they route.
 struct LuaOptions {
   std::vector<std::string> files;         // Paths; "routelib" is the built-in library.
   std::optional<std::string> argument{};  // None: none was given.
@@ -213,7 +214,7 @@ struct LuaOptions {
 
 enum class IoEngine : std::uint8_t { Auto, Uring, Epoll };
 
-/// The engine that `word` names on a command line, in the words of the key `io`.
+/// Returns the engine that `word` names on a command line. The words are those of the key `io`.
 std::optional<IoEngine> parse_io_engine(std::string_view word) noexcept;
 
 struct AdminOptions {
@@ -223,7 +224,7 @@ struct AdminOptions {
   friend bool operator==(const AdminOptions&, const AdminOptions&) = default;
 };
 
-/// What becomes of a start whose snapshot cannot be read.
+/// The behaviour at startup when the snapshot is unreadable.
 enum class OnBadSnapshot : std::uint8_t { Refuse, StartEmpty };
 
 struct FlashFile {
@@ -247,7 +248,7 @@ struct FlashOptions {
   std::uint32_t recache_rate = 2000;  // One in so many hits returns to memory. 0: none does.
   double max_fragmentation = 0.8;
   std::uint32_t compact_under = 0;  // Free pages. 0: one percent of all pages.
-  std::uint32_t drop_under = 0;     // The same.
+  std::uint32_t drop_under = 0;     // The same unit and default.
   base::Micros max_sleep{1'000'000};
   bool drops_unread = false;
 
@@ -261,7 +262,7 @@ struct StoreOptions {
   std::uint64_t item_bytes_max = std::uint64_t{1} << 20;
   std::string snapshot;  // The path of its file; empty: none.
   OnBadSnapshot on_bad_snapshot = OnBadSnapshot::Refuse;
-  base::Millis snapshot_timeout{60000};  // Of reading it, and of writing it.
+  base::Millis snapshot_timeout{60000};  // For loading it, and for writing it.
   FlashOptions flash{};
 
   // Only memcached's command line sets these. They have no key in a file.
@@ -308,7 +309,7 @@ struct UserLine {
   std::string text;
   Position where{};
 
-  /// Leaves `where` out.
+  /// Ignores `where`.
   friend bool operator==(const UserLine& left, const UserLine& right) {
     return left.text == right.text;
   }
@@ -335,9 +336,9 @@ struct MemcachedCompat {
   friend bool operator==(const MemcachedCompat&, const MemcachedCompat&) = default;
 };
 
-/// What holds for the whole process: the mapping `kvferry:`.
+/// The mapping `kvferry:`, which holds the process-wide settings.
 struct ProcessOptions {
-  std::uint32_t workers = 0;  // 0: one per processor.
+  std::uint32_t workers = 0;  // 0: one per CPU.
   IoEngine io = IoEngine::Auto;
   std::optional<base::Micros> batching;  // None: automatic. Zero: off.
   std::uint64_t memory_limit_bytes = std::uint64_t{1} << 30;
@@ -361,8 +362,8 @@ struct ProcessOptions {
   bool reload_on_hup = true;
   std::vector<RouteConfig> routes;
   std::optional<LuaOptions> lua;  // None: no scripts.
-  std::vector<UserLine> users;    // Of Redis clients.
-  std::string acl_file;           // The file of users in place of that list; empty: none.
+  std::vector<UserLine> users;    // Redis ACL users.
+  std::string acl_file;           // An ACL file instead of `users`; empty: none.
 
   // Only memcached's command line sets these. They have no key in a file.
   std::optional<std::uint32_t> clients_max;  // Connections over all listeners (-c).
@@ -376,7 +377,7 @@ struct Model {
   ProcessOptions process;
   std::vector<PoolConfig> pools;  // In the order of the files.
 
-  /// Null when no pool has this name.
+  /// Returns null if no pool has this name.
   const PoolConfig* find_pool(std::string_view name) const noexcept;
 
   friend bool operator==(const Model&, const Model&) = default;

@@ -1,7 +1,7 @@
-// What is wrong with a configuration, where, and what to do about it.
+// A Problem is an error, warning or notice about a configuration, with its position and remedy.
 //
-// The texts are those of docs/configuration.md: `file:line:column: error: pool 'p': ...`, the line
-// with a mark, and at most one hint. Secrets never appear: the lines shown have them masked.
+// It is printed as `file:line:column: error: pool 'p': ...`, the marked source line, and at most
+// one hint (docs/configuration.md). Secrets in the source line are masked.
 // Threads: plain values.
 #pragma once
 
@@ -13,7 +13,7 @@
 
 namespace kvferry::config {
 
-/// Errors collected before the reader gives up.
+/// The reader stops after this many errors.
 inline constexpr std::size_t kErrorsMax = 20;
 
 /// The code of the warning about a no-break space or a similar character, which is often the cause
@@ -22,7 +22,7 @@ inline constexpr std::string_view kLookalikeCode = "W12";
 
 enum class Severity : std::uint8_t { Error, Warning, Notice };
 
-/// "error", "warning" or "notice".
+/// Returns "error", "warning" or "notice".
 std::string_view to_string(Severity severity) noexcept;
 
 /// Lines and columns count from 1; line 0 means the file as a whole.
@@ -31,7 +31,7 @@ struct Position {
   std::uint32_t line = 0;
   std::uint32_t column = 0;
 
-  /// "a.yml:3".
+  /// Returns a text such as "a.yml:3".
   std::string to_string() const;
 
   friend bool operator==(const Position&, const Position&) = default;
@@ -53,24 +53,25 @@ struct Problem {
 /// Returns the number of characters in UTF-8 text.
 std::size_t character_count(std::string_view text);
 
-/// `text` as it may be shown: control bytes as blanks, bytes that are not UTF-8 as question marks,
-/// cut after `bytes_max` bytes without breaking a character.
+/// Returns `text` with control bytes as spaces and invalid UTF-8 as question marks. It is cut after
+/// `bytes_max` bytes, at a character boundary.
 std::string printable(std::string_view text, std::size_t bytes_max);
 
-/// The one-line form: "a.yml:7:12: error: pool 'beta': ...".
+/// Returns the one-line form: "a.yml:7:12: error: pool 'beta': ...".
 std::string headline(const Problem& problem);
 
-/// All lines for people, each with its line end.
+/// Returns the headline, the source line and the hint, each with its line end.
 std::string to_text(const Problem& problem);
 
 /// Returns the lines of all errors, for tools that leave warnings and notices to `check`. If there
 /// is an error, warnings with kLookalikeCode are included.
 std::string errors_text(const std::vector<Problem>& problems);
 
-/// A JSON array of objects with file, line, column, severity, code, pool, key, message, hint.
+/// Returns a JSON array of objects with file, line, column, severity, code, pool, key, message and
+/// hint.
 std::string to_json(const std::vector<Problem>& problems);
 
-/// Collects problems and knows when enough is enough.
+/// Collects problems, up to a limit on errors.
 class ProblemList {
  public:
   /// Keeps `problem`; errors beyond kErrorsMax are dropped.
@@ -80,7 +81,7 @@ class ProblemList {
   std::size_t error_count() const noexcept { return error_count_; }
   bool is_full() const noexcept { return error_count_ >= kErrorsMax; }
 
-  /// Hands everything over, ordered by file (in order of first appearance), line and column.
+  /// Moves the problems out, ordered by file (in order of first appearance), line and column.
   std::vector<Problem> take();
 
  private:

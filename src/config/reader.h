@@ -1,4 +1,4 @@
-// Reads mappings by their tables of keys and reports what does not fit.
+// Reader reads YAML mappings by their key tables, and reports invalid keys and values.
 //
 // Threads: one reader, one thread.
 #pragma once
@@ -25,28 +25,27 @@
 
 namespace kvferry::config {
 
-/// What a pool is named for: as the child of a route, as the gutter of a pool, or as the store of a
-/// ring node.
+/// A pool can be named as the child of a route, as a gutter, or as the store of a ring node.
 enum class PoolUse : std::uint8_t { Route, Gutter, Store };
 
-/// State that outlives one file.
+/// The state that all files of one configuration share.
 struct LoadState {
   ProblemList problems;
   /// Leaf keys of `kvferry:` ("log.file") and where they were given.
   std::map<std::string, Position, std::less<>> process_keys_seen;
-  /// Pools that routes name, with what to say when there is none. Known when all files are read.
+  /// A use of a pool's name, with the error to report if no file defines that pool.
   struct PoolReference {
     std::string name;
     Problem problem;
-    bool is_redis = false;  // It is to speak Redis.
+    bool is_redis = false;  // The pool must speak Redis.
     PoolUse use = PoolUse::Route;
   };
   std::vector<PoolReference> pool_references;
-  /// Pools without listeners, with what to say when no route names them.
+  /// Pools without listeners, each with the error to report if no route names it.
   std::vector<PoolReference> pools_without_listener;
   /// Codes of notices that are given once.
   std::set<std::string, std::less<>> codes_noted;
-  /// The key that tells of users; a problem without a message.
+  /// The position of `users` or `acl_file`, as a problem without a message.
   std::optional<Problem> users_place;
   /// Every `tls`, in the order of the files.
   std::vector<TlsUse> tls_uses;
@@ -54,19 +53,20 @@ struct LoadState {
   bool is_script = false;
 };
 
-/// What a mapping is called in messages and what it may hold.
+/// Describes a mapping for read_mapping() and its messages.
 struct MappingShape {
   std::string_view noun;                    // "a nutcracker pool", "'log'".
   std::string_view path{};                  // "log." inside `kvferry: log:`; empty in pools.
   std::span<const ReservedKey> reserved{};  // Refused as not available yet.
-  bool is_process = false;                  // Keys may not repeat over files either.
+  bool is_process = false;                  // A key may appear in only one file.
 };
 
 class Reader {
  public:
   Reader(const Source& source, LoadState& state) : source_(source), state_(state) {}
 
-  /// Context of the messages that follow. `dialect_is_written` tells whether the pool has the key.
+  /// Sets the pool that later messages name. `dialect_is_written` is true if it has the key
+  /// `dialect`.
   void enter_pool(std::string name, Dialect dialect, bool dialect_is_written);
   void leave_pool();
   Dialect dialect() const noexcept { return dialect_; }
@@ -77,29 +77,29 @@ class Reader {
 
   Position position(const Node& node) const;
 
-  /// Adds an error about `node`. `key` is for machines and may be empty.
+  /// Adds an error about `node`. `key` appears in the JSON output, and may be empty.
   void fail(const Node& node, std::string_view code, std::string_view key, std::string message,
             std::string_view hint = {});
   void note(Severity severity, const Node& node, std::string_view code, std::string_view key,
             std::string message, std::string_view hint = {});
-  /// As note(), the first time for this code only.
+  /// Calls note(), but only for the first problem with this code.
   void note_once(Severity severity, const Node& node, std::string_view code, std::string_view key,
                  std::string message);
-  /// As note(), for a message whose subject is the current pool: "pool 'a' <predicate>".
+  /// Calls note() with a message about the current pool: "pool 'a' <predicate>".
   void note_about_pool(Severity severity, const Node& node, std::string_view code,
                        std::string_view key, std::string_view predicate,
                        std::string_view hint = {});
   /// Records that `node` names a pool, for clients of Redis or of memcached. The loader checks the
   /// reference when all files are read.
   void refer_to_pool(const Node& node, bool is_redis, PoolUse use = PoolUse::Route);
-  /// The pool `name` has no listener; this is wrong unless a route names it.
+  /// Records that the pool `name` has no listener, which is an error unless a route names it.
   void expect_reference(const std::string& name, const Node& node);
-  /// What a problem about `node` that is found later has to say, but for its message.
+  /// Returns a problem without a message that points at `node`, for a check that runs later.
   Problem place_of(const Node& node, std::string_view key) const;
   void remember_tls(TlsUse use) { state_.tls_uses.push_back(std::move(use)); }
-  /// `node` is the key that tells of users.
+  /// Records the position of the key `users` or `acl_file`.
   void remember_users(const Node& node) { state_.users_place = place_of(node, node.text); }
-  /// For values whose type is right and whose content is not.
+  /// Adds an error about a value that has the right type, with the hint of its key.
   void fail_value(const Value& value, std::string_view code, std::string message);
 
   /// Reports "'key' is missing" at `place`, unless `mapping` has the key.
@@ -124,7 +124,7 @@ class Reader {
     });
   }
 
-  /// Checks `value_node` against `info`.
+  /// Checks `value_node` against `info`. Returns nothing after reporting an error.
   std::optional<Value> read_value(const KeyInfo& info, const Node& key_node,
                                   const Node& value_node);
 
@@ -155,7 +155,7 @@ class Reader {
   bool dialect_is_written_ = false;
 };
 
-/// "a, b, c" of the choices.
+/// Returns the words as "a, b, c".
 std::string join(std::span<const std::string_view> words);
 
 }  // namespace kvferry::config

@@ -1,4 +1,4 @@
-// Rules over several keys, servers and pools, checked when all keys have been read.
+// These rules span several keys, servers or pools, so they run after the keys have been read.
 //
 // Threads: one reader, one thread.
 #pragma once
@@ -15,7 +15,7 @@
 
 namespace kvferry::config {
 
-/// Who has what, over all files.
+/// The names, addresses and directories that the files have used so far.
 struct TakenNames {
   std::map<std::string, Position, std::less<>> pools;
   struct Address {
@@ -36,11 +36,11 @@ struct TakenNames {
 /// Moves the listeners out of their drafts, and fills in `defaults`.
 std::vector<ListenerOptions> settle_listeners(std::vector<ListenerDraft>& drafts,
                                               const ListenDefaults& defaults, const Reader& reader);
-/// Reports listeners whose protocol the pool behind them does not speak, and those that only
-/// scripts could tell apart.
+/// Reports each listener whose protocol the pool does not speak, or that has a `tag`, which only
+/// scripts use.
 void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol served,
                      Reader& reader);
-/// Reports addresses that somebody else listens on; `owner` is "pool 'a'".
+/// Records the listeners' addresses, and reports those that are taken. `owner` is like "pool 'a'".
 void check_addresses(const std::vector<ListenerDraft>& listeners, const std::string& owner,
                      Reader& reader, TakenNames& taken);
 
@@ -48,8 +48,8 @@ void check_addresses(const std::vector<ListenerDraft>& listeners, const std::str
 /// adds a listener on 0.0.0.0 beside it, unless the model already uses the port for IPv4.
 void add_ipv4_listeners(const TakenNames& taken, Model& model);
 
-/// Settles what depends on several keys and checks the pool; its model is complete afterwards
-/// unless errors were reported.
+/// Fills in the defaults that depend on other keys, and checks the pool. Its model is complete
+/// afterwards, unless errors were reported.
 void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken);
 
 }  // namespace kvferry::config

@@ -1,8 +1,8 @@
-// Reads the configuration that a server runs with, whichever kind of file it is: pools and routes
-// (loader.h), or one node of a ring (dynomite_reader.h).
+// Loads a server's configuration from either kind of file: pools and routes (loader.h), or one ring
+// node (ring/dynomite_reader.h).
 //
-// Errors:   as those of loader.h.
-// Threads:  reads files and so belongs to the control thread.
+// Errors:   as in loader.h.
+// Threads:  the control thread, because the functions read files.
 #pragma once
 
 #include <optional>
@@ -17,11 +17,11 @@ namespace kvferry::config {
 
 struct LoadedServer {
   Loaded loaded{};
-  /// The node of a ring that the server is. The first pool of the model stands for it then.
+  /// Set if the server is a ring node. The first pool of the model then represents it.
   std::optional<ring::NodeConfig> node{};
 };
 
-/// The files as they are written: the node has not adjusted the other pools to itself yet.
+/// The configuration as it is written, before a ring node adjusts the other pools.
 struct LoadedServerFiles {
   Loaded loaded{};
   std::optional<RingNodeFile> node{};  // Set if there is a model and it has a ring node.

@@ -1,4 +1,4 @@
-// Reads and writes the mappings `tls`, and looks at the files that they name.
+// Reads and writes the `tls` mappings, and checks the files that they name.
 //
 // Threads: one reader, one thread. check_tls_files() reads files.
 #pragma once
@@ -15,22 +15,22 @@ namespace kvferry::config {
 
 class Reader;
 
-/// One `tls` of a configuration, and what problems with it point to.
+/// One `tls` mapping, with the positions for errors about its files.
 struct TlsUse {
   net::TlsOptions options;
   /// Problems without a message: one for each key that is given, the first for the mapping.
   std::vector<Problem> places;
 };
 
-/// Setter of `tls`: of an entry of `listen` (Server) or of a pool, towards its servers (Client).
+/// Reads the `tls` of a listener (role Server) or of a pool (role Client).
 void read_tls(const Value& value, net::TlsRole role, Reader& reader,
               std::optional<net::TlsOptions>& out);
 
-/// Writes the value of `tls` on one line; nothing without TLS.
+/// Writes the value of `tls` on one line, or nothing if TLS is off.
 YamlValue write_tls(const std::optional<net::TlsOptions>& tls, const Writer& writer);
 
-/// Errors about certificates, keys and authorities that cannot be used; W41 about certificates that
-/// are not valid (for long).
+/// Reports unusable certificates, keys and CAs, and warns (W41) of a certificate that is not valid
+/// or expires soon.
 void check_tls_files(const TlsUse& use, ProblemList& problems);
 
 }  // namespace kvferry::config

@@ -1,15 +1,15 @@
-// Fast checks of what userdata hold. luaL_checkudata looks a name up in the registry, which means a
-// string made of bytes each time; here the address of a constant is the key.
+// Checks the type of a userdata quickly. luaL_checkudata interns the type's name on every call,
+// while these functions use the address of a constant as the registry key.
 #pragma once
 
 #include "lua/stack.h"
 
 namespace kvferry::lua {
 
-/// A type of userdata. There is one constant for each; its address is what counts.
+/// A userdata type. Each has one constant, whose address identifies it.
 struct BoxType {
-  const char* name;  // As errors show it.
-  /// Under which luaL_newmetatable knows it: unlike `name`, no other type's.
+  const char* name;  // The name in error messages.
+  /// The name for luaL_newmetatable. Unlike `name`, it must be unique.
   const char* registry_name;
 };
 
@@ -31,14 +31,14 @@ inline void add_methods(lua_State* lua, const BoxType& type, const luaL_Reg* met
   lua_pop(lua, 2);
 }
 
-/// Makes the userdata at the top of the stack one of `type`. Raises nothing.
+/// Gives the userdata at the top of the stack the type `type`. It never raises.
 inline void set_box_type(lua_State* lua, const BoxType& type) {
   lua_rawgetp(lua, LUA_REGISTRYINDEX, &type);
   lua_setmetatable(lua, -2);
 }
 
-/// The userdata at `index` when it is one of `type`, or of `other_type`; null otherwise. Raises
-/// nothing.
+/// Returns the userdata at `index` if it has `type` or `other_type`, and otherwise null. It never
+/// raises.
 inline void* box_at(lua_State* lua, int index, const BoxType& type, const BoxType& other_type) {
   void* const box = lua_touserdata(lua, index);
   if (box == nullptr || lua_getmetatable(lua, index) == 0) {

@@ -1,9 +1,8 @@
-// What the userdata of scripts hold: pointers to the objects of the request path, or those objects
-// themselves.
+// A box is a userdata that points to a request or a reply, or owns one.
 //
-// The request that a slot serves and the replies to it are shown as tickets (tickets.h); the
-// functions here take both. Boxes are for what scripts make: objects of rctx, whose boxes are cut
-// off (the pointer nulled) when their slot goes, and objects that are owned by their box.
+// Scripts see the client's request and its replies as tickets (tickets.h), and the functions here
+// accept both forms. Boxes hold what scripts create. A box from rctx has its pointer cleared when
+// its slot is destroyed, and any other box owns its object.
 #pragma once
 
 #include "lua/stack.h"
@@ -16,38 +15,37 @@ inline constexpr const char* kRequestType = "mcp.request";
 inline constexpr const char* kReplyType = "mcp.response";
 
 struct RequestBox {
-  request::RouteRequest* request = nullptr;  // Null: its client request is over.
-  bool is_owned = false;                     // Made by mcp.request(): lies behind the box.
+  request::RouteRequest* request = nullptr;  // Null after its client request has ended.
+  bool is_owned = false;                     // From mcp.request(); stored after the box.
 };
 struct ReplyBox {
   request::RouteReply* reply = nullptr;
-  bool is_owned = false;  // Lies behind the box.
+  bool is_owned = false;  // The reply is stored after the box.
 };
 
-/// Pushes a box around `request`; the caller cuts it off in time through what is returned.
+/// Pushes a box that points to `request`. The caller must clear it before `request` is destroyed.
 RequestBox* push_request(lua_State* lua, request::RouteRequest& request);
 ReplyBox* push_reply(lua_State* lua, request::RouteReply& reply);
-/// Pushes a new reply that the box owns: it lives as long as scripts refer to it.
+/// Pushes a box that owns a new reply, which lives as long as scripts refer to it.
 request::RouteReply& push_owned_reply(lua_State* lua);
-/// The same for a request, which is empty.
+/// Does the same for a new, empty request.
 request::RouteRequest& push_owned_request(lua_State* lua);
-/// Argument `index`, which must be a request that a script has made, and not a client's; raises
-/// otherwise.
+/// Returns argument `index`. Raises unless it is a request that a script has created.
 request::RouteRequest& check_own_request(lua_State* lua, int index);
-/// Pushes the request as a client's line, or as one line that stands for a command of Redis.
+/// Pushes the request's memcached line, or a one-line description of a Redis command.
 void push_request_line(lua_State* lua, const request::RouteRequest& request);
-/// Argument `index`, which must be a live request or reply; raises otherwise.
+/// Return argument `index`. They raise unless it is a live request or reply.
 request::RouteRequest& check_request(lua_State* lua, int index);
 request::RouteReply& check_reply(lua_State* lua, int index);
-/// Null when it is no live one; raises nothing.
+/// Return null instead of raising.
 request::RouteRequest* request_at(lua_State* lua, int index);
 request::RouteReply* reply_at(lua_State* lua, int index);
 
-/// Bytes that may begin a meta flag where scripts name one.
+/// Returns true if scripts may use `byte` as a meta flag.
 inline bool is_flag_letter(char byte) {
   return byte >= 'A' && byte <= 'z';
 }
-/// Argument `index`, which must be one such byte; raises otherwise.
+/// Returns argument `index`. Raises unless it is one such byte.
 char check_flag_letter(lua_State* lua, int index);
 
 /// Adds the types and mcp.request to the table at the top of the stack.

@@ -1,8 +1,7 @@
-// ChannelPools: which pool has the messages of a channel, where a script says so
-// (mcp.channel_pool).
+// ChannelPools maps pub/sub channel prefixes to pools, as mcp.channel_pool sets them.
 //
-// Source:    docs/lua.md, "Several keys, transactions, waiting commands".
-// Lifetime:  pools outlive it.
+// Source:    docs/lua.md, "Redis".
+// Lifetime:  the pools must outlive it.
 // Threads:   one worker.
 #pragma once
 
@@ -16,9 +15,9 @@ namespace kvferry::lua {
 
 class ChannelPools {
  public:
-  /// Channels that begin with `beginning` are for `pool`. A later word about the same ones counts.
+  /// Assigns the channels with this prefix to `pool`, replacing an earlier entry for the prefix.
   void put(std::string_view beginning, call::Target& pool);
-  /// The pool with the longest beginning of `channel`; null: none.
+  /// Returns the pool with the longest prefix of `channel`, or null.
   call::Target* find(std::string_view channel) const;
   bool is_empty() const { return entries_.empty(); }
 

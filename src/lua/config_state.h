@@ -1,8 +1,9 @@
-// ConfigState: the Lua state of the configuration: runs the files, makes backends and pools, and
-// the cron functions.
+// ConfigState is the Lua state of the control thread. It runs the script files, creates backends
+// and pools, and runs the cron functions.
 //
-// It lives as long as the process; its globals survive reloads. What a load makes is handed out as
-// immutable values (LoadedScripts), and nothing is changed by a load that fails.
+// A load returns immutable values (LoadedScripts), and a failed load changes nothing.
+//
+// Lifetime: it lives as long as the process, and its globals survive reloads.
 //
 // Threads: control.
 #pragma once
@@ -30,7 +31,7 @@ inline constexpr std::size_t kUserCountersDefault = 1024;
 inline constexpr std::size_t kUserCounterNameBytesMax = 122;
 inline constexpr const char* kConfigBackendType = "mcp.backend";
 
-/// What a script may ask of the process, and what is told of it.
+/// The process implements this to answer a script's queries and to receive its messages.
 class ConfigHost {
  public:
   virtual bool wants_messages() const = 0;
@@ -38,9 +39,9 @@ class ConfigHost {
   virtual void on_cron_error(std::string_view text) = 0;
   /// Receives a warning about a script's settings, as a whole line with its line end.
   virtual void on_warning(std::string_view /*line*/) {}
-  /// Appends what `stats <words>` answers; false when the words are unknown.
+  /// Appends the reply to `stats <words>`. Returns false if the subcommand is unknown.
   virtual bool compose_stats(std::string_view words, std::string& out) = 0;
-  /// The pool of this name that scripts may use without having made it.
+  /// Returns the kind of the pool that the YAML file defines under `name`.
   virtual NamedPool::Kind find_pool(const std::string& /*name*/) const {
     return NamedPool::Kind::None;
   }
@@ -49,14 +50,14 @@ class ConfigHost {
   ~ConfigHost() = default;
 };
 
-/// What a load has made.
+/// The result of a successful load.
 struct LoadedScripts {
   std::vector<CompiledFile> files;
   ConfigValue value;
-  std::uint32_t active_request_limit = 0;  // Of the process; 0: none.
+  std::uint32_t active_request_limit = 0;  // For the whole process; 0: none.
   std::uint64_t buffer_memory_limit_bytes = 0;
   double gc_ratio = 2.0;
-  VmLimits vm_limits;             // Of workers.
+  VmLimits vm_limits;             // For the workers' states.
   std::size_t user_counters = 0;  // Highest index plus one; 0: none.
   std::map<std::size_t, std::string> user_counter_names;
 };
@@ -68,36 +69,36 @@ class ConfigState {
     StartArgument start_argument;
     ConfigHost* host = nullptr;
     VmLimits limits;
-    std::string profile_name{};  // Not empty: what is allocated is counted under this name.
+    std::string profile_name{};              // If set, allocations are profiled under this name.
     net::TlsMonitor* tls_monitor = nullptr;  // Outlives the backends.
   };
   explicit ConfigState(Setup setup);
   ConfigState(const ConfigState&) = delete;
   ConfigState& operator=(const ConfigState&) = delete;
 
-  /// Reads and runs the files. An error is what is to be printed; then all is as before.
+  /// Reads and runs the files. On failure it returns a printable error, and restores the old state.
   base::Result<LoadedScripts> load(base::SteadyTime now);
-  /// A load that control has given up after all (a worker refused it).
+  /// Undoes the last load, for example because a worker rejected it.
   void revert();
-  /// And one that is in force.
+  /// Makes the last load final.
   void settle();
 
-  /// Of Vm::take_profile_line().
+  /// Returns Vm::take_profile_line().
   std::string take_profile_line() { return vm_.take_profile_line(); }
 
   struct CronRuns {
     std::uint64_t runs = 0;
     std::uint64_t fails = 0;
   };
-  /// Runs cron functions whose time has come.
+  /// Runs the cron functions that are due.
   CronRuns run_cron(base::SteadyTime now);
   Vm& vm() { return vm_; }
-  /// Whether mcp.schedule_config_reload() was called since the last time.
+  /// Returns true if mcp.schedule_config_reload() was called since the last call.
   bool take_reload_wish() { return std::exchange(wants_reload_, false); }
 
   // For bindings.
 
-  /// What functions of the configuration set; kept over loads, and put back when one fails.
+  /// The values that scripts set. They persist across loads, and a failed load restores them.
   struct Settings {
     pool::McpBackendOptions backend;
     bool uses_iothread = false;
@@ -118,7 +119,7 @@ class ConfigState {
     base::SteadyTime next{};
     bool reruns = true;
     int function_ref = LUA_NOREF;
-    bool is_registered = false;  // By the load that is going on.
+    bool is_registered = false;  // The current load has registered it.
   };
   /// Registers the function at the top of the stack, and pops it.
   void add_cron(lua_State* lua, std::string_view name, base::Seconds every, bool reruns);
@@ -149,10 +150,10 @@ void define_placement_objects(lua_State* lua);
 void define_backends(lua_State* lua);
 /// Adds mcp.init_tls.
 void define_tls(lua_State* lua);
-/// Adds what `mcp` has in the configuration state to the table at the top of the stack.
+/// Adds the configuration state's functions to the `mcp` table at the top of the stack.
 void define_config_functions(lua_State* lua);
 
-/// The state that a binding of the configuration is called in.
+/// Returns the state in which a configuration binding runs.
 inline ConfigState& config_state_of(lua_State* lua) {
   return Vm::owner_of<ConfigState>(lua);
 }

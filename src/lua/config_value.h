@@ -1,7 +1,8 @@
-// ConfigValue: what mcp_config_pools returns, on its way from the configuration state to the
-// workers' states.
+// ConfigValue carries the result of mcp_config_pools from the configuration state to the workers'
+// states.
 //
-// Source: docs/lua.md, "From the configuration to the workers". Threads: immutable once made.
+// Source:  docs/lua.md, "From the configuration to the workers".
+// Threads: any, since a value is immutable once it is published.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,7 @@
 
 namespace kvferry::lua {
 
-/// Nesting of tables that is copied.
+/// The deepest nesting of tables that is copied.
 inline constexpr int kConfigDepthMax = 200;
 
 inline constexpr const char* kConfigPoolType = "mcp.pool.config";
@@ -30,10 +31,10 @@ inline constexpr const char* kConfigLimiterType = "mcp.ratelim_global_tbf.config
 
 struct ConfigEntry;
 
-/// A pool of Redis servers that a script has made. Control opens it before workers hear of it, and
-/// closes it when nobody holds this any more.
+/// A Redis pool that a script has defined. The control thread opens it before the workers receive
+/// it, and closes it after the last reference to this object is gone.
 struct ScriptRedisPool {
-  std::string name;  // Set by control: that of the pool which it is.
+  std::string name;  // The control thread sets it to the name of the opened pool.
   backend::PoolOptions options;
 };
 
@@ -50,7 +51,7 @@ struct NamedPool {
   };
   std::string name;
   Kind kind = Kind::None;        // None: there is no such pool.
-  ring::LevelOverride levels{};  // Of a ring.
+  ring::LevelOverride levels{};  // Only for a ring.
 
   bool is_ring() const noexcept { return kind == Kind::MemcachedRing || kind == Kind::RedisRing; }
 };
@@ -73,14 +74,14 @@ struct ConfigEntry {
   ConfigValue value;
 };
 
-/// The pools of Redis servers in `value`.
+/// Returns the Redis pools in `value`.
 std::vector<ConfigValue::RedisPool> redis_pools_in(const ConfigValue& value);
 
 /// Copies the value at the top of the stack. An error names the path of the entry that cannot be
 /// copied.
 base::Result<ConfigValue> read_config_value(lua_State* lua);
 
-/// Makes the worker's objects out of pools and limiters.
+/// Creates a worker's Lua objects for pools and rate limiters.
 class ConfigObjects {
  public:
   /// Each leaves one value on the stack.

@@ -1,11 +1,10 @@
-// Generator: a function generator of a script: makes slots, each of which serves one request at a
-// time.
+// Generator is a script's function generator (mcp.funcgen_new). It builds slots, each of which
+// serves one request at a time.
 //
 //   Open --ready()--> Ready --last release()--> Closed
 //
-// Lifetime:  lives in a userdata (kGeneratorType); while it is acquired or has requests in flight,
-// the
-//            state's registry keeps that userdata.
+// Lifetime:  it lives in a userdata (kGeneratorType). The Lua registry keeps that alive while the
+// generator is acquired or has requests in flight.
 // Threads:   one worker.
 #pragma once
 
@@ -30,12 +29,12 @@ class WorkerState;
 
 inline constexpr const char* kGeneratorType = "mcp.funcgen";
 inline constexpr std::size_t kGeneratorNameBytesMax = 80;
-/// Handles of one generator.
+/// The maximum number of handles per generator.
 inline constexpr std::size_t kHandlesMax = Ticket::kHandles;
-/// Request and response objects that one slot may make.
+/// The maximum number of request and response objects that one slot may create.
 inline constexpr std::uint32_t kSlotObjectsMax = 255;
 
-/// When free slots are given up. The numbers of memcached's proxy.
+/// Decides when free slots are destroyed. The numbers are those of memcached's proxy.
 struct SlotShrink {
   std::int32_t pressure_max = 5000;
   std::int32_t pressure_drop = 200;
@@ -45,12 +44,12 @@ struct SlotShrink {
   bool delays_reuse = false;
 };
 
-/// Where a handle of a function leads.
+/// The destination of one handle of a route function.
 struct HandleTarget {
-  route::RouteChild child;         // Of a pool, the local cache or a native route.
-  Generator* generator = nullptr;  // Of another function; `child` has nothing then.
-  Hookable* route = nullptr;       // The native route that `child` is.
-  bool is_mirror = false;          // May get copies of what must not run twice at one place.
+  route::RouteChild child;         // A pool, the embedded store or a native route.
+  Generator* generator = nullptr;  // Another generator; `child` is then empty.
+  Hookable* route = nullptr;       // Set if `child` is a native route.
+  bool is_mirror = false;          // It may receive copies of transactions and blocking commands.
 };
 
 class Generator final : public Hookable {
@@ -60,9 +59,10 @@ class Generator final : public Hookable {
 
   // Configuration.
 
-  /// Returns the handle. The userdata of `target` is kept alive by the caller (anchor table).
+  /// Returns the new handle. The caller must keep the userdata of `target` alive in the anchor
+  /// table.
   std::uint32_t add_handle(const HandleTarget& target);
-  /// Closes configuration; the first slot is built by the caller (build_slot), which may raise.
+  /// Ends the configuration. The caller then builds the first slot, which may raise.
   void set_ready(std::string_view name, std::uint32_t objects_max);
   bool is_ready() const { return is_ready_; }
   bool is_closed() const { return is_closed_; }
@@ -81,9 +81,10 @@ class Generator final : public Hookable {
   void acquire() override;
   void release() override;
 
-  /// Makes the first slot; false with a Lua error value on top of `lua`'s stack.
+  /// Builds the first slot. On failure it returns false, with a Lua error value on top of the
+  /// stack.
   bool build_first(lua_State* lua);
-  /// A slot of ours has ended its request.
+  /// A slot of this generator calls this when its request has ended.
   void on_slot_free(ScriptSlot& slot);
 
   WorkerState& state() { return state_; }
@@ -91,8 +92,8 @@ class Generator final : public Hookable {
   std::uint32_t objects_max() const { return objects_max_; }
   const std::vector<HandleTarget>& handles() const { return handles_; }
 
-  /// Pushes the table that holds what this keeps alive in Lua: "f", "a", targets, contexts; nil
-  /// when the userdata is being collected.
+  /// Pushes the anchor table, which keeps "f", "a", the targets and the contexts alive. It pushes
+  /// nil while the userdata is being collected.
   void push_anchors(lua_State* lua) const;
 
  private:
@@ -117,22 +118,22 @@ class Generator final : public Hookable {
   /// The next target is known only when the function does nothing but forward.
   call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
-  /// Null with a Lua error value on top of `lua`'s stack.
+  /// On failure it returns null, with a Lua error value on top of the stack.
   std::unique_ptr<ScriptSlot> build_slot(lua_State* lua);
-  /// A slot for a parent, which owns it from now on: a free one, else a new one; as build_slot().
+  /// Returns a free or new slot for a parent to own. It fails as build_slot() does.
   std::unique_ptr<ScriptSlot> give_slot(lua_State* lua);
-  /// `is_counted`: as one of the requests that clients have under way.
+  /// If `is_counted` is true, the request counts as an active client request.
   void start(call::Call& call, const memcache::Request& request, bool is_counted);
   void start(call::Call& call, const request::RedisAsk& ask, bool is_counted);
-  /// A free slot for a request that begins; null: there is none.
+  /// Returns a slot for a new request, or null if none is available.
   ScriptSlot* begin(bool is_counted);
   void add_free(std::unique_ptr<ScriptSlot> slot);
   ScriptSlot* take_slot();
-  /// The handle that the function forwards `request` to and does nothing else; null: not so.
+  /// Returns the target of `handle` if `request` can be forwarded to it without Lua, or else null.
   call::Target* forwards_to(std::uint32_t handle, const memcache::Request& request);
-  /// Whether requests can leave handle `handle` without a slot that looks at them.
+  /// Returns true if requests may pass through `handle` without a slot that observes them.
   bool is_unwatched(std::uint32_t handle) const;
-  /// Serves a request without Lua when its function is of that kind; false: not so.
+  /// Serves the request without Lua if the function is a plain one. Returns false otherwise.
   bool run_plain(call::Call& call, const memcache::Request& request);
   bool run_plain(call::Call& call, const request::RedisAsk& ask);
   void on_plain_done();
@@ -150,7 +151,7 @@ class Generator final : public Hookable {
   WorkerState& state_;
   std::string name_ = "anonymous";
   std::vector<HandleTarget> handles_;
-  std::vector<std::unique_ptr<ScriptSlot>> slots_;  // All that are not a parent's own.
+  std::vector<std::unique_ptr<ScriptSlot>> slots_;  // All slots that no parent owns.
   std::vector<ScriptSlot*> free_;
   std::vector<ScriptSlot*> delayed_;  // See SlotShrink::delays_reuse.
   net::Task reuse_task_;
@@ -166,11 +167,11 @@ class Generator final : public Hookable {
   bool is_closed_ = false;
 };
 
-/// Pushes a new generator; returns it.
+/// Pushes a new generator, and returns it.
 Generator& push_generator(lua_State* lua, WorkerState& state);
-/// Argument `index`, which must be a generator; raises otherwise.
+/// Returns argument `index`. Raises unless it is a generator.
 Generator& check_generator(lua_State* lua, int index);
-/// Null when it is none.
+/// Returns null if the value is not a generator.
 Generator* generator_at(lua_State* lua, int index);
 /// Adds mcp.funcgen_new and the type to the table at the top of the stack.
 void define_generator(lua_State* lua);

@@ -1,4 +1,4 @@
-// SavedGlobals: the global variables of a state as they were, for a load that may fail.
+// SavedGlobals keeps a copy of a Lua state's global variables, so that a failed load can be undone.
 #pragma once
 
 #include "lua/stack.h"
@@ -11,9 +11,9 @@ class SavedGlobals {
   SavedGlobals(const SavedGlobals&) = delete;
   SavedGlobals& operator=(const SavedGlobals&) = delete;
 
-  /// Notes which globals there are. Tables among them are shared, not copied.
+  /// Saves the globals. The copy is shallow, so tables are shared.
   void save();
-  /// Brings back what was noted, and removes what is new.
+  /// Restores the saved globals, and removes new ones.
   void restore();
   void forget();
 

@@ -1,4 +1,4 @@
-// Hookable: a target that mcp.attach accepts: a function generator, a router or a native route.
+// A Hookable is a target that mcp.attach accepts: a function generator, a router or a native route.
 //
 // It receives memcached requests with at most one key, and Redis commands with any number of keys.
 #pragma once
@@ -17,29 +17,29 @@ class McpPool;
 
 namespace kvferry::lua {
 
-/// Where a get of one key goes when nothing is done with it but passing it on.
+/// The destination of one key of a get, if its route only forwards it.
 struct Passage {
-  pool::McpPool* pool = nullptr;  // Null: it has to be run.
+  pool::McpPool* pool = nullptr;  // If null, the route must run.
   fanout::GetForm form = fanout::GetForm::Row;
-  bool is_for_all_keys = false;  // The same for each key, for as long as nothing else runs.
+  bool is_for_all_keys = false;  // It holds for all keys, until other code runs.
 };
 
 class Hookable : public route::RoutingTarget {
  public:
-  /// No script decides where its requests go.
+  /// Returns true if it routes requests without running Lua.
   virtual bool is_native() const { return false; }
-  /// Where the get of request.key, one of several keys, goes.
+  /// Returns the destination of request.key, which is one key of a multi-key get.
   virtual Passage passage(const memcache::Request& /*request*/) { return {}; }
-  /// Attached to a command, or named by something that is.
+  /// Adds a reference, when it is attached to a command or named by a target that is.
   virtual void acquire() = 0;
-  /// The opposite. After the last one it is closed for good, and lets go of what it holds once its
-  /// requests have ended.
+  /// Removes a reference. After the last one it is closed permanently, and frees its resources once
+  /// its requests have ended.
   virtual void release() = 0;
 };
 
-/// What a client gets when no function can be started for its request.
+/// The reply when no route function can be started for a request.
 inline constexpr std::string_view kStartFailureLine = "SERVER_ERROR lua start failure\r\n";
-/// The same for clients of Redis.
+/// The same reply for Redis clients.
 inline constexpr std::string_view kRedisStartFailure =
     "ERR kvferry: no route function could be started";
 

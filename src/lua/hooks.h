@@ -1,11 +1,11 @@
-// Hooks: which function of a script gets a request: by command, and by the tag of the listener.
+// Hooks selects the script function for a request, by its command and its listener's tag.
 //
 //   hook of (command, tag)  else  hook of (command, no tag)  else  the local server
 //
 // While scripts have pools, the local server holds only some of the keys. A listener with hooks
 // then refuses flush_all and similar commands, because their success would mislead the client.
 //
-// For clients of Redis see redis_hooks.h.
+// redis_hooks.h has the rules for Redis clients.
 //
 // Threads: one worker.
 #pragma once
@@ -32,15 +32,14 @@ namespace kvferry::lua {
 
 inline constexpr std::size_t kTagBytesMax = 8;
 
-/// A hook that a load has attached and that is not in force yet. Command Unknown stands for all;
-/// see `is_storage_only`.
+/// A hook that a load has attached, and that is not active yet.
 struct StagedHook {
   std::string tag;
   memcache::Command command = memcache::Command::Unknown;
   Hookable* target = nullptr;
 };
 
-/// The same for clients of Redis.
+/// The same for Redis clients.
 struct StagedRedisHook {
   std::string tag;
   RedisCover cover;
@@ -58,7 +57,7 @@ struct PoolTraits {
   }
 };
 
-/// What limits requests that are under way; shared out to workers.
+/// One worker's share of the limits on requests in flight.
 struct RequestLimits {
   std::uint32_t active_max = 0;        // 0: none.
   std::uint64_t buffer_bytes_max = 0;  // 0: none.
@@ -72,33 +71,34 @@ class Hooks {
   Hooks(const Hooks&) = delete;
   Hooks& operator=(const Hooks&) = delete;
 
-  /// The target of listeners with `tag`; "" for those without. Lives as long as the hooks.
+  /// Returns the target for listeners with `tag`, which may be empty. It lives as long as this
+  /// object.
   call::Target& target(const std::string& tag);
-  /// Commands without a key that listeners with `tag` are to send to their target.
+  /// Returns the keyless commands that listeners with `tag` must send to their target.
   std::bitset<memcache::kCommandCount> keyless(const std::string& tag);
 
-  /// Commands without a key that the target of `tag` refuses, and that a session must therefore
-  /// not run itself.
+  /// Returns the keyless commands that the target of `tag` refuses, and that a session must
+  /// therefore not run itself.
   std::bitset<memcache::kCommandCount> refused(const std::string& tag);
 
-  /// The hooks of Redis commands that are in force for listeners with `tag`.
+  /// Returns the active Redis hooks for listeners with `tag`.
   const RedisHooks& redis_hooks(const std::string& tag);
 
-  /// Puts staged hooks in force, in order; what they replace is released, what no hook of them
-  /// names stays. `pools` describes the load. It holds until the next load, and after that for as
-  /// long as one of these hooks stays attached.
+  /// Activates the staged hooks in order, and releases those that they replace. Other hooks stay.
+  /// `pools` describes the load. It applies until the next load, and after that for as long as one
+  /// of these hooks stays attached.
   void apply(const std::vector<StagedHook>& staged, const std::vector<StagedRedisHook>& redis,
              const PoolTraits& pools);
-  /// Where clients of Redis publish and subscribe, whatever is attached.
+  /// Sets the pools for pub/sub channels, which apply regardless of the hooks.
   void set_channels(ChannelPools channels) { channels_ = std::move(channels); }
   bool has_channels() const { return !channels_.is_empty(); }
   void set_limits(const RequestLimits& limits) { limits_ = limits; }
   const RequestLimits& limits() const { return limits_; }
-  /// Whether values and replies may still be kept.
+  /// Returns true while buffered values and replies are within their memory limit.
   bool has_buffer_room() const {
     return limits_.buffer_bytes_max == 0 || stats_.buffer_bytes.get() <= limits_.buffer_bytes_max;
   }
-  /// Lets go of everything.
+  /// Releases all hooks.
   void clear();
 
  private:
@@ -121,8 +121,8 @@ class Hooks {
   std::map<std::string, Table> tables_;  // As attached, by tag.
   std::map<std::string, RedisAttachments> redis_attached_;
   ChannelPools channels_;
-  std::map<const Hookable*, PoolTraits> traits_by_hook_;  // Those of the loads that attached it.
-  PoolTraits traits_;  // Of the last load and of all attached hooks.
+  std::map<const Hookable*, PoolTraits> traits_by_hook_;  // From the loads that attached it.
+  PoolTraits traits_;  // The union over the last load and all attached hooks.
   std::map<std::string, std::unique_ptr<TagTarget>> targets_;
 };
 

@@ -1,4 +1,4 @@
-// Lines of the stream of requests, as `watch proxyreqs` shows them.
+// Formats the log lines that `watch proxyreqs` shows.
 //
 // Source: docs/lua.md, "Logs of requests".
 #pragma once
@@ -15,11 +15,11 @@ inline constexpr std::size_t kLogRequestBytesMax = 300;
 inline constexpr std::size_t kLogDetailBytesMax = 150;
 inline constexpr std::size_t kLogMessageBytesMax = 512;
 
-/// What follows `ts=... gid=... `; `reply` may be null.
+/// Returns the part of the line after `ts=... gid=... `. `reply` may be null.
 std::string compose_request_line(const request::RouteReply* reply,
                                  const request::RouteRequest* request, std::string_view detail,
                                  int client_fd);
-/// A message on one line, cut at kLogMessageBytesMax.
+/// Returns `text` on one line, cut at kLogMessageBytesMax.
 std::string one_line(std::string_view text);
 
 }  // namespace kvferry::lua

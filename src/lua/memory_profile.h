@@ -1,6 +1,7 @@
-// MemoryProfile: what a Lua state allocates, by the kind of object: `-o proxy_memprofile`.
+// MemoryProfile counts a Lua state's allocations by kind of object, for `-o proxy_memprofile`.
 //
-// Source: docs/lua.md, "Starting". Threads: that of the state.
+// Source:  docs/lua.md, "Starting".
+// Threads: the thread of the state.
 #pragma once
 
 #include <array>
@@ -15,10 +16,11 @@ class MemoryProfile {
  public:
   explicit MemoryProfile(std::string name) : name_(std::move(name)) {}
 
-  /// What lua_Alloc was called with, and served: without a block, `old_size` is Lua's tag of what
-  /// is being made.
+  /// Records a successful call of lua_Alloc. If `block` is null, `old_size` is Lua's type tag of
+  /// the new object.
   void note(const void* block, std::size_t old_size, std::size_t new_size);
-  /// What has happened since the last line was taken, with its line end; empty when nothing has.
+  /// Returns the counts since the last call as a line with its line end, or an empty text if there
+  /// are none.
   std::string take_line();
 
  private:

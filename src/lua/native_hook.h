@@ -1,8 +1,8 @@
-// NativeHook: a native route (route::NativeRoute) as scripts hold it: it can be attached, be an
-// entry of a router, a handle of a function generator, and a child of another native route.
+// NativeHook is the Lua object for a route::NativeRoute. A script can attach it, or use it as a
+// router's entry, a generator's handle or another native route's child.
 //
-// Lifetime:  lives in a userdata, whose user value keeps the children; while it is acquired or has
-//            requests under way, the state's registry keeps that userdata.
+// Lifetime:  it lives in a userdata, whose user value keeps the children alive. The Lua registry
+// keeps that userdata alive while the hook is acquired or has requests in flight.
 // Threads:   one worker.
 #pragma once
 
@@ -37,16 +37,16 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   explicit NativeHook(WorkerState& state);
   ~NativeHook() override;
 
-  // Making; what keeps the children alive is the caller's concern.
+  // Construction. The caller must keep the children alive.
   NativeOptions options;
   void set_name(std::string_view name) { name_ = name; }
-  /// `hookable` is null for pools and the local cache.
+  /// `hookable` is null for pools and the embedded store.
   void add_child(const route::RouteChild& child, Hookable* hookable);
   std::size_t child_count() const { return children_.size(); }
   /// Builds the route of `options`. Returns false if this worker cannot provide its kind.
   bool build();
 
-  /// It as a child of others; has nothing before it is built.
+  /// Returns this route as a child for other routes. The result is empty before build().
   const route::RouteChild* child() const { return &own_; }
 
   // Hookable
@@ -81,8 +81,8 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
 
   struct Child {
     route::RouteChild route;
-    Hookable* hookable = nullptr;   // Null for pools and the local cache.
-    pool::McpPool* pool = nullptr;  // One that nobody has to watch; null otherwise.
+    Hookable* hookable = nullptr;   // Null for pools and the embedded store.
+    pool::McpPool* pool = nullptr;  // Set for a pool whose replies need no logging.
   };
 
   void watch_logged_pools();
@@ -98,7 +98,7 @@ class NativeHook final : public Hookable, public call::ReplySink, private route:
   std::uint32_t references_ = 0;
 };
 
-/// Null when it is none.
+/// Returns null if the value is not a native route.
 NativeHook* native_hook_at(lua_State* lua, int index);
 /// Adds the type, and mcp.bridge, to the table at the top of the stack.
 void define_native_routes(lua_State* lua);

@@ -1,9 +1,11 @@
-// PassedGets: gets of several keys whose routes do nothing but pass them on: all keys are placed in
-// one pass, and each backend gets its keys together. Nothing of a route is needed from then on.
+// PassedGets serves a multi-key get whose routes only forward it. It places all keys in one pass,
+// and sends each backend its keys together, without using the routes again.
 //
-// To clients and in statistics they are what fanout::SplitGet would make of them: each key counts
-// as a request. Source:    docs/lua.md, "Gets of several keys". Lifetime:  outlives the calls that
-// it has answered for. Threads:   one worker.
+// Clients and statistics see the same as with fanout::SplitGet: each key counts as a request.
+//
+// Source:    docs/lua.md, "Gets of several keys".
+// Lifetime:  it must outlive the calls that it has accepted.
+// Threads:   one worker.
 #pragma once
 
 #include "lua/hookable.h"
@@ -19,8 +21,8 @@ class PassedGets final : private pool::McpGetEvents {
   PassedGets(const PassedGets&) = delete;
   PassedGets& operator=(const PassedGets&) = delete;
 
-  /// Sends `request`, a retrieval of two keys or more, where `hook` passes it to. False, with
-  /// nothing done, when some key has to be run by its route.
+  /// Sends `request`, a retrieval of two or more keys, to the pools that `hook` forwards them to.
+  /// Returns false, and does nothing, if the route of any key must run.
   bool start(call::Call& call, const memcache::Request& request, Hookable& hook);
 
  private:

@@ -1,11 +1,10 @@
-// Route functions that need no Lua to run: recognised by their code when a slot is built.
+// Recognises route functions that can run without Lua, when their slot is built.
 //
 //   function(r) return rctx:enqueue_and_wait(r, h) end       forwarded to h
 //   function(r) return "text" end                            answered with the text
 //
-// A function is recognised by its bytecode, compared with that of the functions above, compiled
-// here. So nothing is guessed: what is recognised does just this. The values of rctx and h are
-// looked at for each request, since other functions of the script may change them.
+// A function must have the same bytecode as one of those above, so it can do nothing else. The
+// values of rctx and h are read for each request, because the script may change them.
 //
 // Source:    the dump format of Lua 5.4 (ldump.c, lundump.c): header, then the function.
 // Threads:   one worker.
@@ -31,7 +30,7 @@ enum class PlainKind : std::uint8_t { None, Forward, Text };
 class PlainShapes {
  public:
   explicit PlainShapes(lua_State* lua);
-  /// Looks at the function at `index`.
+  /// Classifies the function at `index`.
   PlainKind recognise(lua_State* lua, int index) const;
 
  private:
@@ -39,15 +38,15 @@ class PlainShapes {
   std::string text_code_;              // Code of those that return a constant.
 };
 
-/// Stands in front of a client's session while a forwarded request is under way: counts it, and
-/// replaces what is no answer.
+/// PlainForward receives the reply to a forwarded request before the client's session does. It
+/// counts the request, and replaces a reply that is not usable.
 class PlainForward final : public call::ReplySink {
  public:
-  /// `on_done` follows each reply; nothing of this is touched after it.
+  /// `on_done` runs after each reply, and may destroy this object.
   PlainForward(ScriptStats& stats, base::Delegate<void()> on_done)
       : stats_(stats), on_done_(on_done) {}
 
-  /// Hands the client's call itself on to `target`.
+  /// Passes the client's own call to `target`.
   void send(call::Call& call, const memcache::Request& request, call::Target& target);
 
   void send(call::Call& call, const request::RedisAsk& ask, call::Target& target);

@@ -1,11 +1,10 @@
-// RedisCover: which commands of Redis a script means.
+// A RedisCover is the set of Redis commands that a script selects.
 //
-//   mcp.RESP_GET  "redis:get"  "redis:json.set"     one, by its name; "redis:object" also all that
-//                                                   begin with it
-//   "redis:@hash"                                   a category, as ACL CAT names it
-//   mcp.RESP_ANY_READ  RESP_ANY_WRITE  RESP_ANY     reads, what is no read, all
+//   mcp.RESP_GET  "redis:get"  "redis:json.set"        one command, with its subcommands
+//   "redis:@hash"                                      a category, as ACL CAT names it
+//   mcp.RESP_ANY_READ  RESP_ANY_WRITE  RESP_ANY        reads, all other commands, or all
 //
-// Categories and groups cover what is routed, and EXEC; other commands are meant by name only.
+// Categories and groups cover routed commands and EXEC. Other commands must be selected by name.
 //
 // Source:    docs/lua.md, "Redis".
 // Threads:   values.
@@ -22,8 +21,8 @@
 
 namespace kvferry::lua {
 
-// Numbers of the API. Those of commands are theirs in the table, above kRedisNumbers; scripts know
-// them as mcp.RESP_..., since they change when the table grows.
+// These numbers are part of the API. A command's number is kRedisNumbers plus its table id, which
+// changes when the table grows, so scripts must use mcp.RESP_... instead.
 inline constexpr lua_Integer kRedisAny = 901;
 inline constexpr lua_Integer kRedisAnyRead = 902;
 inline constexpr lua_Integer kRedisAnyWrite = 903;
@@ -36,28 +35,28 @@ inline lua_Integer redis_number(const redis::Command& command) noexcept {
 struct RedisCover {
   enum class Kind : std::uint8_t { Any, Read, Write, Category, Command, Unlisted };
   Kind kind = Kind::Any;
-  const redis::Command* command = nullptr;  // Of Kind::Command.
-  std::uint32_t category = 0;               // Its bit.
-  std::string name{};  // Of a command that the table does not have, in small letters.
+  const redis::Command* command = nullptr;  // For Kind::Command.
+  std::uint32_t category = 0;               // The category's bit.
+  std::string name{};                       // For Kind::Unlisted, in lower case.
 
-  /// How closely it means `command`; 0: not at all.
+  /// Returns how specifically it selects `command`, or 0 if it does not.
   unsigned closeness(const redis::Command& command) const noexcept;
 
   friend bool operator==(const RedisCover&, const RedisCover&) = default;
 };
 
-/// What `number` stands for; nothing: it is none of Redis.
+/// Returns the commands that `number` selects, or nothing if it is not a Redis constant.
 std::optional<RedisCover> cover_of_number(lua_Integer number) noexcept;
-/// The value at `index`: a number, or a text that begins with "redis:". Raises nothing.
+/// Converts the value at `index`, a number or a text that begins with "redis:". It never raises.
 std::optional<RedisCover> redis_cover_at(lua_State* lua, int index);
-/// What "redis:" before `word` stands for; nothing: there is no such category.
+/// Returns the commands that "redis:`word`" selects, or nothing for an unknown category.
 std::optional<RedisCover> cover_of_word(std::string_view word);
-/// Why no function can be attached to it; empty: one can.
+/// Returns why no function can be attached to `cover`, or an empty text if one can.
 std::string_view attach_refusal(const RedisCover& cover) noexcept;
 
-/// The name of `command`, of which the client has written `first_word`.
+/// Returns the name of `command`, given the first word that the client sent.
 std::string_view name_of(const redis::Command& command, std::string_view first_word) noexcept;
-/// The command of mcp.RESP_`name`, such as CLIENT_LIST; null: there is none.
+/// Returns the command of mcp.RESP_`name`, such as CLIENT_LIST, or null.
 const redis::Command* command_of_constant(std::string_view name) noexcept;
 
 }  // namespace kvferry::lua

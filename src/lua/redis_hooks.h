@@ -1,4 +1,4 @@
-// RedisHooks: which function gets what a client of Redis asks, for listeners of one tag.
+// RedisHooks selects the script function for a Redis request, for the listeners with one tag.
 //
 //   closest hook with the tag  else  closest hook without a tag  else  the embedded store
 //
@@ -18,11 +18,11 @@ namespace kvferry::lua {
 
 struct RedisHook {
   Hookable* target = nullptr;  // Null: none.
-  /// A command that pools divide by its keys is run once for each of them.
+  /// If true, the function runs once for each key of a command that pools can split.
   bool is_split = false;
 };
 
-/// What scripts have attached under one tag, in the order in which they did.
+/// The hooks that scripts have attached under one tag, in order of attachment.
 class RedisAttachments {
  public:
   struct Entry {
@@ -30,9 +30,9 @@ class RedisAttachments {
     RedisHook hook;
   };
 
-  /// The entry takes the place of one for the same commands, whose target is returned; else null.
+  /// Adds a hook. If it replaces one for the same commands, that target is returned, and else null.
   Hookable* put(const RedisCover& cover, const RedisHook& hook);
-  /// The closest hook, of equals the last.
+  /// Returns the most specific hook for `command`. The latest wins a tie.
   RedisHook find(const redis::Command& command) const;
   const std::vector<Entry>& entries() const { return entries_; }
   std::vector<Entry> take() { return std::exchange(entries_, {}); }
@@ -41,22 +41,22 @@ class RedisAttachments {
   std::vector<Entry> entries_;
 };
 
-/// Those of a tag together with those without one, by command.
+/// Combines the hooks of one tag with the untagged ones, indexed by command.
 class RedisHooks {
  public:
-  /// Both outlive this, or the next call.
+  /// Both arguments must stay alive until the next build() or the end of this object.
   void build(const RedisAttachments& own, const RedisAttachments& untagged);
-  /// Nothing is attached: no client of Redis is served.
+  /// Returns true if nothing is attached, in which case Redis clients are not served.
   bool is_empty() const { return by_command_.empty(); }
-  /// For a transaction whose commands have a native route that of the first one with a key, unless
-  /// something is attached to EXEC.
+  /// A transaction uses the hook of EXEC. Without one, it uses the hook of its first command with a
+  /// key, if that is a native route.
   RedisHook find(const request::RedisAsk& ask) const;
   RedisHook find(const redis::Command& command) const;
-  /// What is attached to EXEC.
+  /// Returns the hook of EXEC.
   RedisHook find_exec() const {
     return by_command_.empty() ? RedisHook() : by_command_[request::exec_command().id];
   }
-  /// By id: commands of the session that a hook answers; null: none.
+  /// Returns, by command id, the session commands that a hook answers, or null if there are none.
   const std::shared_ptr<const std::vector<bool>>& taken_from_session() const { return taken_; }
 
  private:
@@ -65,8 +65,8 @@ class RedisHooks {
 
   const RedisAttachments* own_ = nullptr;
   const RedisAttachments* untagged_ = nullptr;
-  std::vector<RedisHook> by_command_;                        // Of the built-in table.
-  std::vector<std::pair<std::string, RedisHook>> unlisted_;  // Commands that the table has not.
+  std::vector<RedisHook> by_command_;                        // Indexed like the built-in table.
+  std::vector<std::pair<std::string, RedisHook>> unlisted_;  // Commands outside that table.
   std::shared_ptr<const std::vector<bool>> taken_;
 };
 

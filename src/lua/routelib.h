@@ -1,19 +1,18 @@
-// The built-in route library: our own Lua text in the program, chosen by name where others name a
-// file.
+// The built-in route library is Lua text in the program, which users name in place of a file.
 //
-// Source: docs/routelib.md; the text lies in src/lua/routelib/.
+// Source: docs/routelib.md. The text is in src/lua/routelib/.
 #pragma once
 
 #include <string_view>
 
 namespace kvferry::lua {
 
-/// The name under which memcached's proxy has its library, and ours.
+/// Returns true for memcached's name of its route library, and for ours.
 inline bool is_routelib(std::string_view name) {
   return name == "routelib" || name == "kvferry";
 }
 
-/// Made by the build out of the files in src/lua/routelib/.
+/// Returns the library's text, which the build joins from src/lua/routelib/.
 std::string_view routelib_text();
 
 }  // namespace kvferry::lua

@@ -1,7 +1,7 @@
-// Router: picks a generator or native route by the command and by a part of the key, without
-// running Lua.
+// Router selects a generator or native route by command and key prefix, without running Lua.
 //
-// Source: docs/lua.md, "Routers". Threads: one worker.
+// Source:  docs/lua.md, "Routers".
+// Threads: one worker.
 #pragma once
 
 #include <array>
@@ -23,21 +23,21 @@ namespace kvferry::lua {
 inline constexpr const char* kRouterType = "mcp.router";
 inline constexpr std::size_t kSeparatorBytesMax = 5;
 
-/// Which part of a key a router looks at.
+/// Defines the part of a key that a router matches.
 struct PrefixRule {
   bool is_anchored = false;  // The key must begin with `start`.
-  bool is_longest = false;   // Any beginning; of several the longest counts. No end is looked for.
+  bool is_longest = false;   // The longest matching prefix wins, and `stop` is not used.
   std::string start = "/";
   std::string stop = "/";
 
-  /// Empty when the key has none.
+  /// Returns that part of `key`, or an empty text if it has none.
   std::string_view find(std::string_view key) const;
 };
 
-/// Takes a beginning off the keys of what clients of Redis ask, before functions get it.
+/// Removes a prefix from the keys of a Redis request before its function receives it.
 class RedisStripper final : public route::RoutingTarget {
  public:
-  /// `hooks` outlives it.
+  /// `hooks` must outlive this object.
   RedisStripper(std::string prefix, const RedisAttachments& hooks);
 
   void serve(call::Call& call, const request::RedisAsk& ask) override;
@@ -50,12 +50,12 @@ class RedisStripper final : public route::RoutingTarget {
 
 class Router final : public Hookable, private fanout::RedisWays {
  public:
-  /// What serves each command; null where there is none.
+  /// The target of each command, which is null if there is none.
   struct CommandMap {
     std::array<Hookable*, memcache::kCommandCount> by_command{};
     Hookable* for_storage = nullptr;          // CMD_ANY_STORAGE.
-    RedisAttachments redis;                   // For clients of Redis.
-    std::unique_ptr<RedisStripper> stripper;  // Not null: keys lose what led them here.
+    RedisAttachments redis;                   // For Redis clients.
+    std::unique_ptr<RedisStripper> stripper;  // If set, it removes the matched prefix.
 
     Hookable* find(memcache::Command command) const;
   };
@@ -63,13 +63,13 @@ class Router final : public Hookable, private fanout::RedisWays {
   explicit Router(WorkerState& state);
   ~Router() override;
 
-  // Configuration; the userdata of what it names is kept alive by the caller.
+  // Configuration. The caller must keep the userdata of the targets alive.
   PrefixRule rule;
   CommandMap commands;
   Hookable* fallback = nullptr;
-  Hookable* redis_fallback = nullptr;  // The same for clients of Redis.
+  Hookable* redis_fallback = nullptr;  // The fallback for Redis clients.
   CommandMap& prefix(std::string_view text);
-  /// Keys of clients of Redis lose what led them to their entry of the map.
+  /// Makes each map entry remove its prefix from the keys of Redis requests.
   void strip();
 
   // Hookable
@@ -106,11 +106,11 @@ class Router final : public Hookable, private fanout::RedisWays {
   WorkerState& state_;
   fanout::RedisDivider divider_;
   std::unordered_map<std::string, CommandMap, TextHash, std::equal_to<>> map_;
-  std::vector<std::size_t> sizes_;  // Of the texts in it, longest first.
+  std::vector<std::size_t> sizes_;  // Lengths of the map's prefixes, longest first.
   std::uint32_t acquired_ = 0;
 };
 
-/// Null when it is none.
+/// Returns null if the value is not a router.
 Router* router_at(lua_State* lua, int index);
 /// Adds mcp.router_new and the type to the table at the top of the stack.
 void define_router(lua_State* lua);

@@ -1,11 +1,11 @@
-// ScriptSlot: runs one request at a time through a route function of a script.
+// ScriptSlot runs one request at a time through a script's route function.
 //
 //   Free --run()--> Running --wait--> Waiting --on_wait_over--> Running --return--> Answered
 //    ^                                                                                 |
 //    +------------------- last sub-request answered, own sub-functions free -----------+
 //
-// It owns a coroutine and one context. A handle whose target is a generator has a slot of its own
-// in here: sub-functions are built with their parent and belong to it for good.
+// It owns a coroutine and a route::Context. Each handle whose target is a generator has a child
+// slot, which is built with its parent and always belongs to it.
 //
 // Lifetime:  owned by its generator or by its parent slot.
 // Threads:   one worker.
@@ -38,64 +38,64 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   ScriptSlot(Generator& generator, std::vector<std::unique_ptr<ScriptSlot>> children);
   ~ScriptSlot() override;
 
-  /// What the route function does, as far as that needs no Lua. Looked at anew for each request,
-  /// since the script may change what the function refers to.
+  /// Describes the route function if it can run without Lua. plain() computes this for each
+  /// request, because the script may change the function's upvalues.
   struct Plain {
     PlainKind kind = PlainKind::None;
-    std::uint32_t handle = 0;  // Of Forward.
+    std::uint32_t handle = 0;  // For PlainKind::Forward.
   };
   Plain plain() const;
   /// Answers with the text that a function of kind Text returns.
   void answer_text(call::Call& call);
 
-  /// Builds the Lua side by running the generator function. False: a Lua error value is on top of
-  /// `lua`'s stack.
+  /// Runs the generator function to build the slot's Lua objects. On failure it returns false, with
+  /// a Lua error value on top of the stack.
   bool build(lua_State* lua);
 
   using RoutingTarget::send;
-  /// Runs a request. As a target it serves its parent's handle.
+  /// Runs a memcached request, which comes from a client or from the parent's handle.
   void send(call::Call& call, const memcache::Request& request) override;
-  /// The same for what clients of Redis ask.
+  /// Runs a Redis request.
   void serve(call::Call& call, const request::RedisAsk& ask) override;
 
-  /// Set by the generator: the request counts as one that a client has under way.
+  /// The generator sets this if the request counts as an active client request.
   bool is_counted = false;
 
-  /// route::ContextHost: fetches what a request or a reply needs, this itself apart.
+  /// Prefetches the memory that a request or reply needs, apart from the slot itself.
   void prefetch() const override;
 
   // For bindings.
 
   route::Context& context() { return context_; }
-  /// The request that is being served.
+  /// Returns the current request.
   request::RouteRequest& request() { return *request_; }
-  /// Of that request; those of earlier ones are over.
+  /// Returns the ticket of the current request. Earlier tickets are invalid.
   Ticket ticket() const { return ticket_; }
-  /// Whether the userdata at `box` is this slot's rctx.
+  /// Returns true if the userdata at `box` is this slot's rctx.
   bool is_context(const void* box) const { return box == context_box_; }
   lua_State* thread() const { return thread_; }
   Generator& generator() { return generator_; }
   WorkerState& state() { return state_; }
   bool is_sub_function() const { return parent_ != nullptr; }
-  /// Whether a request is being served.
+  /// Returns true if a request is being served on the coroutine `lua`.
   bool is_running_on(const lua_State* lua) const { return call_ != nullptr && lua == thread_; }
-  /// Pushes what came back on `handle`: a response, a script's text, or nil.
+  /// Pushes the result of `handle`: a response, a script's text, or nil.
   void push_result(lua_State* lua, std::uint32_t handle);
   /// Sets the function at the top of the stack as callback of `handle`, and pops it.
   void set_callback(lua_State* lua, std::uint32_t handle);
-  /// Pushes a new, empty object; false when there are too many.
+  /// Push a new, empty object. They return false if the slot has too many.
   bool push_new_request(lua_State* lua);
   bool push_new_reply(lua_State* lua);
 
-  /// What a coroutine that is about to yield waits for, which decides what it gets.
+  /// What a yielding coroutine waits for. This decides the values that resume it.
   enum class Waiting : std::uint8_t { None, Handle, Count, Sleep, Local };
   void set_waiting(Waiting waiting, std::uint32_t handle) {
     waiting_ = waiting;
     waiting_handle_ = handle;
   }
-  /// The handle of mcp.internal.
+  /// Returns the handle that mcp.internal uses.
   std::uint32_t local_handle() const { return context_.handle_count() - 1; }
-  /// Pushes the answer of mcp.internal as an object of its own, and frees the handle for the next.
+  /// Pushes the reply of mcp.internal as a separate object, and frees the handle for the next call.
   void push_local_result(lua_State* lua);
 
  private:
@@ -130,23 +130,23 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   void push_anchored_context(lua_State* lua) const;
   bool push_callback(lua_State* lua, std::uint32_t handle);
 
-  // What lies at the bottom of the coroutine's stack all the time.
+  // These values stay at the bottom of the coroutine's stack.
   static constexpr int kContextPlace = 1;
   static constexpr int kFunctionPlace = 2;
 
-  // What a reply needs comes first, and lies together.
+  // The members that a reply needs come first, to share cache lines.
   route::Context context_;
   call::Call* call_ = nullptr;  // Until it is answered.
   request::RouteRequest* request_ = nullptr;
   lua_State* thread_ = nullptr;
-  const void* stack_ = nullptr;     // The coroutine's, as it was made: to be fetched ahead.
-  const void* function_ = nullptr;  // The route function; the same.
+  const void* stack_ = nullptr;     // The coroutine's initial stack, for prefetching.
+  const void* function_ = nullptr;  // The route function, for prefetching.
   WorkerState& state_;
   Generator& generator_;
   ScriptSlot* parent_ = nullptr;
-  ScriptSlot** context_box_ = nullptr;  // What the userdata of rctx holds.
+  ScriptSlot** context_box_ = nullptr;  // The content of rctx's userdata.
   Ticket ticket_;
-  std::size_t charged_bytes_ = 0;  // To the account of buffers.
+  std::size_t charged_bytes_ = 0;  // Counted in ScriptStats::buffer_bytes.
   std::uint32_t busy_children_ = 0;
   std::uint32_t waiting_handle_ = 0;
   Waiting waiting_ = Waiting::None;
@@ -156,8 +156,8 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   bool has_callbacks_ = false;
   bool has_made_objects_ = false;
   request::RouteRequest own_request_;
-  std::string name_;  // Of the generator, which the collector may destroy before this.
-  std::vector<bool> has_callback_;                     // By handle.
+  std::string name_;                // A copy of the generator's, which may be collected first.
+  std::vector<bool> has_callback_;  // By handle.
   std::vector<std::unique_ptr<ScriptSlot>> children_;  // By handle; null where it is no generator.
   std::vector<std::unique_ptr<request::RouteRequest>> made_requests_;
   std::vector<std::unique_ptr<request::RouteReply>> made_replies_;

@@ -1,6 +1,6 @@
-// Counters of scripts: what the statistics of memcached's proxy show.
+// These counters provide the script statistics of memcached's proxy.
 //
-// Threads: ScriptStats is written by one worker and read by any thread; NameCounts is for all.
+// Threads: one worker writes a ScriptStats, and any thread may read it. NameCounts is thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -18,28 +18,28 @@
 namespace kvferry::lua {
 
 struct ScriptStats {
-  base::Counter requests;      // Handed to a hook; parts of a wide get one by one.
+  base::Counter requests;      // Requests given to a hook; a multi-key get counts per key.
   base::Counter active;        // Slots in use, until the last of their sub-requests has ended.
-  base::Counter buffer_bytes;  // Of request values and replies that are held.
-  base::Counter memory_bytes;  // Of the state.
+  base::Counter buffer_bytes;  // Buffered request values and replies.
+  base::Counter memory_bytes;  // The size of the Lua state.
   base::Counter gc_runs;
   std::array<base::Counter, memcache::kCommandCount> commands;
 };
 
-/// Counters that a script names and counts in: one set a worker, read by control. Indexes are the
-/// script's, from 1.
+/// The counters of mcp.add_stat. Each worker has one set, which the control thread reads. Indexes
+/// are the script's, and begin at 1.
 class UserCounters {
  public:
   explicit UserCounters(std::size_t count) : counters_(count) {}
   std::size_t size() const { return counters_.size(); }
-  /// Owning worker.
+  /// Only the owning worker may call add() and reset().
   void add(std::size_t index, std::int64_t change) {
     counters_[index].add(static_cast<std::uint64_t>(change));
   }
   void reset(std::size_t index) { counters_[index].set(0); }
-  /// Any thread.
+  /// Any thread may call this.
   std::uint64_t get(std::size_t index) const { return counters_[index].get(); }
-  /// Before anybody else knows this set.
+  /// Call this only before the set is shared with another thread.
   void copy_from(const UserCounters& other) {
     for (std::size_t i = 0; i < std::min(size(), other.size()); ++i) {
       counters_[i].set(other.get(i));
@@ -50,8 +50,8 @@ class UserCounters {
   std::vector<base::Counter> counters_;
 };
 
-/// Live function generators and slots by name, over all workers. Changed when either is made or
-/// dropped, not per request.
+/// Counts the live function generators and slots by name, over all workers. It changes when one is
+/// created or destroyed, not per request.
 class NameCounts {
  public:
   void add_generators(const std::string& name, int change) { add(generators_, name, change); }

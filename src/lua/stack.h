@@ -1,9 +1,8 @@
-// How bindings talk to Lua's stack.
+// These helpers give bindings access to the Lua stack.
 //
-// Lua raises by longjmp, which skips destructors. So a binding (int f(lua_State*)) has only views,
-// numbers and references as locals wherever it calls something of Lua that may raise: luaL_check*,
-// lua_push* of texts and tables, raise(). What needs a std::string is done in a function of its own
-// that calls no Lua.
+// Lua raises errors with longjmp, which skips destructors. A binding may therefore have only views,
+// numbers and references as locals across a call that can raise: luaL_check*, lua_push* of texts
+// and tables, and raise(). Work that needs a std::string belongs in a function that calls no Lua.
 #pragma once
 
 #include <cstddef>
@@ -14,21 +13,20 @@
 
 namespace kvferry::lua {
 
-/// Raises `text` as a Lua error, without the place, as memcached's proxy does. Never returns; the
-/// type suits `return raise(...)`.
+/// Raises `text` as a Lua error without a position, as memcached's proxy does. It never returns;
+/// the return type allows `return raise(...)`.
 [[noreturn]] int raise(lua_State* lua, std::string_view text);
-/// The same with a printf format of Lua's kind (lua_pushfstring).
+/// Does the same with a format of lua_pushfstring.
 [[noreturn]] int raise_format(lua_State* lua, const char* format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/// A string argument; numbers are converted in place, as luaL_checklstring does it.
+/// Returns a string argument. A number is converted in place, as by luaL_checklstring.
 inline std::string_view check_text(lua_State* lua, int index) {
   std::size_t size = 0;
   const char* bytes = luaL_checklstring(lua, index, &size);
   return {bytes, size};
 }
-/// The string at `index`, which is known to be one. Valid while the value is on the stack or
-/// referenced.
+/// Returns the value at `index`, which must be a string. The view is valid while Lua refers to it.
 inline std::string_view text_at(lua_State* lua, int index) {
   std::size_t size = 0;
   const char* bytes = lua_tolstring(lua, index, &size);
@@ -78,7 +76,7 @@ struct NamedNumber {
   lua_Integer number;
 };
 
-/// Pushes `text`, or nil for an empty one. Gives 1, for a binding to return.
+/// Pushes `text`, or nil if it is empty. Returns 1, for a binding to return.
 inline int push_text_or_nil(lua_State* lua, std::string_view text) {
   if (text.empty()) {
     lua_pushnil(lua);
@@ -88,7 +86,7 @@ inline int push_text_or_nil(lua_State* lua, std::string_view text) {
   return 1;
 }
 
-/// The message handler of protected calls: errors that are texts get the stack of calls.
+/// The message handler for protected calls. It appends a traceback to a string error.
 inline int add_traceback(lua_State* lua) {
   if (lua_type(lua, 1) == LUA_TSTRING) {
     luaL_traceback(lua, lua, lua_tostring(lua, 1), 1);

@@ -1,13 +1,13 @@
-// Tickets: what scripts hold of the request that a slot serves and of the replies to it: numbers
-// (light userdata), which cost no memory and give the collector no work.
+// A Ticket is a script's reference to a slot's current request or to one of its replies. It is a
+// number in a light userdata, so it needs no allocation or garbage collection.
 //
 //   63   62 .. 43   42 .. 12   11 .. 0
 //   1    number     serial     what       number: the slot; serial: which request of it;
 //                                         what: 0 the request, else 1 + the handle of the reply
 //
-// When the request is over the slot takes the next serial, so a ticket that a script has kept fits
-// nothing any more, and using it is an error. No other light userdata looks like a ticket:
-// addresses of this process have bit 63 clear, and scripts cannot make their own.
+// When the request ends, the slot takes the next serial, so using a ticket that a script has kept
+// is an error. No other light userdata looks like a ticket: addresses have bit 63 clear, and
+// scripts cannot create light userdata.
 //
 // Threads: one worker.
 #pragma once
@@ -29,22 +29,22 @@ class Ticket {
   static constexpr unsigned kSerialBits = 31;
   static constexpr unsigned kNumberBits = 20;
   static_assert(kWhatBits + kSerialBits + kNumberBits + 1 == 64);
-  /// Handles that a ticket can name.
+  /// The number of handles that a ticket can encode.
   static constexpr std::uint32_t kHandles = (1U << kWhatBits) - 1;
 
   constexpr Ticket() = default;
-  /// Of a request.
+  /// Creates the ticket of a request.
   constexpr Ticket(std::uint32_t number, std::uint32_t serial)
       : bits_(kMark | (std::uint64_t{number} << (kWhatBits + kSerialBits)) |
               (std::uint64_t{serial} << kWhatBits)) {}
-  /// The light userdata at `index`.
+  /// Returns the light userdata at `index` as a ticket.
   static Ticket at(lua_State* lua, int index) {
     return Ticket(std::bit_cast<std::uint64_t>(lua_touserdata(lua, index)));
   }
-  /// Pushes it; takes no memory, raises nothing.
+  /// Pushes the ticket. It neither allocates nor raises.
   void push(lua_State* lua) const { lua_pushlightuserdata(lua, std::bit_cast<void*>(bits_)); }
 
-  /// Some other light userdata, not made here; or none yet.
+  /// Returns true for a default ticket, and for a light userdata that is not a ticket.
   constexpr bool is_foreign() const { return (bits_ & kMark) == 0; }
   constexpr std::uint32_t number() const {
     return static_cast<std::uint32_t>((bits_ & ~kMark) >> (kWhatBits + kSerialBits));
@@ -53,17 +53,17 @@ class Ticket {
     return static_cast<std::uint32_t>(bits_ >> kWhatBits) & ((1U << kSerialBits) - 1);
   }
   constexpr bool is_request() const { return what() == 0; }
-  /// Of a reply.
+  /// Returns the handle. The ticket must be that of a reply.
   constexpr std::uint32_t handle() const { return what() - 1; }
-  /// The ticket of a reply to this request.
+  /// Returns the ticket of a reply to this request.
   constexpr Ticket of_reply(std::uint32_t handle) const { return Ticket(bits_ + 1 + handle); }
-  /// Whether both belong to one request of one slot.
+  /// Returns true if both belong to the same request of the same slot.
   constexpr bool is_same_turn(Ticket other) const {
     return (bits_ >> kWhatBits) == (other.bits_ >> kWhatBits);
   }
-  /// Whether serials are used up.
+  /// Returns true if no further serial exists.
   constexpr bool is_last() const { return serial() == (1U << kSerialBits) - 1; }
-  /// That of the slot's next request; not after the last.
+  /// Returns the ticket of the slot's next request. is_last() must be false.
   constexpr Ticket next() const { return Ticket(bits_ + (std::uint64_t{1} << kWhatBits)); }
 
  private:
@@ -76,23 +76,22 @@ class Ticket {
   std::uint64_t bits_ = 0;
 };
 
-/// Who holds which number. A number that passes to another slot goes on with its serials.
+/// TicketBook maps ticket numbers to slots. A reused number continues with its next serial.
 class TicketBook {
  public:
-  /// `numbers_max`: fewer than there are, in tests.
+  /// Tests lower `numbers_max` to reach the limit.
   explicit TicketBook(std::uint32_t numbers_max = 1U << Ticket::kNumberBits)
       : numbers_max_(numbers_max) {}
 
-  /// A number for `slot`: the ticket of its first request. Nothing: all numbers are taken.
+  /// Assigns a number to `slot` and returns its first ticket, or nothing if all numbers are taken.
   std::optional<Ticket> issue(ScriptSlot& slot);
-  /// `ticket` is over: that of the next request of the same slot.
+  /// Ends `ticket`, and returns the ticket of the slot's next request.
   Ticket renew(Ticket ticket, ScriptSlot& slot) {
     return ticket.is_last() ? renew_worn(ticket, slot) : ticket.next();
   }
-  /// The slot is going; `ticket` and all before it are over.
+  /// Frees the number of a slot that is being destroyed. `ticket` must be its latest.
   void withdraw(Ticket ticket);
-  /// The slot that holds the number of `ticket`, which may be on another request by now; null when
-  /// none does.
+  /// Returns the slot that has the number of `ticket`, or null. It may be serving a later request.
   ScriptSlot* holder_of(Ticket ticket) const {
     return ticket.number() < entries_.size() ? entries_[ticket.number()].slot : nullptr;
   }
@@ -100,7 +99,7 @@ class TicketBook {
  private:
   struct Entry {
     ScriptSlot* slot = nullptr;
-    std::uint32_t serial = 0;  // Of the next holder.
+    std::uint32_t serial = 0;  // The first serial of the next holder.
   };
   Ticket renew_worn(Ticket ticket, ScriptSlot& slot);
 
@@ -109,12 +108,12 @@ class TicketBook {
   std::vector<std::uint32_t> free_;
 };
 
-/// The slot whose request of now, or whose reply, `ticket` stands for; null when that is over, or
-/// when it is no ticket at all.
+/// Returns the slot whose current request or reply `ticket` refers to. Returns null if that request
+/// has ended, or if it is not a ticket.
 ScriptSlot* slot_of(lua_State* lua, Ticket ticket);
-/// Raises that argument `index`, which is light userdata, is no `wanted`.
+/// Raises an error that the light userdata in argument `index` is not a `wanted`.
 [[noreturn]] void refuse_ticket(lua_State* lua, int index, const char* wanted);
-/// Gives light userdata the methods of requests and replies, which are defined already.
+/// Gives light userdata the methods of requests and replies, whose types must be defined already.
 void define_tickets(lua_State* lua);
 
 }  // namespace kvferry::lua

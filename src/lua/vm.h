@@ -1,12 +1,12 @@
-// Vm: one Lua state, with budgets for memory and for instructions.
+// Vm is one Lua state, with budgets for memory and instructions.
 //
-// Lua counts instructions at the price of a function call for each, so with the budgets that are
-// usual nothing is counted until a watchdog has seen a run go on for long:
+// Counting costs a function call per instruction, so with the usual budgets it starts only after a
+// watchdog has seen a long run:
 //
-//   run begins -> 50 to 100 ms of processor time -> instructions count -> budget used up: errors
-//                                                                         until the run is over
+//   run begins -> 50 to 100 ms of CPU time -> counting -> budget exhausted: errors until it ends
 //
-// Threads: one. Errors: a script that goes over its memory gets Lua's own "not enough memory".
+// Errors:  a script that exceeds its memory gets Lua's own "not enough memory".
+// Threads: one.
 #pragma once
 
 #include <atomic>
@@ -24,20 +24,20 @@
 
 namespace kvferry::lua {
 
-/// What all objects of one state may take together, by default.
+/// The default limit on the total memory of a state.
 inline constexpr std::size_t kVmBytesMax = std::size_t{256} << 20;
-/// By how much one run of a script (until it waits or ends) may make the state grow, by default.
+/// The default limit on the growth of a state during one run, which lasts until a wait or the end.
 inline constexpr std::size_t kRunBytesMax = std::size_t{64} << 20;
 
-/// How many instructions of Lua one run may take, by default: some tenths of a second.
+/// The default limit on the instructions of one run, which take some tenths of a second.
 inline constexpr std::uint32_t kRunInstructionsMax = 20'000'000;
-/// Budgets below this are counted from the first instruction on; others take longer than the
-/// watchdog needs to see a run.
+/// Smaller budgets are counted from the first instruction. Larger ones last longer than the
+/// watchdog needs to notice a run.
 inline constexpr std::uint32_t kWatchedInstructionsMin = 10'000'000;
-/// Coroutines that scripts make count in steps of this.
+/// Coroutines that scripts create are charged in steps of this size.
 inline constexpr std::uint32_t kCoroutineInstructionsStep = 1000;
 
-/// Allocations can be made to fail where KVF_DCHECK checks.
+/// Tests can inject allocation failures in builds where KVF_DCHECK is active.
 #ifdef NDEBUG
 inline constexpr bool kCanFailAllocations = false;
 #else
@@ -54,7 +54,7 @@ struct VmLimits {
 
 class Vm {
  public:
-  /// A state with all standard libraries. `owner` is what owner_of() gives, in coroutines too.
+  /// Opens a state with all standard libraries. owner_of() returns `owner`, also in coroutines.
   Vm(const VmLimits& limits, void* owner);
   ~Vm();
   Vm(const Vm&) = delete;
@@ -67,43 +67,43 @@ class Vm {
   }
 
   std::size_t used_bytes() const { return used_bytes_; }
-  /// What the last allocation gave: what Lua made last, as far as that tells.
+  /// Returns the block of the latest allocation, which is usually Lua's newest object.
   const void* last_block() const { return last_block_; }
-  /// Cycles of the collector that have ended.
+  /// Returns the number of completed garbage collection cycles.
   std::uint64_t gc_runs() const { return *gc_runs_; }
   void set_limits(const VmLimits& limits) { limits_ = limits; }
-  /// From now on counts what is allocated, by kind; `name` is that of the state.
+  /// Starts counting allocations by kind, and reports them under `name`.
   void profile_memory(std::string name) {
     profile_ = std::make_unique<MemoryProfile>(std::move(name));
   }
-  /// MemoryProfile::take_line(); empty when nothing is counted.
+  /// Returns MemoryProfile::take_line(), or an empty text if profiling is off.
   std::string take_profile_line() {
     return profile_ == nullptr ? std::string() : profile_->take_line();
   }
-  /// Where the budget of instructions is used up. Until the run is over every further instruction
-  /// raises, so that a pcall in the script cannot go on for ever.
+  /// Raises the error for an exhausted instruction budget. Every further instruction of the run
+  /// raises it again, so that a script cannot continue with pcall.
   [[noreturn]] static void on_used_up(lua_State* lua);
   /// Charges work that the run's own hook does not see: the instructions of a coroutine that the
   /// script has made, or the steps of a pattern match. Raises if the budget is used up.
   static void charge(lua_State* lua, std::uint64_t instructions);
-  /// Which allocations of scripts fail, where kCanFailAllocations; the second try that Lua makes
-  /// after it has collected its garbage counts with the first.
+  /// Selects the allocations that fail if kCanFailAllocations is true. Lua's retry after an
+  /// emergency collection counts as the same allocation.
   enum class Failing : std::uint8_t {
-    One,  // Memory is there again for what follows, such as the error.
+    One,  // Later allocations, such as that of the error, succeed.
     AllAfter,
-    // Memory is there again for what follows, until the next n-th one; loads are left alone.
+    // Every n-th allocation fails, except during loads.
     Each,
   };
-  /// Lets the `n`-th allocation of scripts from now on fail; 0: none any more.
+  /// Makes the `n`-th next allocation of scripts fail. 0 turns failures off.
   void fail_allocation_for_test(std::uint64_t n, Failing failing = Failing::AllAfter) {
     fault_ = Fault{.countdown = n, .each = n, .failing = failing};
   }
-  /// Whether one has failed since.
+  /// Returns true if an allocation has failed since then.
   bool has_failed_for_test() const { return fault_.has_failed; }
 
-  /// While it lives, script code runs on `lua`, and its budgets of memory and, when it serves
-  /// requests, of instructions hold. Outside of it allocations do not fail: they are our own, and
-  /// Lua would have nowhere to report that to.
+  /// A Run marks the time during which script code runs on `lua`. It enforces the memory budget,
+  /// and for requests the instruction budget. Outside a Run allocations never fail, because Lua
+  /// could not report the error.
   class Run {
    public:
     enum class Kind : std::uint8_t { Request, Load };
@@ -111,7 +111,7 @@ class Vm {
     ~Run() {
       vm_.bytes_max_ = before_;
       vm_.run_.store(outer_, std::memory_order_relaxed);
-      // Once it is out of the list the watchdog does not touch it.
+      // The watchdog does not touch a run that has left the list.
       std::atomic_signal_fence(std::memory_order_seq_cst);
       if (is_hooked_) [[unlikely]] {
         stop_counting();
@@ -119,30 +119,29 @@ class Vm {
     }
     Run(const Run&) = delete;
     Run& operator=(const Run&) = delete;
-    /// Whether the script was stopped for its instructions. Its coroutine is of no use any more:
-    /// Lua leaves hooks off in one that an error in a hook has ended.
+    /// Returns true if the script exhausted its instructions. Its coroutine must not be reused,
+    /// because Lua leaves hooks off after an error in a hook.
     bool is_used_up() const { return is_used_up_; }
 
    private:
     friend class Vm;
     void count() noexcept;
     void stop_counting() noexcept;
-    /// Whether a run that this one is part of has its coroutine count.
+    /// Returns true if an enclosing run counts instructions on the same coroutine.
     bool is_counted_outside() const noexcept;
 
     Vm& vm_;
     lua_State* lua_;
-    Run* outer_;  // That this one is part of.
+    Run* outer_;  // The enclosing run.
     std::size_t before_;
     std::uint64_t charged_instructions_ = 0;  // By charge().
-    bool is_bounded_;                         // By instructions.
+    bool is_bounded_;                         // It has an instruction budget.
     bool is_hooked_ = false;
     bool is_used_up_ = false;
   };
 
-  /// While it lives, a run is interrupted by work of our own: other requests are sent on, finished,
-  /// reported. Its allocations must not fail in the name of the script, which would raise errors
-  /// through our frames.
+  /// A Pause lifts the memory budget while kvferry's own code interrupts a run, for example to
+  /// send, finish or report other requests. A failed allocation would raise through C++ frames.
   class Pause {
    public:
     explicit Pause(Vm& vm) noexcept
@@ -161,7 +160,7 @@ class Vm {
   static int on_panic(lua_State* lua);
   void watch_collector();
   void begin_outermost(bool is_bounded) noexcept;
-  /// The innermost that has a budget; null when none has.
+  /// Returns the innermost run with an instruction budget, or null.
   Run* bounded_run() const noexcept;
   void on_watch_period() noexcept;
 
@@ -170,27 +169,27 @@ class Vm {
   std::size_t bytes_max_ = std::numeric_limits<std::size_t>::max();
   struct Fault {
     std::uint64_t countdown = 0;  // At 1 the next one fails; 0: none.
-    std::uint64_t each = 0;       // Where the countdown begins again.
+    std::uint64_t each = 0;       // The value at which the countdown restarts.
     Failing failing = Failing::AllAfter;
     bool has_failed = false;
   };
   bool is_to_fail() noexcept;
   Fault fault_;
   const void* last_block_ = nullptr;
-  // What follows is read and written by the watchdog too, between any two instructions.
+  // The watchdog's signal handler also uses these members, between any two instructions.
   std::atomic<Run*> run_{nullptr};             // The innermost.
-  std::atomic<std::uint64_t> serial_{0};       // Of the outermost run.
-  std::atomic<std::uint64_t> seen_serial_{0};  // That of the run when the watchdog was armed.
+  std::atomic<std::uint64_t> serial_{0};       // Identifies the outermost run.
+  std::atomic<std::uint64_t> seen_serial_{0};  // The serial when the watchdog was armed.
   std::atomic<bool> is_watched_{false};
   std::atomic<bool> is_counting_{false};
   bool can_watch_ = kCanWatch;
   std::unique_ptr<std::uint64_t> gc_runs_;
-  std::unique_ptr<MemoryProfile> profile_;  // Null: nothing is counted.
+  std::unique_ptr<MemoryProfile> profile_;  // Null if profiling is off.
   lua_State* main_ = nullptr;
   Watchdog watchdog_;
 };
 
-/// The compiled form of a chunk, for other states. `chunk` is the function at the top of the stack.
+/// Returns the bytecode of the function at the top of the stack, for other states to load.
 std::string dump_chunk(lua_State* lua);
 
 }  // namespace kvferry::lua

@@ -1,12 +1,10 @@
-// Watchdog: interrupts its thread when that has used a period of processor time.
+// Watchdog interrupts its thread after the thread has used a period of CPU time.
 //
-// A thread that is busy with one thing cannot look at a clock, and counting what it does costs too
-// much. So the kernel does it: a timer on the thread's processor time sends SIGVTALRM to the thread
-// itself. A thread that sleeps uses no time, so nothing wakes it.
+// A busy thread cannot poll a clock, and counting its work costs too much. A timer on the thread's
+// CPU time therefore sends it SIGVTALRM. A sleeping thread uses no CPU time, so it is never woken.
 //
-// Threads: arm() and destruction on one thread. The callback runs there too, between any two
-//          instructions: it may touch lock-free atomics and what is documented as safe in signal
-//          handlers, such as lua_sethook().
+// Threads: one thread must arm and destroy it. The callback runs there as a signal handler, so it
+// may use only lock-free atomics and signal-safe functions such as lua_sethook().
 #pragma once
 
 #include <chrono>
@@ -36,7 +34,7 @@ class Watchdog {
   Watchdog(const Watchdog&) = delete;
   Watchdog& operator=(const Watchdog&) = delete;
 
-  /// Lets the callback come once, after kWatchPeriod. False: the system has no such timer for us.
+  /// Schedules one callback after kWatchPeriod. Returns false if the timer is not available.
   bool arm() noexcept;
 
  private:

@@ -1,10 +1,9 @@
-// WorkerState: the Lua state of one worker: runs the files, holds the hooks, lends the slots what
-// they need.
+// WorkerState is the Lua state of one worker. It runs the script files, holds the hooks, and
+// provides the services that slots need.
 //
-//   prepare(load) -> well: commit(), else abort()
+//   prepare(load) -> commit() if all workers succeeded, else abort()
 //
-// A load attaches its hooks aside. Only when all workers have prepared well does control let them
-// commit; otherwise everything stays as it was, globals included.
+// prepare() only stages the hooks. abort() restores the previous state, including the globals.
 //
 // Threads: its worker.
 #pragma once
@@ -54,10 +53,10 @@ inline constexpr const char* kPoolType = "mcp.pool";
 struct CompiledFile {
   std::string name;
   std::string code;
-  bool is_library = false;  // The built-in one, which is given our native functions.
+  bool is_library = false;  // The route library, which receives the native functions.
 };
 
-/// What control hands to workers for one load.
+/// The control thread sends this to the workers for one load.
 struct ScriptLoad {
   std::vector<CompiledFile> files;
   ConfigValue value;     // What mcp_config_pools returned.
@@ -65,13 +64,13 @@ struct ScriptLoad {
   SlotShrink shrink;
   VmLimits vm_limits;
   double gc_ratio = 2.0;
-  /// Highest index of user counters plus one; 0: those that there are stay.
+  /// The highest index of user counters plus one. 0 keeps the existing counters.
   std::size_t user_counters = 0;
-  /// Indexes whose name is another one now: they begin at 0.
+  /// The indexes whose names have changed. These counters restart at 0.
   std::vector<std::size_t> renamed_counters;
 };
 
-/// `proxy_arg`: absent, a text, or keys with values.
+/// The value of `proxy_arg`: absent, a text, or keys with values.
 struct StartArgument {
   enum class Kind : std::uint8_t { None, Text, Table };
   Kind kind = Kind::None;
@@ -87,16 +86,16 @@ struct StartArgument {
   void push(lua_State* lua) const;
 };
 
-/// Hears what scripts do that others must know.
+/// Receives the errors and log lines of scripts.
 class ScriptEvents {
  public:
-  /// An error in a script; `text` is one line for the log stream, `traceback` for the log.
+  /// Reports a script error. `text` is one line for watchers, and `traceback` is for the log.
   virtual void on_script_error(std::string_view text, std::string_view traceback) = 0;
-  /// mcp.log.
+  /// These serve mcp.log.
   virtual bool wants_messages() const = 0;
   virtual void on_message(std::string_view text) = 0;
-  /// mcp.log_req and the like, and backends that log by themselves. `line` is what follows the
-  /// time.
+  /// These serve mcp.log_req, similar functions and backends with `log`. `line` is the part after
+  /// the timestamp.
   virtual bool wants_requests() const = 0;
   virtual void on_request(std::string_view line) = 0;
 
@@ -104,7 +103,7 @@ class ScriptEvents {
   ~ScriptEvents() = default;
 };
 
-/// Makes the worker's side of pools.
+/// Creates or finds a worker's pool objects.
 class PoolMaker {
  public:
   virtual std::unique_ptr<call::Target> make_pool(const ConfigValue::Pool& pool) = 0;
@@ -118,14 +117,14 @@ class PoolMaker {
   ~PoolMaker() = default;
 };
 
-/// What is known of clients of Redis.
+/// Gives scripts information about connected Redis clients.
 class RedisClients {
  public:
   enum class Text : std::uint8_t { User, Name };
-  /// False when the client is gone.
+  /// Sets `text` to the client's user or name. Returns false if the client has disconnected.
   virtual bool find_text(std::uint64_t id, Text which, std::string& text) const = 0;
-  /// Appends what the session of client `id` answers itself to `command`, which it is sending.
-  /// False: it is not, or the answer is not known yet.
+  /// Appends the reply that the session of client `id` itself would give to `command`. Returns
+  /// false if that is not the client's current command, or if the reply is not known yet.
   virtual bool append_own_answer(std::uint64_t /*id*/, const redis::Command& /*command*/,
                                  std::string& /*reply*/) const {
     return false;
@@ -164,8 +163,8 @@ class WorkerState final : private ConfigObjects {
     NameCounts& names;
     StartArgument start_argument;
     VmLimits limits;
-    std::string profile_name{};  // Not empty: what is allocated is counted under this name.
-    std::uint64_t failing_allocation = 0;  // Each n-th of requests fails, for tests; 0: none.
+    std::string profile_name{};            // If set, allocations are profiled under this name.
+    std::uint64_t failing_allocation = 0;  // Tests make every n-th allocation fail; 0: none.
     // For native routes that need them; all outlive the state.
     const local::StoreTarget* clock = nullptr;
     local::NearStores* near_stores = nullptr;
@@ -178,32 +177,32 @@ class WorkerState final : private ConfigObjects {
   WorkerState(const WorkerState&) = delete;
   WorkerState& operator=(const WorkerState&) = delete;
 
-  /// Runs the files and their mcp_config_routes. An error is what is to be printed.
+  /// Runs the files and their mcp_config_routes. On failure it returns a printable error.
   base::Result<void> prepare(const ScriptLoad& load);
   void commit();
   void abort();
   Hooks& hooks() { return hooks_; }
   /// Publishes sizes for statistics; call about once a second.
   void keep_house();
-  /// Of Vm::take_profile_line().
+  /// Returns Vm::take_profile_line().
   std::string take_profile_line() { return vm_.take_profile_line(); }
 
-  // For the rest of the room.
+  // The rest is for this module only.
 
   Vm& vm() { return vm_; }
   lua_State* main() { return vm_.main(); }
-  /// The coroutine that runs now, else the main one.
+  /// Returns the running coroutine, or the main one.
   lua_State* current() { return current_ != nullptr ? current_ : vm_.main(); }
   net::Loop& loop() { return setup_.loop; }
   call::CallPool& calls() { return setup_.calls; }
-  /// The local cache as a target of scripts.
+  /// Returns the embedded store as a target for scripts.
   call::Target& local() { return local_; }
   route::RouteChild local_child() {
     return {.target = &local_, .protocols = route::Protocols::Both};
   }
   const RedisClients* redis_clients() const { return setup_.redis_clients; }
   RedisScratch& redis_scratch() { return redis_scratch_; }
-  /// For near caches; null: there are none.
+  /// Near caches use these three, which are null if near caches are not available.
   const local::StoreTarget* clock() const { return setup_.clock; }
   local::NearStores* near_stores() const { return setup_.near_stores; }
   route::WriteGenerations* writes() const { return setup_.writes; }
@@ -212,20 +211,20 @@ class WorkerState final : private ConfigObjects {
   ScriptEvents& events() { return setup_.events; }
   const SlotShrink& shrink() const { return shrink_; }
   const PlainShapes& shapes() const { return *shapes_; }
-  /// Whether requests to `target` may be logged by its backends, for which routes must see them.
+  /// Returns true if backends of `target` may log requests, so routes must observe the replies.
   bool is_logged(const call::Target* target) const { return logged_.contains(target); }
-  /// Where mcp.stat counts; read by control.
+  /// Returns the counters of mcp.stat, which the control thread reads.
   std::shared_ptr<const UserCounters> user_counters() const { return user_counters_; }
-  /// Those that come into force with the load that is prepared.
+  /// Returns the counters that the prepared load will use.
   std::shared_ptr<const UserCounters> next_user_counters() const { return next_counters_; }
   const UserCounters* user_counters_now() const { return user_counters_.get(); }
   void count_for_user(std::size_t index, std::int64_t change) {
     user_counters_->add(index, change);
   }
-  /// The client of the request that runs now; 0 outside of requests.
+  /// Returns the client descriptor of the running request, or 0 outside a request.
   int running_fd() const;
 
-  /// Marks the coroutine of `slot` as what runs, while it lives.
+  /// Marks the coroutine of `slot` as the running one, for the lifetime of this object.
   class Running {
    public:
     Running(WorkerState& state, lua_State* lua, ScriptSlot& slot)
@@ -245,42 +244,43 @@ class WorkerState final : private ConfigObjects {
     lua_State* lua_before_;
     ScriptSlot* slot_before_;
   };
-  /// The slot whose request runs now; null outside of requests.
+  /// Returns the slot of the running request, or null outside a request.
   ScriptSlot* running_slot() const { return current_slot_; }
   TicketBook& tickets() { return tickets_; }
   const TicketBook& tickets() const { return tickets_; }
 
-  /// The pool, the local cache or the native route at `index` as a target; null when it is none.
+  /// Returns the pool, embedded store or native route at `index`, or null for any other value.
   const route::RouteChild* child_at(lua_State* lua, int index);
-  /// Makes `child` the ring at `index` with the levels of the table at `options`. Raises when that
-  /// has levels, and there is something else at `index`.
+  /// Points `child` at the ring at `index`, with the consistency levels of the table at `options`.
+  /// Raises if that table has levels and the value at `index` is not a ring.
   void take_ring_levels(lua_State* lua, int index, int options, route::RouteChild& child);
   static bool is_router(lua_State* lua, int index);
   /// Stages a hook whose target is at the top of the stack, and keeps it alive.
   void stage(lua_State* lua, StagedHook hook);
   void stage(lua_State* lua, StagedRedisHook hook);
-  /// The same for the pool at the top of the stack, which is to have channels that begin so.
+  /// Stages the pool at the top of the stack for the channels with this prefix, and keeps it alive.
   void stage_channels(lua_State* lua, std::string_view beginning, call::Target& pool);
 
   /// Remembers the userdata at the top of the stack under `object`, without keeping it alive.
   void register_object(lua_State* lua, const void* object) const;
-  /// Pushes it; nil when it has been collected.
+  /// Pushes the userdata of `object`, or nil if it has been collected.
   void push_object(lua_State* lua, const void* object) const;
-  /// Keeps it alive, and not any more.
+  /// pin() keeps the userdata of `object` alive until unpin().
   void pin(const void* object);
   void unpin(const void* object);
 
   /// Takes the error value from the top of `lua`'s stack and reports it.
   void report_error(lua_State* lua);
-  /// The same for a coroutine that has failed, with a traceback; leaves its stack as it is.
+  /// Reports the error of a failed coroutine with a traceback, and leaves its stack unchanged.
   void report_script_error(lua_State* lua);
-  /// The reasons of mcp.log_reqsample.
+  /// Returns true if mcp.log_reqsample should log this reply, for its latency, an error or the
+  /// rate.
   bool wants_sample(const request::RouteReply* reply, base::Millis deadline, std::uint32_t rate,
                     bool logs_errors);
-  /// A reply has come to a handle: backends may want it logged.
+  /// Logs a reply that has arrived on a handle, if its backend's `log` option selects it.
   void on_reply(const request::RouteReply& reply, const request::RouteRequest* request,
                 int client_fd);
-  /// Destroys `slot` once nothing of it is on the stack.
+  /// Destroys `slot` later, when no call on it is in progress.
   void bury(std::unique_ptr<ScriptSlot> slot);
 
  private:
@@ -303,7 +303,7 @@ class WorkerState final : private ConfigObjects {
   Setup setup_;
   LocalTarget local_;
   CheckedPools checked_pools_;
-  TicketBook tickets_;  // Slots give theirs back while the state is closed.
+  TicketBook tickets_;  // Slots return their tickets while vm_ closes.
   Vm vm_;
   SavedGlobals globals_;
   Hooks hooks_;
@@ -334,18 +334,18 @@ class WorkerState final : private ConfigObjects {
   RedisScratch redis_scratch_;
 };
 
-/// Adds attach, stat, logs, clocks, limiters, internal and the like to the table at the top of the
-/// stack.
+/// Adds attach, stat, internal and the log, clock and limiter functions to the table at the top of
+/// the stack.
 void define_worker_functions(lua_State* lua, WorkerState& state);
-/// Commands that scripts may have the local cache run.
+/// Returns true if scripts may run `command` on the embedded store.
 inline bool can_run_locally(memcache::Command command) {
   return memcache::has_key(command) && command != memcache::Command::Me;
 }
-/// mcp.internal.
+/// Implements mcp.internal.
 int run_local(lua_State* lua);
-/// The limiter of mcp.ratelim_global_tbf at `index`; null when it is none.
+/// Returns the limiter of mcp.ratelim_global_tbf at `index`, or null for any other value.
 const ConfigValue::Limiter* shared_limiter_at(lua_State* lua, int index);
-/// The fields of mcp.ratelim_tbf and mcp.ratelim_global_tbf; raises on bad ones.
+/// Reads the fields of mcp.ratelim_tbf and mcp.ratelim_global_tbf. Raises if one is invalid.
 route::TokenBucketOptions read_bucket_options(lua_State* lua, int index);
 
 }  // namespace kvferry::lua

@@ -1,4 +1,4 @@
-// The tables of keys: what each is called, what it may hold, what it defaults to, what it means.
+// The key tables define the name, type, range, default and description of every key.
 //
 // One row drives reading, writing (`config show` and `config convert`), error texts, "did you mean"
 // and docs/configuration.md, so they cannot disagree. field.h has the bindings of the usual rows.
@@ -23,10 +23,10 @@ namespace kvferry::config {
 class Reader;
 class Writer;
 
-/// The key at the top of a file that holds what is of the whole process.
+/// The top-level key that holds the process-wide settings.
 inline constexpr std::string_view kProcessKey = "kvferry";
 
-// Usual ends of ranges.
+// Common range limits.
 inline constexpr std::int64_t kHourMillis = 3'600'000;
 inline constexpr std::int64_t kDayMillis = 24 * kHourMillis;
 inline constexpr std::int64_t kMegabyte = 1 << 20;
@@ -54,7 +54,8 @@ enum class ValueType : std::uint8_t {
   Routes,   // A list or mapping of routes; the setter reads it.
 };
 
-/// Who made a key; decides where it is documented and which pools may have it.
+/// The program that introduced a key. It decides where the key is documented, and whether
+/// twemproxy's range applies.
 enum class Origin : std::uint8_t { Twemproxy, Kvferry };
 
 /// The pools in which a key has a meaning. Other pools refuse it, and do not write it.
@@ -79,7 +80,7 @@ constexpr bool applies_to(Scope scope, PoolProtocol protocol) {
 /// bound to backend::PoolOptions can be accepted, because a script's pool has no listeners.
 enum class InLua : std::uint8_t { Ignored, Accepted, Refused };
 
-/// What a key is, apart from where its value goes.
+/// Describes a key, apart from its binding to the model.
 struct KeyInfo {
   std::string_view name{};
   ValueType type = ValueType::Text;
@@ -91,7 +92,7 @@ struct KeyInfo {
   std::string_view doc{};                      // Sentences for docs/configuration.md.
   Origin origin = Origin::Kvferry;
   std::span<const std::string_view> choices = {};        // Of an Enum.
-  std::span<const std::string_view> later_choices = {};  // Known, and not available yet.
+  std::span<const std::string_view> later_choices = {};  // Recognised, but not available yet.
   Scope scope = Scope::All;                              // Of a key of a pool.
   /// The smallest number that twemproxy accepts. In nutcracker pools, a number from here up to
   /// kInt32Max that is outside our range is clamped with a warning.
@@ -113,7 +114,7 @@ struct Value {
   Endpoint endpoint;
 };
 
-/// The number of a key whose range lies within 32 bits.
+/// Returns the number of a key whose range fits into 32 bits.
 inline std::uint32_t to_u32(const Value& value) {
   return static_cast<std::uint32_t>(value.number);
 }
@@ -155,33 +156,32 @@ bool has_key(std::span<const Key<Target>> keys, std::string_view name) {
   return std::ranges::any_of(keys, [name](const auto& key) { return key.info.name == name; });
 }
 
-/// A key that some version or dialect knows and that does nothing here yet.
+/// A key that is recognised but refused, because it belongs to another dialect or a later version.
 struct ReservedKey {
   std::string_view name;
   Dialect dialect = Dialect::Kvferry;
 };
 
-/// Keys of a pool; those of `listen` entries follow in listener_keys(), those of `kvferry:` below.
+/// Returns all keys of a pool. The next four functions return parts of this table.
 std::span<const Key<PoolDraft>> pool_keys();
-/// Those of pool_keys() that say what becomes of commands of Redis.
+/// Keys about the handling of Redis commands.
 std::span<const Key<PoolDraft>> pool_command_keys();
-/// Those of pool_keys() about connections and health.
+/// Keys about connections and health checks.
 std::span<const Key<PoolDraft>> pool_link_keys();
-/// Those of pool_keys() about who may use the servers, and how those are spared.
+/// Keys about authentication, overload protection, the gutter and the durable store.
 std::span<const Key<PoolDraft>> pool_guard_keys();
-/// Those of pool_keys() about topology sources and reads from replicas.
+/// Keys about topology sources and reads from replicas.
 std::span<const Key<PoolDraft>> pool_topology_keys();
 std::span<const Key<ListenerDraft>> listener_keys();
 std::span<const Key<ProcessOptions>> process_keys();
 std::span<const Key<base::LogOptions>> log_keys();
 std::span<const Key<AdminOptions>> admin_keys();
 std::span<const Key<StoreOptions>> store_keys();
-/// Keys of `tls`: of an entry of `listen`, and of a pool.
+/// Return the keys of `tls`, in a listener and in a pool.
 std::span<const Key<net::TlsOptions>> listener_tls_keys();
 std::span<const Key<net::TlsOptions>> server_tls_keys();
 
-/// Keys answered with "not available yet", or, when they are Dynomite's, with the name of the
-/// dialect.
+/// The reader refuses these keys as "not available yet", or as belonging to Dynomite.
 std::span<const ReservedKey> reserved_pool_keys();
 std::span<const ReservedKey> reserved_listener_keys();
 

@@ -1,6 +1,6 @@
-// A pool while its keys are being read, before defaults that depend on other keys are settled.
+// A PoolDraft holds a pool while its keys are read, before dependent defaults are filled in.
 //
-// Lifetime: nodes belong to the tree of the file.
+// Lifetime: the nodes belong to the file's Tree, which must outlive the draft.
 // Threads:  plain values.
 #pragma once
 
@@ -15,9 +15,9 @@ namespace kvferry::config {
 
 struct ListenerDraft {
   ListenerOptions config;
-  std::optional<std::uint32_t> backlog;      // None: that of the pool.
-  std::optional<std::uint32_t> max_clients;  // None: that of the pool.
-  const Node* node = nullptr;                // What names the address.
+  std::optional<std::uint32_t> backlog;      // If unset, the pool's applies.
+  std::optional<std::uint32_t> max_clients;  // If unset, the pool's applies.
+  const Node* node = nullptr;                // The address in the file.
 
   ListenerOptions& settled() noexcept { return config; }
 };
@@ -38,14 +38,14 @@ struct PoolDraft : ListenDefaults {
   std::vector<const Node*> server_nodes;  // One per entry of config.options.servers.
   bool auto_eject_hosts = false;
   bool has_weights = false;                // At least one server has a weight.
-  std::optional<backend::OnDown> on_down;  // None: from auto_eject_hosts.
+  std::optional<backend::OnDown> on_down;  // If unset, auto_eject_hosts decides.
   bool redis = false;
-  std::optional<PoolProtocol> protocol;  // None: from `redis`.
+  std::optional<PoolProtocol> protocol;  // If unset, `redis` decides.
 
   PoolConfig& settled() noexcept { return config; }
 };
 
-/// Where most keys of a pool put their values.
+/// Returns the struct that most pool keys write to.
 inline backend::PoolOptions& options(PoolDraft& pool) {
   return pool.config.options;
 }

@@ -1,4 +1,4 @@
-// Reads one pool of a file: decides its dialect, sets that dialect's defaults, reads its keys.
+// Reads one pool: chooses its dialect, sets that dialect's defaults, and reads its keys.
 //
 // Threads: one reader, one thread.
 #pragma once
@@ -18,14 +18,15 @@ namespace kvferry::config {
 inline constexpr std::size_t kServersMax = 4096;
 inline constexpr std::size_t kListenersMax = 64;
 
-/// The dialect of the pool `node`, and the key that decided it (null: none did).
+/// A pool's dialect, and the key that decided it, which is null for the default.
 struct DialectChoice {
   Dialect dialect = Dialect::Nutcracker;
   const Node* key = nullptr;
 };
 DialectChoice choose_dialect(const Node& node);
 
-/// Reads the pool named by `name_node`. None when it cannot be used at all (an error was reported).
+/// Reads the pool named by `name_node`. Returns nothing, after an error, if it cannot be read at
+/// all.
 std::optional<PoolDraft> read_pool(const Node& name_node, const Node& node, Reader& reader);
 
 /// Returns the keys that Lua's mcp.pool looks up for a Redis pool of this kind, with Lua's limits.
@@ -36,7 +37,7 @@ std::span<const Key<PoolDraft>> script_pool_keys(backend::TopologyKind kind);
 /// Returns the first error, or an empty text.
 std::string read_script_pool(const Node& mapping, backend::PoolOptions& pool);
 
-/// Setters of keys that need more than a line.
+/// The key tables call these for values that need more than a binding.
 void read_listen(const Value& value, Reader& reader, std::vector<ListenerDraft>& listeners);
 void read_servers(PoolDraft& pool, const Value& value, Reader& reader);
 void note_client_connections(const Value& value, Reader& reader);

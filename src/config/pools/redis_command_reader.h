@@ -1,4 +1,4 @@
-// Reads and writes `commands:` and `emulate:` of a pool of Redis servers.
+// Reads and writes the keys `commands` and `emulate` of a Redis pool.
 //
 // Threads: pure functions; one reader, one thread.
 #pragma once
@@ -20,18 +20,18 @@ struct CommandDraft {
   std::optional<std::int16_t> first;
   std::optional<std::int16_t> last;
   std::int16_t step = 1;
-  std::optional<std::int16_t> count_at;  // The argument that tells how many keys follow.
+  std::optional<std::int16_t> count_at;  // The argument that gives the number of keys.
   bool has_class = false;
   bool has_merge = false;
 
   redis::CommandDefinition& settled() noexcept { return definition; }
-  /// Whether its class says that it has keys.
+  /// Returns true if the command's class has keys.
   bool is_keyed() const noexcept {
     return definition.routing != redis::Routing::Keyless &&
            definition.routing != redis::Routing::Broadcast &&
            definition.routing != redis::Routing::Refused;
   }
-  /// 0: it has no keys.
+  /// Returns 0 if the command has no keys.
   std::int16_t first_key() const noexcept {
     return first.value_or(static_cast<std::int16_t>(is_keyed() ? 1 : 0));
   }

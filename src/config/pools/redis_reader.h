@@ -1,4 +1,4 @@
-// Reads the values of keys for Redis that are lists and mappings.
+// Reads the Redis keys of a pool whose values are lists or mappings.
 //
 // Threads: one reader, one thread.
 #pragma once
@@ -13,16 +13,16 @@
 
 namespace kvferry::config {
 
-/// Nodes that `cluster_announce` may name.
+/// The maximum number of addresses in `cluster_announce`.
 inline constexpr std::size_t kAnnouncedMax = 1000;
-/// Monitors of a pool, and steps of each.
+/// The maximum numbers of latency monitors per pool, and of buckets per monitor.
 inline constexpr std::size_t kLatencyMonitorsMax = 32;
 inline constexpr std::size_t kLatencyBoundsMax = 64;
 
-/// The value of `cluster_announce`: "host:port", or a list of such.
+/// Reads `cluster_announce`, which is "host:port" or a list of such addresses.
 void read_announced(const Value& value, Reader& reader, std::vector<std::string>& announced);
 
-/// The value of `latency_monitors`: a mapping from names to {commands: [...], buckets_us: [...]}.
+/// Reads `latency_monitors`, a mapping from names to {commands: [...], buckets_us: [...]}.
 void read_latency_monitors(const Value& value, Reader& reader,
                            std::vector<backend::LatencyMonitor>& monitors);
 

@@ -1,11 +1,11 @@
-// Reads the files of nodes of a ring: those of Netflix Dynomite, with the key `dyn_o_mite` by
-// custom.
+// Reads the configuration of a ring node in Netflix Dynomite's format, where the node is a pool
+// that is conventionally named `dyn_o_mite`.
 //
-// A file that has such a pool is about one node; several files are several nodes. What else stands
-// in it is passed over here, and read for a server by server_loader.h.
+// Each file describes one node. This reader skips the rest of the file, which server_loader.h
+// reads.
 //
-// Errors:   as those of loader.h.
-// Threads:  any thread; load_nodes() reads files and so belongs to the control thread.
+// Errors:   as in loader.h.
+// Threads:  any thread, but load_nodes() reads files and belongs on the control thread.
 #pragma once
 
 #include <functional>
@@ -25,10 +25,10 @@
 
 namespace kvferry::config {
 
-/// Seeds of one file.
+/// The maximum number of seeds in a file.
 inline constexpr std::size_t kNodeSeedsMax = 4096;
 
-/// A node as its file has it.
+/// A ring node's settings, as its file gives them.
 struct RingNodeFile {
   ring::NodeConfig node{};
   Secret store_password{};
@@ -56,15 +56,15 @@ inline constexpr std::string_view kStoreServerKeys[] = {
     "redis_requirepass", "datastore_connections", "preconnect",
     "auto_eject_hosts",  "server_retry_timeout",  "server_failure_limit"};
 
-/// The keys of such a pool: all of the C implementation, and those of its rewrite.
+/// Returns the keys of a ring node, which include those of Dynomite in C and of its rewrite.
 std::span<const Key<NodeDraft>> node_keys();
-/// Those of node_keys() that configure `convergence: on`.
+/// Returns the part of node_keys() that configures `convergence: on`.
 std::span<const Key<NodeDraft>> convergence_keys();
 
-/// The node that stands for `key` in messages: its value, or the name of the pool.
+/// Returns the position for errors about `key`: its value, or the pool's name if it is not set.
 const Node& place_of(const NodeDraft& draft, std::string_view key);
 
-/// Setters that need more than a line.
+/// The key table calls these for values that need more than a binding.
 void read_store(NodeDraft& draft, const Value& value, Reader& reader);
 void read_tokens(NodeDraft& draft, const Value& value, Reader& reader);
 void read_seeds(NodeDraft& draft, const Value& value, Reader& reader);
@@ -73,17 +73,17 @@ void read_bucket_types(NodeDraft& draft, const Value& value, Reader& reader);
 void read_peer_profiles(NodeDraft& draft, const Value& value, Reader& reader);
 
 struct LoadedNodes {
-  std::vector<RingNodeFile> nodes{};  // One a file; empty when there are errors.
+  std::vector<RingNodeFile> nodes{};  // One per file; empty after an error.
   std::vector<Problem> problems{};
-  bool has_ring = false;  // At least one file is about a node of a ring.
+  bool has_ring = false;  // At least one file describes a ring node.
 
-  /// The lines of all errors.
+  /// Returns the errors as text.
   std::string errors_text() const;
 };
 
-/// Reads each of `paths`. Files without a node of a ring are an error.
+/// Reads each of `paths`. A file without a ring node is an error.
 LoadedNodes load_nodes(const std::vector<std::string>& paths);
-/// The same for a file that is in memory.
+/// Does the same for a file that is in memory.
 LoadedNodes load_node_text(std::string name, std::string text);
 
 }  // namespace kvferry::config

@@ -1,5 +1,5 @@
-// What the file of a node says of its dealings with other nodes: `advertise`, `peer_auth` and
-// `gossip_compat`. Both functions are for when all keys are read.
+// Completes and checks a ring node's settings for its peers: `advertise`, `peer_auth` and
+// `gossip_compat`. Call both functions after all keys are read.
 //
 // Threads:  control thread; reads the environment.
 #pragma once
@@ -8,10 +8,10 @@
 
 namespace kvferry::config {
 
-/// Finds the address by which others know the node, and gives it to seeds that are the node itself.
+/// Determines the address at which peers reach the node, and writes it into the node's own seed.
 void complete_advertised(NodeDraft& draft, Reader& reader);
 
-/// Complains of what does not go with `peer_auth: strict` or `gossip_compat: c`.
+/// Reports settings that conflict with `peer_auth: strict` or `gossip_compat: c`.
 void check_peer_options(const NodeDraft& draft, Reader& reader);
 
 }  // namespace kvferry::config

@@ -1,4 +1,4 @@
-// Reads `dyn_seed_options` of a node of a ring, and Dynomite's environment variables for the same.
+// Reads a ring node's `dyn_seed_options`, and the matching environment variables of Dynomite.
 //
 // Threads:  control thread; reads the environment.
 #pragma once
@@ -7,12 +7,11 @@
 
 namespace kvferry::config {
 
-/// The setter of `dyn_seed_options`.
 void read_seed_options(NodeDraft& draft, const Value& value, Reader& reader);
 YamlValue write_seed_options(const RingNodeFile& file, const Writer& writer);
 
-/// When all keys are read: fills in what the file leaves to the environment or to defaults, and
-/// complains of what the provider misses.
+/// Fills in unset options from the environment and the defaults, and reports those that the
+/// provider still lacks. Call it after all keys are read.
 void complete_seed_options(NodeDraft& draft, Reader& reader);
 
 }  // namespace kvferry::config

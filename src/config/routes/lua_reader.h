@@ -1,4 +1,4 @@
-// Reads `kvferry: lua:`: scripts, and the listeners whose requests they decide on.
+// Reads `kvferry: lua:`, which names scripts and the listeners whose requests they route.
 //
 // Threads: one reader, one thread.
 #pragma once
@@ -17,7 +17,7 @@
 
 namespace kvferry::config {
 
-/// The tag of a listener, by which scripts know it, has up to this many bytes.
+/// The maximum size of the tag by which scripts select a listener.
 inline constexpr std::size_t kTagBytesMax = 8;
 
 /// The mapping while its keys are being read.
@@ -29,10 +29,10 @@ struct LuaDraft {
 };
 std::span<const Key<LuaDraft>> lua_keys();
 
-/// The files that `text` names, with colons between them.
+/// Splits a list of files that are separated by colons.
 std::vector<std::string> split_script_files(std::string_view text);
 
-/// Reads the value of `entry` into `process`; reports what is wrong with it.
+/// Reads the value of `entry` into `process`, and reports its problems.
 void read_lua(const Node::Entry& entry, Reader& reader, TakenNames& taken, ProcessOptions& process);
 
 }  // namespace kvferry::config

@@ -1,4 +1,4 @@
-// Reads `kvferry: routes:`: listeners whose requests native routes decide on.
+// Reads `kvferry: routes:`, which defines listeners and the native routes for their requests.
 //
 // A route is the name of a pool, or a mapping with one key, its kind, whose value holds its
 // arguments. Each kind has a table of keys, which drives reading, error texts and
@@ -23,9 +23,9 @@
 namespace kvferry::config {
 
 inline constexpr std::size_t kRouteEntriesMax = 64;
-/// Children of one route, and entries of one map.
+/// The maximum number of children of a route, and of entries in a map.
 inline constexpr std::size_t kRouteChildrenMax = 1024;
-/// Routes and names of pools in one entry of `routes`.
+/// The maximum number of routes and pool names in one entry of `routes`.
 inline constexpr std::size_t kRouteNodesMax = 10000;
 inline constexpr std::size_t kRoutePrefixBytesMax = 250;  // The longest key.
 
@@ -42,11 +42,11 @@ struct RouteEntryDraft : ListenDefaults {
 /// One route while its arguments are being read.
 struct RouteDraft {
   route::RouteSpec spec{};
-  bool is_redis = false;              // What the children speak: as the entry says, or a bridge.
-  std::string_view prefix{};          // How the keys that come here begin; empty: anyhow.
+  bool is_redis = false;              // The children's protocol, set by the entry or a bridge.
+  std::string_view prefix{};          // The key prefix of the `map` entry, if any.
   const Node* node = nullptr;         // The arguments.
-  std::string* label = nullptr;       // What it is called where it counts.
-  std::size_t* nodes_left = nullptr;  // Of kRouteNodesMax.
+  std::string* label = nullptr;       // The default name of its counters.
+  std::size_t* nodes_left = nullptr;  // The remainder of kRouteNodesMax.
   std::string zone{};                 // Empty: none was given.
   const Node* zone_node = nullptr;
   std::optional<route::RouteSpec> child_a{};
@@ -56,10 +56,10 @@ struct RouteDraft {
   route::RouteSpec& settled() noexcept { return spec; }
 };
 
-/// Whose requests a kind of route takes.
+/// The clients that a kind of route can serve.
 enum class RouteClients : std::uint8_t { All, Memcached, Redis };
 
-/// A kind of route: its word, what it takes, what it must have.
+/// Describes a kind of route: its name, its keys, and which of them are required.
 struct RouteKindInfo {
   std::string_view word;
   route::RouteKind kind = route::RouteKind::Null;
@@ -69,13 +69,13 @@ struct RouteKindInfo {
   RouteClients clients = RouteClients::All;
 };
 std::span<const RouteKindInfo> route_kinds();
-/// The word of a kind, for whoever writes a configuration.
+/// Returns the name that a configuration uses for `kind`.
 std::string_view route_kind_word(route::RouteKind kind);
 
 /// Keys of an entry of `routes`.
 std::span<const Key<RouteEntryDraft>> route_entry_keys();
 
-/// Reads one route into what `draft` says of its place; none after an error.
+/// Reads one route, whose parent is `draft`. Returns nothing after an error.
 std::optional<route::RouteSpec> read_route(const Node& node, const RouteDraft& draft,
                                            Reader& reader);
 

@@ -1,6 +1,6 @@
-// Addresses and servers as files write them.
+// Parses and formats the listener and server addresses of configuration files.
 //
-// Errors:  AddressError says which code of docs/configuration.md and what is wrong.
+// Errors:  an AddressError has a message and a code of docs/configuration.md.
 // Threads: pure functions.
 #pragma once
 
@@ -12,30 +12,30 @@
 
 namespace kvferry::config {
 
-/// Longest path of a Unix socket that the kernel takes.
+/// The kernel's limit on the path of a Unix socket.
 inline constexpr std::size_t kUnixPathBytesMax = 107;
-/// Longest host name that the domain name system has.
+/// The limit of DNS on a host name.
 inline constexpr std::size_t kHostBytesMax = 253;
 
 struct AddressError {
   std::string code;        // Empty: no error.
   std::string message;     // Without the name of the key.
-  bool names_key = false;  // The message continues "'<key>' ".
+  bool names_key = false;  // The caller must put "'<key>' " before the message.
 
   bool is_set() const noexcept { return !code.empty(); }
 };
 
-/// What a file of some dialect may leave out or add.
+/// The relaxations that a dialect allows.
 struct AddressRules {
   bool port_zero_allowed = false;      // Any free port.
   bool weight_may_be_missing = false;  // Then it is 1.
 };
 
-/// "host:port", "[v6]:port", "v6:port", "/path" or "/path 0660".
+/// Parses "host:port", "[v6]:port", "v6:port", "/path" or "/path 0660".
 AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint& out);
 
-/// "host:port:weight [name]", "/path:weight [name]", "dns+host:port[:weight]" or "dnssrv+name".
-/// Labels stay empty. `has_weight` tells whether the weight is written.
+/// Parses "host:port:weight [name]", "/path:weight [name]", "dns+host:port[:weight]" or
+/// "dnssrv+name". It leaves the labels empty, and sets `has_weight` if the text has a weight.
 AddressError parse_server(std::string_view text, AddressRules rules, placement::ServerOptions& out,
                           bool& has_weight);
 /// Returns the text that parse_server() reads as `server`.

@@ -1,5 +1,5 @@
-// The text of `client_output_limit`, as redis.conf writes it: "pubsub 32mb 8mb 60", for one class
-// of clients or both.
+// Parses and formats `client_output_limit`. Its syntax is that of redis.conf, such as "pubsub 32mb
+// 8mb 60", for one client class or both.
 //
 // Threads: pure functions.
 #pragma once
@@ -12,10 +12,10 @@
 
 namespace kvferry::config {
 
-/// Reads `text` over `limits`. A value is what is wrong with it; `limits` are undefined then.
+/// Applies `text` to `limits`. On failure it returns the reason, and `limits` is undefined.
 std::optional<std::string> read_output_limits(std::string_view text, ClientOutputLimits& limits);
 
-/// Both classes, in the form that is read.
+/// Returns both classes in the form that read_output_limits() reads.
 std::string output_limits_text(const ClientOutputLimits& limits);
 
 }  // namespace kvferry::config

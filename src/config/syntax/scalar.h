@@ -1,5 +1,5 @@
-// Texts of scalars turned into values. YAML's own typing is never used, so that what is written is
-// what is read (docs/configuration.md, "Values").
+// Converts the text of scalars into values, and back. YAML's own typing is never used
+// (docs/configuration.md, "Values").
 //
 // Threads: pure functions.
 #pragma once
@@ -11,7 +11,7 @@
 
 namespace kvferry::config {
 
-/// A whole number in decimal, or the reason why it is none.
+/// A decimal integer, or the reason why the text is not one.
 struct WholeNumber {
   enum class State : std::uint8_t { Good, NotNumber, TooLarge };
 
@@ -19,22 +19,23 @@ struct WholeNumber {
   std::int64_t value = 0;
 };
 
-/// Digits with an optional minus sign; nothing else.
+/// Parses digits with an optional minus sign.
 WholeNumber parse_whole(std::string_view text) noexcept;
 
-/// "true" or "false", also capitalised or in capitals, as in YAML 1.2.
+/// Parses "true" or "false", also capitalised or in capitals, as in YAML 1.2.
 std::optional<bool> parse_bool(std::string_view text) noexcept;
 
-/// Milliseconds of "400ms", "2s", "5m" or "1h"; without a unit only when `unit_required` is false.
+/// Returns the milliseconds of "400ms", "2s", "5m" or "1h". A bare number needs `unit_required`
+/// false.
 WholeNumber parse_millis(std::string_view text, bool unit_required) noexcept;
 
-/// Bytes of "65536", "16kb", "16mb" or "2gb" (units of 1024, in either letter case).
+/// Returns the bytes of "65536", "16kb", "16mb" or "2gb". Units are powers of 1024, in either case.
 WholeNumber parse_bytes(std::string_view text) noexcept;
 
-/// The shortest text that parse_millis(..., true) reads as `millis`.
+/// Returns the shortest text that parse_millis(..., true) reads as `millis`.
 std::string millis_text(std::int64_t millis);
 
-/// The shortest text that parse_bytes() reads as `bytes`.
+/// Returns the shortest text that parse_bytes() reads as `bytes`.
 std::string bytes_text(std::uint64_t bytes);
 
 }  // namespace kvferry::config

@@ -1,4 +1,4 @@
-// Secrets that stand in files or in the environment instead of the configuration.
+// Resolves the secrets of a configuration, which may be in files or environment variables.
 //
 // Threads: control thread; reads files and the environment.
 #pragma once
@@ -14,7 +14,7 @@
 namespace kvferry::config {
 
 inline constexpr std::size_t kSecretBytesMax = 512;
-/// What stands before the place of a secret.
+/// These prefixes mark a reference to a secret.
 inline constexpr std::string_view kFilePrefix = "file:";
 inline constexpr std::string_view kEnvironmentPrefix = "env:";
 
@@ -43,7 +43,7 @@ std::vector<SecretUse> secrets_of(const Model& model);
 /// Returns the secret that `text` names: "file:PATH", "env:NAME", or else the secret itself.
 Secret parse_secret(std::string_view text);
 
-/// True when `secret` stands in a file that users other than its owner may read or write.
+/// Returns true if `secret` is in a file that users other than its owner may read or write.
 bool is_exposed(const Secret& secret);
 
 }  // namespace kvferry::config

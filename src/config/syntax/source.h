@@ -1,6 +1,6 @@
-// The text of one configuration file, and its lines as they may be shown to people.
+// Source holds the text of one configuration file, and returns its lines with secrets masked.
 //
-// Lifetime:  line() gives a copy; nothing points into the text.
+// Lifetime:  line() returns a copy; text() and raw_line() point into the Source.
 // Threads:   plain value.
 #pragma once
 
@@ -13,18 +13,19 @@ namespace kvferry::config {
 
 class Source {
  public:
-  /// `name` is what messages call the file.
+  /// `name` is the file name in messages.
   Source(std::string name, std::string text);
 
   const std::string& name() const noexcept { return name_; }
   std::string_view text() const noexcept { return text_; }
-  /// Line `number` (from 1) without its end, secrets replaced by ***; empty beyond the last line.
+  /// Returns line `number` (from 1) without its line end, and with *** for secrets. The result is
+  /// empty beyond the last line.
   std::string line(std::uint32_t number) const;
-  /// Line `number` as it stands in the file. Never for output.
+  /// Returns the line unmasked. The caller must never print it.
   std::string_view raw_line(std::uint32_t number) const;
-  /// Number of the line that holds byte `offset`.
+  /// Returns the number of the line that holds byte `offset`.
   std::uint32_t line_of(std::size_t offset) const;
-  /// Hides the lines `first` to `last` (values of secrets that span lines).
+  /// Masks the lines `first` to `last`, for a secret that spans lines.
   void hide_lines(std::uint32_t first, std::uint32_t last);
 
  private:
@@ -35,7 +36,7 @@ class Source {
   std::vector<std::size_t> secret_starts_;  // By line: the offset from which it is hidden, or npos.
 };
 
-/// True for keys whose value is a secret in any dialect, available yet or not.
+/// Returns true if the value of `key` is a secret in any dialect, even if the key is only reserved.
 bool is_secret_key(std::string_view key) noexcept;
 
 /// Returns true if `text` contains a secret key with a value, or has the form "user:password@host".

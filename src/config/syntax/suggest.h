@@ -1,4 +1,4 @@
-// "Did you mean": the nearest known word.
+// Finds the known word that is nearest to a misspelt one, for "did you mean" hints.
 //
 // Threads: pure functions.
 #pragma once
@@ -9,16 +9,16 @@
 
 namespace kvferry::config {
 
-/// Changes of single characters up to which a word counts as misspelt.
+/// The largest edit distance at which a word counts as misspelt.
 inline constexpr std::size_t kSuggestDistanceMax = 2;
 
-/// Insertions, deletions, replacements and swaps of neighbours that turn `left` into `right`, at
-/// most kSuggestDistanceMax + 1.
+/// Returns the number of insertions, deletions, replacements and swaps of neighbours that turn
+/// `left` into `right`, capped at kSuggestDistanceMax + 1.
 std::size_t edit_distance(std::string_view left, std::string_view right);
 
-/// The nearest of `words` within kSuggestDistanceMax of `text`; of equals one of the same length,
-/// else the first; empty when there is none. A word must also share more than half of its
-/// characters, or every short word would be near.
+/// Returns the nearest of `words` within kSuggestDistanceMax of `text`, or an empty text. A tie
+/// goes to a word of the same length, and then to the first. A word must also share more than half
+/// of its characters, or every short word would match.
 std::string_view suggest(std::string_view text, std::span<const std::string_view> words);
 
 }  // namespace kvferry::config

@@ -10,8 +10,8 @@
 
 namespace kvferry::config {
 
-/// Puts a file with `text` in the place of the one at `path`, whose permissions it keeps; a new one
-/// is for its owner alone. After an error, or a crash, the old file is there as it was.
+/// Replaces the file at `path` with `text`, and keeps its permissions. A new file is accessible
+/// only to its owner. After an error or a crash, the old file is unchanged.
 base::Result<void> write_text_file(const std::string& path, std::string_view text);
 
 }  // namespace kvferry::config

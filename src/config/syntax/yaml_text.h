@@ -16,8 +16,8 @@ enum class YamlForm : std::uint8_t {
   Changes,     // Keys that differ from the default of our own dialect.
 };
 
-/// What is written for a password that stands in the configuration itself. References to files and
-/// environment variables are always written.
+/// Decides how a literal password is written. References to files and environment variables are
+/// always written.
 enum class Secrets : std::uint8_t {
   Hidden,  // "***", for people to read.
   Kept,    // The password, for a file that will be loaded.
@@ -45,7 +45,7 @@ YamlValue yaml_flow_list(const std::vector<std::string>& scalars);
 /// "{a: 1, b: 2}". No value may be a block.
 YamlValue yaml_flow_mapping(const YamlEntries& entries);
 
-/// The block forms, with one item or entry after the other. They are empty without any.
+/// Return the block forms, with one item or entry per line. They are empty for empty input.
 YamlValue yaml_block_list(const std::vector<YamlValue>& items);
 YamlValue yaml_block_mapping(const YamlEntries& entries);
 

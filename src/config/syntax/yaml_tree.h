@@ -1,9 +1,9 @@
-// A YAML document as a tree of nodes that know where they stand.
+// Parses a YAML document into a tree of nodes with source positions.
 //
-// Source:    YAML 1.2 as libyaml reads it; less is accepted, see docs/configuration.md.
-// Units:     lines and columns from 1, columns in characters.
-// Lifetime:  nodes live as long as their Tree; aliases share the node of their anchor.
-// Errors:    the first syntax error ends the reading.
+// Source:    a subset of YAML 1.2 as libyaml reads it; see docs/configuration.md.
+// Units:     lines and columns count from 1, and columns count characters.
+// Lifetime:  nodes live as long as their Tree. An alias shares the node of its anchor.
+// Errors:    parsing stops at the first syntax error.
 // Threads:   plain values.
 #pragma once
 
@@ -22,7 +22,7 @@ namespace kvferry::config {
 
 inline constexpr std::size_t kFileBytesMax = std::size_t{1} << 20;
 inline constexpr std::uint32_t kDepthMax = 16;
-/// Nodes of a document after all aliases are expanded. A file of 1 MiB without aliases stays below.
+/// The limit on nodes after aliases are expanded. No file without aliases can reach it.
 inline constexpr std::size_t kExpandedNodesMax = std::size_t{1} << 20;
 
 struct Mark {
@@ -51,21 +51,21 @@ class Node {
   bool is_scalar() const noexcept { return kind == Kind::Scalar; }
   bool is_sequence() const noexcept { return kind == Kind::Sequence; }
   bool is_mapping() const noexcept { return kind == Kind::Mapping; }
-  /// A key with nothing behind its colon.
+  /// Returns true for the value of a key that has nothing after its colon.
   bool is_absent() const noexcept { return is_scalar() && !is_quoted && text.empty(); }
-  /// "text", "a list" or "a mapping".
+  /// Returns "text", "a list" or "a mapping".
   std::string_view kind_text() const noexcept;
-  /// Characters to mark on the first line.
+  /// Returns the number of characters that an error marks on the first line.
   std::uint32_t width() const noexcept;
-  /// The first entry of a mapping with this key; null when there is none.
+  /// Returns the first entry of a mapping with this key, or null.
   const Entry* find(std::string_view key) const noexcept;
 };
 
 class Tree {
  public:
-  /// Null for a document without content.
+  /// Returns null for an empty document.
   const Node* root() const noexcept { return root_; }
-  /// Every node of the document once, in no special order.
+  /// Returns every node once, in no particular order.
   const std::deque<Node>& nodes() const noexcept { return nodes_; }
   std::deque<Node>& nodes() noexcept { return nodes_; }
 
@@ -81,7 +81,7 @@ struct TreeOutcome {
   std::optional<Problem> problem;  // Set when tree is not.
 };
 
-/// Reads the one document of `source`.
+/// Parses `source`, which must hold only one document.
 TreeOutcome parse_tree(const Source& source);
 
 /// Calls parse_tree(), adds what is wrong with the text to `problems`, hides the lines of `source`

@@ -1,6 +1,7 @@
-// How functions of the configuration read numbers.
+// These helpers convert the numeric arguments of configuration functions.
 //
-// Threads: control. Each raises on what is none.
+// Errors:  the check_ functions raise for a value of the wrong type or range.
+// Threads: control.
 #pragma once
 
 #include <algorithm>
@@ -13,9 +14,9 @@
 
 namespace kvferry::lua {
 
-/// Longer times are as good as this.
+/// Longer times are clamped to this.
 inline constexpr double kSecondsMax = 86400.0 * 365 * 10;
-/// Least growth of a pause, and of memory between two runs of the collector.
+/// The smallest growth factor for a backoff, and for memory between garbage collections.
 inline constexpr double kRampMin = 1.1;
 
 inline base::Micros micros_of(lua_Number seconds) {
@@ -23,7 +24,7 @@ inline base::Micros micros_of(lua_Number seconds) {
       static_cast<std::int64_t>(std::min(std::max(seconds, 0.0), kSecondsMax) * 1e6));
 }
 
-/// Whole seconds, at least one; half a second counts as one.
+/// Rounds to the nearest second, and returns at least one.
 inline base::Seconds whole_seconds_of(lua_Number seconds) {
   const double bounded = std::min(std::max(seconds, 0.0), kSecondsMax);
   return base::Seconds(

@@ -9,15 +9,15 @@
 
 namespace kvferry::lua {
 
-/// First number that is no storage command.
+/// The storage commands have numbers below this one.
 inline constexpr unsigned kCommandEndStorage = 21;
-/// Groups that a script may attach to.
+/// Groups of commands that a script may attach to.
 inline constexpr unsigned kCommandAny = 36;
 inline constexpr unsigned kCommandAnyStorage = 37;
 
-/// The number of `command`; 0 when it has none.
+/// Returns the number of `command`, or 0 if it has none.
 unsigned command_number(memcache::Command command) noexcept;
-/// Unknown for groups, and for numbers that stand for nothing.
+/// Returns Unknown for a group or an unassigned number.
 memcache::Command command_of_number(unsigned number) noexcept;
 
 /// Adds CMD_*, MCMC_*, P_OK, WAIT_*, RES_* to the table at the top of the stack.

@@ -1,8 +1,8 @@
-// Inspecting: reading one thing of a request or a reply, as a step that is prepared once and run
-// for each request.
+// An inspector step reads one property of a request or reply. It is prepared once, and runs for
+// each request.
 //
 // Source:    docs/lua.md, "Inspectors".
-// Lifetime:  texts of results are views of what was inspected.
+// Lifetime:  the texts in results point into the inspected request or reply.
 // Threads:   pure functions.
 #pragma once
 
@@ -18,23 +18,23 @@
 namespace kvferry::lua {
 
 enum class InspectKind : std::uint8_t {
-  // Of requests.
+  // These read requests.
   KeyPiece,     // Text: a piece of the key between separators, or nothing.
   KeyBegins,    // Boolean: the key begins with a text and is longer.
   KeyIs,        // Boolean.
   CommandIs,    // Boolean.
   WordIs,       // Boolean: a token is a text.
-  WordBegins,   // Boolean: it begins with it.
-  WordInteger,  // Boolean: there is such a token; and the number that it is, or nothing.
-  HasWord,      // Boolean: one of the tokens behind the command is a text, in any letter case.
-  // Of both.
+  WordBegins,   // Boolean: a token begins with a text.
+  WordInteger,  // Boolean: the token exists; and its number, or nothing.
+  HasWord,      // Boolean: some argument equals a text, ignoring case.
+  // These read requests and replies.
   HasFlag,      // Boolean.
   FlagToken,    // Boolean, and the flag's text, which may be empty, or nothing.
   FlagInteger,  // Boolean, and the number, or nothing.
   FlagIs,       // Boolean, and whether the flag's text is the given one, or nothing.
-  // Of replies of Redis; others are none of them.
+  // These read Redis replies, and match no other reply.
   ReplyType,     // Integer: a RedisType.
-  ReplyInteger,  // The number that it is, or nothing.
+  ReplyInteger,  // The reply's number, or nothing.
   ReplyError,    // Boolean: it is an error with a given first word.
 };
 inline bool reads_request(InspectKind kind) noexcept {
@@ -50,11 +50,11 @@ std::size_t result_count(InspectKind kind) noexcept;
 
 struct InspectStep {
   InspectKind kind{};
-  char letter = 0;            // Of the flag.
-  char separator = '/';       // Of KeyPiece.
-  std::int64_t position = 1;  // Of KeyPiece the piece, of Word... the token, from 1.
-  bool has_map = false;       // Of KeyPiece: the piece is a key of a table that the caller has.
-  std::string text{};         // What is compared with.
+  char letter = 0;            // The meta flag.
+  char separator = '/';       // For KeyPiece.
+  std::int64_t position = 1;  // The piece of the key or the token, from 1.
+  bool has_map = false;       // For KeyPiece: the caller looks the piece up in a table.
+  std::string text{};         // The text to compare with.
 };
 
 struct InspectValue {
@@ -65,12 +65,12 @@ struct InspectValue {
   std::string_view text{};
 };
 
-/// The first result_count() values count.
+/// Only the first result_count() values are valid.
 using InspectValues = std::array<InspectValue, 2>;
 
-/// Requests without flags have none, and steps for replies find nothing.
+/// Runs `step` on a request. A step for replies finds nothing, and so does one for an absent flag.
 InspectValues inspect(const InspectStep& step, const request::RouteRequest& request) noexcept;
-/// The same for replies.
+/// Runs `step` on a reply.
 InspectValues inspect(const InspectStep& step, const request::RouteReply& reply) noexcept;
 
 }  // namespace kvferry::lua

@@ -1,12 +1,12 @@
-// Mutator: writes a request or a reply from parts: fixed texts and what it copies from its
-// arguments. Prepared once, used for each request.
+// Mutator builds a request or reply from fixed texts and from parts of its arguments. It is
+// prepared once, and runs for each request.
 //
-// The line is what the steps give, in their order, with single blanks between them. A value stands
-// behind the line; its length stands where the step that copies it stands.
+// The line consists of the steps' words in order, separated by single spaces. A value follows the
+// line, and its length appears at the position of the step that copies it.
 //
 // Source:    docs/lua.md, "Mutators".
-// Lifetime:  what arguments refer to need only live during write().
-// Errors:    MutateResult; nothing is written then.
+// Lifetime:  the arguments' data must live only during write().
+// Errors:    nothing is written unless the result is MutateResult::Written.
 // Threads:   one worker.
 #pragma once
 
@@ -25,32 +25,32 @@
 namespace kvferry::lua {
 
 enum class MutateKind : std::uint8_t {
-  // Into requests.
+  // These write requests.
   SetCommand,
   CopyCommand,
   SetKey,
   CopyKey,
-  // Into commands of Redis.
-  PrefixKey,  // Before the key that was written last.
-  TrimKey,    // Off both ends of it.
+  // These write Redis commands.
+  PrefixKey,  // Prepends to the latest key.
+  TrimKey,    // Trims both ends of the latest key.
   SetWord,
   CopyWord,
-  // Into both.
+  // These write requests and replies.
   SetFlag,
   CopyFlag,
   CopyAllFlags,
   CopyValue,
-  // Into replies.
-  NothingThere,  // The answer to a request for an item that does not exist.
+  // These write replies.
+  NothingThere,  // The reply for a miss.
   SetCode,
   CopyCode,
   SetError,
-  // Of Redis.
+  // These write Redis replies.
   ReplyOk,
   ReplyBulk,
   ReplyInteger,
 };
-/// What is written is for Redis, whatever the other steps are.
+/// Returns true if a step of this kind makes the whole mutator one for Redis.
 inline bool is_for_redis(MutateKind kind) noexcept {
   return (kind >= MutateKind::PrefixKey && kind <= MutateKind::CopyWord) ||
          kind >= MutateKind::ReplyOk;
@@ -64,11 +64,11 @@ inline bool fits_reply(MutateKind kind) noexcept {
 
 struct MutateStep {
   MutateKind kind{};
-  char letter = 0;             // Of CopyFlag.
-  std::uint32_t argument = 0;  // Which one is copied from, from 1; 0 for steps that copy nothing.
-  std::string text{};          // The word or words that a step writes that copies nothing.
-  std::string redis_text{};    // SetError: the same for clients of Redis.
-  std::size_t left_bytes = 0;  // TrimKey: what is taken off.
+  char letter = 0;             // For CopyFlag.
+  std::uint32_t argument = 0;  // The source argument, from 1; 0 if it copies nothing.
+  std::string text{};          // The fixed words of a step that copies nothing.
+  std::string redis_text{};    // For SetError: the text for Redis clients.
+  std::size_t left_bytes = 0;  // For TrimKey: the bytes to remove.
   std::size_t right_bytes = 0;
 };
 
@@ -82,31 +82,31 @@ struct MutateArgument {
 
 enum class MutateResult : std::uint8_t {
   Written,
-  Unusable,  // An argument is not what its step can copy from.
+  Unusable,  // An argument has the wrong type for its step.
   TooLong,
-  Malformed,  // The line is no request, or no answer.
+  Malformed,  // The line is not a valid request or reply.
 };
 
 class Mutator {
  public:
   /// Adds a step. The reference is valid until the next one.
   MutateStep& add(MutateKind kind);
-  /// To be called when all steps are there.
+  /// Call this after the last add().
   void finish();
 
-  /// One for each argument that steps name; to be filled before each write().
+  /// Returns the arguments that the steps refer to. The caller fills them before each write().
   std::span<MutateArgument> arguments() { return arguments_; }
 
-  /// `request` has no value; it may be one of the arguments.
+  /// `request` must have no value. It may be one of the arguments.
   MutateResult write(request::RouteRequest& request);
-  /// `reply` is empty.
+  /// `reply` must be empty.
   MutateResult write(request::RouteReply& reply);
 
-  // Of Redis: mutator_redis.cc. What flags say is not for it.
+  // These write Redis messages (mutator_redis.cc), and ignore the steps for meta flags.
 
-  /// As write(), a command whose words are what the steps give.
+  /// Writes a command that consists of the steps' words.
   MutateResult write_command(request::RouteRequest& request);
-  /// A reply in `version`; one step makes all of it.
+  /// Writes a reply in `version`. A single step produces all of it.
   MutateResult write_redis(request::RouteReply& reply, resp::Version version);
 
  private:
@@ -117,11 +117,11 @@ class Mutator {
   bool copy_all_flags(const MutateArgument& from);
   bool copy_value(const MutateArgument& from);
   bool append_flag(const MutateStep& step, bool is_meta, const request::FlagToken& flag);
-  /// Appends a word made of two pieces. Always true, so that steps can end with it.
+  /// Appends a word made of two pieces. It returns true, so that a step can return its result.
   bool append(std::string_view word, std::string_view rest = {});
   bool add_word(const MutateStep& step);
   bool edit_key(const MutateStep& step);
-  /// What `step` writes into a command, or into a reply of Redis; nothing: its argument has none.
+  /// Returns the word that `step` writes for Redis, or nothing if its argument has none.
   std::optional<std::string_view> redis_word(const MutateStep& step) const;
 
   std::vector<MutateStep> steps_;
@@ -129,8 +129,8 @@ class Mutator {
   std::string line_;
   std::string_view value_;  // With its line end.
   bool is_too_long_ = false;
-  std::vector<std::string_view> words_;  // Of a command.
-  std::string_view prefix_;              // Before the key, which is word key_place_.
+  std::vector<std::string_view> words_;  // The words of a Redis command.
+  std::string_view prefix_;              // Prepended to the key, which is word key_place_.
   std::size_t key_place_ = 0;            // 0: there is no key yet.
 };
 

@@ -1,5 +1,5 @@
-// What scripts hold and make for clients of Redis, beside requests and responses: answers,
-// commands, values of replies.
+// These are the Lua objects for Redis, apart from requests and responses: replies and commands that
+// scripts create, and the values of replies.
 //
 // Source:    docs/lua.md, "Redis".
 // Threads:   one worker.
@@ -19,64 +19,65 @@
 
 namespace kvferry::lua {
 
-/// A word of a command beyond this is opaque: scripts see its length, and pass it on.
+/// A longer argument is opaque: scripts can only read its length and forward it.
 inline constexpr std::size_t kRedisWordBytesMax = std::size_t{1} << 20;
-/// Of a larger reply no value is made.
+/// A larger reply cannot be converted to a Lua value.
 inline constexpr std::size_t kRedisValueBytesMax = std::size_t{4} << 20;
-/// Aggregates in aggregates that values and answers may have.
+/// The deepest nesting of aggregates in values and in replies that scripts create.
 inline constexpr int kRedisDepthMax = 32;
-/// Words of a command, and elements of an answer, that scripts can make.
+/// The maximum number of words in a command, or elements in a reply, that a script creates.
 inline constexpr lua_Integer kRedisWordsMax = 100'000;
 
-/// Where commands and answers are put together, since nothing with a destructor may be alive where
-/// Lua can raise. One a state.
+/// Buffers for composing commands and replies, one set per state. Locals with destructors cannot be
+/// used where Lua may raise.
 struct RedisScratch {
   std::vector<std::string_view> words;
-  std::string two;    // In version 2 of the protocol.
-  std::string three;  // In version 3.
+  std::string two;    // RESP2.
+  std::string three;  // RESP3.
 };
 
-/// What mcp.T_... say of a reply.
+/// The reply types that scripts know as mcp.T_...
 using request::RedisType;
 using request::text_of_reply;
 using request::type_of;
 
-/// Whether `text` is one whole reply.
+/// Returns true if `text` is exactly one complete reply.
 bool is_redis_reply(std::string_view text) noexcept;
-/// Elements of an aggregate, pairs of a map, bytes of a string; else 0.
+/// Returns the elements of an aggregate, the pairs of a map, the bytes of a string, or else 0.
 lua_Integer length_of(std::string_view reply) noexcept;
 
 /// Pushes mcp.null.
 void push_redis_null(lua_State* lua);
 bool is_redis_null(lua_State* lua, int index);
 
-/// Pushes the value of `reply`; raises when it is too large or too deep. A null is nil.
+/// Pushes the value of `reply`, with nil for a null. Raises if it is too large or too deep.
 void push_redis_value(lua_State* lua, std::string_view reply);
-/// Pushes the element that the numbers from argument `index` on lead to; nil when there is none.
+/// Pushes the element at the path that the arguments from `index` on give, or nil if there is none.
 int push_redis_element(lua_State* lua, std::string_view reply, int index);
 
-/// What mcp.resp_...() has made at `index`, in `version`; empty: it is no such thing.
+/// Returns the reply from mcp.resp_...() at `index` in `version`, or an empty text for other
+/// values.
 std::string_view redis_answer_at(lua_State* lua, int index, resp::Version version);
 
-/// A command on one line, with its keys; other words are "?", since they may be secrets.
+/// Returns the command and its keys on one line. Other words are "?", since they may be secrets.
 std::string describe_command(const request::RouteCommand& command);
 
-// Functions on requests whose arguments are on the stack as those of the method are.
+// These implement request methods, and expect the method's arguments on the stack.
 
 const luaL_Reg* redis_request_methods();
 int redis_key(lua_State* lua, const request::RouteCommand& command);
 int redis_token(lua_State* lua, request::RouteCommand& command);
 int redis_token_integer(lua_State* lua, const request::RouteCommand& command);
-/// Takes bytes off the first key, which is longer than both together.
+/// Trims the first key, which must be longer than `left` + `right`.
 int redis_trim_key(lua_State* lua, request::RouteCommand& command, std::size_t left,
                    std::size_t right);
-/// What the command would set.
+/// Pushes the value that the command would store.
 int redis_value(lua_State* lua, const request::RouteCommand& command);
 
-/// Adds constants for Redis to the table at the top of the stack: mcp.RESP_... are looked up when
-/// they are used first.
+/// Adds the Redis constants to the table at the top of the stack. Each mcp.RESP_... is resolved on
+/// first use.
 void define_redis_constants(lua_State* lua);
-/// Adds mcp.resp_ok and its kin.
+/// Adds mcp.resp_ok and the similar functions.
 void define_redis_answers(lua_State* lua);
 /// Adds mcp.resp_request and mcp.resp_factory.
 void define_redis_requests(lua_State* lua);

@@ -1,6 +1,7 @@
-// Consistency levels as scripts write them: { read = "dc_one", write = "dc_quorum" }.
+// Reads a ring's consistency levels from a table like { read = "dc_one", write = "dc_quorum" }.
 //
-// Source: docs/lua.md, "With a ring". Threads: that of the Lua state.
+// Source:  docs/lua.md, "With a ring".
+// Threads: the thread of the Lua state.
 #pragma once
 
 #include "lua/stack.h"
@@ -8,7 +9,7 @@
 
 namespace kvferry::lua {
 
-/// `levels`, but for those that the table at `index` sets; raises on a word that is no level.
+/// Returns `levels`, overridden by the table at `index`. Raises for an unknown level.
 ring::LevelOverride read_ring_levels(lua_State* lua, int index, ring::LevelOverride levels);
 
 }  // namespace kvferry::lua

@@ -1,4 +1,4 @@
-// Reading the tables that describe the steps of inspectors and mutators.
+// StepReader reads the tables that describe the steps of inspectors and mutators.
 #pragma once
 
 #include <optional>
@@ -9,11 +9,11 @@
 
 namespace kvferry::lua {
 
-/// Steps that one inspector or mutator may have.
+/// The maximum number of steps in an inspector or mutator.
 inline constexpr int kStepsMax = 250;
 
-/// A step: the table at stack place `number`, where the first step is at place 1. What functions
-/// return is a view of a value that they leave on the stack.
+/// Reads the step at stack index `number`, from 1. A returned view points to a value that the
+/// method leaves on the stack.
 class StepReader {
  public:
   StepReader(lua_State* lua, const char* what, int number)
@@ -22,16 +22,16 @@ class StepReader {
   lua_State* lua() const { return lua_; }
   int number() const { return number_; }
 
-  /// Pushes field `name`; false, and still a nil on the stack, when it is absent.
+  /// Pushes the field `name`. If it is absent, it pushes nil and returns false.
   bool push(const char* name) const;
-  /// A string or a number as text; nothing, also for other types, when it is none.
+  /// Returns a string or number field as text, or nothing for any other value.
   std::optional<std::string_view> text(const char* name) const;
-  /// The same; raises `must provide '<name>' argument`.
+  /// Does the same, but raises `must provide '<name>' argument` instead of returning nothing.
   std::string_view need_text(const char* name) const;
-  /// Raises `'<name>' must have nonzero length` for an empty one.
+  /// Also raises `'<name>' must have nonzero length` for an empty text.
   std::string_view need_some_text(const char* name) const;
-  /// The field `flag`: one letter or digit. `what` names the kind of object where it is not
-  /// alphanumeric.
+  /// Returns the field `flag`, which must be one letter or digit. `what` names the object in the
+  /// error for another character.
   char need_flag(const char* what) const;
 
   /// Raises `<what> step <number>: <text>`.
@@ -43,7 +43,7 @@ class StepReader {
   int number_;
 };
 
-/// What a step stores of a text: longer ones could never fit into a line, nor be found in one.
+/// Returns the part of `text` that a step stores. A longer text could never fit into a line.
 inline std::string_view stored_part(std::string_view text) {
   return text.substr(0, request::kEditedLineBytesMax);
 }
