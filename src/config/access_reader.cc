@@ -81,15 +81,15 @@ std::string rule_problem_text(std::string_view rule, RuleError error, std::strin
                  ? place + " names an unknown command or category"
                  : unknown_command_text(rule.substr(1));
     case RuleError::FirstArgumentOfSubcommand:
-      return place + " names an argument of a subcommand, which rules cannot";
+      return place + " names an argument of a subcommand, which is not supported";
     case RuleError::KeysAfterAll:
       return place + " follows ~*, which allows all keys already";
     case RuleError::ChannelsAfterAll:
       return place + " follows &*, which allows all channels already";
     case RuleError::BadHash:
-      return place + " must have 64 hexadecimal digits in small letters, the SHA-256 of a password";
+      return place + " must have 64 hexadecimal digits in lower case, the SHA-256 of a password";
     case RuleError::NoSuchPassword:
-      return place + " takes a password away that was not given";
+      return place + " removes a password that the user does not have";
     case RuleError::BadRole:
       return place + " must be role=read, role=write or role=admin";
     case RuleError::BadNumber:
@@ -104,7 +104,7 @@ std::string problem_text(const ListProblem& problem, std::string_view line) {
     case ListProblem::Kind::NotAUser:
       return "a line must be 'user NAME RULE...'";
     case ListProblem::Kind::Twice:
-      return user + " is there twice";
+      return user + " is defined twice";
     case ListProblem::Kind::OpenSelector:
       return fmt::format("{}: the parenthesis of {} is not closed", user,
                          place_of_rule(problem.word, line));
@@ -300,8 +300,8 @@ void UserCheck::warn(std::string_view code, std::string message, std::string_vie
 void UserCheck::warn_of_open_default(const acl::UserList& users) {
   if (!users.has_own_default()) {
     warn("W42",
-         "nothing is said about the user 'default', so clients that do not log in may do "
-         "everything, as on a server",
+         "the user 'default' is not defined, so clients that do not log in may run every command, "
+         "as on a Redis server",
          "add the line: user default off");
   }
 }
@@ -314,11 +314,11 @@ void UserCheck::warn_of_other_clients(const acl::UserList& users) {
     for (const ListenerOptions& listener : pool.listeners) {
       if (pool.protocol == PoolProtocol::Store &&
           listener.protocol.value_or(ListenerProtocol::Auto) == ListenerProtocol::Auto) {
-        warn(
-            "W43",
-            fmt::format("listener '{}' serves clients of memcached too, for whom users do not hold",
-                        listener.endpoint.to_string()),
-            "write {address: ..., protocol: redis} in its place");
+        warn("W43",
+             fmt::format(
+                 "listener '{}' also serves memcached clients, to which 'users' does not apply",
+                 listener.endpoint.to_string()),
+             "write {address: ..., protocol: redis} in its place");
       }
     }
   }
@@ -333,11 +333,11 @@ void UserCheck::warn_of_scripts(const acl::UserList& users) {
     }
   }
   if (!names.empty() && std::ranges::any_of(model_.pools, is_checked_here)) {
-    warn("W44",
-         fmt::format("servers run scripts with the rights of the pool, so inside of them rules do "
-                     "not hold for {}",
-                     shown_names(names)),
-         "take scripts away from them with -@scripting");
+    warn(
+        "W44",
+        fmt::format("servers run scripts with the pool's login, so scripts bypass the rules for {}",
+                    shown_names(names)),
+        "deny scripts to these users with -@scripting");
   }
 }
 
@@ -388,7 +388,7 @@ void read_open_commands(const Value& value, Reader& reader, std::vector<std::str
                   fmt::format("'{}' has no use for '{}': it is for commands that only "
                               "administrators may run otherwise, such as keys and flushall",
                               value.info->name, item->text),
-                  "'deny' takes commands away");
+                  "use 'deny' to forbid commands");
       continue;
     }
     out.push_back(item->text);
@@ -461,7 +461,7 @@ void check_users(const Model& model, bool reads_files, LoadState& state) {
   if (has_list && has_file) {
     Problem problem = state.users_place.value_or(Problem{});
     problem.code = "E-range";
-    problem.message = "'users' and 'acl_file' both say who may do what";
+    problem.message = "'users' and 'acl_file' cannot be used together";
     problem.hint = "remove one of the two";
     state.problems.add(std::move(problem));
   } else if (has_list || has_file) {

@@ -110,7 +110,7 @@ kvferry reports up to 20 errors, or the first YAML syntax error. Warnings (W) an
 redis.yml:7:12: error: pool 'beta': 'timeout' must be a number of milliseconds from 0 to 86400000, or a duration such as 400ms
     7 |   timeout: -1
       |            ^^
-  hint: leave the key out, or write 0, to wait for ever
+  hint: leave the key out, or write 0, to wait forever
 ```
 
 `kvferry check --json FILE` prints an array of objects with file, line, column, severity, code, pool, key, message and hint.

@@ -223,7 +223,7 @@ class Loading {
         problem.key = "name";
         problem.message =
             fmt::format("an entry of 'routes' and a pool are both called '{}'", entry.name);
-        problem.hint = "metrics would not tell them apart; give the entry a name of its own";
+        problem.hint = "their metrics would collide; give the entry a name of its own";
         state_.problems.add(std::move(problem));
       }
     }
@@ -272,14 +272,13 @@ class Loading {
     problem.names_pool = true;
     if (pool.options.redis.auth_mode == backend::AuthMode::Passthrough) {
       problem.message = fmt::format(
-          "pool '{}' has 'auth_mode: passthrough': its servers want to know each client, and those "
-          "that come this way have logged in at kvferry",
+          "pool '{}' has 'auth_mode: passthrough': its servers authenticate each client, so it can "
+          "be used only through its own listeners",
           pool.name);
       problem.hint = "write auth_mode: proxy there";
     } else if (is_gutter && pool.options.on_down == backend::OnDown::Pool) {
       problem.message = fmt::format(
-          "pool '{}' cannot stand in for others, since it needs one that does for itself",
-          pool.name);
+          "pool '{}' cannot be a gutter, because it has a gutter of its own", pool.name);
       problem.hint = "give it another on_down";
     } else if ((is_gutter || is_store) && pool.is_ring()) {
       problem.message = fmt::format("'{}' is a ring, which cannot be a {}", pool.name, problem.key);
@@ -299,11 +298,11 @@ class Loading {
       problem.hint = "name a pool of Redis servers, or write mode: ttl";
     } else if (is_store && is_foreign) {
       problem.message =
-          fmt::format("pool '{}' speaks {}, and this ring {}", pool.name, spoken, wanted);
+          fmt::format("pool '{}' speaks {}, but this ring speaks {}", pool.name, spoken, wanted);
       problem.hint = fmt::format("write data_store: {}, or name another pool", spoken);
     } else if (is_foreign) {
       problem.message =
-          fmt::format("pool '{}' speaks {}, and {} is for clients of {}", pool.name, spoken,
+          fmt::format("pool '{}' speaks {}, but {} serves {} clients", pool.name, spoken,
                       is_gutter ? "this one" : "this entry of routes", wanted);
       problem.hint =
           is_gutter ? "name another pool, or one with protocol: store"

@@ -138,7 +138,7 @@ Problem Reader::make_problem(Severity severity, const Node& node, std::string_vi
     problem.message =
         "this text is not valid here, and is not shown because it may hold a password";
     problem.hint =
-        "check the indentation and the space behind each colon; an address cannot hold a password";
+        "check the indentation and the space after each colon; an address cannot hold a password";
     problem.source_line = "***";
   }
   return problem;
@@ -248,7 +248,7 @@ bool Reader::check_repeated(const Node& key, bool is_group, const MappingShape& 
   if (!is_first) {
     fail(key, "E-dup", key.text,
          fmt::format("'{}' is given twice; first at {}", key.text, other->second.to_string()),
-         "settings of the process are given in one file only");
+         "set each key of 'kvferry' in one file only");
   }
   return is_first;
 }
@@ -291,7 +291,7 @@ std::optional<Value> Reader::read_value(const KeyInfo& info, const Node& key_nod
                                         const Node& value_node) {
   if (value_node.is_absent()) {
     fail(key_node, "E-empty", info.name, fmt::format("'{}' has no value", info.name),
-         "write a value behind the colon, or remove the key");
+         "write a value after the colon, or remove the key");
     return std::nullopt;
   }
   if (!check_node_kind(info, value_node)) {

@@ -51,7 +51,7 @@ void check_protocol(PoolDraft& pool, Reader& reader) {
   pool.config.options.protocol = backend::Protocol::Redis;
   if (pool.node->find("redis_db") != nullptr && pool.node->find("db_base") != nullptr) {
     reader.fail(key_or_name(pool, "db_base"), "E-range", "db_base",
-                "'db_base' says the same as 'redis_db'", "remove one of the two");
+                "'db_base' and 'redis_db' set the same option", "remove one of the two");
   }
 }
 
@@ -60,8 +60,7 @@ void check_presence(const PoolDraft& pool, Reader& reader) {
   const PoolConfig& config = pool.config;
   if (config.is_cluster && config.protocol == PoolProtocol::Memcache) {
     reader.fail(value_or_name(pool, "present_as"), "E-range", "present_as",
-                "'present_as: cluster' is for clients of Redis, and this pool has none",
-                "remove the key");
+                "'present_as: cluster' needs a pool that serves Redis clients", "remove the key");
   } else if (!config.is_cluster && !config.cluster_announce.empty()) {
     reader.fail(key_or_name(pool, "cluster_announce"), "E-missing", "cluster_announce",
                 "'cluster_announce' needs 'present_as: cluster', which is missing");
@@ -97,7 +96,7 @@ void check_tls(const PoolDraft& pool, Reader& reader) {
   if (pool.config.protocol == PoolProtocol::Store) {
     reader.fail(key, "E-unsupported", "tls",
                 "'tls' of a pool is for its servers, and a pool with protocol: store has none",
-                "TLS for clients stands in an entry of 'listen'");
+                "set TLS for clients in an entry of 'listen'");
     return;
   }
   const bool has_unix =
@@ -180,14 +179,14 @@ void check_gutter(const PoolDraft& pool, Reader& reader) {
   const bool is_wanted = pool.config.options.on_down == backend::OnDown::Pool;
   if (is_wanted && gutter == nullptr) {
     reader.fail(value_or_name(pool, "on_down"), "E-missing", "gutter",
-                "'on_down: pool' needs 'gutter', which is missing", "name the pool that stands in");
+                "'on_down: pool' needs 'gutter', which is missing", "name the fallback pool");
   } else if (!is_wanted && gutter != nullptr) {
     reader.fail(*gutter->key, "E-missing", "on_down",
                 "'gutter' needs 'on_down: pool', which is missing");
   } else if (is_wanted && pool.config.options.redis.auth_mode == backend::AuthMode::Passthrough) {
     reader.fail(value_or_name(pool, "on_down"), "E-range", "on_down",
-                "'on_down: pool' contradicts 'auth_mode: passthrough': the servers that judge the "
-                "clients are not those of the other pool",
+                "'on_down: pool' contradicts 'auth_mode: passthrough': the gutter's servers have "
+                "not authenticated the clients",
                 "write on_down: keep, rehash or next");
   } else if (gutter != nullptr) {
     reader.refer_to_pool(*gutter->value, pool.config.is_redis(), PoolUse::Gutter);
@@ -229,7 +228,7 @@ void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
   }
   reader.note_about_pool(
       Severity::Notice, key_or_name(pool, "timeout"), "N02", "timeout",
-      "has no timeout: a silent server blocks its clients for ever, as with twemproxy");
+      "has no timeout: a silent server blocks its clients forever, as with twemproxy");
 }
 
 }  // namespace
@@ -263,8 +262,7 @@ void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol s
   for (const ListenerDraft& listener : listeners) {
     if (!listener.config.tag.empty()) {
       reader.fail(*listener.node, "E-range", "tag",
-                  "'tag' is for listeners of 'lua': no script decides what becomes of this one's "
-                  "requests",
+                  "'tag' is for listeners of 'lua': no script routes this listener's requests",
                   "remove the key");
     }
   }
@@ -278,10 +276,10 @@ void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol s
       const std::string_view word = kListenerProtocolWords[static_cast<std::size_t>(only)];
       reader.fail(
           *listener.node, "E-range", "protocol",
-          fmt::format(
-              "listener '{}' cannot have 'protocol: {}': what stands behind it speaks {} only",
-              listener.config.endpoint.to_string(),
-              kListenerProtocolWords[static_cast<std::size_t>(*listener.config.protocol)], word),
+          fmt::format("listener '{}' cannot have 'protocol: {}': its pool or route speaks {} only",
+                      listener.config.endpoint.to_string(),
+                      kListenerProtocolWords[static_cast<std::size_t>(*listener.config.protocol)],
+                      word),
           fmt::format("remove the key, or write protocol: {}", word));
     }
   }

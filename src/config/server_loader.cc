@@ -45,8 +45,8 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
   }
   if (!node.peer_tls.cert.empty() && node.peer_tls.ca.empty()) {
     complain(loaded, file, Severity::Warning, "peer_tls_cert",
-             "the certificates of other nodes are not checked, so anybody may connect",
-             "name their authority in peer_tls_ca");
+             "the certificates of other nodes are not checked, so any host may connect as a peer",
+             "name their CA in peer_tls_ca");
   }
   if (const PoolConfig* const store =
           loaded.model ? loaded.model->find_pool(node.store_name()) : nullptr) {

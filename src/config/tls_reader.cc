@@ -78,7 +78,7 @@ constexpr Key<TlsOptions> kListenerTlsKeys[] = {
 constexpr Key<TlsOptions> kServerKeys[] = {
     {{.name = "ca",
       .type = ValueType::Text,
-      .default_text = "those of the system",
+      .default_text = "the system's CAs",
       .doc = "PEM file of server CAs."},
      kField<TlsOptions, &TlsOptions::ca>},
     {{.name = "verify",
@@ -172,7 +172,7 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
   }
   if (!tls.cert.empty()) {
     require(*value.key_node, !tls.key.empty(), "key",
-            "; when it stands in the file of 'cert', name that file", reader);
+            "; if it is in the file of 'cert', name that file", reader);
   }
   if (is_server && tls.verify != TlsVerify::None) {
     require(*value.key_node, !tls.ca.empty(), "ca", ", without which no client could be verified",

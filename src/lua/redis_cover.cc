@@ -112,7 +112,7 @@ std::optional<RedisCover> cover_of_word(std::string_view word) {
 
 std::string_view attach_refusal(const RedisCover& cover) noexcept {
   if (cover.command != nullptr && is_of_session(*cover.command)) {
-    return "mcp.attach: this command changes the session, which runs it itself";
+    return "mcp.attach: this command changes the connection's state, so it cannot be routed";
   }
   if (cover.command != nullptr && cover.command->routing == Routing::Refused) {
     return "mcp.attach: this command is refused by the proxy";

@@ -46,7 +46,7 @@ def test_check_prints_problems_as_json(tmp_path):
     assert json.loads(done.stdout) == [{
         "file": str(file), "line": 3, "column": 12, "severity": "error", "code": "E-range", "pool": "a", "key": "timeout",
         "message": "'timeout' must be a number of milliseconds from 0 to 86400000, or a duration such as 400ms",
-        "hint": "leave the key out, or write 0, to wait for ever"}]
+        "hint": "leave the key out, or write 0, to wait forever"}]
 
 
 def test_check_without_a_file_explains_itself():

@@ -289,7 +289,7 @@ def test_the_file_of_a_server(kvferry, redis_server, redis_wire, tmp_path):
     count = good.count("\n")
     error = client.value("ACL", "LOAD")
     assert isinstance(error, ReplyError)
-    assert str(error) == ("ERR kvferry: %s:%d: user 'app' is there twice; %s:%d: user 'x': unknown command 'gett'; did you mean 'get'?; "
+    assert str(error) == ("ERR kvferry: %s:%d: user 'app' is defined twice; %s:%d: user 'x': unknown command 'gett'; did you mean 'get'?; "
                           "the users before stay" % (file, count + 1, file, count + 2))
     file.write_text("user default on nopass ~* &* +@all\n")
     client.send(request("ACL", "LOAD") + request("ACL", "USERS"))

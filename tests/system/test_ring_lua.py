@@ -104,7 +104,7 @@ def test_clients_of_memcached_reach_a_ring(tmp_path, io, wire, way):
 
 
 @pytest.mark.parametrize("target, options, message", [
-    ('mcp.ring("own")', "", "mcp.ring: there is no node of a ring 'own'"),
+    ('mcp.ring("own")', "", "mcp.ring: there is no ring node 'own'"),
     ('mcp.ring("ring", { write = "all" })', "", "write must be dc_one, dc_quorum"),
     ('mcp.ring("ring")', "read = 2", "read must be dc_one, dc_quorum"),
     ('mcp.named_pool("own")', 'read = "dc_one"', "for handles of a ring only"),

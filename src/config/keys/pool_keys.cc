@@ -101,7 +101,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .most = kDayMillis,
       .default_text = "1s",
       .nutcracker_default_text = "0",
-      .hint = "leave the key out, or write 0, to wait for ever",
+      .hint = "leave the key out, or write 0, to wait forever",
       .doc = "Time from queueing a request to its reply, renewed for each part of a long reply; 0 "
              "waits forever.",
       .origin = Origin::Twemproxy},
@@ -259,7 +259,7 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "on_down",
       .type = ValueType::Enum,
       .default_text = "keep",
-      .hint = "for another pool write on_down: pool, and its name behind gutter:",
+      .hint = "for another pool write on_down: pool, and name that pool in gutter:",
       .doc = "Policy for a failed server's keys: `keep` fails them, `rehash` redistributes all "
              "keys, `next` moves only these to the next server, and `pool` uses `gutter`.",
       .choices = kOnDownWords,

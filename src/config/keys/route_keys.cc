@@ -138,7 +138,7 @@ void set_children(Draft& draft, const Value& value, Reader& reader) {
       if (std::find(draft.spec.zones.begin(), draft.spec.zones.end(), zone) !=
           draft.spec.zones.end()) {
         reader.fail(*node.entries[i].key, "E-dup", "children",
-                    fmt::format("zone '{}' is there twice", zone));
+                    fmt::format("zone '{}' is given twice", zone));
         return;
       }
       draft.spec.zones.push_back(zone);

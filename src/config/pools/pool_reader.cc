@@ -141,12 +141,11 @@ std::optional<PoolDraft> read_pool(const Node& name_node, const Node& node, Read
     return std::nullopt;
   }
   if (!node.is_mapping()) {
-    reader.note_about_pool(
-        Severity::Error, node.is_absent() ? name_node : node,
-        node.is_absent() ? "E-empty" : "E-type", "",
-        fmt::format("must be a mapping of keys, found {}",
-                    node.is_absent() ? "nothing" : node.kind_text()),
-        "keys such as 'listen' and 'servers' stand indented below the name of the pool");
+    reader.note_about_pool(Severity::Error, node.is_absent() ? name_node : node,
+                           node.is_absent() ? "E-empty" : "E-type", "",
+                           fmt::format("must be a mapping of keys, found {}",
+                                       node.is_absent() ? "nothing" : node.kind_text()),
+                           "indent keys such as 'listen' and 'servers' below the name of the pool");
     return std::nullopt;
   }
   if (choice.dialect == Dialect::Dynomite) {

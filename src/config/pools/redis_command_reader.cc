@@ -191,7 +191,7 @@ std::string_view misfit(const CommandDraft& draft) {
   const Merge merge = draft.definition.merge;
   const bool has_only_keys = draft.first_key() == 1 && draft.last_key() == -1 && !draft.count_at;
   if (draft.last && *draft.last > 0 && *draft.last < draft.first_key()) {
-    return "'last' stands before 'first'";
+    return "'last' must not be less than 'first'";
   }
   if (draft.has_class && draft.is_keyed() && draft.first_key() == 0 && !draft.count_at) {
     return "its class needs keys";
@@ -199,12 +199,12 @@ std::string_view misfit(const CommandDraft& draft) {
   if (routing == Routing::SplitKeys) {
     const bool is_fitting = merge == Merge::KeyedArray || merge == Merge::Sum ||
                             merge == Merge::Minimum || merge == Merge::AllOk;
-    return !has_only_keys ? "what is split must have only keys behind its name: first: 1, last: -1"
+    return !has_only_keys ? "a split command must have only keys as arguments: first: 1, last: -1"
            : !is_fitting  ? "'merge' must be sum, minimum, all-ok or keyed-array for its class"
                           : "";
   }
   if (routing == Routing::Broadcast && (!draft.has_merge || merge == Merge::KeyedArray)) {
-    return "'merge' must say how the replies of all servers become one, and not by keys";
+    return "a broadcast command needs 'merge', which cannot be keyed-array";
   }
   return {};
 }
@@ -246,7 +246,7 @@ void read_commands(const Value& value, Reader& reader, std::vector<CommandDefini
       reader.fail(entry.value->is_absent() ? *entry.key : *entry.value, "E-type", "commands",
                   fmt::format("command '{}' must be a mapping of keys, found {}", name,
                               entry.value->is_absent() ? "nothing" : entry.value->kind_text()),
-                  "write {first: 1} for a command with one key behind its name");
+                  "write {first: 1} for a command with one key after its name");
       continue;
     }
     const std::size_t errors_before = reader.error_count();

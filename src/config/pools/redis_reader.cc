@@ -44,8 +44,8 @@ void read_command(const Node& node, Reader& reader, backend::LatencyMonitor& mon
   const redis::Command* const command = redis::find_full_name(name);
   if (!node.is_scalar() || (name != "all" && command == nullptr)) {
     reader.fail(node, "E-enum", kMonitors,
-                fmt::format("'commands' of a latency monitor has commands, 'all', or either with a "
-                            "'-' in front, found '{}'",
+                fmt::format("'commands' of a latency monitor must list commands or 'all', each "
+                            "with an optional '-' in front, found '{}'",
                             text));
     return;
   }
@@ -61,9 +61,10 @@ void read_bound(const Node& node, Reader& reader, backend::LatencyMonitor& monit
       number.value > std::numeric_limits<std::uint32_t>::max()) {
     reader.fail(
         node, "E-range", kMonitors,
-        fmt::format("'buckets_us' of a latency monitor has growing numbers of microseconds, "
-                    "found '{}'",
-                    node.text));
+        fmt::format(
+            "'buckets_us' of a latency monitor must list increasing numbers of microseconds, "
+            "found '{}'",
+            node.text));
     return;
   }
   monitor.bounds_us.push_back(static_cast<std::uint32_t>(number.value));

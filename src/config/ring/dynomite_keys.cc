@@ -515,7 +515,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
      {[](NodeDraft&, const Value& value, Reader& reader) {
         if (!value.node->entries.empty()) {
           reader.fail(*value.node, "E-unsupported", "riak",
-                      "'riak' is a protocol of another store, which is not here", "remove the key");
+                      "'riak' is not supported: kvferry lacks the Riak protocol", "remove the key");
         }
       },
       kNotWritten}},

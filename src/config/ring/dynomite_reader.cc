@@ -88,7 +88,7 @@ void check_pair(const ring::PeerTls& tls, const Node& node, std::string_view key
                 fmt::format("a certificate needs its key: {} is missing",
                             tls.cert.empty() ? "the certificate" : "the key"));
   } else if (!tls.ca.empty() && tls.cert.empty()) {
-    reader.fail(node, "E-missing", key, "an authority needs a certificate and its key beside it");
+    reader.fail(node, "E-missing", key, "a CA also needs a certificate and its key");
   }
 }
 
@@ -112,7 +112,7 @@ void check_node_store(NodeDraft& draft, Reader& reader) {
   for (const std::string_view key : kStoreServerKeys) {
     if (const Node::Entry* const entry = draft.node->find(key)) {
       reader.note(Severity::Notice, *entry->key, "N04", key,
-                  fmt::format("'{}' has no effect beside 'store': the keys of pool '{}' hold", key,
+                  fmt::format("'{}' has no effect with 'store': the keys of pool '{}' apply", key,
                               printable(pool, 80)));
     }
   }
@@ -131,7 +131,7 @@ void check_required(NodeDraft& draft, Reader& reader) {
   }
   if (has_others && draft.node->find("tokens") == nullptr) {
     reader.fail(*draft.name_node, "E-missing", "tokens",
-                "'tokens' is missing; a node in a ring of several needs its place",
+                "'tokens' is missing; a node with peers needs its position in the ring",
                 "add a number from 0 to 4294967295, such as tokens: '0'");
   }
 }
@@ -203,7 +203,7 @@ void check_ring(const NodeDraft& draft, Reader& reader) {
   }
   if (node.ring.hash == ring::KeyHash::Murmur3 || node.ring.hash == ring::KeyHash::Murmur3X64) {
     reader.note(Severity::Warning, place_of(draft, "hash"), "W22", "hash",
-                "nodes of Dynomite's C implementation place keys otherwise with this hash");
+                "nodes of Dynomite's C implementation place keys differently with this hash");
   }
   std::set<std::string_view> racks{node.rack};
   for (const ring::Seed& seed : node.seeds) {
@@ -216,8 +216,8 @@ void check_ring(const NodeDraft& draft, Reader& reader) {
   if (has_quorum && racks.size() < 2 && !node.seeds.empty() &&
       node.seed_provider == ring::SeedProvider::Simple) {
     reader.note(Severity::Warning, *draft.name_node, "W21", "rack",
-                fmt::format("datacenter '{}' has one rack, so there is one copy of each key, and "
-                            "nothing to agree with",
+                fmt::format("datacenter '{}' has one rack, so each key has one replica, and a "
+                            "quorum adds no safety",
                             node.datacenter));
   }
 }
@@ -270,7 +270,7 @@ class NodesLoading {
       read_pools(*root, reader);
     }
     if (!has_node_) {
-      fail_file(source.name(), "E-root", "this file is about no node of a ring",
+      fail_file(source.name(), "E-root", "this file does not describe a ring node",
                 "it needs a pool with keys such as dyn_listen and tokens");
     }
     has_node_ = false;
@@ -427,8 +427,8 @@ void read_bucket_types(NodeDraft& draft, const Value& value, Reader& reader) {
       continue;
     }
     if (name->text.find('/') != std::string::npos) {
-      reader.fail(*name, "E-range", "name", "no key has a bucket with '/' in its name",
-                  "write only what stands before the first '/' of the keys");
+      reader.fail(*name, "E-range", "name", "a bucket name cannot contain '/'",
+                  "write only the part before the first '/' of the keys");
       continue;
     }
     ring::BucketType type{.name = name->text};

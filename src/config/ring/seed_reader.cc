@@ -34,7 +34,8 @@ void read_seed_endpoints(SeedOptions& options, const Value& value, Reader& reade
       options.endpoints.push_back(*endpoint);
     } else {
       reader.fail(*item, "E-addr", "endpoints",
-                  fmt::format("'{}' is no endpoint", printable(item->text, 80)), value.info->hint);
+                  fmt::format("'{}' is not a valid endpoint", printable(item->text, 80)),
+                  value.info->hint);
     }
   }
 }
@@ -42,7 +43,7 @@ void read_seed_endpoints(SeedOptions& options, const Value& value, Reader& reade
 void read_seed_path(SeedOptions& options, const Value& value, Reader& reader) {
   const auto is_visible = [](char byte) { return byte > ' ' && byte <= '~'; };
   if (!value.text.starts_with('/') || !std::ranges::all_of(value.text, is_visible)) {
-    reader.fail_value(value, "E-range", "'path' must begin with / and have no blanks");
+    reader.fail_value(value, "E-range", "'path' must begin with / and have no spaces");
   }
   options.path = value.text;
 }
@@ -102,7 +103,7 @@ class SeedCompletion {
       case SeedProvider::Simple:
         require(options_ == SeedOptions(), "E-unsupported",
                 "simple_provider has no 'dyn_seed_options'",
-                "say in dyn_seed_provider whom they are for");
+                "name their provider in dyn_seed_provider");
         break;
       case SeedProvider::File:
         require(!options_.file.empty(), "E-missing", "file_provider needs a file",
@@ -131,7 +132,7 @@ class SeedCompletion {
     if (options_.dns_name.empty()) {
       options_.dns_name = variable_or("DYNOMITE_DNS_NAME", "_dynomite.ec2-internal");
       require(variable_or("DYNOMITE_DNS_TYPE", "TXT") == "TXT", "E-unsupported",
-              "DYNOMITE_DNS_TYPE must be TXT: an address tells neither rack nor token",
+              "DYNOMITE_DNS_TYPE must be TXT: an address record has no rack or token",
               "to follow A or AAAA records, write host names in dyn_seeds");
     }
   }
@@ -146,7 +147,7 @@ class SeedCompletion {
           parse_seed_endpoint(fmt::format("{}:{}", variable_or("DYNOMITE_FLORIDA_IP", "127.0.0.1"),
                                           variable_or("DYNOMITE_FLORIDA_PORT", "8080")));
       require(endpoint.has_value(), "E-addr",
-              "DYNOMITE_FLORIDA_IP and DYNOMITE_FLORIDA_PORT make no address",
+              "DYNOMITE_FLORIDA_IP and DYNOMITE_FLORIDA_PORT do not form a valid address",
               "correct them, or add dyn_seed_options: { endpoints: [...] }");
       options_.endpoints.push_back(endpoint.value_or(ring::SeedEndpoint()));
     }
@@ -164,13 +165,13 @@ class SeedCompletion {
     require(options_.user.empty() == options_.password_file.empty(), "E-missing",
             "'user' and 'password_file' go together", "write both, or neither");
     require(!node_.has_gossip, "E-unsupported",
-            "gossip could give a token to another node than etcd does",
-            "write enable_gossip: false; etcd tells all nodes of each other");
+            "gossip cannot be used with etcd_provider: they could disagree about a token's owner",
+            "write enable_gossip: false; etcd provides the membership");
     require(node_.tokens.size() <= ring::kEtcdTokensMax, "E-range",
             fmt::format("a node may claim {} tokens in etcd", ring::kEtcdTokensMax),
             "give it fewer");
     require(node_.peer_address().names_host(), "E-addr",
-            "etcd has to be told where other nodes reach this one",
+            "etcd_provider needs the address at which peers reach this node",
             "write the address of this machine in dyn_listen or advertise");
   }
 

@@ -81,7 +81,7 @@ void read_lua(const Node::Entry& entry, Reader& reader, TakenNames& taken,
   for (const ListenerDraft& listener : draft.listeners) {
     if (listener.config.protocol) {
       reader.fail(*listener.node, "E-range", "protocol",
-                  "a listener of 'lua' has no 'protocol': the first byte of each client tells",
+                  "a listener of 'lua' has no 'protocol': it detects each client's protocol",
                   "remove the key");
     }
   }

@@ -95,7 +95,7 @@ bool check_command(const Node& node, bool is_redis, Reader& reader) {
     return true;
   }
   reader.fail(node, "E-enum", "commands",
-              fmt::format("'{}' is no command{}", printable(word, 80),
+              fmt::format("'{}' is not a command{}", printable(word, 80),
                           is_redis ? " or category of Redis" : " with a key"),
               is_redis ? R"(such as get, object, "@read", "@hash"; 'all' is for the others)"
                        : "such as get, gets, set, add, delete, mg, ms, md, ma; 'all' is for the "
@@ -109,7 +109,7 @@ void read_commands(const Node& arguments, RouteDraft& draft, Reader& reader) {
   for (const Node::Entry& entry : arguments.entries) {
     const std::string_view word = entry.key->text;
     if (!seen.insert(word).second) {
-      reader.fail(*entry.key, "E-dup", "commands", fmt::format("'{}' is there twice", word));
+      reader.fail(*entry.key, "E-dup", "commands", fmt::format("'{}' is given twice", word));
     } else if (word != kOthers && !check_command(*entry.key, draft.is_redis, reader)) {
       continue;
     } else if (auto child = read_route(*entry.value, draft, reader)) {
@@ -161,7 +161,7 @@ void settle_rename(RouteDraft& draft, const Node& node, Reader& reader) {
   }
   if (draft.prefix.empty()) {
     reader.fail(node, "E-missing", "from", "'from' is missing in 'rename'",
-                "only below an entry of 'map' is it known how keys begin");
+                "the old prefix has a default only below an entry of 'map'");
   }
   draft.spec.prefixes = {std::string(draft.prefix)};
 }
@@ -247,13 +247,13 @@ std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draf
       const std::string& prefix = each.key->text;
       if (prefix.empty() || prefix.size() > kRoutePrefixBytesMax) {
         reader.fail(*each.key, "E-range", "map",
-                    fmt::format("the beginning of a key must have 1 to {} bytes, found {}",
+                    fmt::format("a key prefix must have 1 to {} bytes, found {}",
                                 kRoutePrefixBytesMax, prefix.size()),
                     "the route for all other keys is called default, beside 'map'");
         continue;
       }
       if (!seen.insert(prefix).second) {
-        reader.fail(*each.key, "E-dup", "map", fmt::format("'{}' is there twice", prefix));
+        reader.fail(*each.key, "E-dup", "map", fmt::format("'{}' is given twice", prefix));
         continue;
       }
       *draft.label = fmt::format("{}/{}", name, prefix);

@@ -218,7 +218,7 @@ AddressError parse_server(std::string_view text, AddressRules rules, placement::
                           return static_cast<unsigned char>(byte) <= 0x20 || byte == 0x7f;
                         });
     if (is_bad) {
-      return server_shape_error(text, rules, "the name must be one word after one blank");
+      return server_shape_error(text, rules, "the name must be one word after one space");
     }
     out.name = std::string(name);
   }

@@ -53,11 +53,11 @@ std::optional<std::string> read_output_limits(std::string_view text, ClientOutpu
     const WholeNumber seconds = parse_whole(words[i + 3]);
     constexpr std::int64_t kBytesMax = std::int64_t{1} << 40;
     if (!is_good(bytes[0], kBytesMin, kBytesMax) || !is_good(bytes[1], kBytesMin, kBytesMax)) {
-      return fmt::format("limits are 0 or from 64kb on, found '{}' and '{}'", words[i + 1],
+      return fmt::format("a limit must be 0 or at least 64kb, found '{}' and '{}'", words[i + 1],
                          words[i + 2]);
     }
     if (!is_good(seconds, 0, kSecondsMax)) {
-      return fmt::format("the time is a number of seconds, found '{}'", words[i + 3]);
+      return fmt::format("the time must be a number of seconds, found '{}'", words[i + 3]);
     }
     limit = {.hard_bytes = static_cast<std::uint64_t>(bytes[0].value),
              .soft_bytes = static_cast<std::uint64_t>(bytes[1].value),

@@ -330,7 +330,7 @@ class TreeBuilder {
 
   bool fail_tab(std::uint32_t line, std::string_view indent) {
     const auto column = static_cast<std::uint32_t>(indent.find('\t') + 1);
-    return fail({line, column}, "tab used for indentation; use blanks");
+    return fail({line, column}, "tab used for indentation; use spaces");
   }
 
   /// Words libyaml's own error, which has several shapes.

@@ -186,10 +186,10 @@ int make_backend(lua_State* lua) {
 // Pools.
 
 int new_jump(lua_State* lua) {
-  return raise(lua, "a distribution is an option of mcp.pool, no function to call");
+  return raise(lua, "mcp.dist_jump_hash cannot be called; pass it to mcp.pool as the option dist");
 }
 int new_ring(lua_State* lua) {
-  return raise(lua, "a distribution is an option of mcp.pool, no function to call ");
+  return raise(lua, "mcp.dist_ring_hash cannot be called; pass it to mcp.pool as the option dist");
 }
 
 /// Distributions that pools of Redis can have beside those two. What is at `new` in their tables is
@@ -229,7 +229,7 @@ void read_distribution(lua_State* lua, placement::PlacementOptions& placement) {
     if (function == &new_ring) {
       placement.distribution = placement::DistributionKind::RingMemcached;
     } else if (function != &new_jump) {
-      raise(lua, "key distribution object is none of mcp.dist_jump_hash and mcp.dist_ring_hash");
+      raise(lua, "key distribution object must be mcp.dist_jump_hash or mcp.dist_ring_hash");
     }
     lua_pop(lua, 1);
   }
@@ -367,7 +367,7 @@ int make_redis_pool(lua_State* lua, backend::TopologyKind kind) {
   options.topology.kind = kind;
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, 1));
   if (count == 0) {
-    return raise(lua, "mcp.pool: a pool of Redis needs a backend");
+    return raise(lua, "mcp.pool: a Redis pool needs at least one backend");
   }
   for (lua_Integer i = 1; i <= count; ++i) {
     lua_rawgeti(lua, 1, i);
@@ -412,7 +412,7 @@ int make_pool(lua_State* lua) {
   for (lua_Integer i = 1; i <= count; ++i) {
     lua_rawgeti(lua, 1, i);
     if (check_backend(lua).is_redis) {
-      raise(lua, "mcp.pool: its backends speak Redis; say protocol = \"redis\"");
+      raise(lua, "mcp.pool: its backends speak Redis; add protocol = \"redis\"");
     }
     options->backends.push_back(*static_cast<BackendPointer*>(lua_touserdata(lua, -1)));
     lua_pop(lua, 1);

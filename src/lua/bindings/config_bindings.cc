@@ -218,7 +218,7 @@ int find_named_ring(lua_State* lua) {
   const ring::LevelOverride levels =
       lua_isnoneornil(lua, 2) ? ring::LevelOverride() : read_ring_levels(lua, 2, {});
   if (!push_declared_pool(lua, levels).is_ring()) {
-    return raise_format(lua, "mcp.ring: there is no node of a ring '%s' in the configuration file",
+    return raise_format(lua, "mcp.ring: there is no ring node '%s' in the configuration file",
                         lua_tostring(lua, 1));
   }
   return 1;

@@ -123,7 +123,7 @@ int verbatim(lua_State* lua) {
   const std::string_view format = check_text(lua, 1);
   const std::string_view text = check_text(lua, 2);
   if (format.size() != kFormatNameBytes) {
-    return raise(lua, "mcp.resp_verbatim: the format has three letters, such as txt");
+    return raise(lua, "mcp.resp_verbatim: the format must have three letters, such as txt");
   }
   return answer(lua, [&](ReplyWriter& reply) { reply.verbatim(format, text); });
 }
@@ -158,7 +158,7 @@ void append_element(lua_State* lua) {
     const std::string_view text = text_at(lua, -1);
     write_both(lua, [&](ReplyWriter& reply) { reply.bulk(text); });
   } else {
-    raise_format(lua, "an element of an answer cannot be a %s", luaL_typename(lua, -1));
+    raise_format(lua, "an element of a reply cannot be a %s", luaL_typename(lua, -1));
   }
   lua_pop(lua, 1);
 }
@@ -170,7 +170,7 @@ int aggregate(lua_State* lua, lua_Integer elements_each, const Write& write) {
   lua_settop(lua, 1);
   const auto count = static_cast<lua_Integer>(lua_rawlen(lua, 1));
   if (count > kRedisWordsMax) {
-    return raise(lua, "an answer has too many elements");
+    return raise(lua, "a reply has too many elements");
   }
   if (count % elements_each != 0) {
     return raise(lua, "mcp.resp_map: a key has no value");
@@ -210,8 +210,8 @@ int answer_as_session(lua_State* lua) {
                                                       request.redis()->command(), scratch.two);
   if (!is_answered) {
     return raise(lua,
-                 "mcp.route_local: only for the command of the session that has come, before the "
-                 "function waits, and for none that changes the connection");
+                 "mcp.route_local: it works only for the current request, before the function "
+                 "waits, and only for a session command that does not change the connection");
   }
   scratch.three = scratch.two;
   return push_answer(lua);

@@ -72,7 +72,7 @@ int build_redis_request(lua_State* lua) {
   std::vector<std::string_view>& words = begin_words(lua);
   append_rest(lua, 1, lua_gettop(lua), words);
   if (words.empty()) {
-    return raise(lua, "mcp.resp_request: a command has a name");
+    return raise(lua, "mcp.resp_request: the command name is missing");
   }
   fill(push_owned_request(lua), words);
   return 1;
@@ -118,7 +118,7 @@ int run_factory(lua_State* lua) {
 int make_factory(lua_State* lua) {
   const int count = lua_gettop(lua);
   if (count == 0) {
-    return raise(lua, "mcp.resp_factory: a command has a name");
+    return raise(lua, "mcp.resp_factory: the command name is missing");
   }
   lua_createtable(lua, count, 0);
   for (int i = 1; i <= count; ++i) {

@@ -192,15 +192,16 @@ void read_redis_backend(lua_State* lua, ScriptBackend& backend) {
 
 void add_redis_backend(lua_State* lua, const ScriptBackend& backend, PoolOptions& pool) {
   if (!backend.is_redis) {
-    raise(lua, "mcp.pool: a pool of Redis needs backends with protocol = \"redis\"");
+    raise(lua, "mcp.pool: a Redis pool needs backends with protocol = \"redis\"");
   }
   if (pool.servers.empty()) {
     take_times(backend, pool);
   } else if (!goes_with(backend, pool)) {
-    raise(lua, "mcp.pool: backends of one Redis pool must have the same times, limits and logins");
+    raise(lua,
+          "mcp.pool: backends of one Redis pool must have the same timeouts, limits and logins");
   }
   if (!add_server(backend, pool)) {
-    raise(lua, "mcp.pool: a backend has no port from 1 to 65535");
+    raise(lua, "mcp.pool: a backend's port must be from 1 to 65535");
   }
 }
 

@@ -22,7 +22,7 @@ using request::RouteRequest;
 
 namespace {
 
-constexpr const char* kForRedis = "%s: only for requests of Redis";
+constexpr const char* kForRedis = "%s: only for Redis requests";
 constexpr const char* kCannotEdit =
     "%s: a transaction cannot be changed, and no command can be that large";
 
@@ -239,7 +239,7 @@ int insert_token(lua_State* lua) {
   const std::size_t place = check_place(lua, 2);
   const std::string_view word = check_text(lua, 3);
   if (place < 2 || place > command.words().size() + 1) {
-    return raise(lua, "insert_token: there is no such place");
+    return raise(lua, "insert_token: the position is out of range");
   }
   splice(lua, command, place, 0, {&word, 1}, "insert_token");
   return 0;

@@ -86,7 +86,7 @@ void push_aggregate(lua_State* lua, const Head& head, std::string_view& rest, in
       push_element(lua, rest, depth + 1);
       if (lua_type(lua, -1) != LUA_TSTRING && lua_type(lua, -1) != LUA_TNUMBER &&
           lua_type(lua, -1) != LUA_TBOOLEAN) {
-        raise(lua, "value(): a key of a map is no text and no number");
+        raise(lua, "value(): a map key must be a string or a number");
       }
       push_element(lua, rest, depth + 1);
       lua_rawset(lua, -3);

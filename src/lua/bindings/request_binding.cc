@@ -258,7 +258,7 @@ int flag_token_integer(lua_State* lua) {
 RouteRequest& check_flagged(lua_State* lua) {
   RouteRequest& request = check_request(lua, 1);
   if (request.is_redis()) {
-    raise(lua, "request: commands of Redis have no meta flags");
+    raise(lua, "request: Redis commands have no meta flags");
   }
   return request;
 }
@@ -442,7 +442,7 @@ RouteRequest& push_owned_request(lua_State* lua) {
 
 RouteRequest& check_own_request(lua_State* lua, int index) {
   if (lua_islightuserdata(lua, index)) {
-    raise(lua, "the request of a client is no place for another one: use rctx:request_new()");
+    raise(lua, "cannot overwrite a client's request; use rctx:request_new()");
   }
   return check_request(lua, index);
 }

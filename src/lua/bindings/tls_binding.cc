@@ -56,7 +56,7 @@ TlsWishes read_wishes(lua_State* lua) {
     const auto* const wish = std::find_if(std::begin(kWishes), std::end(kWishes),
                                           [&](const auto& each) { return each.first == name; });
     if (wish == std::end(kWishes) || lua_type(lua, -1) != LUA_TSTRING) {
-      raise(lua, "init_tls takes a table of texts: ca, cert, key, sni, verify");
+      raise(lua, "init_tls takes a table of strings: ca, cert, key, sni, verify");
     }
     wishes.*wish->second = text_at(lua, -1);  // Stays valid: the table has it.
     lua_pop(lua, 1);

@@ -13,7 +13,7 @@ do
                      tostring(spec.protocol), lib.list(default_ports))
         end
         if lib.pools[name] ~= nil then
-            lib.warn(where, "pools: %s is there twice; this one replaces the one of %s", name,
+            lib.warn(where, "pools: %s is defined twice; this one replaces the one of %s", name,
                      lib.pools[name].where)
         end
         lib.pools[name] = { spec = spec, where = where }
@@ -24,7 +24,7 @@ do
         lib.check_table(where, "pools", specs)
         for _, name in ipairs(lib.sorted_keys(specs)) do
             if type(name) ~= "string" then
-                lib.fail(where, "pools: names are texts, not %s", tostring(name))
+                lib.fail(where, "pools: names must be strings, not %s", tostring(name))
             end
             if name:sub(1, 4) == "set_" then
                 lib.sets[name] = {}

@@ -164,7 +164,7 @@ do
     local function check_protocol(route, argument, name, ctx)
         local is_redis = lib.pools[name].spec.protocol == "redis"
         if is_redis ~= (ctx.is_redis == true) then
-            lib.fail(route.where, "%s: %s: pool %s is for clients of %s; these routes are not",
+            lib.fail(route.where, "%s: %s: pool %s serves only %s clients, but these routes use another protocol",
                      route.title, argument, name, is_redis and "redis" or "memcache")
         end
     end
@@ -260,7 +260,7 @@ do
             end
         end
         if #ordered.list == 0 then
-            lib.fail(route.where, "%s: %s: there are none", route.title, argument)
+            lib.fail(route.where, "%s: %s: at least one child is required", route.title, argument)
         end
         if not has_names then
             ordered.keys = nil
@@ -306,21 +306,21 @@ do
     function configure(route, ctx)
         local handler = lib.handlers[route.name]
         if route.args.child_wrap ~= nil then
-            lib.fail(route.where, "%s: child_wrap makes several routes, where only one can be",
+            lib.fail(route.where, "%s: child_wrap makes several routes, but only one is allowed here",
                      route.title)
         end
         if handler.is_custom then
             return configure_custom(route, ctx)
         end
         if handler.is_for_memcached and ctx.is_redis then
-            lib.fail(route.where, "%s is for clients of memcached", route.title)
+            lib.fail(route.where, "%s is only for memcached clients", route.title)
         end
         return lib.configure_builtin(route, handler, resolve_arguments(route, route.args, ctx), ctx)
     end
 
     local function configure_entry(where, what, label, command, value, is_redis)
         if not is_route(value) then
-            lib.fail(where, "%s: %s is no route", what, label)
+            lib.fail(where, "%s: %s is not a route", what, label)
         end
         return configure(value, setmetatable({
             label_text = label, command = command, is_redis = is_redis,

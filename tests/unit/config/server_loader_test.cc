@@ -95,7 +95,7 @@ TEST_F(ServerLoaderTest, SaysWhatDoesNotFitANode) {
   EXPECT_THAT(told("own: {protocol: store, listen: 'localhost:8102'}\n"),
               HasSubstr("already used by pool 'ring'"));
   EXPECT_THAT(told("  preconnect: true\nown: {protocol: store}\n"),
-              HasSubstr("'preconnect' has no effect beside 'store'"));
+              HasSubstr("'preconnect' has no effect with 'store'"));
   EXPECT_THAT(load_server({write("a.yml", "ring: {listen: 'a:1', store: ring}\n")}).loaded.text(),
               HasSubstr("'ring' is a ring, which cannot be a store"));
 }

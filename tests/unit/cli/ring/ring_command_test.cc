@@ -89,7 +89,7 @@ TEST_F(RingCommandTest, ExplainsMistakes) {
   EXPECT_EQ(ring({.paths = nodes(), .removed = {"1.2.3.4:1"}}), 1);
   EXPECT_THAT(err(), HasSubstr("no node '1.2.3.4:1' to remove"));
   EXPECT_EQ(ring({.paths = {kRoot + "examples/pools.yml"}}), 1);
-  EXPECT_THAT(err(), HasSubstr("about no node of a ring"));
+  EXPECT_THAT(err(), HasSubstr("does not describe a ring node"));
 }
 
 TEST_F(RingCommandTest, ExplainNamesTheCopiesOfAKey) {

@@ -54,13 +54,13 @@ TEST(RedisCommandReader, SaysWhatMakesNoSense) {
     const char* entry;
     const char* message;
   } table[] = {
-      {"{first: 3, last: 2}", "'last' stands before 'first'"},
+      {"{first: 3, last: 2}", "'last' must not be less than 'first'"},
       {"{first: 0, class: single-key}", "its class needs keys"},
-      {"{class: multi-key-split, merge: sum}", "what is split must have only keys"},
+      {"{class: multi-key-split, merge: sum}", "a split command must have only keys"},
       {"{last: -1, class: multi-key-split}", "'merge' must be sum"},
       {"{last: -1, class: multi-key-split, merge: concatenated}", "'merge' must be sum"},
-      {"{class: broadcast}", "'merge' must say how"},
-      {"{class: broadcast, merge: keyed-array}", "'merge' must say how"},
+      {"{class: broadcast}", "a broadcast command needs 'merge'"},
+      {"{class: broadcast, merge: keyed-array}", "a broadcast command needs 'merge'"},
       {"1", "command 'x.y' must be a mapping of keys"},
       {"{frist: 1}", "did you mean 'first'?"},
   };

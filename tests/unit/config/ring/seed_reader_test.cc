@@ -38,8 +38,8 @@ TEST(SeedReader, SaysWhatIsWrongAndWhere) {
       {"file", "{fille: a}", "n.yml:7:", "fille"},
       {"florida", "{path: 'a b'}", "n.yml:7:", "must begin with /"},
       {"etcd", "{}", "n.yml:6:", "needs endpoints"},
-      {"etcd", "{endpoints: ['ftp://a:1']}", "n.yml:7:", "is no endpoint"},
-      {"etcd", "{endpoints: [[]]}", "n.yml:7:", "is no endpoint"},
+      {"etcd", "{endpoints: ['ftp://a:1']}", "n.yml:7:", "is not a valid endpoint"},
+      {"etcd", "{endpoints: [[]]}", "n.yml:7:", "is not a valid endpoint"},
       {"etcd", "{endpoints: ['a:1'], user: u}", "n.yml:6:", "go together"},
       {"etcd", "{endpoints: ['a:1']}\n  enable_gossip: true", "n.yml:6:", "enable_gossip: false"}};
   for (const auto& [provider, options, place, words] : cases) {

@@ -140,10 +140,10 @@ TEST(RouteReader, ReadsAnEntryForClientsOfRedis) {
 
 TEST(RouteReader, TellsWhatDoesNotFitTheProtocol) {
   const std::pair<const char*, const char*> cases[] = {
-      {"default: m", "pool 'm' speaks memcache, and this entry of routes is for clients of redis"},
+      {"default: m", "pool 'm' speaks memcache, but this entry of routes serves redis clients"},
       {"default: {ttl: {child: a, ttl: 5}}", "route 'ttl' is for entries with protocol: memcache"},
-      {"default: {commands: {nothing: a}}", "'nothing' is no command or category of Redis"},
-      {"default: {commands: {\"@nothing\": a}}", "'@nothing' is no command or category of Redis"},
+      {"default: {commands: {nothing: a}}", "'nothing' is not a command or category of Redis"},
+      {"default: {commands: {\"@nothing\": a}}", "'@nothing' is not a command or category of Redis"},
       {"default: {rename: {child: a, to: x}}", "'from' is missing in 'rename'"},
       {"default: {split: {child_a: a, child_b: c, percent: 0}}", "percent"},
   };

@@ -69,7 +69,7 @@ TEST(YamlTree, RefusesWhatIsNotUnderstood) {
             "cannot read YAML: tags (!x) are not supported; leave the tag out");
   EXPECT_EQ(problem_of("a: 1\n---\nb: 2\n"),
             "cannot read YAML: a second document begins here; one file holds one");
-  EXPECT_EQ(problem_of("a:\n\tb: 1\n"), "cannot read YAML: tab used for indentation; use blanks");
+  EXPECT_EQ(problem_of("a:\n\tb: 1\n"), "cannot read YAML: tab used for indentation; use spaces");
   EXPECT_EQ(problem_of("a: &x {b: 1}\nc: {<<: *x}\n"),
             "cannot read YAML: merge keys (<<) are not supported; write the keys out");
   EXPECT_EQ(problem_of("[a]: 1\n"), "cannot read YAML: a key must be text, found a list");
