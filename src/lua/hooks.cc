@@ -182,6 +182,19 @@ call::Target* Hooks::channel_pool_of(const request::RedisAsk& ask) const {
   return publishes && ask.request->args.size() > 1 ? channels_.find(ask.request->args[1]) : nullptr;
 }
 
+void ChannelPools::put(std::string_view beginning, call::Target& pool) {
+  std::erase_if(entries_, [&](const Entry& entry) { return entry.beginning == beginning; });
+  const auto place = std::ranges::find_if(
+      entries_, [&](const Entry& entry) { return entry.beginning.size() < beginning.size(); });
+  entries_.insert(place, Entry{.beginning = std::string(beginning), .pool = &pool});
+}
+
+call::Target* ChannelPools::find(std::string_view channel) const {
+  const auto found = std::ranges::find_if(
+      entries_, [&](const Entry& entry) { return channel.starts_with(entry.beginning); });
+  return found == entries_.end() ? nullptr : found->pool;
+}
+
 Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats)
     : calls_(calls), local_(local), stats_(stats), passed_gets_(loop, calls, stats) {}
 

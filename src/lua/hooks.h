@@ -16,12 +16,12 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "call/call.h"
 #include "call/target.h"
-#include "lua/channel_pools.h"
 #include "lua/hookable.h"
 #include "lua/passed_gets.h"
 #include "lua/redis_hooks.h"
@@ -61,6 +61,24 @@ struct PoolTraits {
 struct RequestLimits {
   std::uint32_t active_max = 0;        // 0: none.
   std::uint64_t buffer_bytes_max = 0;  // 0: none.
+};
+
+/// Maps pub/sub channel prefixes to pools, as mcp.channel_pool sets them. The pools must outlive
+/// it.
+class ChannelPools {
+ public:
+  /// Assigns the channels with this prefix to `pool`, replacing an earlier entry for the prefix.
+  void put(std::string_view beginning, call::Target& pool);
+  /// Returns the pool with the longest prefix of `channel`, or null.
+  call::Target* find(std::string_view channel) const;
+  bool is_empty() const { return entries_.empty(); }
+
+ private:
+  struct Entry {
+    std::string beginning;
+    call::Target* pool;
+  };
+  std::vector<Entry> entries_;  // The longest first.
 };
 
 class Hooks {
