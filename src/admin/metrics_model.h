@@ -1,222 +1,153 @@
-// MetricsModel: everything that admin shows, as plain numbers. The app fills one for each scrape by
-// summing the workers' counters; nothing in it points back into the data plane.
+// MetricsModel: the values of all metrics at one moment, and the tables that declare them.
 //
-// Names of the lists (commands, kinds of errors, store values) are those of the rooms they come
-// from; each becomes a label value.
+// A module declares its metrics in a constant MetricTable. Each row says how to read one value, and
+// what /stats.json, Prometheus and docs/metrics.md call it. For each scrape the module adds one
+// record to the model per listener, backend or other object. The model copies the values.
+//
+// Lifetime: A table must have static storage, because records point to its rows.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
+#include <initializer_list>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
 
-#include "base/clock.h"
 #include "base/histogram.h"
-#include "base/process_usage.h"
 
 namespace kvferry::admin {
 
 class JsonWriter;
+struct MetricPart;
 
-struct NamedCount {
-  std::string name;
-  std::uint64_t value = 0;
+/// A value that is broken down by a label. In JSON it is an object.
+using MetricParts = std::vector<MetricPart>;
+using SharedHistogram = std::shared_ptr<const base::HistogramSum>;
+/// Both outputs omit a value that is std::monostate. Only JSON can show a string, and only
+/// Prometheus a double.
+using MetricValue = std::variant<std::monostate, std::uint64_t, double, bool, std::string,
+                                 SharedHistogram, MetricParts>;
+
+struct MetricPart {
+  std::string name;  // The label's value, and the key in JSON.
+  MetricValue value;
 };
 
-struct ProcessMetrics {
-  std::string version = {};
-  std::string io_engine = {};  // "io_uring" or "epoll".
-  base::Seconds uptime{0};
-  std::uint32_t workers = 0;
-  bool is_draining = false;
-  base::ProcessUsage usage{};
-  std::uint64_t memory_used_bytes = 0;   // Of the memory budget.
-  std::uint64_t memory_limit_bytes = 0;  // 0: no limit.
-  std::uint64_t config_version = 0;      // Counts applied configurations, the first is 1.
-  std::uint64_t reloads_ok = 0;
-  std::uint64_t reloads_failed = 0;
-  std::string last_reload_error = {};  // Empty when the last reload was fine.
-  std::uint64_t slow_requests = 0;     // Of clients of Redis.
-  std::uint64_t log_lines_lost = 0;
-  std::uint64_t admin_connections_rejected = 0;
+/// As a Metric's key, makes its parts direct members of the record's JSON object.
+inline constexpr std::string_view kEachPart = "*";
+/// As a Metric's name, keeps it out of both outputs. The reports in the formats of nutcracker and
+/// Dynomite read such values by their keys.
+inline constexpr std::string_view kUnpublished = "-";
+
+struct Metric {
+  std::string_view key;     // In /stats.json; empty to omit it there.
+  std::string_view name;    // In Prometheus; empty to omit it there. See metric_type().
+  std::string_view help;    // Rows that share a name need it only in the first.
+  std::string_view labels;  // A constant, "result=ok", or a name per level of parts, "role, zone".
 };
 
-struct CommandMetrics {
-  std::string command = {};
-  std::uint64_t requests = 0;
-  base::HistogramSum latency{};  // Request parsed to reply queued; empty when not measured.
+/// The reader of a row is a function, or a lambda without captures.
+template <typename Source>
+struct MetricRow {
+  constexpr MetricRow(MetricValue (*reader)(const Source&), std::string_view key,
+                      std::string_view name = {}, std::string_view help = {},
+                      std::string_view labels = {})
+      : read(reader), metric{key, name, help, labels} {}
+  template <typename Lambda, typename... Texts>
+    requires std::is_class_v<Lambda>
+  constexpr MetricRow(Lambda /*reader*/, std::string_view key, Texts... texts)
+      : MetricRow(
+            +[](const Source& source) -> MetricValue { return Lambda{}(source); }, key, texts...) {}
+
+  MetricValue (*read)(const Source&);
+  Metric metric;
 };
 
-/// One listener with the pool or store behind it.
-struct FrontMetrics {
-  std::string name = {};
-  std::string address = {};
-  std::uint64_t connections = 0;
-  std::uint64_t connections_total = 0;
-  std::uint64_t connections_rejected = 0;
-  std::uint64_t bytes_in = 0;
-  std::uint64_t bytes_out = 0;
-  std::vector<CommandMetrics> commands = {};
-  std::vector<NamedCount> errors = {};        // Error replies by kind.
-  std::vector<NamedCount> redis_errors = {};  // To clients of Redis, by their first word.
+/// A reader that returns a member of the source, or a member of that member.
+template <auto... Members, typename Source>
+MetricValue field(const Source& source) {
+  return (source.*....*Members);
+}
 
-  std::uint64_t connections_ended = 0;    // Closed by the client, or at its request.
-  std::uint64_t connections_aborted = 0;  // Closed by an error or a limit.
-  std::uint64_t forward_errors = 0;       // Errors that were sent in place of a backend's reply.
+/// Returns the value of an `_info` metric: 1, under the given values of its labels.
+MetricValue info_value(std::initializer_list<std::string_view> labels);
+
+struct MetricGroup {
+  std::string_view section;   // The heading in docs/metrics.md.
+  std::string_view key{};     // Identifies the records, and their place in /stats.json if any.
+  std::string_view labels{};  // The labels that identify a record, such as "pool, backend".
 };
 
-enum class BackendState : std::uint8_t { Up, Down, Ejected };
-/// "up", "down" or "ejected".
-std::string_view backend_state_name(BackendState state) noexcept;
-
-struct BackendMetrics {
-  std::string pool = {};
-  std::string label = {};
-  std::string address = {};
-  BackendState state = BackendState::Up;
-  std::uint64_t links = 0;
-  std::uint64_t inflight = 0;
-  std::uint64_t queue_bytes = 0;
-  std::uint64_t requests = 0;
-  std::uint64_t bytes_in = 0;   // Received from the backend.
-  std::uint64_t bytes_out = 0;  // Sent to it.
-  std::uint64_t connects = 0;
-  std::uint64_t ejections = 0;
-  std::uint64_t repeats = 0;       // Calls that were sent again.
-  std::uint64_t late_replies = 0;  // Replies to calls that had run out of time.
-  std::uint64_t pins = 0;          // Connections that belong to one client of Redis each.
-  std::uint64_t waiting = 0;       // Clients that wait there for something to come.
-  std::uint64_t watch_lost = 0;
-  std::vector<NamedCount> errors = {};  // Failed calls by kind.
-  base::HistogramSum latency{};         // Queued to answered.
-
-  std::uint64_t hits = 0;           // Keys that get, mg, GET, MGET and similar reads found.
-  std::uint64_t misses = 0;         // Keys that they did not find.
-  std::uint64_t fragments = 0;      // Requests that were a part of a multi-key request.
-  std::uint64_t links_ended = 0;    // Connections that the backend closed.
-  std::uint64_t links_failed = 0;   // Connections and attempts that failed otherwise.
-  std::uint64_t timeouts = 0;       // Requests that timed out, also while connecting.
-  std::uint64_t unsent_calls = 0;   // Those of `inflight` that wait to be sent.
-  std::uint64_t awaited_bytes = 0;  // The size of the others.
-  std::uint64_t ejected_at_us = 0;  // Unix time of the last ejection, or 0.
-
-  std::string role = {};  // primary, replica or spare; empty in a pool with a fixed list.
-  std::string shard = {};
-  std::string zone = {};
-  std::uint64_t cross_zone_reads = 0;
+template <typename Source, std::size_t Size>
+struct MetricTable {
+  MetricGroup group;
+  std::array<MetricRow<Source>, Size> rows;
 };
 
-/// A pool whose servers come from DNS, a Redis Cluster, Sentinels or groups.
-struct TopologyMetrics {
-  std::string pool = {};
-  std::string source = {};
-  bool has_slots = false;  // It is a Redis Cluster.
-  std::uint64_t shards = 0;
-  std::uint64_t shards_without_primary = 0;
-  std::uint64_t slots_covered = 0;
-  std::uint64_t refreshes_ok = 0;
-  std::uint64_t refreshes_failed = 0;
-  std::uint64_t changes = 0;
-  base::Seconds age{0};    // Since the last good refresh, or since the pool was created.
-  std::string error = {};  // Why the latest refresh failed; empty if it succeeded.
+template <typename Source, std::size_t Size>
+constexpr MetricTable<Source, Size> metric_table(MetricGroup group, const MetricRow<Source> (&rows)[Size]) {
+  return {group, std::to_array(rows)};
+}
+
+/// The values of one table for one object.
+struct MetricRecord {
+  /// Returns the value whose key or name is `id`, which the table must have.
+  const MetricValue& value(std::string_view id) const;
+  /// These return zero or nothing if the value has another type.
+  std::uint64_t number(std::string_view id) const;
+  const MetricParts& parts(std::string_view id) const;
+
+  const MetricGroup* group = nullptr;
+  std::vector<std::string> labels{};  // The values of the group's labels.
+  std::vector<std::pair<const Metric*, MetricValue>> values{};
 };
 
-/// A memcached backend of the Lua scripts. Their Redis backends have BackendMetrics.
-struct ScriptBackendMetrics {
-  std::string label = {};
-  std::uint64_t hits = 0;
-  std::uint64_t misses = 0;
+std::uint64_t sum_numbers(const std::vector<const MetricRecord*>& records, std::string_view id);
+
+class MetricsModel {
+ public:
+  template <typename Source, std::size_t Size>
+  void add(const MetricTable<Source, Size>& table, const Source& source,
+           std::initializer_list<std::string_view> labels = {}) {
+    add_rows(table, labels, [&source](const MetricRow<Source>& row) { return row.read(source); });
+  }
+  /// Adds a record without values for each table. The reference page is generated from those.
+  template <typename... Tables>
+  void describe(const Tables&... tables) {
+    (add_rows(tables, {}, [](const auto& /*row*/) { return MetricValue(); }), ...);
+  }
+
+  /// Returns the records of the group whose key is `key`.
+  std::vector<const MetricRecord*> all(std::string_view key) const;
+  /// Returns the first of them, or a record in which every value is absent.
+  const MetricRecord& first(std::string_view key) const;
+  const std::vector<MetricRecord>& records() const noexcept { return records_; }
+
+ private:
+  template <typename Table, typename Read>
+  void add_rows(const Table& table, std::initializer_list<std::string_view> labels,
+                Read read) {
+    records_.push_back({.group = &table.group, .labels = {labels.begin(), labels.end()}});
+    records_.back().values.reserve(table.rows.size());
+    for (const auto& row : table.rows) {
+      records_.back().values.emplace_back(&row.metric, read(row));
+    }
+  }
+
+  std::vector<MetricRecord> records_;
 };
 
-/// Publish/subscribe of one pool, or of the embedded store.
-struct PubsubMetrics {
-  std::string pool = {};
-  std::uint64_t channels = 0;  // That clients hear, as the next two.
-  std::uint64_t patterns = 0;
-  std::uint64_t shard_channels = 0;
-  std::uint64_t subscribers = 0;
-  std::uint64_t messages = 0;    // On each worker that has subscribers for them.
-  std::uint64_t deliveries = 0;  // To clients.
-  std::uint64_t gaps = 0;
-};
-
-/// TLS connections with one kind of peer.
-struct TlsMetrics {
-  std::string peer = {};  // "client" or "backend".
-  std::uint64_t handshakes = 0;
-  std::uint64_t resumed = 0;
-  std::vector<NamedCount> failures = {};  // By kind.
-};
-
-/// What a pool of Redis servers counts beside its backends and listeners.
-struct RedisPoolMetrics {
-  std::string pool = {};
-  std::vector<NamedCount> events = {};
-  std::uint64_t script_bytes = 0;  // Of scripts that are kept.
-  std::uint64_t tracked_keys = 0;
-  std::vector<NamedCount> invalidations = {};  // By cause.
-};
-
-/// The writes that one node of a ring has missed.
-struct MissedWriteMetrics {
-  struct Count {
-    std::string command = {};
-    std::string reason = {};
-    std::string scope = {};  // "node", or "datacenter" of writes that it was to pass on.
-    std::uint64_t value = 0;
-  };
-  std::string node = {};
-  std::uint64_t first_seconds = 0;  // Since 1970.
-  std::uint64_t last_seconds = 0;
-  std::vector<Count> counts = {};
-};
-
-/// A counter or gauge that is named and described by the module that measures it.
-struct MetricFamily {
-  struct Sample {
-    std::vector<std::pair<std::string, std::string>> labels = {};  // Names and values.
-    std::variant<std::uint64_t, double> value = {};
-  };
-  std::string name = {};  // The name of a counter ends in "_total"; any other is a gauge.
-  std::string help = {};
-  std::vector<Sample> samples = {};
-};
-
-struct MetricsModel {
-  ProcessMetrics process{};
-  std::vector<FrontMetrics> fronts = {};
-  std::vector<BackendMetrics> backends = {};
-  std::vector<ScriptBackendMetrics> script_backends = {};  // Those that have been read from.
-  std::vector<RedisPoolMetrics> redis_pools = {};
-  std::vector<TopologyMetrics> topologies = {};
-  std::vector<NamedCount> seed_events = {};  // Of a seed provider; empty: there is none.
-  std::vector<NamedCount> seed_state = {};
-  std::vector<PubsubMetrics> pubsubs = {};
-  std::vector<NamedCount> ring = {};      // What a node of a ring counts; empty: there is none.
-  std::vector<NamedCount> ring_now = {};  // The same that holds now.
-  std::vector<MissedWriteMetrics> ring_missed = {};
-  std::vector<MetricFamily> convergence = {};  // Empty with `convergence: off`.
-  std::vector<MetricFamily> observation = {};  // Of key tracking and tracing, where they are on.
-  base::HistogramSum ring_local_latency{};     // Of requests to other nodes of the datacenter.
-  base::HistogramSum ring_remote_latency{};    // Of those to other datacenters.
-  std::vector<NamedCount> routes = {};         // What native routes count, by name.
-  std::vector<NamedCount> near_caches =
-      {};                            // What their copies take, by name; empty: there are none.
-  std::vector<TlsMetrics> tls = {};  // Empty when nobody speaks TLS.
-  std::vector<NamedCount> certificates = {};  // Their ends, in seconds since 1970, by place.
-  std::vector<NamedCount> store = {};         // Empty when no embedded store is served.
-  std::vector<MetricFamily> durable = {};     // Empty when no pool has a durable store.
-};
-
-/// Text for Prometheus (MetricsWriter's format).
+/// Returns the text for Prometheus.
 std::string compose_metrics(const MetricsModel& model);
-
-/// The same state as one JSON object, with latency quantiles in microseconds, for people and
-/// scripts.
+/// Returns /stats.json, which gives latencies as quantiles in microseconds.
 std::string compose_state_json(const MetricsModel& model);
-/// Writes the fields of `topology` into the object that is open.
-void write_topology_fields(JsonWriter& out, const TopologyMetrics& topology);
+/// Writes the members of `record` into the JSON object that is open.
+void write_record(JsonWriter& out, const MetricRecord& record);
 
 }  // namespace kvferry::admin

@@ -24,6 +24,14 @@ inline constexpr unsigned kBoundExponentMax = 23;
 
 enum class MetricType : std::uint8_t { Counter, Gauge, Histogram };
 
+/// A counter's name ends in `_total`, and a histogram's in `_duration_seconds`.
+constexpr MetricType metric_type(std::string_view name) noexcept {
+  if (name.ends_with("_duration_seconds")) {
+    return MetricType::Histogram;
+  }
+  return name.ends_with("_total") ? MetricType::Counter : MetricType::Gauge;
+}
+
 struct Label {
   Label(std::string_view label_name, std::string_view label_value) noexcept
       : name(label_name), value(label_value) {}

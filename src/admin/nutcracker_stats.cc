@@ -13,90 +13,68 @@ namespace kvferry::admin {
 namespace {
 
 struct NutcrackerPool {
-  std::uint64_t of_front(std::uint64_t FrontMetrics::* member) const {
-    return front == nullptr ? 0 : front->*member;
-  }
-  std::uint64_t of_servers(std::uint64_t BackendMetrics::* member) const {
-    std::uint64_t sum = 0;
-    for (const BackendMetrics* const server : servers) {
-      sum += server->*member;
-    }
-    return sum;
-  }
-
-  const FrontMetrics* front = nullptr;  // Null for a pool without a listener.
-  std::vector<const BackendMetrics*> servers;
+  const MetricRecord* listener = nullptr;  // Null for a pool without a listener.
+  std::vector<const MetricRecord*> servers;
 };
 
-template <typename Source>
-struct Statistic {
+struct PoolStatistic {
   std::string_view name;
   std::string_view meaning;
-  std::uint64_t (*read)(const Source&);
+  std::string_view key;  // Of the listener's metric, or of the servers' if `is_of_servers`.
+  bool is_of_servers = false;
 };
 
-template <std::uint64_t FrontMetrics::* Member>
-std::uint64_t read_front(const NutcrackerPool& pool) {
-  return pool.of_front(Member);
-}
-template <std::uint64_t BackendMetrics::* Member>
-std::uint64_t read_servers(const NutcrackerPool& pool) {
-  return pool.of_servers(Member);
-}
-template <std::uint64_t BackendMetrics::* Member>
-std::uint64_t read_server(const BackendMetrics& server) {
-  return server.*Member;
+constexpr auto kPoolStatistics = std::to_array<PoolStatistic>({
+    {"client_eof", "connections that a client closed", "connections_ended"},
+    {"client_err", "client connections that an error or a limit closed", "connections_aborted"},
+    {"client_connections", "client connections that are open", "connections"},
+    {"server_ejects", "ejections of the pool's servers", "ejections", true},
+    {"forward_error", "requests that got an error in place of a server's reply", "forward_errors"},
+    {"fragments", "requests to servers that splitting multi-key requests produced", "fragments",
+     true},
+});
+
+std::uint64_t read_pool(const NutcrackerPool& pool, const PoolStatistic& statistic) {
+  if (statistic.is_of_servers) {
+    return sum_numbers(pool.servers, statistic.key);
+  }
+  return pool.listener == nullptr ? 0 : pool.listener->number(statistic.key);
 }
 
-std::uint64_t read_responses(const BackendMetrics& server) {
-  return server.latency.total() + server.late_replies;
+struct ServerStatistic {
+  std::string_view name;
+  std::string_view meaning;
+  std::string_view key;
+  std::uint64_t (*derive)(const MetricRecord&) = nullptr;  // Replaces `key`.
+};
+
+std::uint64_t read_responses(const MetricRecord& server) {
+  return std::get<SharedHistogram>(server.value("latency_us"))->total() +
+         server.number("late_replies");
 }
 /// The unsent calls are a sample that may be a second old, whereas `inflight` is current.
-std::uint64_t read_unsent_calls(const BackendMetrics& server) {
-  return std::min(server.unsent_calls, server.inflight);
+std::uint64_t read_unsent_calls(const MetricRecord& server) {
+  return std::min(server.number("unsent_calls"), server.number("inflight"));
 }
-std::uint64_t read_awaited_calls(const BackendMetrics& server) {
-  return server.inflight - read_unsent_calls(server);
+std::uint64_t read_awaited_calls(const MetricRecord& server) {
+  return server.number("inflight") - read_unsent_calls(server);
 }
 
-constexpr auto kPoolStatistics = std::to_array<Statistic<NutcrackerPool>>({
-    {"client_eof", "connections that a client closed",
-     read_front<&FrontMetrics::connections_ended>},
-    {"client_err", "client connections that an error or a limit closed",
-     read_front<&FrontMetrics::connections_aborted>},
-    {"client_connections", "client connections that are open",
-     read_front<&FrontMetrics::connections>},
-    {"server_ejects", "ejections of the pool's servers", read_servers<&BackendMetrics::ejections>},
-    {"forward_error", "requests that got an error in place of a server's reply",
-     read_front<&FrontMetrics::forward_errors>},
-    {"fragments", "requests to servers that splitting multi-key requests produced",
-     read_servers<&BackendMetrics::fragments>},
+constexpr auto kServerStatistics = std::to_array<ServerStatistic>({
+    {"server_eof", "connections that the server closed", "links_ended"},
+    {"server_err", "connections and connection attempts that failed", "links_failed"},
+    {"server_timedout", "requests that timed out", "timeouts"},
+    {"server_connections", "connections that are open", "links"},
+    {"server_ejected_at", "Unix time of the last ejection, in microseconds", "ejected_at_us"},
+    {"requests", "requests for the server", "requests"},
+    {"request_bytes", "bytes of those requests", "sent_bytes"},
+    {"responses", "replies from the server", "", read_responses},
+    {"response_bytes", "bytes received from the server", "received_bytes"},
+    {"in_queue", "requests that wait to be sent", "", read_unsent_calls},
+    {"in_queue_bytes", "bytes that wait to be sent", "queue_bytes"},
+    {"out_queue", "requests that were sent and wait for a reply", "", read_awaited_calls},
+    {"out_queue_bytes", "bytes of those requests", "awaited_bytes"},
 });
-
-constexpr auto kServerStatistics = std::to_array<Statistic<BackendMetrics>>({
-    {"server_eof", "connections that the server closed", read_server<&BackendMetrics::links_ended>},
-    {"server_err", "connections and connection attempts that failed",
-     read_server<&BackendMetrics::links_failed>},
-    {"server_timedout", "requests that timed out", read_server<&BackendMetrics::timeouts>},
-    {"server_connections", "connections that are open", read_server<&BackendMetrics::links>},
-    {"server_ejected_at", "Unix time of the last ejection, in microseconds",
-     read_server<&BackendMetrics::ejected_at_us>},
-    {"requests", "requests for the server", read_server<&BackendMetrics::requests>},
-    {"request_bytes", "bytes of those requests", read_server<&BackendMetrics::bytes_out>},
-    {"responses", "replies from the server", read_responses},
-    {"response_bytes", "bytes received from the server", read_server<&BackendMetrics::bytes_in>},
-    {"in_queue", "requests that wait to be sent", read_unsent_calls},
-    {"in_queue_bytes", "bytes that wait to be sent", read_server<&BackendMetrics::queue_bytes>},
-    {"out_queue", "requests that were sent and wait for a reply", read_awaited_calls},
-    {"out_queue_bytes", "bytes of those requests", read_server<&BackendMetrics::awaited_bytes>},
-});
-
-template <typename Statistics, typename Source>
-void write_statistics(JsonWriter& out, const Statistics& statistics, const Source& source) {
-  for (const auto& statistic : statistics) {
-    out.field(statistic.name, statistic.read(source));
-  }
-}
 
 template <typename Statistics>
 void describe_statistics(std::string& out, const Statistics& statistics) {
@@ -111,37 +89,40 @@ void describe_statistics(std::string& out, const Statistics& statistics) {
 
 std::string compose_nutcracker_stats(const MetricsModel& model, std::string_view host_name,
                                      base::WallTime now) {
+  const std::vector<const MetricRecord*> listeners = model.all("listeners");
+  const std::vector<const MetricRecord*> servers = model.all("backends");
   std::map<std::string_view, NutcrackerPool> pools;
-  // nutcracker counts listening sockets and connections to servers along with those of clients.
-  std::uint64_t connections_total = model.fronts.size();
-  std::uint64_t connections = model.fronts.size();
-  for (const FrontMetrics& front : model.fronts) {
-    pools[front.name].front = &front;
-    connections_total += front.connections_total;
-    connections += front.connections;
+  for (const MetricRecord* const listener : listeners) {
+    pools[listener->labels.at(0)].listener = listener;
   }
-  for (const BackendMetrics& backend : model.backends) {
-    pools[backend.pool].servers.push_back(&backend);
-    connections_total += backend.connects;
-    connections += backend.links;
+  for (const MetricRecord* const server : servers) {
+    pools[server->labels.at(0)].servers.push_back(server);
   }
   JsonWriter out;
   out.open('{');
   out.field("service", "nutcracker");
   out.field("source", host_name);
   out.field("version", kNutcrackerVersion);
-  out.field("uptime", static_cast<std::uint64_t>(model.process.uptime.count()));
+  out.field("uptime", model.first("process").number("uptime_seconds"));
   out.field("timestamp", static_cast<std::uint64_t>(now.time_since_epoch() / base::Seconds(1)));
-  out.field("total_connections", connections_total);
-  out.field("curr_connections", connections);
+  // nutcracker counts listening sockets and connections to servers along with those of clients.
+  out.field("total_connections", listeners.size() + sum_numbers(listeners, "connections_total") +
+                                     sum_numbers(servers, "connects"));
+  out.field("curr_connections", listeners.size() + sum_numbers(listeners, "connections") +
+                                    sum_numbers(servers, "links"));
   for (const auto& [name, pool] : pools) {
     out.key(name);
     out.open('{');
-    write_statistics(out, kPoolStatistics, pool);
-    for (const BackendMetrics* const server : pool.servers) {
-      out.key(server->label);
+    for (const PoolStatistic& statistic : kPoolStatistics) {
+      out.field(statistic.name, read_pool(pool, statistic));
+    }
+    for (const MetricRecord* const server : pool.servers) {
+      out.key(server->labels.at(1));
       out.open('{');
-      write_statistics(out, kServerStatistics, *server);
+      for (const ServerStatistic& each : kServerStatistics) {
+        out.field(each.name,
+                  each.derive == nullptr ? server->number(each.key) : each.derive(*server));
+      }
       out.close('}');
     }
     out.close('}');

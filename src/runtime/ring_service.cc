@@ -1,7 +1,7 @@
 #include "runtime/ring_service.h"
 
 #include "ring/node/ring_console.h"
-#include "ring/node/ring_info.h"
+#include "ring/node/ring_metrics.h"
 
 namespace kvferry::runtime {
 
@@ -125,21 +125,26 @@ bool RingService::is_discovering() const {
   return !plan.knows_members;
 }
 
+ring::RingDetails RingService::details() const {
+  ring::RingDetails sum;
+  for (std::size_t worker = 0; worker < workers_.count(); ++worker) {
+    node_->figures(worker)->add_details_to(sum);
+  }
+  return sum;
+}
+
 void RingService::add_metrics_to(admin::MetricsModel& model) const {
   if (node_ == nullptr) {
     return;
   }
-  ring::RingDetails details;
-  for (std::size_t worker = 0; worker < workers_.count(); ++worker) {
-    node_->figures(worker)->add_details_to(details);
+  ring::RingTotals totals{.details = details()};
+  for (std::size_t i = 0; i < totals.figures.size(); ++i) {
+    totals.figures.at(i) = node_->sum(static_cast<ring::RingFigure>(i));
   }
-  ring::add_ring_details(details, model);
-  for (std::size_t i = 0; i < ring::kRingFigureNames.size(); ++i) {
-    const auto figure = static_cast<ring::RingFigure>(i);
-    auto& list = ring::is_of_now(figure) ? model.ring_now : model.ring;
-    list.push_back({std::string(ring::kRingFigureNames.at(i)), node_->sum(figure)});
+  ring::add_ring_metrics(totals, model);
+  if (const ring::Provider* const provider = node_->seed_provider()) {
+    ring::add_seed_metrics(*provider, model);
   }
-  node_->collect_seeds(model);
   if (convergence_ != nullptr) {
     ring::add_convergence_metrics(report(), model);
   }

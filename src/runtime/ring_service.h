@@ -68,6 +68,8 @@ class RingService final : private ring::ConvergenceControl {
   std::string_view unready_state() const;
   /// Returns true until the node knows the ring's members and has an address for each peer.
   bool is_discovering() const;
+  /// Returns the sum over all workers. The server must be a ring node.
+  ring::RingDetails details() const;
   void add_metrics_to(admin::MetricsModel& model) const;
 
  private:

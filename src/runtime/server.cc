@@ -12,7 +12,6 @@
 #include "runtime/management/topology_routes.h"
 #include "runtime/management/traffic_routes.h"
 #include "runtime/stores/cache_use.h"
-#include "runtime/stores/durable_reports.h"
 #include "runtime/stores/flash_tier.h"
 
 namespace kvferry::runtime {

@@ -1,13 +1,61 @@
-// Sums of the workers' counters, as the admin server shows them.
+// The metrics of the process, its listeners, backends, routes and embedded store.
+//
+// To add a counter of a listener or a backend, give it a member in front::ServiceStats or
+// backend::BackendStats, and a row in metrics.cc.
 #pragma once
 
+#include <cstdint>
+#include <functional>
+#include <string>
+
 #include "admin/metrics_model.h"
+#include "base/clock.h"
+#include "base/process_usage.h"
+#include "local/near_stores.h"
 #include "stats/stats_registry.h"
 #include "store/store.h"
 
 namespace kvferry::stats {
 
-/// Everything but the process's own numbers.
-admin::MetricsModel collect_metrics(StatsRegistry& registry, store::Store& store);
+struct ProcessState {
+  std::string version{};
+  std::string io_engine{};  // "io_uring" or "epoll".
+  std::uint64_t uptime_seconds = 0;
+  std::uint64_t workers = 0;
+  bool is_draining = false;
+  base::ProcessUsage usage{};
+  std::uint64_t memory_used_bytes = 0;
+  std::uint64_t memory_limit_bytes = 0;
+  std::uint64_t config_version = 0;
+  std::uint64_t reloads_ok = 0;
+  std::uint64_t reloads_failed = 0;
+  std::string last_reload_error{};  // Empty if the last reload succeeded.
+  std::uint64_t slow_requests = 0;
+  std::uint64_t log_lines_lost = 0;
+  std::uint64_t admin_connections_rejected = 0;
+};
+
+/// The control thread counts ejections, so they are not among a backend's counters.
+struct Ejections {
+  std::uint64_t count = 0;
+  std::uint64_t last_at_us = 0;  // Unix time, or 0.
+};
+
+struct MetricSources {
+  const ProcessState& process;
+  StatsRegistry& registry;
+  store::Store& store;
+  local::NearStores::Figures near_caches{};
+  std::function<Ejections(const StatsRegistry::BackendEntry&)> ejections_of;
+};
+
+void add_metrics(const MetricSources& sources, admin::MetricsModel& model);
+/// Adds a memcached backend of the Lua scripts, unless it has never been read from.
+void add_script_backend_metrics(const std::string& label, std::uint64_t hits, std::uint64_t misses,
+                                admin::MetricsModel& model);
+void describe_metrics(admin::MetricsModel& model);
+
+/// Returns the totals of all near caches, or nothing if there are none.
+admin::MetricParts near_cache_totals(const local::NearStores::Figures& figures);
 
 }  // namespace kvferry::stats

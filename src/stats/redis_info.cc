@@ -8,7 +8,7 @@
 #include "base/process_usage.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/words.h"
-#include "stats/front_sums.h"
+#include "stats/counter_sums.h"
 #include "stats/version.h"
 
 namespace kvferry::stats {
@@ -53,15 +53,6 @@ void server(const Sources& sources, std::string& out) {
   figure_line(out, "io_threads_active", sources.workers);
 }
 
-/// Clients that wait for something to come.
-std::uint64_t count_waiting(StatsRegistry& registry) {
-  std::uint64_t count = 0;
-  for (const StatsRegistry::BackendEntry& entry : registry.backends()) {
-    count += entry.stats->waiting.get();
-  }
-  return count;
-}
-
 std::uint64_t count_tracking(StatsRegistry& registry) {
   std::uint64_t count = 0;
   for (const auto& entry : registry.services()) {
@@ -71,10 +62,12 @@ std::uint64_t count_tracking(StatsRegistry& registry) {
 }
 
 void clients(const Sources& sources, std::string& out) {
-  figure_line(out, "connected_clients", sum_fronts(sources.registry).connections);
+  figure_line(out, "connected_clients",
+              sum_counter(sources.registry.services(), &front::ServiceStats::connections));
   figure_line(out, "cluster_connections", 0);
   figure_line(out, "maxclients", sources.clients.max());
-  figure_line(out, "blocked_clients", count_waiting(sources.registry));
+  figure_line(out, "blocked_clients",
+              sum_counter(sources.registry.backends(), &backend::BackendStats::waiting));
   figure_line(out, "tracking_clients", count_tracking(sources.registry));
 }
 
@@ -131,10 +124,10 @@ void stats(const Sources& sources, std::string& out) {
   if (sources.serves_store()) {
     figure_line(out, "evicted_keys", sources.store.snapshot().evictions);
   }
-  const PubsubSums pubsub = sum_pubsubs(sources.registry);
-  figure_line(out, "pubsub_channels", pubsub.heard[0]);
-  figure_line(out, "pubsub_patterns", pubsub.heard[1]);
-  figure_line(out, "pubsubshard_channels", pubsub.heard[2]);
+  const auto pubsubs = sources.registry.pubsubs();
+  figure_line(out, "pubsub_channels", count_channels(pubsubs, call::ChannelKind::Channel));
+  figure_line(out, "pubsub_patterns", count_channels(pubsubs, call::ChannelKind::Pattern));
+  figure_line(out, "pubsubshard_channels", count_channels(pubsubs, call::ChannelKind::Shard));
   figure_line(out, "total_error_replies", errors);
   figure_line(out, "monitor_lines_dropped", sources.console.monitor_lines_lost.load());
 }

@@ -7,8 +7,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "stats/counter_sums.h"
 #include "stats/flash_stats.h"
-#include "stats/front_sums.h"
 #include "stats/pool_counts.h"
 #include "stats/stat_line.h"
 #include "stats/stats_lists.h"
@@ -16,6 +16,7 @@
 
 namespace kvferry::stats {
 
+using front::ServiceStats;
 using memcache::Command;
 
 namespace {
@@ -30,7 +31,10 @@ std::string seconds_of(const timeval& time) {
 }
 
 void general(const StatsSources& sources, std::string& out) {
-  const FrontSums sums = sum_fronts(sources.registry);
+  const auto services = sources.registry.services();
+  const auto sum = [&](base::Counter ServiceStats::* counter) {
+    return sum_counter(services, counter);
+  };
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
   const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -46,15 +50,15 @@ void general(const StatsSources& sources, std::string& out) {
   stat_line(out, "rusage_user", seconds_of(usage.ru_utime));
   stat_line(out, "rusage_system", seconds_of(usage.ru_stime));
   stat_line(out, "max_connections", sources.clients.max());
-  stat_line(out, "curr_connections", sums.connections);
-  stat_line(out, "total_connections", sums.accepted);
-  stat_line(out, "rejected_connections", sums.rejected);
-  stat_line(out, "auth_cmds", sums.authentications);
-  stat_line(out, "auth_errors", sums.authentications_failed);
-  stat_line(out, "idle_kicks", sums.idle_kicks);
-  stat_line(out, "conn_yields", sums.yields);
-  stat_line(out, "bytes_read", sums.bytes_received);
-  stat_line(out, "bytes_written", sums.bytes_sent);
+  stat_line(out, "curr_connections", sum(&ServiceStats::connections));
+  stat_line(out, "total_connections", sum(&ServiceStats::connections_accepted));
+  stat_line(out, "rejected_connections", sum(&ServiceStats::connections_rejected));
+  stat_line(out, "auth_cmds", sum(&ServiceStats::authentications));
+  stat_line(out, "auth_errors", sum(&ServiceStats::authentications_failed));
+  stat_line(out, "idle_kicks", sum(&ServiceStats::idle_kicks));
+  stat_line(out, "conn_yields", sum(&ServiceStats::yields));
+  stat_line(out, "bytes_read", sum(&ServiceStats::bytes_received));
+  stat_line(out, "bytes_written", sum(&ServiceStats::bytes_sent));
   stat_line(out, "accepting_conns", 1);
   stat_line(out, "threads", sources.threads);
   const watch::HubStats watched = sources.watch.stats();
@@ -62,23 +66,25 @@ void general(const StatsSources& sources, std::string& out) {
   stat_line(out, "log_watcher_skipped", watched.skipped);
   stat_line(out, "log_watcher_sent", watched.sent);
   stat_line(out, "log_watchers", watched.watchers);
-  stat_line(out, "proxy_conn_requests",
-            sums.of({Command::Get, Command::Gets, Command::Gat, Command::Gats, Command::Set,
-                     Command::Add, Command::Replace, Command::Append, Command::Prepend,
-                     Command::Cas, Command::Incr, Command::Decr, Command::Touch, Command::Delete,
-                     Command::Mg, Command::Ms, Command::Md, Command::Ma, Command::Me}));
-  stat_line(out, "proxy_conn_errors", sums.parse_errors);
-  stat_line(out, "proxy_conn_oom", sums.memory_refusals);
-  stat_line(out, "proxy_req_active", sums.inflight);
+  using enum Command;
+  std::uint64_t requests = 0;
+  for (const Command command : {Get, Gets, Gat, Gats, Set, Add, Replace, Append, Prepend, Cas, Incr,
+                                Decr, Touch, Delete, Mg, Ms, Md, Ma, Me}) {
+    requests += sum_counter(services, &ServiceStats::requests, command);
+  }
+  stat_line(out, "proxy_conn_requests", requests);
+  stat_line(out, "proxy_conn_errors", sum(&ServiceStats::parse_errors));
+  stat_line(out, "proxy_conn_oom", sum(&ServiceStats::memory_refusals));
+  stat_line(out, "proxy_req_active", sum(&ServiceStats::inflight));
 }
 
 void proxy(const StatsSources& sources, std::string& out) {
-  const FrontSums sums = sum_fronts(sources.registry);
+  const auto services = sources.registry.services();
   stat_line(out, "buffer_memory_limit", sources.budget.limit_bytes());
   stat_line(out, "buffer_memory_used", sources.budget.used_bytes());
   for (std::size_t i = 1; i <= static_cast<std::size_t>(Command::Delete); ++i) {
     stat_line(out, "cmd_" + std::string(memcache::command_name(static_cast<Command>(i))),
-              sums.requests[i]);
+              sum_counter(services, &ServiceStats::requests, i));
   }
 }
 

@@ -13,7 +13,6 @@
 #include "admin/admin_server.h"
 #include "base/result.h"
 #include "convergence/model/report.h"
-#include "ring/node/convergence_metrics.h"
 
 namespace kvferry::ring {
 

@@ -18,7 +18,6 @@
 #include <utility>
 #include <vector>
 
-#include "admin/metrics_model.h"
 #include "backend/address_search.h"
 #include "base/log.h"
 #include "base/result.h"
@@ -100,8 +99,8 @@ class NodeKeeper {
   const std::shared_ptr<RingFigures>& figures(std::size_t index) const { return figures_[index]; }
   /// Returns the sum over all workers.
   std::uint64_t sum(RingFigure figure) const;
-  /// Adds the metrics of the seed provider, if there is one.
-  void collect_seeds(admin::MetricsModel& model) const;
+  /// Returns null for `simple_provider`.
+  const Provider* seed_provider() const noexcept { return provider_.get(); }
   /// Hands over the listening socket of worker `index`, once. Returns -1 if there is no peer port.
   int take_socket(std::size_t index);
 

@@ -54,21 +54,4 @@ void NodeKeeper::forget_unused_names() {
   });
 }
 
-void NodeKeeper::collect_seeds(admin::MetricsModel& model) const {
-  if (provider_ == nullptr) {
-    return;
-  }
-  const ProviderFigures& figures = provider_->figures();
-  const Peers& peers = provider_->peers();
-  model.seed_events = {{"answers", figures.answers},
-                       {"failures", figures.failures},
-                       {"changes", figures.changes},
-                       {"leases", figures.leases},
-                       {"claim_races", figures.claim_races}};
-  model.seed_state = {{"up", figures.is_up ? 1U : 0U},
-                      {"joined", peers ? 1U : 0U},
-                      {"peers", peers ? peers->size() : 0},
-                      {"bad_claims", figures.bad_claims}};
-}
-
 }  // namespace kvferry::ring

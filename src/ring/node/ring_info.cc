@@ -141,9 +141,18 @@ std::uint64_t mean_us(const base::HistogramSum& latency) {
   return latency.total() == 0 ? 0 : latency.sum_us() / latency.total();
 }
 
-std::uint64_t value_of(const std::vector<admin::NamedCount>& counts, std::string_view name) {
-  const auto found = std::ranges::find(counts, name, &admin::NamedCount::name);
-  return found == counts.end() ? 0 : found->value;
+/// Returns one of the RingFigures, from the group "ring" or "ring_now".
+std::uint64_t figure_of(const admin::MetricsModel& model, std::string_view group,
+                        std::string_view name) {
+  const admin::MetricParts& parts = model.first(group).parts(admin::kEachPart);
+  const auto found = std::ranges::find(parts, name, &admin::MetricPart::name);
+  return found == parts.end() ? 0 : std::get<std::uint64_t>(found->value);
+}
+
+void add_histogram(base::HistogramSum& sum, const admin::MetricValue& value) {
+  if (const auto* const histogram = std::get_if<admin::SharedHistogram>(&value)) {
+    sum.add(**histogram);
+  }
 }
 
 std::string host_name() {
@@ -191,36 +200,33 @@ Values latency_values(const RingLatencies& now, const RingLatencies& cleared) {
 }
 
 Values pool_values(const admin::MetricsModel& model) {
-  const auto ring = [&](std::string_view name) { return value_of(model.ring, name); };
-  Values values = {{"client_read_requests", ring("reads")},
+  const auto ring = [&](std::string_view name) { return figure_of(model, "ring", name); };
+  const auto listeners = model.all("listeners");
+  const auto backends = model.all("backends");
+  Values values = {{"client_connections", sum_numbers(listeners, "connections")},
+                   {"client_eof", sum_numbers(listeners, "connections_ended")},
+                   {"client_err", sum_numbers(listeners, "connections_aborted")},
+                   {"forward_error", sum_numbers(listeners, "forward_errors")},
+                   {"server_ejects", sum_numbers(backends, "ejections")},
+                   {"fragments", sum_numbers(backends, "fragments")},
+                   {"client_read_requests", ring("reads")},
                    {"client_write_requests", ring("writes")},
                    {"client_non_quorum_w_responses", ring("writes_not_agreed")},
                    {"client_non_quorum_r_responses", ring("reads_not_agreed")},
-                   {"dnode_client_connections", value_of(model.ring_now, "peer_sessions")},
+                   {"dnode_client_connections", figure_of(model, "ring_now", "peer_sessions")},
                    {"peer_timedout_requests", ring("peer_timeouts")},
                    {"peer_err", ring("peer_failures")},
-                   {"peer_connections", value_of(model.ring_now, "peer_links")},
+                   {"peer_connections", figure_of(model, "ring_now", "peer_links")},
                    {"peer_requests", ring("peer_requests")},
                    {"peer_request_bytes", ring("peer_request_bytes")},
                    {"peer_responses", ring("peer_replies")},
                    {"peer_response_bytes", ring("peer_reply_bytes")},
                    {"peer_ejects", ring("peer_ejections")},
                    {"peer_mismatch_requests", ring("peer_mismatches")}};
-  for (const admin::FrontMetrics& front : model.fronts) {
-    values["client_connections"] += front.connections;
-    values["client_eof"] += front.connections_ended;
-    values["client_err"] += front.connections_aborted;
-    values["forward_error"] += front.forward_errors;
-  }
-  for (const admin::BackendMetrics& backend : model.backends) {
-    values["server_ejects"] += backend.ejections;
-    values["fragments"] += backend.fragments;
-  }
-  for (const admin::MissedWriteMetrics& missed : model.ring_missed) {
-    for (const admin::MissedWriteMetrics::Count& count : missed.counts) {
-      values[count.scope == "node" ? "peer_dropped_requests" : "remote_peer_dropped_requests"] +=
-          count.value;
-    }
+  for (const admin::MetricRecord* const missed : model.all("missed_writes")) {
+    const std::string& scope = missed->labels.back();
+    values[scope == "node" ? "peer_dropped_requests" : "remote_peer_dropped_requests"] +=
+        missed->number("count");
   }
   return values;
 }
@@ -248,67 +254,50 @@ std::string_view request_field_of(std::string_view name) {
 
 /// Requests are those of this node's clients, whichever store has run them.
 Values server_values(const admin::MetricsModel& model) {
-  Values values = {{"read_requests", value_of(model.ring, "reads")},
-                   {"write_requests", value_of(model.ring, "writes")}};
-  for (const admin::BackendMetrics& backend : model.backends) {
-    values["server_eof"] += backend.links_ended;
-    values["server_err"] += backend.links_failed;
-    values["server_ejected_at"] = std::max(values["server_ejected_at"], backend.ejected_at_us);
-    values["in_queue"] += backend.inflight;
-    values["in_queue_bytes"] += backend.queue_bytes;
-    for (const admin::NamedCount& error : backend.errors) {
-      values[error.name == "timeout" ? "server_timedout_requests" : "server_dropped_requests"] +=
-          error.value;
+  const auto backends = model.all("backends");
+  Values values = {{"read_requests", figure_of(model, "ring", "reads")},
+                   {"write_requests", figure_of(model, "ring", "writes")},
+                   {"server_eof", sum_numbers(backends, "links_ended")},
+                   {"server_err", sum_numbers(backends, "links_failed")},
+                   {"in_queue", sum_numbers(backends, "inflight")},
+                   {"in_queue_bytes", sum_numbers(backends, "queue_bytes")}};
+  for (const admin::MetricRecord* const backend : backends) {
+    values["server_ejected_at"] =
+        std::max(values["server_ejected_at"], backend->number("ejected_at_us"));
+    for (const auto& [kind, count] : backend->parts("errors")) {
+      values[kind == "timeout" ? "server_timedout_requests" : "server_dropped_requests"] +=
+          std::get<std::uint64_t>(count);
     }
   }
-  for (const admin::FrontMetrics& front : model.fronts) {
-    for (const admin::CommandMetrics& command : front.commands) {
+  for (const admin::MetricRecord* const listener : model.all("listeners")) {
+    for (const auto& [command, count] : listener->parts("kvferry_requests_total")) {
       constexpr std::string_view kOfRedis = "redis:";
-      const std::string_view name = command.command;
-      if (name.starts_with(kOfRedis)) {
-        values[request_field_of(name.substr(kOfRedis.size()))] += command.requests;
+      if (command.starts_with(kOfRedis)) {
+        values[request_field_of(std::string_view(command).substr(kOfRedis.size()))] +=
+            std::get<std::uint64_t>(count);
       }
     }
   }
   return values;
 }
 
-std::uint64_t epoch_seconds_of(base::SteadyTime time) {
-  const auto wall = std::chrono::system_clock::now() - (std::chrono::steady_clock::now() - time);
-  return static_cast<std::uint64_t>(wall.time_since_epoch() / base::Seconds(1));
-}
-
 }  // namespace
 
 RingLatencies ring_latencies(const admin::MetricsModel& model) {
-  RingLatencies sums{.local_peers = model.ring_local_latency,
-                     .remote_peers = model.ring_remote_latency};
-  for (const admin::FrontMetrics& front : model.fronts) {
-    for (const admin::CommandMetrics& command : front.commands) {
-      sums.clients.add(command.latency);
+  RingLatencies sums;
+  for (const auto& [scope, latency] :
+       model.first("ring").parts("kvferry_ring_peer_duration_seconds")) {
+    add_histogram(scope == "local" ? sums.local_peers : sums.remote_peers, latency);
+  }
+  for (const admin::MetricRecord* const listener : model.all("listeners")) {
+    for (const admin::MetricPart& command : listener->parts("kvferry_request_duration_seconds")) {
+      add_histogram(sums.clients, command.value);
     }
   }
-  for (const admin::BackendMetrics& backend : model.backends) {
-    sums.store.add(backend.latency);
+  for (const admin::MetricRecord* const backend : model.all("backends")) {
+    add_histogram(sums.store, backend->value("latency_us"));
   }
   return sums;
-}
-
-void add_ring_details(const RingDetails& details, admin::MetricsModel& model) {
-  model.ring_local_latency = details.local_latency;
-  model.ring_remote_latency = details.remote_latency;
-  for (const auto& [node, missed] : details.missed.nodes()) {
-    admin::MissedWriteMetrics shown{.node = node,
-                                    .first_seconds = epoch_seconds_of(missed.first),
-                                    .last_seconds = epoch_seconds_of(missed.last)};
-    for (const auto& [kind, count] : missed.counts) {
-      shown.counts.push_back({.command = std::string(kind.command),
-                              .reason = std::string(kind.reason),
-                              .scope = kind.is_forward ? "datacenter" : "node",
-                              .value = count});
-    }
-    model.ring_missed.push_back(std::move(shown));
-  }
 }
 
 std::string compose_ring_info(const NodeConfig& config, const admin::MetricsModel& model,
@@ -316,10 +305,12 @@ std::string compose_ring_info(const NodeConfig& config, const admin::MetricsMode
   const RingLatencies latencies = ring_latencies(model);
   const base::HistogramSum latency = counted_since(latencies.clients, cleared.clients);
   const auto now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  const admin::MetricRecord& process = model.first("process");
+  const auto* const version = std::get_if<std::string>(&process.value("version"));
   std::string text = fmt::format(
       R"({{"service":"dynomite","source":{},"version":{},"uptime":{},"timestamp":{},"rack":{},"dc":{},)",
-      in_quotes(host_name()), in_quotes(model.process.version), model.process.uptime.count(), now,
-      in_quotes(config.rack), in_quotes(config.datacenter));
+      in_quotes(host_name()), in_quotes(version == nullptr ? "" : *version),
+      process.number("uptime_seconds"), now, in_quotes(config.rack), in_quotes(config.datacenter));
   text += fmt::format(R"("latency_max":{},"latency_999th":{},"latency_99th":{},"latency_95th":{},)",
                       latency.quantile_us(1), latency.quantile_us(0.999), latency.quantile_us(0.99),
                       latency.quantile_us(0.95));
@@ -327,7 +318,7 @@ std::string compose_ring_info(const NodeConfig& config, const admin::MetricsMode
   text += fields_text(kMiddleFields, latency_values(latencies, cleared));
   text += fmt::format(
       R"(,"alloc_msgs":0,"free_msgs":0,"alloc_mbufs":0,"free_mbufs":0,"dyn_memory":{},)",
-      model.process.usage.resident_bytes / 1024);
+      process.number("resident_memory_bytes") / 1024);
   text += in_quotes(config.name) + ":{";
   text += fields_text(kPoolFields, pool_values(model));
   text += "," + in_quotes(config.store.is_set() ? config.store.to_string() : config.store_name()) +

@@ -1,7 +1,7 @@
-// What a node of a ring tells of itself: in Dynomite's JSON shapes, and for our metrics.
+// The status pages of a ring node, in Dynomite's JSON layout.
 //
-// Source:    the HTTP port of Netflix Dynomite. What kvferry does not count is 0.
-// Threads:   any.
+// Source:  The HTTP port of Netflix Dynomite. A value that kvferry does not count is 0.
+// Threads: Any thread may call these.
 #pragma once
 
 #include <string>
@@ -9,7 +9,6 @@
 #include "admin/metrics_model.h"
 #include "base/histogram.h"
 #include "ring/node/node_plan.h"
-#include "ring/node/ring_figures.h"
 
 namespace kvferry::ring {
 
@@ -22,13 +21,10 @@ struct RingLatencies {
 };
 RingLatencies ring_latencies(const admin::MetricsModel& model);
 
-/// Puts missed writes and the latencies of other nodes into `model`.
-void add_ring_details(const RingDetails& details, admin::MetricsModel& model);
-
-/// The body of /info. Latencies leave out what `cleared` had counted.
+/// Returns the body of /info. Its latencies exclude the requests that `cleared` contains.
 std::string compose_ring_info(const NodeConfig& config, const admin::MetricsModel& model,
                               const RingLatencies& cleared = {});
-/// The body of /cluster_describe.
+/// Returns the body of /cluster_describe.
 std::string describe_ring(const NodePlan& plan);
 
 }  // namespace kvferry::ring

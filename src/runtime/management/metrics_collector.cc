@@ -5,47 +5,183 @@
 #include <set>
 #include <utility>
 
+#include "durable/database.h"
+#include "ring/node/ring_metrics.h"
 #include "runtime/management/topology_report.h"
-#include "runtime/stores/durable_reports.h"
 #include "stats/metrics.h"
 #include "stats/version.h"
 
 namespace kvferry::runtime {
+namespace {
+
+using admin::field;
+using admin::MetricParts;
+using admin::metric_table;
+using admin::MetricValue;
+
+MetricValue redis_events(const pool::RedisShared& redis) {
+  MetricParts parts(pool::kRedisEventNames.size());
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    parts[i] = {std::string(pool::kRedisEventNames.at(i)),
+                redis.counts.get(static_cast<pool::RedisEvent>(i))};
+  }
+  return parts;
+}
+
+MetricValue redis_invalidations(const pool::RedisShared& redis) {
+  return MetricParts{{"changed", redis.tracking.changed.load()},
+                     {"evicted", redis.tracking.evicted.load()},
+                     {"reset", redis.tracking.reset.load()}};
+}
+
+constexpr auto kRedisPoolMetrics = metric_table<pool::RedisShared>(
+    {.section = "Redis", .labels = "pool"},
+    {
+        {redis_events, "", "kvferry_redis_events_total",
+         "Redirects, retries, script loads and similar events", "event"},
+        {[](const pool::RedisShared& redis) { return redis.scripts.bytes(); }, "",
+         "kvferry_redis_script_bytes", "Usage of `script_cache_bytes`"},
+        {[](const pool::RedisShared& redis) { return redis.tracking.keys.load(); }, "",
+         "kvferry_redis_tracked_keys", "Keys tracked for clients and near caches"},
+        {redis_invalidations, "", "kvferry_redis_invalidations_total",
+         "Invalidations per recipient: `changed`, `evicted` (`tracking_table_keys`) or `reset` "
+         "(all keys, after a flush, a lost connection or a placement change)",
+         "cause"},
+    });
+
+constexpr auto kDurableMetrics = metric_table<durable::Figures>(
+    {.section = "Durable stores", .labels = "pool"},
+    {
+        {field<&durable::Figures::is_writable>, "", "kvferry_durable_writable",
+         "0 while writes are refused"},
+        {field<&durable::Figures::items>, "", "kvferry_durable_items", "Items in the store"},
+        {field<&durable::Figures::item_bytes>, "", "kvferry_durable_item_bytes",
+         "Size of the items' keys and values"},
+        {field<&durable::Figures::disk_bytes>, "", "kvferry_durable_disk_bytes",
+         "Size of the files, without backups"},
+        {field<&durable::Figures::commits>, "", "kvferry_durable_commits_total",
+         "Committed groups of writes"},
+        {field<&durable::Figures::committed_bytes>, "", "kvferry_durable_committed_bytes_total",
+         "Size of the committed writes"},
+        {field<&durable::Figures::fsyncs>, "", "kvferry_durable_fsyncs_total",
+         "Commits with fsync"},
+        {[](const durable::Figures& f) { return static_cast<double>(f.fsync_micros) / 1e6; }, "",
+         "kvferry_durable_fsync_seconds_total", "Time of the commits with fsync"},
+        {field<&durable::Figures::expired_items>, "", "kvferry_durable_expired_items_total",
+         "Expired items removed"},
+        {field<&durable::Figures::write_errors>, "", "kvferry_durable_write_errors_total",
+         "Failed commits and failed attempts to resume"},
+        {field<&durable::Figures::read_errors>, "", "kvferry_durable_read_errors_total",
+         "Reads of damaged or unreadable data"},
+        {field<&durable::Figures::refused_jobs>, "", "kvferry_durable_refused_requests_total",
+         "Requests that failed in the store"},
+    });
+
+struct TlsPeers {
+  std::string peer;
+  TlsWatch::Figures figures;
+};
+
+MetricValue tls_failures(const TlsPeers& tls) {
+  MetricParts parts(net::kTlsFailureKinds);
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    parts[i] = {std::string(net::tls_failure_name(static_cast<net::TlsFailureKind>(i))),
+                tls.figures.failures[i]};
+  }
+  return parts;
+}
+
+constexpr auto kTlsMetrics = metric_table<TlsPeers>(
+    {.section = "TLS", .key = "tls", .labels = "peer"},
+    {
+        {field<&TlsPeers::peer>, "peer"},
+        {field<&TlsPeers::figures, &TlsWatch::Figures::handshakes>, "handshakes",
+         "kvferry_tls_handshakes_total", "Handshakes with a `client` or `backend`"},
+        {field<&TlsPeers::figures, &TlsWatch::Figures::resumed>, "resumed",
+         "kvferry_tls_resumptions_total", "Resumed sessions"},
+        {tls_failures, "failures", "kvferry_tls_failures_total", "Failed connections", "kind"},
+    });
+
+MetricValue certificate_expiries(const std::set<net::TlsContextPtr>& contexts) {
+  MetricParts parts;
+  for (const net::TlsContextPtr& context : contexts) {
+    if (!context->options().cert.empty()) {
+      const std::time_t expiry = std::chrono::system_clock::to_time_t(context->not_after());
+      parts.push_back({context->label(), static_cast<std::uint64_t>(expiry)});
+    }
+  }
+  return parts;
+}
+
+constexpr auto kCertificateMetrics = metric_table<std::set<net::TlsContextPtr>>(
+    {.section = "TLS", .key = "certificates"},
+    {{certificate_expiries, admin::kEachPart, "kvferry_tls_certificate_expires_seconds",
+      "Expiry of kvferry's certificates, as Unix time", "at"}});
+
+}  // namespace
 
 admin::MetricsModel MetricsCollector::collect() const {
-  admin::MetricsModel model = stats::collect_metrics(sources_.registry, sources_.store.items());
+  admin::MetricsModel model;
   add_process(model);
-  for (const auto& [name, count] : sources_.registry.route_counts()) {
-    model.routes.push_back({name, count});
-  }
-  model.near_caches = sources_.store.near_cache_counts();
-  model.durable = durable_metrics(sources_.durable);
-  add_tls(model);
-  add_pools(model);
-  model.topologies = measure_topologies(sources_.pools, sources_.control.loop->now());
   add_script_backends(model);
+  add_topology_metrics(sources_.pools, sources_.control.loop->now(), model);
+  for (const auto& [name, keeper] : sources_.pools.configured()) {
+    if (const std::shared_ptr<pool::RedisShared>& redis = keeper->snapshot()->redis) {
+      model.add(kRedisPoolMetrics, *redis, {name});
+    }
+  }
+  for (const auto& [name, database] : sources_.durable.by_pool()) {
+    model.add(kDurableMetrics, database->figures(), {name});
+  }
+  add_tls(model);
   sources_.ring.add_metrics_to(model);
-  sources_.observation.add_metrics_to(model.observation);
+  sources_.observation.add_metrics_to(model);
+  return model;
+}
+
+admin::MetricsModel MetricsCollector::describe() {
+  admin::MetricsModel model;
+  stats::describe_metrics(model);
+  describe_topology_metrics(model);
+  model.describe(kRedisPoolMetrics, kDurableMetrics, kTlsMetrics, kCertificateMetrics);
+  ring::describe_metrics(model);
+  Observation::describe_metrics(model);
   return model;
 }
 
 void MetricsCollector::add_process(admin::MetricsModel& model) const {
   const ControlContext& control = sources_.control;
-  auto& process = model.process;
-  process.version = stats::kVersion;
-  process.io_engine = sources_.workers.engine_name();
-  process.uptime = std::chrono::duration_cast<base::Seconds>(control.loop->now() - started_);
-  process.workers = static_cast<std::uint32_t>(sources_.workers.count());
-  process.is_draining = sources_.status.is_draining;
-  process.usage = base::read_process_usage();
-  process.memory_used_bytes = control.budget->used_bytes();
-  process.memory_limit_bytes = control.budget->limit_bytes();
-  process.config_version = sources_.plans.version();
-  process.reloads_ok = sources_.status.reloads_ok;
-  process.reloads_failed = sources_.status.reloads_failed;
-  process.last_reload_error = sources_.status.last_reload_error;
-  process.slow_requests = sources_.slow_log.total();
-  process.log_lines_lost = control.log->lost_lines();
+  const stats::ProcessState process{.version = std::string(stats::kVersion),
+                                    .io_engine = std::string(sources_.workers.engine_name()),
+                                    .uptime_seconds = static_cast<std::uint64_t>(
+                                        (control.loop->now() - started_) / base::Seconds(1)),
+                                    .workers = sources_.workers.count(),
+                                    .is_draining = sources_.status.is_draining,
+                                    .usage = base::read_process_usage(),
+                                    .memory_used_bytes = control.budget->used_bytes(),
+                                    .memory_limit_bytes = control.budget->limit_bytes(),
+                                    .config_version = sources_.plans.version(),
+                                    .reloads_ok = sources_.status.reloads_ok,
+                                    .reloads_failed = sources_.status.reloads_failed,
+                                    .last_reload_error = sources_.status.last_reload_error,
+                                    .slow_requests = sources_.slow_log.total(),
+                                    .log_lines_lost = control.log->lost_lines()};
+  const PoolSet::Keepers& keepers = sources_.pools.configured();
+  const auto ejections_of = [&keepers](const stats::StatsRegistry::BackendEntry& backend) {
+    const auto found = keepers.find(backend.pool);
+    if (found == keepers.end()) {
+      return stats::Ejections{};
+    }
+    const auto last = found->second->ejected_at(backend.label).time_since_epoch();
+    return stats::Ejections{found->second->ejections(backend.label),
+                            static_cast<std::uint64_t>(last / base::Micros(1))};
+  };
+  stats::add_metrics({.process = process,
+                      .registry = sources_.registry,
+                      .store = sources_.store.items(),
+                      .near_caches = sources_.store.near_stores().figures(),
+                      .ejections_of = ejections_of},
+                     model);
 }
 
 /// Adds nothing if no listener and no pool uses TLS.
@@ -58,72 +194,29 @@ void MetricsCollector::add_tls(admin::MetricsModel& model) const {
     contexts.insert(keeper->snapshot()->tls);
   }
   contexts.erase(nullptr);
-  for (const net::TlsContextPtr& context : contexts) {
-    if (!context->options().cert.empty()) {
-      model.certificates.push_back(
-          {context->label(),
-           static_cast<std::uint64_t>(std::chrono::system_clock::to_time_t(context->not_after()))});
-    }
+  if (contexts.empty()) {
+    return;
   }
-  for (const net::TlsRole role : {net::TlsRole::Server, net::TlsRole::Client}) {
-    const TlsWatch::Figures figures = sources_.control.tls->figures(role);
-    admin::TlsMetrics tls{.peer = role == net::TlsRole::Server ? "client" : "backend",
-                          .handshakes = figures.handshakes,
-                          .resumed = figures.resumed};
-    for (std::size_t i = 0; i < net::kTlsFailureKinds; ++i) {
-      tls.failures.push_back(
-          {std::string(net::tls_failure_name(static_cast<net::TlsFailureKind>(i))),
-           figures.failures[i]});
-    }
-    if (!contexts.empty()) {
-      model.tls.push_back(std::move(tls));
-    }
-  }
-}
-
-void MetricsCollector::add_pools(admin::MetricsModel& model) const {
-  const PoolSet::Keepers& keepers = sources_.pools.configured();
-  for (admin::BackendMetrics& backend : model.backends) {
-    if (const auto keeper = keepers.find(backend.pool); keeper != keepers.end()) {
-      backend.ejections = keeper->second->ejections(backend.label);
-      backend.ejected_at_us = static_cast<std::uint64_t>(
-          keeper->second->ejected_at(backend.label).time_since_epoch() / base::Micros(1));
-    }
-  }
-  for (const auto& [name, keeper] : keepers) {
-    const std::shared_ptr<pool::RedisShared>& redis = keeper->snapshot()->redis;
-    if (redis == nullptr) {
-      continue;
-    }
-    admin::RedisPoolMetrics pool{.pool = name, .script_bytes = redis->scripts.bytes()};
-    for (std::size_t i = 0; i < pool::kRedisEventNames.size(); ++i) {
-      pool.events.push_back({std::string(pool::kRedisEventNames.at(i)),
-                             redis->counts.get(static_cast<pool::RedisEvent>(i))});
-    }
-    pool.tracked_keys = redis->tracking.keys;
-    pool.invalidations = {{"changed", redis->tracking.changed},
-                          {"evicted", redis->tracking.evicted},
-                          {"reset", redis->tracking.reset}};
-    model.redis_pools.push_back(std::move(pool));
-  }
+  const TlsWatch& watch = *sources_.control.tls;
+  model.add(kTlsMetrics, {"client", watch.figures(net::TlsRole::Server)}, {"client"});
+  model.add(kTlsMetrics, {"backend", watch.figures(net::TlsRole::Client)}, {"backend"});
+  model.add(kCertificateMetrics, contexts);
 }
 
 void MetricsCollector::add_script_backends(admin::MetricsModel& model) const {
   if (sources_.scripts == nullptr) {
     return;
   }
-  std::map<std::string, admin::ScriptBackendMetrics> by_label;
+  std::map<std::string, std::pair<std::uint64_t, std::uint64_t>> lookups;
   for (const auto& figures : sources_.scripts->shared().figures) {
     for (const auto& stats : figures->backends->labels()) {
-      admin::ScriptBackendMetrics& sum = by_label[stats->label];
-      sum.hits += stats->lookups.hits.get();
-      sum.misses += stats->lookups.misses.get();
+      auto& [hits, misses] = lookups[stats->label];
+      hits += stats->lookups.hits.get();
+      misses += stats->lookups.misses.get();
     }
   }
-  for (const auto& [label, sum] : by_label) {
-    if (sum.hits + sum.misses != 0) {
-      model.script_backends.push_back({.label = label, .hits = sum.hits, .misses = sum.misses});
-    }
+  for (const auto& [label, sums] : lookups) {
+    stats::add_script_backend_metrics(label, sums.first, sums.second, model);
   }
 }
 

@@ -55,11 +55,13 @@ class MetricsCollector {
 
   /// The workers must be running.
   admin::MetricsModel collect() const;
+  /// Returns the rows of every table, without values.
+  static admin::MetricsModel describe();
 
  private:
+  /// Adds the process with its listeners, backends, routes and embedded store.
   void add_process(admin::MetricsModel& model) const;
   void add_tls(admin::MetricsModel& model) const;
-  void add_pools(admin::MetricsModel& model) const;
   void add_script_backends(admin::MetricsModel& model) const;
 
   Sources sources_;

@@ -14,6 +14,39 @@ constexpr base::Millis kKeyMaintenanceInterval{1000};
 /// Further keys that turn hot in the same second are only counted.
 constexpr std::size_t kHotKeyLinesMax = 10;
 
+/// No metric names a key, because each new label value would start a new time series.
+struct TopKeys {
+  double requests_per_second = 0;
+  std::uint64_t bytes = 0;
+};
+
+constexpr auto kTopKeyMetrics = admin::metric_table<TopKeys>(
+    {.section = "Hot keys and traces", .labels = "pool"},
+    {{admin::field<&TopKeys::requests_per_second>, "", "kvferry_hottest_key_requests_per_second",
+      "Estimated request rate of the hottest key"},
+     {admin::field<&TopKeys::bytes>, "", "kvferry_biggest_key_bytes",
+      "Largest single-key request or reply in ten minutes; 0 below 1 KiB"}});
+
+constexpr auto kHotKeyMetrics = admin::metric_table<std::uint64_t>(
+    {.section = "Hot keys and traces"},
+    {{[](std::uint64_t found) { return found; }, "", "kvferry_hot_keys_found_total",
+      "Times a key reached `hot_threshold`"}});
+
+struct SpanTotals {
+  std::uint64_t exported = 0;
+  std::uint64_t lost_in_queue = 0;
+  std::uint64_t lost_in_export = 0;
+};
+
+constexpr auto kSpanMetrics = admin::metric_table<SpanTotals>(
+    {.section = "Hot keys and traces"},
+    {{admin::field<&SpanTotals::exported>, "", "kvferry_trace_spans_exported_total",
+      "Spans accepted by the collector"},
+     {admin::field<&SpanTotals::lost_in_queue>, "", "kvferry_trace_spans_dropped_total",
+      "Spans lost to a full `queue` or failed `export`", "reason=queue"},
+     {admin::field<&SpanTotals::lost_in_export>, "", "kvferry_trace_spans_dropped_total", "",
+      "reason=export"}});
+
 }  // namespace
 
 Observation::Observation(const ControlContext& control)
@@ -61,42 +94,26 @@ void Observation::maintain_keys() {
   control_.loop->timers().arm(key_timer_, now + kKeyMaintenanceInterval);
 }
 
-void Observation::add_metrics_to(std::vector<admin::MetricFamily>& families) const {
+void Observation::add_metrics_to(admin::MetricsModel& model) const {
   if (hub_.keys().settings().sampling != 0) {
-    add_key_metrics_to(families);
+    for (const std::string& pool : hub_.keys().pools()) {
+      const auto hot = hub_.keys().hot_keys(pool, 1, control_.loop->now());
+      const auto big = hub_.keys().big_keys(pool, 1);
+      model.add(
+          kTopKeyMetrics,
+          {hot.empty() ? 0.0 : hot[0].requests_per_second, big.empty() ? 0 : big[0].size.bytes},
+          {pool});
+    }
+    model.add(kHotKeyMetrics, hot_keys_found_);
   }
-  if (exporter_ == nullptr) {
-    return;
+  if (exporter_ != nullptr) {
+    model.add(kSpanMetrics,
+              {export_counts_->exported, hub_.dropped_spans(), export_counts_->dropped});
   }
-  families.push_back({.name = "kvferry_trace_spans_exported_total",
-                      .help = "Spans that the trace collector has accepted.",
-                      .samples = {{.value = export_counts_->exported}}});
-  families.push_back(
-      {.name = "kvferry_trace_spans_dropped_total",
-       .help = "Spans that were lost because a queue was full or an export failed.",
-       .samples = {{.labels = {{"reason", "queue"}}, .value = hub_.dropped_spans()},
-                   {.labels = {{"reason", "export"}}, .value = export_counts_->dropped}}});
 }
 
-/// No metric names a key, because each new label value would start a new time series.
-void Observation::add_key_metrics_to(std::vector<admin::MetricFamily>& families) const {
-  admin::MetricFamily hottest{.name = "kvferry_hottest_key_requests_per_second",
-                              .help = "Estimated request rate of the hottest key of a pool."};
-  admin::MetricFamily biggest{.name = "kvferry_biggest_key_bytes",
-                              .help = "Largest recent request or reply of a single key of a pool."};
-  for (const std::string& pool : hub_.keys().pools()) {
-    const auto hot = hub_.keys().hot_keys(pool, 1, control_.loop->now());
-    const auto big = hub_.keys().big_keys(pool, 1);
-    hottest.samples.push_back(
-        {.labels = {{"pool", pool}}, .value = hot.empty() ? 0.0 : hot[0].requests_per_second});
-    biggest.samples.push_back(
-        {.labels = {{"pool", pool}}, .value = big.empty() ? std::uint64_t{0} : big[0].size.bytes});
-  }
-  families.push_back(std::move(hottest));
-  families.push_back(std::move(biggest));
-  families.push_back({.name = "kvferry_hot_keys_found_total",
-                      .help = "Times that a key has reached hot_threshold.",
-                      .samples = {{.value = hot_keys_found_}}});
+void Observation::describe_metrics(admin::MetricsModel& model) {
+  model.describe(kTopKeyMetrics, kHotKeyMetrics, kSpanMetrics);
 }
 
 }  // namespace kvferry::runtime

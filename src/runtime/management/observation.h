@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <vector>
 
 #include "admin/metrics_model.h"
 #include "config/model.h"
@@ -31,11 +30,11 @@ class Observation {
 
   observe::Hub& hub() noexcept { return hub_; }
   /// Appends the metrics of the features that are on.
-  void add_metrics_to(std::vector<admin::MetricFamily>& families) const;
+  void add_metrics_to(admin::MetricsModel& model) const;
+  static void describe_metrics(admin::MetricsModel& model);
 
  private:
   void maintain_keys();
-  void add_key_metrics_to(std::vector<admin::MetricFamily>& families) const;
 
   const ControlContext& control_;
   observe::Hub hub_;

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <vector>
 
-#include "admin/metrics_model.h"
 #include "ring/node/convergence_json.h"
 
 namespace kvferry::runtime {
@@ -27,13 +26,11 @@ std::string_view state_of_node(const ring::NodePlan& plan,
   return member == report->members.end() ? "unknown" : name_of(member->condition);
 }
 
-std::uint64_t missed_writes_of(const admin::MetricsModel& metrics, std::string_view address) {
+std::uint64_t missed_writes_of(const ring::MissedWrites& missed, std::string_view address) {
   std::uint64_t sum = 0;
-  const auto node =
-      std::ranges::find(metrics.ring_missed, address, &admin::MissedWriteMetrics::node);
-  if (node != metrics.ring_missed.end()) {
-    for (const admin::MissedWriteMetrics::Count& count : node->counts) {
-      sum += count.value;
+  if (const auto node = missed.nodes().find(address); node != missed.nodes().end()) {
+    for (const auto& [kind, count] : node->second.counts) {
+      sum += count;
     }
   }
   return sum;
@@ -58,8 +55,7 @@ std::string compose_ring_report(const RingService& service) {
   }
   const std::optional<convergence::Report> report = service.convergence_report();
   const std::vector<double> shares = plan->whole.ring->shares();
-  admin::MetricsModel metrics;
-  service.add_metrics_to(metrics);
+  const ring::MissedWrites missed = service.details().missed;
 
   admin::JsonWriter out;
   out.open('{');
@@ -72,7 +68,7 @@ std::string compose_ring_report(const RingService& service) {
     write_ring_node(out, *plan, report, index);
     out.field("share_ppm",
               static_cast<std::uint64_t>(std::lround(shares[index] * kPartsPerMillion)));
-    out.field("missed_writes", missed_writes_of(metrics, plan->whole.ring->nodes()[index].name));
+    out.field("missed_writes", missed_writes_of(missed, plan->whole.ring->nodes()[index].name));
     out.close('}');
   }
   out.close(']');

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "runtime/management/script_stats_text.h"
+#include "stats/metrics.h"
 #include "stats/stat_line.h"
 #include "stats/stats_text.h"
 
@@ -53,8 +54,8 @@ void StatsCommand::append_routes(std::string& out) const {
   for (const auto& [name, count] : setup_.registry.route_counts()) {
     stats::stat_line(out, name, count);
   }
-  for (const admin::NamedCount& count : setup_.store.near_cache_counts()) {
-    stats::stat_line(out, "nearcache_" + count.name, count.value);
+  for (const auto& [name, total] : stats::near_cache_totals(setup_.store.near_stores().figures())) {
+    stats::stat_line(out, "nearcache_" + name, std::get<std::uint64_t>(total));
   }
   out += kStatsEnd;
 }

@@ -11,29 +11,63 @@
 namespace kvferry::runtime {
 namespace {
 
+using admin::field;
+
 std::string_view source_word(const PoolKeeper& keeper) {
   return config::kTopologyWords[static_cast<std::size_t>(keeper.options().topology.kind)];
 }
 
-admin::TopologyMetrics measure_topology(const PoolKeeper& keeper, const LayoutStatus& status,
-                                        base::SteadyTime now) {
-  admin::TopologyMetrics metrics{
+struct TopologyView {
+  std::string pool;
+  std::string source;
+  LayoutStatus status;
+  std::uint64_t age_seconds = 0;
+  bool has_slots = false;
+  std::uint64_t shards = 0;
+  std::uint64_t shards_without_primary = 0;
+  std::uint64_t slots_covered = 0;
+};
+
+constexpr auto kTopologyMetrics = admin::metric_table<TopologyView>(
+    {.section = "Topology", .key = "topologies", .labels = "pool"},
+    {
+        {field<&TopologyView::pool>, "pool"},
+        {field<&TopologyView::source>, "source"},
+        {field<&TopologyView::shards>, "shards", "kvferry_topology_shards",
+         "Shards; 0 until known"},
+        {field<&TopologyView::shards_without_primary>, "shards_without_primary",
+         "kvferry_topology_shards_without_primary", "Shards with an unknown primary"},
+        {[](const TopologyView& t) { return t.has_slots ? t.slots_covered : admin::MetricValue(); },
+         "slots_covered", "kvferry_topology_slots_covered", "Owned cluster slots, of 16384"},
+        {field<&TopologyView::status, &LayoutStatus::refreshes_ok>, "refreshes_ok",
+         "kvferry_topology_refreshes_total", "`ok` and `failed` refreshes", "result=ok"},
+        {field<&TopologyView::status, &LayoutStatus::refreshes_failed>, "refreshes_failed",
+         "kvferry_topology_refreshes_total", "", "result=failed"},
+        {field<&TopologyView::status, &LayoutStatus::changes>, "changes",
+         "kvferry_topology_changes_total", "New topologies, including the first"},
+        {field<&TopologyView::age_seconds>, "age_seconds", "kvferry_topology_age_seconds",
+         "Time since the last successful refresh, or the pool's creation"},
+        {field<&TopologyView::status, &LayoutStatus::error>, "error"},
+        {[](const TopologyView& t) { return !t.status.error.empty(); }, "",
+         "kvferry_topology_last_refresh_failed", "1 if the last refresh failed"},
+    });
+
+void add_topology(const PoolKeeper& keeper, const LayoutStatus& status, base::SteadyTime now,
+                  admin::MetricsModel& model) {
+  TopologyView view{
       .pool = keeper.options().name,
       .source = std::string(source_word(keeper)),
-      .has_slots = keeper.options().topology.kind == backend::TopologyKind::Cluster,
-      .refreshes_ok = status.refreshes_ok,
-      .refreshes_failed = status.refreshes_failed,
-      .changes = status.changes,
-      .age = std::chrono::duration_cast<base::Seconds>(now - status.fresh_at),
-      .error = status.error};
+      .status = status,
+      .age_seconds = static_cast<std::uint64_t>((now - status.fresh_at) / base::Seconds(1)),
+      .has_slots = keeper.options().topology.kind == backend::TopologyKind::Cluster};
   if (const auto& layout = keeper.snapshot()->layout; layout != nullptr) {
-    metrics.shards = layout->shards.size();
+    view.shards = layout->shards.size();
     for (const topology::Shard& shard : layout->shards) {
-      metrics.shards_without_primary += shard.primary.host.empty() ? 1 : 0;
-      metrics.slots_covered += slot_count(shard.slots);
+      view.shards_without_primary += shard.primary.host.empty() ? 1 : 0;
+      view.slots_covered += slot_count(shard.slots);
     }
   }
-  return metrics;
+  model.add(kTopologyMetrics, view, {view.pool});
 }
 
 void write_topology_servers(admin::JsonWriter& out, const pool::PoolSnapshot& snapshot) {
@@ -59,14 +93,16 @@ void write_topology_servers(admin::JsonWriter& out, const pool::PoolSnapshot& sn
 
 }  // namespace
 
-std::vector<admin::TopologyMetrics> measure_topologies(const PoolSet& pools, base::SteadyTime now) {
-  std::vector<admin::TopologyMetrics> all;
+void add_topology_metrics(const PoolSet& pools, base::SteadyTime now, admin::MetricsModel& model) {
   for (const PoolKeeper* const keeper : pools.all()) {
     if (const LayoutStatus* const status = keeper->layout_status()) {
-      all.push_back(measure_topology(*keeper, *status, now));
+      add_topology(*keeper, *status, now, model);
     }
   }
-  return all;
+}
+
+void describe_topology_metrics(admin::MetricsModel& model) {
+  model.describe(kTopologyMetrics);
 }
 
 std::string compose_topology_report(const PoolSet& pools, base::SteadyTime now) {
@@ -77,7 +113,9 @@ std::string compose_topology_report(const PoolSet& pools, base::SteadyTime now) 
   for (const PoolKeeper* const keeper : pools.all()) {
     out.open('{');
     if (const LayoutStatus* const status = keeper->layout_status()) {
-      admin::write_topology_fields(out, measure_topology(*keeper, *status, now));
+      admin::MetricsModel model;
+      add_topology(*keeper, *status, now, model);
+      admin::write_record(out, model.records().front());
     } else {
       out.field("pool", keeper->options().name);
       out.field("source", source_word(*keeper));

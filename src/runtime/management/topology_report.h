@@ -4,7 +4,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "admin/metrics_model.h"
 #include "base/clock.h"
@@ -12,8 +11,9 @@
 
 namespace kvferry::runtime {
 
-/// Returns an entry for each pool that has a topology source.
-std::vector<admin::TopologyMetrics> measure_topologies(const PoolSet& pools, base::SteadyTime now);
+/// Adds a record for each pool that has a topology source.
+void add_topology_metrics(const PoolSet& pools, base::SteadyTime now, admin::MetricsModel& model);
+void describe_topology_metrics(admin::MetricsModel& model);
 
 /// Lists every pool with its current servers, including the pools that have a fixed list.
 std::string compose_topology_report(const PoolSet& pools, base::SteadyTime now);

@@ -7,8 +7,10 @@
 #include <thread>
 #include <utility>
 
+#include "admin/admin_server.h"
 #include "convergence/stores/durable/disk_state.h"
 #include "durable/database.h"
+#include "protocol/http/query.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -36,6 +38,22 @@ durable::Policy policy_of(const config::PoolConfig& pool, const Configuration& c
           .allows_flush = store.allows_flush,
           .allows_dump = store.allows_dump,
           .on_command_change = has_versions ? convergence::forget_disk_version : nullptr};
+}
+
+http::Response make_backup(const DurablePlans& databases, const http::Request& request) {
+  const std::optional<std::string> pool = http::query_value(request.query, "pool");
+  if (!pool) {
+    return {.status = 400, .body = "write /backup?pool=NAME\n"};
+  }
+  const auto found = databases.find(*pool);
+  if (found == databases.end()) {
+    return {.status = 404, .body = "no pool of this name has a durable store\n"};
+  }
+  const base::Result<std::string> path = found->second->back_up();
+  if (!path) {
+    return {.status = 409, .body = "no backup was made: " + path.error().text() + "\n"};
+  }
+  return {.body = *path + "\n"};
 }
 
 }  // namespace
@@ -156,6 +174,13 @@ void DurableStores::close() {
   for (const auto& [directory, known] : known_) {
     known.database->close();
   }
+}
+
+void add_backup_route(admin::AdminServer& server, const DurableStores& stores) {
+  server.add_route(
+      "POST", "/backup",
+      [&stores](const http::Request& request) { return make_backup(stores.by_pool(), request); },
+      "?pool=NAME: copy a durable store into its backups/ directory");
 }
 
 }  // namespace kvferry::runtime

@@ -14,6 +14,10 @@
 #include "runtime/reload/plan.h"
 #include "runtime/stores/shared_store.h"
 
+namespace kvferry::admin {
+class AdminServer;
+}
+
 namespace kvferry::runtime {
 
 class DurableStores {
@@ -57,5 +61,8 @@ class DurableStores {
   bool is_released_ = false;
   base::LogThrottle reopen_throttle_;
 };
+
+/// Adds POST /backup. `stores` must outlive `server`.
+void add_backup_route(admin::AdminServer& server, const DurableStores& stores);
 
 }  // namespace kvferry::runtime

@@ -243,15 +243,4 @@ local::StoreTargetOptions SharedStore::target_options() {
                                    .clock = &clock_};
 }
 
-std::vector<admin::NamedCount> SharedStore::near_cache_counts() {
-  const local::NearStores::Figures figures = near_stores_.figures();
-  if (figures.stores == 0) {
-    return {};
-  }
-  return {{"bytes", figures.bytes},
-          {"limit_bytes", figures.limit_bytes},
-          {"items", figures.items},
-          {"evictions", figures.evictions}};
-}
-
 }  // namespace kvferry::runtime

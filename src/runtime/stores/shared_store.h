@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include "admin/metrics_model.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
@@ -95,8 +94,6 @@ class SharedStore {
   route::WriteGenerations& writes() { return writes_; }
   /// Returns the options for each worker's StoreTarget. Only the control thread may call this.
   local::StoreTargetOptions target_options();
-  /// Returns the totals of all near caches, or nothing if there is no near cache.
-  std::vector<admin::NamedCount> near_cache_counts();
 
  private:
   enum class Found : std::uint8_t { Nothing, Read, Unreadable };

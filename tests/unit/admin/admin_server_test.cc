@@ -12,7 +12,6 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/temp_folder.h"
-#include "tests/unit/admin/model_sample.h"
 #include "tests/unit/net/loop_fixture.h"
 
 namespace kvferry::admin::admin_server_test {
@@ -92,12 +91,16 @@ TEST_P(AdminServerTest, HandlersSeeTheRequest) {
   EXPECT_TRUE(page.ends_with("\r\n\r\nq|body"));
 }
 
+constexpr auto kTable = metric_table<std::uint64_t>(
+    {.section = "Process", .key = "process"},
+    {{[](std::uint64_t workers) { return workers; }, "workers", "kvferry_workers", "Threads"}});
+
 TEST_P(AdminServerTest, ShowsMetricsAndStateOfTheMoment) {
   start();
   int scrapes = 0;
   add_state_routes(*server_, [&scrapes] {
-    MetricsModel model = make_model_sample();
-    model.process.workers = static_cast<std::uint32_t>(40 + ++scrapes);
+    MetricsModel model;
+    model.add(kTable, static_cast<std::uint64_t>(40 + ++scrapes));
     return model;
   });
   const std::string metrics = ask("GET /metrics");

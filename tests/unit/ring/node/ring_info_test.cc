@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "ring/node/ring_metrics.h"
 #include "ring/topology/ring.h"
 
 namespace kvferry::ring::ring_info_test {
@@ -40,7 +41,10 @@ TEST(RingConsole, TellsWhatIsCountedAndZeroForTheRest) {
   config.rack = "r\"1";
   config.store = {.host = "127.0.0.1", .port = 6379};
   admin::MetricsModel model;
-  model.ring = {{"reads", 5}, {"writes_not_agreed", 2}};
+  RingTotals totals;
+  totals.figures[static_cast<std::size_t>(RingFigure::Reads)] = 5;
+  totals.figures[static_cast<std::size_t>(RingFigure::WritesNotAgreed)] = 2;
+  add_ring_metrics(totals, model);
   const std::string text = compose_ring_info(config, model);
   EXPECT_THAT(text, StartsWith(R"({"service":"dynomite","source":")"));
   EXPECT_THAT(text, HasSubstr(R"("rack":"r\"1","dc":"localdc","latency_max":0,)"));

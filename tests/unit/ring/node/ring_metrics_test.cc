@@ -1,17 +1,13 @@
-#include "ring/node/convergence_metrics.h"
+#include "ring/node/ring_metrics.h"
 
-#include <fstream>
-#include <set>
-#include <sstream>
 #include <string>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/support/tests_folder.h"
 #include "tests/unit/ring/node/report_sample.h"
 
-namespace kvferry::ring::convergence_metrics_test {
+namespace kvferry::ring::ring_metrics_test {
 namespace {
 
 using testing::HasSubstr;
@@ -82,19 +78,5 @@ TEST(ConvergenceMetrics, LeaveOutWhatHasNoValue) {
   EXPECT_THAT(text, HasSubstr("\nkvferry_ring_recovery_remaining_segments 0\n"));
 }
 
-TEST(ConvergenceMetrics, AreUniqueAndDocumented) {
-  const std::ifstream file(test::tests_folder() + "/../docs/metrics.md");
-  std::stringstream document;
-  document << file.rdbuf();
-  std::set<std::string> names;
-  const admin::MetricsModel model = model_of(make_report_sample());
-  for (const admin::MetricFamily& family : model.convergence) {
-    EXPECT_TRUE(names.insert(family.name).second) << family.name;
-    EXPECT_NE(document.str().find("`" + family.name + "`"), std::string::npos)
-        << family.name << " is missing in docs/metrics.md";
-  }
-  EXPECT_GT(names.size(), 20U);
-}
-
 }  // namespace
-}  // namespace kvferry::ring::convergence_metrics_test
+}  // namespace kvferry::ring::ring_metrics_test

@@ -1,0 +1,245 @@
+#include "ring/node/ring_metrics.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <string>
+
+namespace kvferry::ring {
+namespace {
+
+using admin::field;
+using admin::MetricParts;
+using admin::metric_table;
+using admin::MetricValue;
+using convergence::Counters;
+using convergence::MemberReport;
+using convergence::Progress;
+using convergence::Report;
+
+template <bool IsGauge>
+MetricValue ring_figures(const RingTotals& totals) {
+  MetricParts parts;
+  for (std::size_t i = 0; i < totals.figures.size(); ++i) {
+    if (is_of_now(static_cast<RingFigure>(i)) == IsGauge) {
+      parts.push_back({std::string(kRingFigureNames.at(i)), totals.figures.at(i)});
+    }
+  }
+  return parts;
+}
+
+MetricValue peer_latencies(const RingTotals& totals) {
+  return MetricParts{
+      {"local", std::make_shared<base::HistogramSum>(totals.details.local_latency)},
+      {"remote", std::make_shared<base::HistogramSum>(totals.details.remote_latency)}};
+}
+
+constexpr auto kRingMetrics = metric_table<RingTotals>(
+    {.section = "Ring", .key = "ring"},
+    {{ring_figures<false>, admin::kEachPart, "kvferry_ring_events_total",
+      "Requests, quorum failures and traffic between peers, by event", "event"},
+     {peer_latencies, "", "kvferry_ring_peer_duration_seconds",
+      "Latency of `local` and `remote` peers", "datacenter"}});
+
+constexpr auto kRingConnectionMetrics = metric_table<RingTotals>(
+    {.section = "Ring", .key = "ring_now"},
+    {{ring_figures<true>, admin::kEachPart, "kvferry_ring_connections",
+      "Outgoing `peer_links` and incoming `peer_sessions`", "kind"}});
+
+constexpr auto kMissedWriteMetrics = metric_table<std::uint64_t>(
+    {.section = "Ring", .key = "missed_writes", .labels = "node, command, reason, scope"},
+    {{[](std::uint64_t count) { return count; }, "count", "kvferry_ring_missed_writes_total",
+      "Writes that a node has not acknowledged"}});
+
+MetricValue missed_write_times(const MissedWrites::OfNode& missed) {
+  const auto unix_seconds = [](base::SteadyTime time) {
+    const auto wall = std::chrono::system_clock::now() - (std::chrono::steady_clock::now() - time);
+    return static_cast<std::uint64_t>(wall.time_since_epoch() / base::Seconds(1));
+  };
+  return MetricParts{{"first", unix_seconds(missed.first)}, {"last", unix_seconds(missed.last)}};
+}
+
+constexpr auto kMissedNodeMetrics = metric_table<MissedWrites::OfNode>(
+    {.section = "Ring", .labels = "node"},
+    {{missed_write_times, "", "kvferry_ring_missed_write_timestamp_seconds",
+      "Unix time of the `first` and `last` missed write", "which"}});
+
+MetricValue seed_events(const Provider& provider) {
+  const ProviderFigures& figures = provider.figures();
+  return MetricParts{{"answers", figures.answers},
+                     {"failures", figures.failures},
+                     {"changes", figures.changes},
+                     {"leases", figures.leases},
+                     {"claim_races", figures.claim_races}};
+}
+
+MetricValue seed_state(const Provider& provider) {
+  const Peers& peers = provider.peers();
+  return MetricParts{{"up", provider.figures().is_up},
+                     {"joined", peers.has_value()},
+                     {"peers", peers ? peers->size() : 0},
+                     {"bad_claims", provider.figures().bad_claims}};
+}
+
+constexpr auto kSeedMetrics = metric_table<Provider>(
+    {.section = "Ring"},
+    {{seed_events, "", "kvferry_seed_events_total", "Seed provider events", "event"},
+     {seed_state, "", "kvferry_seed_state", "Seed provider state", "kind"}});
+
+MetricValue if_known(std::optional<double> seconds) {
+  return seconds ? MetricValue(*seconds) : MetricValue();
+}
+
+constexpr auto kPeerMetrics = metric_table<MemberReport>(
+    {.section = "Ring convergence", .labels = "peer"},
+    {
+        {[](const MemberReport& peer) { return if_known(peer.synced_age_seconds); }, "",
+         "kvferry_ring_synced_age_seconds", "Time since the last complete repair round began"},
+        {[](const MemberReport& peer) { return peer.condition != convergence::Condition::Down; },
+         "", "kvferry_ring_peer_up", "1 while the peer is reachable"},
+        {field<&MemberReport::hint_bytes>, "", "kvferry_ring_hint_bytes", "Size of pending hints"},
+        {field<&MemberReport::clock_offset_seconds>, "", "kvferry_ring_clock_offset_seconds",
+         "Peer's clock minus this node's"},
+    });
+
+MetricValue convergence_states(const Report& report) {
+  MetricParts parts;
+  // The conditions from Down on describe peers only.
+  for (std::size_t i = 0; i < static_cast<std::size_t>(convergence::Condition::Down); ++i) {
+    parts.push_back({std::string(convergence::kConditionNames.at(i)),
+                     i == static_cast<std::size_t>(report.condition)});
+  }
+  return parts;
+}
+
+template <auto Member>
+MetricValue by_job(const Report& report) {
+  return MetricParts{{"repair", report.repair.*Member},
+                     {"recovery", report.recovery.*Member},
+                     {"scrub", report.scrub.*Member},
+                     {"handover", report.handover.*Member}};
+}
+
+MetricValue remaining_segments(const Report& report) {
+  const Progress& job = report.recovery;
+  return job.is_running ? job.total - std::min(job.done, job.total) : 0;
+}
+
+MetricValue hint_events(const Report& report) {
+  return MetricParts{{"stored", report.hints.stored},
+                     {"delivered", report.hints.delivered},
+                     {"expired", report.hints.expired},
+                     {"dropped", report.hints.dropped},
+                     {"disk_error", report.hints.disk_errors}};
+}
+
+constexpr auto kConvergenceMetrics = metric_table<Report>(
+    {.section = "Ring convergence"},
+    {
+        {convergence_states, "", "kvferry_ring_convergence_state",
+         "1 for `starting`, `waiting`, `store_down`, `recovering`, `adopting`, `serving`, "
+         "`leaving` or `left`",
+         "state"},
+        {[](const Report& report) { return !report.blocked_by.empty(); }, "",
+         "kvferry_ring_convergence_blocked", "1 while blocked; see `kvferry ring status`"},
+        {field<&Report::records>, "", "kvferry_ring_records",
+         "Version records, including tombstones"},
+        {field<&Report::tombstones>, "", "kvferry_ring_tombstones", "Tombstones at the last sweep"},
+        {field<&Report::unrepairable_keys>, "", "kvferry_ring_unrepairable_keys",
+         "Keys above `repair_value_max`, or not restorable"},
+        {[](const Report& report) { return if_known(report.horizon_age_seconds); }, "",
+         "kvferry_ring_horizon_age_seconds", "Age from which tombstones may be purged, once known"},
+        {field<&Report::repairs_reads>, "", "kvferry_ring_read_repairs_enabled",
+         "1 while quorum reads trigger repairs"},
+        {by_job<&Progress::is_running>, "", "kvferry_ring_job_running",
+         "1 during a `repair`, `recovery`, `scrub` or `handover`", "kind"},
+        {by_job<&Progress::runs>, "", "kvferry_ring_job_runs_total",
+         "Finished jobs; `repair` counts only operators' requests", "kind"},
+        {remaining_segments, "", "kvferry_ring_recovery_remaining_segments",
+         "Segments left to copy"},
+        {hint_events, "", "kvferry_ring_hints_total",
+         "Hints: `stored`, `delivered`, `expired`, `dropped`, `disk_error`", "event"},
+    });
+
+MetricValue repaired_keys(const Counters& counters) {
+  MetricParts parts(counters.repaired_keys.size());
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    parts[i] = {std::string(convergence::kRepairCauseNames.at(i)), counters.repaired_keys.at(i)};
+  }
+  return parts;
+}
+
+constexpr auto kConvergenceCounters = metric_table<Counters>(
+    {.section = "Ring convergence"},
+    {
+        {field<&Counters::direct_overwrites>, "", "kvferry_ring_writes_total",
+         "Coordinated overwrites (`direct` or `leader`) and each `update`", "path=direct"},
+        {field<&Counters::leader_overwrites>, "", "kvferry_ring_writes_total", "", "path=leader"},
+        {field<&Counters::updates>, "", "kvferry_ring_writes_total", "", "path=update"},
+        {field<&Counters::reads>, "", "kvferry_ring_reads_total",
+         "Coordinated reads that compared versions"},
+        {field<&Counters::reads_without_quorum>, "", "kvferry_ring_quorum_failures_total",
+         "Each `read` and `write` without a quorum", "request=read"},
+        {field<&Counters::writes_without_quorum>, "", "kvferry_ring_quorum_failures_total", "",
+         "request=write"},
+        {field<&Counters::prepares>, "", "kvferry_ring_prepares_total",
+         "Prepare phases run as leader"},
+        {field<&Counters::unknown_outcomes>, "", "kvferry_ring_unknown_outcomes_total",
+         "Failed writes that may still take effect"},
+        {field<&Counters::conflicts>, "", "kvferry_ring_conflicts_total",
+         "Upper bound of writes lost to concurrent writes"},
+        {repaired_keys, "", "kvferry_ring_repaired_keys_total",
+         "Keys received for a `write`, `read`, `hint`, `anti_entropy`, `recovery`, `scrub` or "
+         "`handover`",
+         "cause"},
+        {field<&Counters::digest_bytes>, "", "kvferry_ring_repair_bytes_total",
+         "This node's repair payload: `digest`, `listing`, `value`", "kind=digest"},
+        {field<&Counters::listing_bytes>, "", "kvferry_ring_repair_bytes_total", "",
+         "kind=listing"},
+        {field<&Counters::value_bytes>, "", "kvferry_ring_repair_bytes_total", "", "kind=value"},
+        {field<&Counters::purged>, "", "kvferry_ring_purged_total", "Purged tombstones"},
+        {field<&Counters::store_resets>, "", "kvferry_ring_store_resets_total",
+         "Detected losses of the store's data"},
+        {field<&Counters::content_mismatches>, "", "kvferry_ring_content_mismatches_total",
+         "Keys whose replicas differed at one version"},
+        {field<&Counters::adopted_keys>, "", "kvferry_ring_adopted_keys_total",
+         "Unversioned keys given a version"},
+        {field<&Counters::malformed_messages>, "", "kvferry_ring_malformed_messages_total",
+         "Undecodable convergence messages"},
+    });
+
+}  // namespace
+
+void add_ring_metrics(const RingTotals& totals, admin::MetricsModel& model) {
+  model.add(kRingMetrics, totals);
+  model.add(kRingConnectionMetrics, totals);
+  for (const auto& [node, missed] : totals.details.missed.nodes()) {
+    for (const auto& [kind, count] : missed.counts) {
+      model.add(kMissedWriteMetrics, count,
+                {node, kind.command, kind.reason, kind.is_forward ? "datacenter" : "node"});
+    }
+    model.add(kMissedNodeMetrics, missed, {node});
+  }
+}
+
+void add_seed_metrics(const Provider& provider, admin::MetricsModel& model) {
+  model.add(kSeedMetrics, provider);
+}
+
+void add_convergence_metrics(const Report& report, admin::MetricsModel& model) {
+  for (const MemberReport& member : report.members) {
+    if (!member.is_self) {
+      model.add(kPeerMetrics, member, {member.name});
+    }
+  }
+  model.add(kConvergenceMetrics, report);
+  model.add(kConvergenceCounters, report.counters);
+}
+
+void describe_metrics(admin::MetricsModel& model) {
+  model.describe(kRingMetrics, kRingConnectionMetrics, kMissedWriteMetrics, kMissedNodeMetrics,
+                 kSeedMetrics, kPeerMetrics, kConvergenceMetrics, kConvergenceCounters);
+}
+
+}  // namespace kvferry::ring

@@ -1,0 +1,27 @@
+// The metrics of a ring node: its replication, its seed provider and its convergence engine.
+//
+// Threads: These are pure functions.
+#pragma once
+
+#include <array>
+#include <cstdint>
+
+#include "admin/metrics_model.h"
+#include "convergence/model/report.h"
+#include "ring/discovery/provider.h"
+#include "ring/node/ring_figures.h"
+
+namespace kvferry::ring {
+
+/// The sums of all workers' RingFigures.
+struct RingTotals {
+  std::array<std::uint64_t, kRingFigureNames.size()> figures{};
+  RingDetails details{};
+};
+
+void add_ring_metrics(const RingTotals& totals, admin::MetricsModel& model);
+void add_seed_metrics(const Provider& provider, admin::MetricsModel& model);
+void add_convergence_metrics(const convergence::Report& report, admin::MetricsModel& model);
+void describe_metrics(admin::MetricsModel& model);
+
+}  // namespace kvferry::ring
