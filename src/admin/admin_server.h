@@ -1,16 +1,18 @@
-// AdminServer: HTTP for operators, on the control thread's loop.
+// AdminServer: the HTTP server for operators, which runs on the control thread's loop.
 //
-// "/" lists the routes and "/healthz" tells load balancers whether to send traffic; everything else
-// is registered with add_route(). A bearer token, when set, guards everything but /healthz and
+// "/" lists the routes, and "/healthz" reports to load balancers whether to send traffic. The owner
+// registers all other routes. If a bearer token is set, it guards everything except /healthz and
 // kReadinessPath.
 //
 // A route that changes something refuses web browsers and logs each use. That is every route except
 // those that add_route() registers for GET.
 //
-// Limits:    connections_max connections; each request within idle_timeout of the one before it;
-//            sizes of http/request.h; a connection whose answers are not read is not read either.
-// Errors:    broken requests get their 4xx or 5xx and the connection is closed.
-// Threads:   that of the loop. Handlers run there, so they must be quick.
+// Limits: The server accepts connections_max connections, and closes one that sends no request for
+// idle_timeout. http/request.h limits sizes. A client that reads no responses gets back-pressure.
+//
+// Errors: A malformed request gets a 4xx or 5xx response, and its connection is closed.
+//
+// Threads: Only the loop's thread may use it. Handlers run there, so they must be quick.
 #pragma once
 
 #include <cstddef>
@@ -36,7 +38,7 @@ namespace kvferry::admin {
 
 struct AdminOptions {
   net::Address listen;
-  std::string token = {};  // Empty: no token is asked for.
+  std::string token = {};  // Empty if no token is required.
   std::size_t connections_max = 64;
   base::Millis idle_timeout{30000};
   base::Log* log = nullptr;  // Receives the changes, if set. It must outlive the server.
@@ -48,50 +50,50 @@ struct AdminOptions {
 /// The owner of a server may add this route. Probes send no token, so it needs none.
 inline constexpr std::string_view kReadinessPath = "/readyz";
 
-/// Unread output of a connection from which further requests on it wait.
+/// While a connection has this much unsent output, its further requests wait.
 inline constexpr std::size_t kAdminOutputBytesMax = std::size_t{64} * 1024;
 
 /// Returns true if a web browser may have sent `request`. A page can suppress or replace some of a
 /// browser's header fields, but not all of them.
 bool is_from_browser(const http::Request& request) noexcept;
 
-/// Whether `given` is the token. Takes the same time wherever they differ.
+/// Returns true if `given` equals `token`. The time does not depend on where they differ.
 bool is_same_token(std::string_view given, std::string_view token) noexcept;
 
 class AdminServer final : private net::AcceptHandler {
  public:
   using Handler = std::function<http::Response(const http::Request&)>;
 
-  /// Listens at once. `loop` must outlive the server. Errors: those of Loop::listen().
+  /// Starts listening, or returns the error of Loop::listen(). `loop` must outlive the server.
   static base::Result<std::unique_ptr<AdminServer>> open(net::Loop& loop,
                                                          const AdminOptions& options);
   AdminServer(const AdminServer&) = delete;
   AdminServer& operator=(const AdminServer&) = delete;
   ~AdminServer();
 
-  /// Answers `method` (upper case) on exactly `path`. GET answers HEAD too. `help` stands in the
-  /// list of "/".
+  /// Serves `method` (upper case) on exactly `path`. A GET route also serves HEAD. `help` appears
+  /// in the list at "/".
   void add_route(std::string method, std::string path, Handler handler, std::string help = {});
 
-  /// Answers GET and POST on all paths that begin with `path`, when that ends in '/', else on
-  /// `path` alone. For commands of older tools, which change something by GET.
+  /// Serves GET and POST on all paths with the prefix `path` if it ends in '/', and otherwise on
+  /// `path` alone. This is for older tools, which send their commands by GET.
   void add_tree(std::string path, Handler handler, std::string help = {});
 
   /// Answers POST on all paths that begin with `path` if it ends in '/', and otherwise on `path`
   /// alone.
   void add_action(std::string path, Handler handler, std::string help = {});
 
-  /// /healthz answers 503 from now on, or 200 again.
+  /// Makes /healthz return 503 while `is_draining` is true.
   void set_draining(bool is_draining) noexcept { is_draining_ = is_draining; }
 
-  /// Closes the listener, so that the address is free; established connections go on. A handler
-  /// must not destroy the server it runs on: it calls this and leaves the rest for a later turn.
+  /// Closes the listener and keeps established connections. A handler must not destroy its own
+  /// server: it calls this, and destroys the server in a later event-loop iteration.
   void stop_listening() noexcept { listener_.reset(); }
 
-  /// The bound address; not after stop_listening().
+  /// Returns the bound address. Do not call this after stop_listening().
   const net::Address& address() const noexcept { return listener_->address(); }
   std::size_t connections() const noexcept { return connections_.size(); }
-  /// Connections closed at once because connections_max were open.
+  /// Returns how many connections were refused because connections_max were open.
   std::uint64_t rejected() const noexcept { return rejected_; }
 
  private:
@@ -124,7 +126,7 @@ class AdminServer final : private net::AcceptHandler {
   std::unique_ptr<net::Listener> listener_;
 };
 
-/// Registers /metrics and /stats.json, which ask `collect` for the numbers of the moment.
+/// Registers /metrics and /stats.json, which call `collect` for each request.
 void add_state_routes(AdminServer& server, std::function<MetricsModel()> collect);
 
 }  // namespace kvferry::admin

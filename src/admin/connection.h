@@ -1,10 +1,10 @@
-// One admin connection: requests in, answers out, in order.
+// One connection of the AdminServer, which answers its requests in order.
 //
-//   Reading --answers unread beyond the limit--> Waiting --drained--> Reading
-//      |                                            |
-//      +---- error, close asked, end of input ------+---> Closing (answers go out, nothing is read)
+//   Reading --unsent output above the limit--> Waiting --drained--> Reading
+//      |                                          |
+//      +--- error, close requested, end of input -+--> Closing (sends the rest, reads nothing)
 //
-// Private to admin_server.cc, and a header so that each of the two files stays small.
+// Only AdminServer uses this class.
 #pragma once
 
 #include <cstddef>
@@ -32,7 +32,7 @@ class AdminServer::Connection final : public net::StreamHandler {
 
   void on_idle() { server_.forget(*this); }
   void answer_requests();
-  /// False when the request that is being received is not complete.
+  /// Returns false if the next request is not complete yet.
   bool answer_next();
   void send(http::Response response, const http::ResponseFraming& framing);
   /// Queues a window of the body, so that a large page is never held twice.
@@ -45,7 +45,7 @@ class AdminServer::Connection final : public net::StreamHandler {
   net::Address peer_;
   net::Timer deadline_;
   http::RequestParser parser_;
-  std::string input_;  // Not answered yet; at most one request and one receive.
+  std::string input_;  // Unanswered input: at most one request and one receive.
   std::string body_;   // The body of the current response, until all of it is queued.
   std::size_t body_queued_bytes_ = 0;
   bool keeps_alive_ = true;  // False once the last response has begun.

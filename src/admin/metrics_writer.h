@@ -1,7 +1,6 @@
-// MetricsWriter: text in the exposition format 0.0.4 of Prometheus.
+// MetricsWriter: composes text in Prometheus's exposition format 0.0.4.
 //
-// Source:    prometheus.io, "Exposition formats", text format.
-// Threads:   one.
+// Source: prometheus.io, "Exposition formats", text format.
 #pragma once
 
 #include <cstddef>
@@ -47,7 +46,7 @@ class MetricsWriter {
   void family(std::string_view name, std::string_view help, MetricType type);
   void sample(const Labels& labels, std::uint64_t value);
   void sample(const Labels& labels, double value);
-  /// All samples of one histogram, in seconds.
+  /// Writes all samples of one histogram, in seconds.
   void histogram(const Labels& labels, const base::HistogramSum& sum);
 
   /// Avoids the copies of a growing text. Reserved memory that stays unused is not resident.

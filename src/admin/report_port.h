@@ -1,8 +1,8 @@
 // ReportPort: sends a report to every client that connects, and closes the connection. nutcracker's
 // stats port works this way.
 //
-// Limits:  kReportConnectionsMax connections, each for kReportTimeout at most.
-// Threads: that of the loop.
+// Limits:  It serves kReportConnectionsMax connections, each for at most kReportTimeout.
+// Threads: Only the loop's thread may use it.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@ inline constexpr base::Millis kReportTimeout{10000};
 
 class ReportPort final : private net::AcceptHandler {
  public:
-  /// Listens at once. `loop` must outlive the port. Errors: those of Loop::listen().
+  /// Starts listening, or returns the error of Loop::listen(). `loop` must outlive the port.
   static base::Result<std::unique_ptr<ReportPort>> open(net::Loop& loop,
                                                         const net::Address& address,
                                                         std::function<std::string()> compose);

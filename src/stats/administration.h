@@ -1,7 +1,8 @@
-// Administration: memcached's commands for operators, as far as they are not about one key.
+// Administration: runs memcached's administration commands, such as `shutdown` and `lru_crawler`.
 //
-// What only tunes memcached's slabs and its crawler is accepted and does nothing: our memory needs
-// no such care.
+// Commands that only tune memcached's slabs or its crawler are accepted and have no effect, because
+// the store needs no such tuning.
+//
 // Source:  The administration commands follow memcached's protocol.txt.
 // Threads: Any thread may call it, concurrently.
 #pragma once
@@ -23,14 +24,14 @@ class Administration {
     bool allows_shutdown = false;
     bool has_test_hooks = false;
     std::function<void()> end;             // Asks the server to drain.
-    std::function<void()> on_clock_moved;  // Workers look at the clock.
-    /// Reads certificates anew, for connections from now on; gives what is wrong with them.
+    std::function<void()> on_clock_moved;  // Makes the workers read the clock again.
+    /// Reloads the certificates for new connections. Returns the error text, or nothing.
     std::function<std::string()> refresh_certificates{};
   };
   explicit Administration(Setup setup) : setup_(std::move(setup)) {}
 
-  /// Appends the reply to `request`; false when this is no command of ours. A successful
-  /// `shutdown` has no reply.
+  /// Appends the reply to `request`. Returns false if it is not an administration command. A
+  /// successful `shutdown` has no reply.
   bool run(const memcache::Request& request, std::string& out);
 
  private:

@@ -1,6 +1,6 @@
-// RateMeter: how fast counters grow, for those who ask now and then.
+// RateMeter: computes the rates of `Count` counters from occasional readings.
 //
-// Threads:   any.
+// Threads: Any thread may call it.
 #pragma once
 
 #include <array>
@@ -12,13 +12,13 @@
 
 namespace kvferry::stats {
 
-/// The mean rate of `Count` counters since the last question that lies a second or more back.
 template <std::size_t Count>
 class RateMeter {
  public:
   using Values = std::array<std::uint64_t, Count>;
 
-  /// Per second; `values` are what the counters show at `now`.
+  /// Returns the mean rates per second since the previous sample. `values` are the counters at
+  /// `now`. A call within a second of that sample returns the previous rates.
   Values read(base::SteadyTime now, const Values& values) {
     const std::lock_guard lock(mutex_);
     const auto passed = std::chrono::duration_cast<base::Millis>(now - time_).count();
@@ -26,7 +26,7 @@ class RateMeter {
       return rates_;
     }
     for (std::size_t i = 0; i < Count; ++i) {
-      // Counters that a reload has taken away may leave less than there was.
+      // A sum shrinks when a reload removes some of its counters.
       const std::uint64_t grown = values[i] < values_[i] ? 0 : values[i] - values_[i];
       rates_[i] = grown * kStepMillis / static_cast<std::uint64_t>(passed);
     }

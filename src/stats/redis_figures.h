@@ -1,9 +1,10 @@
-// What INFO and LATENCY of Redis count: read from the counters of the workers, since the start or
-// the last CONFIG RESETSTAT.
+// RedisFigures: the counts behind Redis's INFO and LATENCY, since the start or the last CONFIG
+// RESETSTAT.
 //
-// Counters belong to their workers and only grow; a reset remembers where they stood, and takes
-// that off from then on. So the metrics, which read the same counters, never go back. Threads: any;
-// a lock guards what a reset has remembered.
+// Only the workers write their counters, so a reset records the current values and later reads
+// subtract them. The Prometheus metrics read the same counters and therefore never decrease.
+//
+// Threads: Any thread may call it. A lock guards the recorded values.
 #pragma once
 
 #include <algorithm>
@@ -35,9 +36,9 @@ struct CommandFigures {
   void remove(const CommandFigures& earlier) noexcept;
 };
 
-/// Of listeners.
+/// The counts of one or more listeners.
 struct FrontFigures {
-  std::map<redis::CommandId, CommandFigures> commands;       // That were ever asked for.
+  std::map<redis::CommandId, CommandFigures> commands;       // Only those that were used.
   std::map<std::string, std::uint64_t, std::less<>> errors;  // By kind.
   std::uint64_t memcached_requests = 0;
   std::uint64_t connections_accepted = 0;
@@ -50,7 +51,7 @@ struct FrontFigures {
   void remove(const FrontFigures& earlier);
 };
 
-/// Of a backend.
+/// The counts of one or more backends.
 struct BackendFigures {
   std::uint64_t requests = 0;
   std::uint64_t bytes_sent = 0;
@@ -63,13 +64,13 @@ struct BackendFigures {
   void remove(const BackendFigures& earlier) noexcept;
 };
 
-/// Counters of the type Stats as they stood at a reset.
+/// Records the values that counters of the type Stats had at a reset.
 template <typename Stats, typename Figures>
 class ResetPoint {
  public:
   using StatsPointer = std::shared_ptr<const Stats>;
 
-  /// Whatever `all` have counted up to now is forgotten.
+  /// Makes read() count from the current values of `all`.
   void reset(const std::vector<StatsPointer>& all) {
     const std::lock_guard lock(mutex_);
     before_.clear();
@@ -77,9 +78,9 @@ class ResetPoint {
       before_.emplace_back(stats, Figures::of(*stats));
     }
   }
-  /// What `stats` has counted since.
+  /// Returns what `stats` has counted since the reset.
   Figures read(const StatsPointer& stats) const {
-    const std::lock_guard lock(mutex_);  // First: what is read now is not older than the reset.
+    const std::lock_guard lock(mutex_);  // Taken first, so no value is older than the reset.
     Figures figures = Figures::of(*stats);
     const auto found = std::ranges::find_if(
         before_, [&](const auto& entry) { return entry.first.lock() == stats; });
@@ -99,7 +100,7 @@ class RedisFigures {
   explicit RedisFigures(StatsRegistry& registry) noexcept : registry_(registry) {}
 
   void reset();
-  /// Of all listeners on all workers.
+  /// Returns the sum of all listeners on all workers.
   FrontFigures fronts() const;
   BackendFigures backend(const std::shared_ptr<const backend::BackendStats>& stats) const {
     return backends_.read(stats);

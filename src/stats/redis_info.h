@@ -1,10 +1,10 @@
-// Replies to INFO of Redis, under the names that its tools read.
+// Composes the replies to Redis's INFO, under the names that its tools read.
 //
-// Lines about the data, such as maxmemory_policy, appear only if the embedded store holds it.
+// Lines about the data, such as maxmemory_policy, appear only if the embedded store holds it. The
+// sections pools, backends, slowlog, latency and serverlatency are kvferry's own.
 //
-// Source:    redis.io, INFO; the names of redis-server 7.0. Sections of our own: pools, backends,
-// slowlog, latency, serverlatency.
-// Threads:   workers call it; it only reads counters, under the registry's lock.
+// Source:  redis.io, INFO; the names are those of redis-server 7.0.
+// Threads: Workers call these concurrently. They only read counters.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,6 @@
 
 namespace kvferry::stats {
 
-/// What INFO is made from.
 struct RedisInfoSources {
   StatsRegistry& registry;
   const RedisFigures& figures;
@@ -36,26 +35,26 @@ struct RedisInfoSources {
   RateMeter<3>& rates;  // Commands, bytes received, bytes sent.
   std::size_t workers = 0;
   std::string_view io_engine;
-  // Of the listener whose client asks.
+  // These describe the listener whose client sent the command.
   const front::RespOptions& asker;
   const std::vector<backend::LatencyMonitor>& monitors;
 
-  /// The embedded store answers the asker.
+  /// Returns true if the embedded store serves that listener.
   bool serves_store() const noexcept { return asker.serves_store(); }
 };
 
-/// Appends the sections that `names` name, in any case ("default", "all" and "everything" are lists
-/// of them); the usual ones for no names. Unknown ones add nothing.
+/// Appends the sections in `names`, or the default sections if it is empty. Names ignore case, and
+/// unknown ones add nothing. "default", "all" and "everything" stand for lists of sections.
 void compose_redis_info(const RedisInfoSources& sources, std::span<const std::string_view> names,
                         std::string& out);
 
-// Sections of our own, and those about times: redis_info_pools.cc, redis_info_latency.cc.
+// redis_info_pools.cc and redis_info_latency.cc define these sections.
 void info_pools(const RedisInfoSources& sources, std::string& out);
 void info_backends(const RedisInfoSources& sources, std::string& out);
 void info_latency_stats(const RedisInfoSources& sources, std::string& out);
 void info_slow_log(const RedisInfoSources& sources, std::string& out);
-/// INFO latency [monitor], INFO serverlatency <label> [monitor]: the arguments behind INFO. False:
-/// they are neither.
+/// Answers `INFO latency [monitor]` and `INFO serverlatency <label> [monitor]`. `names` are the
+/// arguments of INFO. Returns false if they have neither form.
 bool compose_latency_monitors(const RedisInfoSources& sources,
                               std::span<const std::string_view> names, std::string& out);
 

@@ -1,8 +1,7 @@
-// The settings that CONFIG GET of Redis tells, and those that CONFIG SET changes until the next
-// reload.
+// The settings that Redis's CONFIG GET returns, and that CONFIG SET changes until the next reload.
 //
-// Source:    redis-server 7.0: names, values and errors. monitor-rate is our own.
-// Threads:   any: what is changed may be changed by any thread.
+// Source:  Names, values and errors are those of redis-server 7.0, except for monitor-rate.
+// Threads: Any thread may read and change the settings.
 #pragma once
 
 #include <cstddef>
@@ -20,20 +19,21 @@ namespace kvferry::stats {
 
 using RedisSettings = std::vector<std::pair<std::string, std::string>>;
 
-/// What settings are read from and written to.
+/// The objects that hold the settings.
 struct SettingsPlace {
   front::Console& console;
   front::ClientLimit& clients;
-  std::size_t clients_max;  // More than so many cannot be served.
+  std::size_t clients_max;  // The most clients that the descriptor limit allows.
   store::Store& store;
   base::Log& log;
-  const front::RespOptions& asker;  // Of the listener whose client asks.
+  const front::RespOptions& asker;  // The options of the client's listener.
 };
 
 /// Returns kvferry's own settings, sorted by their lower-case names. Those of
 /// front::kServerSettings are among them only if the embedded store serves the listener.
 RedisSettings redis_settings(const SettingsPlace& place);
-/// Takes all of `changes` over, whose names are in small letters, or none. Gives the error.
+/// Applies all of `changes` or none. Their names must be in lower case. Returns the error text,
+/// which is empty after a success.
 std::string change_redis_settings(const SettingsPlace& place, const RedisSettings& changes);
 
 }  // namespace kvferry::stats

@@ -1,6 +1,8 @@
-// The lists of `stats` that are not counters of requests: settings, items, slabs, connections.
+// Composes the subcommands of `stats` other than request counters: settings, items, slabs and
+// connections.
 //
-// Tools read them by name. Our memory has no size classes, so everything is in class 1.
+// The store has no slab classes, so it reports everything as class 1.
+//
 // Source:  The names follow the statistics in memcached's protocol.txt.
 // Threads: Workers call these functions.
 #pragma once
@@ -12,8 +14,7 @@
 
 namespace kvferry::stats {
 
-/// The whole name of a list that `word` is the beginning of, as memcached looks for it; empty when
-/// there is none.
+/// Returns the subcommand of which `word` is a prefix, in memcached's search order, or nothing.
 std::string_view find_stats_list(std::string_view word) noexcept;
 
 void append_settings(const StatsSources& sources, std::string& out);

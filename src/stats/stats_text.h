@@ -1,6 +1,6 @@
-// Replies to `stats`, under the names that memcached's tools read.
+// Composes the replies to `stats`, under the names that memcached's tools read.
 //
-// Threads: workers call it; it only reads counters, under the registry's lock.
+// Threads: Workers call it concurrently.
 #pragma once
 
 #include <string>
@@ -28,8 +28,8 @@ struct StatsSources {
   base::Instant now;
 };
 
-/// Appends STAT lines and the last line. `words` is what follows `stats`: nothing, or the name of a
-/// list or its beginning. False when it is none of them.
+/// Appends the whole reply. `words` is what follows `stats`: nothing, or a subcommand, which may be
+/// abbreviated. Returns false if the subcommand is unknown.
 bool compose_stats(const StatsSources& sources, std::string_view words, std::string& out);
 
 }  // namespace kvferry::stats

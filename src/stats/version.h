@@ -5,11 +5,11 @@
 
 namespace kvferry::stats {
 
-/// As project(VERSION) in CMakeLists.txt says it.
+/// The value of project(VERSION) in CMakeLists.txt.
 inline constexpr std::string_view kVersion = KVFERRY_VERSION;
 
-/// What clients are told: libraries read three numbers off its front and choose their commands by
-/// them, so it begins with the memcached release whose behaviour is offered.
+/// The reply to `version`. Client libraries choose their commands by its first three numbers, so it
+/// begins with the memcached release whose behaviour kvferry provides.
 inline constexpr std::string_view kProtocolVersion = "1.6.45-kvferry-" KVFERRY_VERSION;
 
 }  // namespace kvferry::stats

@@ -1,7 +1,10 @@
-// ListenKeeper: control's side of listeners. Sockets for all workers are opened before a
-// configuration is applied, so that an address that cannot be bound refuses the whole of it.
+// ListenSet: the listeners of one configuration, with the sockets that the workers have not
+// received yet.
 //
-// Threads: control.
+// The sockets of all workers are opened before a configuration is applied, so an address that
+// cannot be bound fails the whole configuration.
+//
+// Threads: Only the control thread may use it.
 #pragma once
 
 #include <cstddef>
@@ -23,20 +26,19 @@ struct ListenerSources {
   std::vector<net::TlsContextPtr> preloaded_tls{};
 };
 
-/// Listeners of one configuration, with the sockets that workers have not been given yet.
 class ListenSet {
  public:
   ListenSet() = default;
   ListenSet(const ListenSet&) = delete;
   ListenSet& operator=(const ListenSet&) = delete;
   ListenSet(ListenSet&&) noexcept = default;
-  // Nobody needs it, and the sockets that it would overwrite would stay open.
+  // An assignment would leak the sockets that it overwrites.
   ListenSet& operator=(ListenSet&&) = delete;
-  /// Closes what was not handed out.
+  /// Closes the sockets that were not handed out.
   ~ListenSet();
 
-  /// Opens `workers` sockets for each listener of `model` that `before` does not have; takes those
-  /// that it has over.
+  /// Opens `workers` sockets for each listener of `model` that `before` lacks, and keeps the
+  /// others.
   static base::Result<ListenSet> open(const config::Model& model, std::size_t workers,
                                       const ListenSet& before) {
     return open(model, workers, before, ListenerSources{});
@@ -48,10 +50,11 @@ class ListenSet {
   /// Returns true if a listener has `reuseport`, so that a second process with the same
   /// configuration is expected.
   bool shares_ports() const { return shares_ports_; }
-  /// The configuration was accepted: its limits hold from now on, for kept listeners too.
+  /// Puts the client limits into force, also for kept listeners. Call it once the configuration is
+  /// accepted.
   void adopt();
-  /// The sockets of worker `index`, one per listener, -1 where the worker has it already. Each is
-  /// handed out once.
+  /// Hands over the sockets of worker `index`, one per listener, and each only once. An entry is -1
+  /// if the worker already has that socket.
   std::vector<int> take_sockets(std::size_t index);
 
  private:
@@ -69,7 +72,7 @@ class ListenSet {
                               std::size_t workers, Entry& entry);
 
   std::vector<ListenerPlan> plans_;
-  std::vector<Entry> entries_;  // Beside plans_.
+  std::vector<Entry> entries_;  // Parallel to plans_.
   bool shares_ports_ = false;
 };
 

@@ -1,7 +1,8 @@
-// TlsWatch: counts handshakes, and logs those that fail.
+// TlsWatch: counts TLS handshakes and logs their failures.
 //
-// One line a minute for each kind of failure at each place, however many there are: anybody can
-// connect and fail. Threads: any.
+// Any client can cause failures, so it logs each kind at most once a minute per listener or pool.
+//
+// Threads: Any thread may call it.
 #pragma once
 
 #include <array>
@@ -19,12 +20,12 @@
 
 namespace kvferry::runtime {
 
-/// Time between two lines of one kind.
+/// The minimum time between two log lines of one kind.
 inline constexpr base::Seconds kTlsLogInterval{60};
 
 class TlsWatch final : public net::TlsMonitor {
  public:
-  /// What there was of connections of one role.
+  /// The counts of the connections of one role.
   struct Figures {
     std::uint64_t handshakes = 0;
     std::uint64_t resumed = 0;

@@ -1,7 +1,6 @@
-// RedisManagement: what the process tells clients of Redis about itself, and what their operators
-// change: INFO, CONFIG, LATENCY HISTOGRAM.
+// RedisManagement: the process-wide state behind Redis's INFO, CONFIG and LATENCY HISTOGRAM.
 //
-// Threads:   workers call it at the same time, once all of them have started.
+// Threads: Workers may call it concurrently, once all of them have started.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +26,7 @@
 
 namespace kvferry::runtime {
 
-/// What an operator has asked for, for the control thread.
+/// A KVFERRY command that a worker passes to the control thread.
 struct RedisOperation {
   std::vector<std::string> words;  // The subcommand of KVFERRY, and its arguments.
   resp::Version version{};
@@ -36,7 +35,7 @@ struct RedisOperation {
 
 class RedisManagement {
  public:
-  /// All of it outlives this.
+  /// The references must outlive this object.
   struct Setup {
     stats::StatsRegistry& registry;
     store::Store& store;
@@ -45,14 +44,14 @@ class RedisManagement {
     base::Log& log;
     std::size_t workers = 0;
     std::function<std::string_view()> io_engine;
-    /// Does on the control thread what KVFERRY asks for.
+    /// Runs a KVFERRY command on the control thread.
     std::function<void(RedisOperation)> operate;
   };
   explicit RedisManagement(Setup setup);
 
   front::Console& console() noexcept { return console_; }
 
-  /// `asker` are the options of the listener whose client asks, `monitors` those of its pool.
+  /// `asker` holds the options of the client's listener, and `monitors` belong to its pool.
   void info(const front::RespOptions& asker, const std::vector<backend::LatencyMonitor>& monitors,
             std::span<const std::string_view> names, std::string& out);
   stats::RedisSettings settings(const front::RespOptions& asker);
@@ -70,7 +69,7 @@ class RedisManagement {
   stats::SettingsPlace place_of(const front::RespOptions& asker);
 
   Setup setup_;
-  std::size_t clients_max_;  // What the system has descriptors for.
+  std::size_t clients_max_;  // The most clients that the descriptor limit allows.
   front::Console console_;
   stats::RedisFigures figures_;
   stats::RateMeter<3> rates_;

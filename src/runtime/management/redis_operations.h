@@ -1,7 +1,7 @@
-// RedisOperations: what operators ask the process for with KVFERRY, as far as the control thread
-// knows or does it: the state of pools, servers out of use, reloads.
+// RedisOperations: runs the KVFERRY subcommands that need the control thread, such as listing
+// pools, ejecting a server and reloading.
 //
-// Threads: control.
+// Threads: Only the control thread may use it.
 #pragma once
 
 #include <functional>
@@ -22,18 +22,18 @@ class RedisOperations {
  public:
   using Keepers = std::map<std::string, std::unique_ptr<PoolKeeper>>;
 
-  /// What control lends it; all of it outlives this.
+  /// The references must outlive this object.
   struct Setup {
     const config::Model& model;
     const Keepers& keepers;
     stats::StatsRegistry& registry;
     const std::vector<std::unique_ptr<Worker>>& workers;
-    /// Reads the configuration again; gives what is wrong with it.
+    /// Reloads the configuration and returns the error text, which is empty after a success.
     std::function<std::string()> reload;
   };
   explicit RedisOperations(Setup setup) : setup_(std::move(setup)) {}
 
-  /// Answers `operation`, later when workers have to be asked.
+  /// Answers `operation`. The reply is sent later if it needs data from the workers.
   void run(const RedisOperation& operation) const;
 
  private:

@@ -37,8 +37,8 @@ class PoolKeeper {
   PoolKeeper(const PoolKeeper&) = delete;
   PoolKeeper& operator=(const PoolKeeper&) = delete;
 
-  /// Starts looking up names, and lets its limits hold. Not part of make(): a configuration that is
-  /// refused must ask nobody and change nothing.
+  /// Starts the DNS lookups and puts the pool's limits into force. make() does neither, because a
+  /// configuration that is then rejected must have no effect.
   void start();
   /// Returns true while the first layout, or the first lookup of a backend's name, has no outcome.
   bool is_resolving() const;
@@ -58,15 +58,16 @@ class PoolKeeper {
   const LayoutStatus* layout_status() const {
     return layouts_ == nullptr ? nullptr : &layouts_->status();
   }
-  /// How often the backend called `label` was ejected.
+  /// Returns how often the backend called `label` was ejected.
   std::uint64_t ejections(const std::string& label) const;
   /// Returns when that backend was last ejected, or the epoch if it never was.
   base::WallTime ejected_at(const std::string& label) const;
 
-  /// An operator takes the backend called `label` out of use, whatever its health: it gets no new
-  /// requests, and those that it has may end for `grace`. False: there is none of that name.
+  /// Ejects the backend called `label` on an operator's command, whatever its health. It gets no
+  /// new requests, and those in flight have `grace` to finish. Returns false if there is no such
+  /// backend.
   bool take_out(const std::string& label, base::Millis grace);
-  /// Lets it back into use.
+  /// Returns that backend to service.
   bool let_in(const std::string& label);
 
   /// A worker saw the failure that took a backend down.
@@ -96,7 +97,7 @@ class PoolKeeper {
   backend::PoolOptions options_;
   net::TlsContextPtr tls_;
   std::shared_ptr<backend::ConnectRate> connect_rate_;
-  std::shared_ptr<pool::RedisShared> redis_;                         // Of Redis servers.
+  std::shared_ptr<pool::RedisShared> redis_;                         // Of a Redis pool.
   std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
   std::unique_ptr<LayoutKeeper> layouts_;  // Null for a fixed list of servers.
   Servers servers_;                        // In the order of the snapshot.

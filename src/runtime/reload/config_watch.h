@@ -1,10 +1,11 @@
-// ConfigWatch: tells when a configuration file has changed (`watch: true`), by inotify.
+// ConfigWatch: uses inotify to report that a configuration file has changed (`watch: true`).
 //
-// Folders are watched, not files: editors and deployments replace files by renaming. Where a path
-// leads through symbolic links, the folder of each link is watched too, since deployments swap
-// links (`current -> releases/42`, Kubernetes' `..data`). Events are gathered for a moment, so that
-// a file that is written in several steps is read once, whole.
-// Threads: that of the loop.
+// It watches folders, because editors and deployments replace files by renaming. It also watches
+// the folder of each symbolic link in a path, because deployments swap links (`current ->
+// releases/42`, Kubernetes' `..data`). It collects events for a moment, so a file that is written
+// in several steps is reported once.
+//
+// Threads: Only the loop's thread may use it.
 #pragma once
 
 #include <filesystem>
@@ -33,18 +34,18 @@ class ConfigWatch {
  private:
   /// A folder that is watched, and which of its entries matter.
   struct Folder {
-    int id = -1;  // inotify's.
+    int id = -1;  // The inotify watch descriptor.
     bool is_whole = false;
-    std::vector<std::string> names;  // Unless all do.
+    std::vector<std::string> names;  // Unused if `is_whole`.
   };
 
   ConfigWatch(net::Loop& loop, int fd, const std::vector<std::string>& paths,
               base::Delegate<void()> on_changed);
-  /// Finds out anew what to watch.
+  /// Determines again which folders to watch.
   void look();
   void follow(const std::filesystem::path& path);
   void add_files_of(const std::filesystem::path& folder);
-  /// Null when the folder cannot be watched.
+  /// Returns null if the folder cannot be watched.
   Folder* watch(const std::filesystem::path& folder);
   void watch_entry(const std::filesystem::path& folder, const std::string& name);
   bool matters(int id, std::string_view name) const;

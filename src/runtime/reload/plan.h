@@ -1,5 +1,5 @@
-// Plan: what control tells workers to be. Immutable; a worker takes it over whole, between two
-// turns.
+// Plan: the immutable configuration that the control thread sends to the workers. A worker adopts
+// all of it between two event-loop iterations.
 #pragma once
 
 #include <map>
@@ -22,14 +22,14 @@ namespace kvferry::runtime {
 class ClientRotation;
 
 struct ListenerPlan {
-  net::Address address;      // The bound one; identifies the listener over reloads.
+  net::Address address;      // The bound address, which identifies it across reloads.
   std::string pool;          // Name of its pool; empty for the embedded store.
-  std::string routes;        // Not empty: the entry of `routes` that it belongs to, and no pool.
-  bool has_scripts = false;  // They decide on its requests, whatever it belongs to.
-  std::string tag;           // Which hooks of scripts are for it; empty: those without a tag.
+  std::string routes;        // Its entry of `routes`, if it has one instead of a pool.
+  bool has_scripts = false;  // Lua scripts route its requests, even if it has a pool.
+  std::string tag;           // Selects the scripts' hooks; empty for untagged hooks.
   front::ServiceOptions service;
   net::ListenOptions listen;
-  std::shared_ptr<front::ClientLimit> clients;  // Of this listener, over all workers.
+  std::shared_ptr<front::ClientLimit> clients;  // Its limit, shared by all workers.
   std::shared_ptr<ClientRotation> rotation;     // Set if workers share a socket.
 };
 

@@ -1,6 +1,6 @@
-// RoutePlan: control's side of an entry of `routes`: what the trees of all workers share.
+// RoutePlan: the state of one entry of `routes` that the route trees of all workers share.
 //
-// Threads: made by control; immutable for workers, but for counters and buckets.
+// Threads: The control thread creates it. Workers change only its counters and rate-limit buckets.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +17,9 @@ namespace kvferry::runtime {
 struct RoutePlan {
   config::RouteConfig config;
   std::vector<route::SharedBucket> buckets;
-  /// By the names that its routes count under.
+  /// The counters of its routes, by `stats_name`.
   stats::RouteCounters counters;
-  /// Of its near caches, in the order in which route::for_each_route() comes to them.
+  /// One for each near cache, in the order of route::for_each_route().
   std::vector<local::NearSpace> near_spaces;
 };
 using RoutePlans = std::vector<std::shared_ptr<const RoutePlan>>;
@@ -27,13 +27,13 @@ using RoutePlans = std::vector<std::shared_ptr<const RoutePlan>>;
 /// Returns the counters of all `plans`. Plans that use the same name share one counter.
 stats::RouteCounters all_route_counters(const RoutePlans& plans);
 
-/// Numbers the spaces of near caches. Two that stand before equal children, with the same memory,
-/// share their copies and find them again after a reload; no number is ever given to others.
+/// Numbers the key spaces of near caches. Caches with equal children and the same memory limit
+/// share their entries, and keep them across a reload. A number is never reused for another cache.
 class NearSpaces {
  public:
-  /// Begins a configuration; spaces that it does not ask for are forgotten by the next one.
+  /// Starts a configuration. The next call forgets the spaces that this one did not request.
   void begin();
-  /// Of `cache`, a near cache.
+  /// Returns the space of `cache`, which must be a near cache.
   local::NearSpace of(const route::RouteSpec& cache);
 
  private:
@@ -47,8 +47,8 @@ class NearSpaces {
   std::uint32_t last_number_ = 0;
 };
 
-/// Plans for `entries`. An entry that is as it was `before` keeps its plan, so that its buckets go
-/// on; counters go on by name in any case.
+/// Returns a plan for each of `entries`. An entry that is unchanged since `before` keeps its plan,
+/// and thus its rate-limit buckets. Counters are always kept by name.
 RoutePlans make_route_plans(const std::vector<config::RouteConfig>& entries,
                             const RoutePlans& before, std::size_t workers, base::SteadyTime now,
                             NearSpaces& spaces);

@@ -1,9 +1,10 @@
-// ScriptControl: control's side of scripts: the configuration state, loads over all workers, cron.
+// ScriptControl: the control thread's side of Lua scripts. It owns the configuration state, loads
+// the scripts on all workers, and runs cron functions.
 //
-//   Idle --load--> Preparing (every worker runs the files) --all well--> committed, Idle
-//                        \------------------------------- one not ----> aborted, Idle
+//   Idle --load--> Preparing (every worker runs the files) --all succeed--> committed, Idle
+//                        \-------------------------------- one fails ----> aborted, Idle
 //
-// Threads: control.
+// Threads: Only the control thread may use it, except for the statistics.
 #pragma once
 
 #include <functional>
@@ -42,7 +43,7 @@ class ScriptControl final : private lua::ConfigHost {
     base::TextSink
         diagnostics;  // Receives failed reloads and memory profiles, as memcached prints them.
     std::function<bool(std::string_view words, std::string& out)> compose_stats;
-    /// Opens pools of Redis servers, and tells the workers of them.
+    /// Opens Redis pools, and publishes them to the workers.
     std::function<base::Result<void>(const std::vector<lua::ConfigValue::RedisPool>&)> open_pools;
     net::TlsMonitor* tls_monitor = nullptr;
   };
@@ -51,11 +52,11 @@ class ScriptControl final : private lua::ConfigHost {
   ScriptControl& operator=(const ScriptControl&) = delete;
 
   ScriptShared& shared() { return shared_; }
-  /// The first load; waits for the workers. After an error the server cannot start.
+  /// Runs the first load and waits for the workers. After an error the server cannot start.
   base::Result<void> load_first(const std::vector<std::unique_ptr<Worker>>& workers);
-  /// A later load; ends some turns later. During one it is remembered, and follows.
+  /// Starts a reload, which finishes asynchronously. A call during a load queues one more.
   void reload(const std::vector<std::unique_ptr<Worker>>& workers);
-  /// Cron; call about ten times a second.
+  /// Runs the cron functions that are due. Call it about ten times a second.
   void tick(const std::vector<std::unique_ptr<Worker>>& workers);
 
   struct Counts {
@@ -64,10 +65,10 @@ class ScriptControl final : private lua::ConfigHost {
     std::uint64_t cron_runs = 0;
     std::uint64_t cron_fails = 0;
   };
-  // Read by workers too, when somebody asks for statistics.
+  // Workers may call these to answer `stats`.
   Counts counts() const;
   const ScriptShared& shared() const { return shared_; }
-  /// Names of user counters in the order of their indexes, with their sums.
+  /// Returns the name and the sum of each user counter, in the order of their indexes.
   std::vector<std::pair<std::string, std::uint64_t>> user_counters() const;
   std::uint64_t active_request_limit() const;
   std::uint64_t buffer_memory_limit() const;
@@ -97,7 +98,7 @@ class ScriptControl final : private lua::ConfigHost {
   bool is_reload_wanted_ = false;
   base::SteadyTime next_cron_{};
 
-  mutable std::mutex figures_mutex_;  // Of what follows: read by workers for statistics.
+  mutable std::mutex figures_mutex_;  // Guards the members below, which workers read.
   Counts counts_;
   lua::LoadedScripts in_force_;  // Without files and value.
   std::vector<std::shared_ptr<const lua::UserCounters>> user_counters_;

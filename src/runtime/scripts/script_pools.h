@@ -1,11 +1,10 @@
-// ScriptPools: control's side of the pools of Redis servers that scripts have made. To workers they
-// are pools as others are.
+// ScriptPools: the control thread's side of the Redis pools that scripts create. Workers treat them
+// like configured pools.
 //
-//   open() -> published with all pools -> held by a load and by the states of workers
-//          -> held by nobody: sweep() closes it
+// A pool stays open while a load or a worker's Lua state refers to it. Equal definitions share one
+// pool, so a reload without changes keeps its connections and health.
 //
-// Pools that are made alike are one, so that a reload without changes keeps connections and health.
-// Threads:   control; states of workers only hold what is shared.
+// Threads: Only the control thread may use it. Workers hold only the shared lua::ScriptRedisPool.
 #pragma once
 
 #include <memory>
@@ -25,13 +24,13 @@ class ScriptPools {
 
   explicit ScriptPools(PoolKeeper::Context context) : context_(std::move(context)) {}
 
-  /// Opens those that are not open yet, and gives all of them their names. After an error nothing
-  /// has changed. The caller publishes.
+  /// Opens the pools that are not open yet, and assigns each of `wishes` its pool's name. After an
+  /// error nothing has changed. After a success the caller must publish the pools.
   base::Result<void> open(const Wishes& wishes);
-  /// Closes what nobody holds. True: there was some, and the caller publishes.
+  /// Closes the unused pools. Returns true if there were any, and the caller must then publish.
   bool sweep();
   void append_to(std::vector<const PoolKeeper*>& keepers) const;
-  /// Null when there is none of this name.
+  /// Returns null if no pool has this name.
   PoolKeeper* find(const std::string& name) const;
 
  private:

@@ -1,7 +1,7 @@
-// ScriptWorker: what a worker has when scripts decide the routes: its Lua state, the backends of
-// its pools, its counters.
+// ScriptWorker: one worker's Lua state, with the memcached backends and the counters of its
+// scripts.
 //
-// Threads: made and used on its worker; ScriptShared is for all.
+// Threads: Only its worker may create and use it. ScriptShared may be used from any thread.
 #pragma once
 
 #include <functional>
@@ -43,10 +43,10 @@ struct ScriptFigures {
   std::shared_ptr<pool::McpStats> backends = std::make_shared<pool::McpStats>();
 };
 
-/// What the script parts of all workers share. Any thread.
+/// The state that the ScriptWorkers of all workers share.
 class ScriptShared {
  public:
-  /// Asks for the address of a name; answered on the worker that asked. Called on any thread.
+  /// Resolves a host name. Any worker may call it, and `on_resolved` runs on that worker.
   using Resolve =
       std::function<void(const std::string& host, std::uint16_t port, const net::TlsContextPtr& tls,
                          std::function<void(const net::Address&)> on_resolved)>;
@@ -60,16 +60,16 @@ class ScriptShared {
   lua::SlotShrink shrink;
   lua::NameCounts names;
   Resolve resolve;
-  /// To the worker that drives the connections of pools for the whole process: the first one.
+  /// Leads to the first worker, which drives the backend connections that all workers share.
   std::shared_ptr<pool::McpDoor> door = std::make_shared<pool::McpDoor>();
   std::vector<std::shared_ptr<ScriptFigures>> figures;  // By worker; made before the workers start.
-  bool profiles_memory = false;          // What Lua allocates is printed once a second.
-  std::uint64_t failing_allocation = 0;  // ServerOptions::failing_allocation.
+  bool profiles_memory = false;                         // Prints Lua's allocations once a second.
+  std::uint64_t failing_allocation = 0;                 // ServerOptions::failing_allocation.
 };
 
-/// Traceback of an error goes to the log once in this time for errors of one text.
+/// The traceback of errors with the same text is logged at most once in this interval.
 inline constexpr base::Seconds kTracebackPause{60};
-/// Texts of errors that are remembered for that.
+/// The number of error texts that are remembered for that limit.
 inline constexpr std::size_t kTracebackTextsMax = 256;
 
 class ScriptWorker final : private lua::PoolMaker,
@@ -101,15 +101,15 @@ class ScriptWorker final : private lua::PoolMaker,
   ScriptWorker& operator=(const ScriptWorker&) = delete;
 
   lua::WorkerState& state() { return *state_; }
-  /// Once a second.
+  /// Does periodic maintenance. Call it once a second.
   void keep_house();
   lua::Hooks& hooks() { return state_->hooks(); }
-  /// What listeners with `tag` must know of them. Clients of Redis are served where something is
-  /// attached for them.
+  /// Adds the hooks for listeners with `tag` to `options`. Such a listener serves Redis clients if
+  /// a hook is attached for them.
   void describe_hooks(const std::string& tag, front::ServiceOptions& options);
-  /// Before the end: fails what backends still owe.
+  /// Fails the requests that still wait for a backend. Call it before the worker ends.
   void shut();
-  /// Requests are under way, or parts of answered ones.
+  /// Returns true while a request, or a subrequest of an answered one, is in flight.
   bool is_busy() const { return figures_.stats.active.get() != 0; }
 
  private:
@@ -146,14 +146,14 @@ class ScriptWorker final : private lua::PoolMaker,
 
   Setup setup_;
   ScriptFigures& figures_;
-  std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);  // For answers about names.
+  std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);  // Guards DNS callbacks.
   std::set<std::pair<std::string, std::uint16_t>> resolving_;      // Hosts and ports.
   std::unique_ptr<pool::McpBackends> backends_;
   std::unique_ptr<lua::WorkerState> state_;
   std::map<std::string, base::SteadyTime, std::less<>> tracebacks_;  // Text to when it was logged.
 };
 
-/// Bytes as log streams show them: everything but letters, digits and -._~ as %XX.
+/// Percent-encodes everything except letters, digits and -._~, as the `watch` streams require.
 std::string uri_encode(std::string_view bytes);
 
 }  // namespace kvferry::runtime

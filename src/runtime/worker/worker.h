@@ -1,8 +1,8 @@
-// Worker: one thread of the data plane: its loop, listeners, sessions, pools and links.
+// Worker: one thread that serves clients, with its own event loop, listeners, sessions, pools and
+// backend connections.
 //
-// Threads: the constructor, start(), post-like calls (apply, drain) and join() belong to control;
-// everything else runs on the
-//          worker's own thread.
+// Threads: The control thread calls the public functions. Those that act on the worker's objects
+// post a message to its thread, where all private functions run.
 #pragma once
 
 #include <functional>
@@ -62,7 +62,8 @@ class WorkerStore;
 template <typename PoolType>
 class WorkerPools;
 
-/// What workers need of the rest of the process. Implemented by control; called on workers.
+/// The interface through which workers reach the rest of the process. It is called on the workers'
+/// threads.
 class WorkerHost {
  public:
   virtual void on_backend_down(const std::string& pool, const std::string& label) = 0;
@@ -70,15 +71,15 @@ class WorkerHost {
   /// The backend `label` has replied with `error`, such as MOVED.
   virtual void on_layout_outdated(const std::string& pool, const std::string& label,
                                   std::string error) = 0;
-  /// Appends the reply to `stats <words>`; false when unknown.
+  /// Appends the reply to `stats <words>`. Returns false if the subcommand is unknown.
   virtual bool compose_stats(std::string_view words, std::string& out) = 0;
-  /// Appends the reply to an administration command; false when it is not known here.
+  /// Appends the reply to an administration command. Returns false if the command is unknown.
   virtual bool administer(const memcache::Request& request, std::string& out) = 0;
   virtual void run_user_file_task(front::UserFileTask task,
                                   const std::shared_ptr<front::LaterReply>& reply) = 0;
-  /// Another node tells of the ring.
+  /// Another node has sent a gossip message.
   virtual void on_ring_gossip(std::string payload) = 0;
-  /// Connections to nodes at these hosts stand.
+  /// The worker has established connections to the nodes at these hosts.
   virtual void on_ring_contacts(std::vector<std::string> hosts) = 0;
   virtual void on_ring_peer_connected(const ring::PeerPlace& peer) = 0;
   /// A connection to `peer` has failed, or could not be made.
@@ -94,7 +95,7 @@ class WorkerHost {
 
 class Worker final : private front::LocalCommands, private backend::PoolEvents {
  public:
-  /// Shared things; all outlive the worker.
+  /// The objects that the workers share, which must outlive the worker.
   struct Setup {
     std::size_t index = 0;
     net::LoopOptions loop;
@@ -113,7 +114,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     watch::Hub* watch = nullptr;
     observe::Hub* observation = nullptr;
     const local::StoreClock* clock = nullptr;
-    ScriptShared* scripts = nullptr;  // Null: no scripts decide the routes.
+    ScriptShared* scripts = nullptr;  // Null if there are no scripts.
     local::StoreTargetOptions store_options{};
     bool tries_page_cache = true;  // If false, every read from flash is asynchronous.
   };
@@ -121,9 +122,9 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   struct ServiceSlot {
     net::Address address;
     std::string pool;          // Empty for the embedded store, and for routes.
-    std::string routes;        // The entry of `routes`; empty: none.
-    bool has_scripts = false;  // They decide on its requests.
-    std::string tag;           // Which hooks of theirs are for it.
+    std::string routes;        // Its entry of `routes`, or empty.
+    bool has_scripts = false;  // Lua scripts route its requests.
+    std::string tag;           // Selects the scripts' hooks.
     std::shared_ptr<ListenerCommands> commands;
     std::shared_ptr<local::WriteBarrier> barrier;  // See WorkerStore::guard().
     std::unique_ptr<front::Service> service;
@@ -146,37 +147,35 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
-  /// Starts the thread and waits until its loop is open, or says why it is not.
+  /// Starts the thread and waits until its loop is open, or returns the reason for the failure.
   base::Result<void> start();
-  /// Takes `plan` over. `sockets` has one listening socket per listener of the plan, -1 for those
-  /// that are kept; they now belong to the worker. `on_applied` is called on the worker when that
-  /// is done.
+  /// Makes the worker adopt `plan`, and then call `on_applied` on its thread. The worker takes
+  /// ownership of `sockets`: one per listener of the plan, or -1 for a listener that is kept.
   void apply(std::shared_ptr<const Plan> plan, std::vector<int> sockets,
              std::function<void()> on_applied);
-  /// The server is the node of `plan` (WorkerNode::join). Before the first apply(), and when
-  /// addresses change.
+  /// Calls WorkerNode::join(). Call this before the first apply(), and whenever addresses change.
   void join_ring(std::shared_ptr<const ring::NodePlan> plan, int socket,
                  std::shared_ptr<ring::RingFigures> figures);
-  /// Sends what this node tells of the ring to the node at `host`.
+  /// Sends a gossip message to the node at `host`.
   void gossip(std::string host, std::string payload);
   /// Makes the worker retry its links to other nodes that are down.
   void retry_ring_peers();
   /// Runs `work` on the worker's thread, unless that has ended.
   void visit(std::function<void(const Parts&)> work);
-  /// Runs `work` on the worker, which has scripts; hooks may have changed after it.
+  /// Runs `work`, which may change the hooks, on the worker's thread. The worker must have scripts.
   void run_with_scripts(std::function<void(ScriptWorker&)> work);
-  /// Shows the Redis pools of the worker to `look`, on its thread; never when it has ended.
+  /// Calls `look` with the Redis pools on the worker's thread, unless that has ended.
   void look_at_redis_pools(std::function<void(const WorkerPools<pool::RedisPool>&)> look);
-  /// The clock of the store was moved: look at it now.
+  /// Makes the worker read the store's clock again after it was moved.
   void renew_clock();
   /// Calls `on_answer` from the worker's event loop; never if that is stuck or has ended.
   void ping(std::function<void()> on_answer);
-  /// Ends all sessions once they are answered, at the latest after `deadline`; then the thread
-  /// ends.
+  /// Closes each session once its requests are answered, or at `deadline`, and then ends the
+  /// thread.
   void drain(base::Millis deadline);
   void join();
 
-  /// Valid after start().
+  /// These are valid after start().
   std::string_view engine_name() const { return engine_name_; }
   const std::string& fallback_reason() const { return fallback_reason_; }
 
@@ -227,13 +226,13 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
   std::string engine_name_;
   std::string fallback_reason_;
 
-  // The worker's own; made and destroyed on its thread.
+  // The worker's thread creates and destroys these.
   call::Answerers answerers_;
   struct Room;
   std::unique_ptr<Room> room_;
   net::Loop* loop_ = nullptr;
 
-  std::shared_ptr<net::Mailbox> mailbox_;  // For control; outlives the loop.
+  std::shared_ptr<net::Mailbox> mailbox_;  // The control thread posts here. It outlives the loop.
 };
 
 }  // namespace kvferry::runtime

@@ -1,8 +1,9 @@
-// WorkerNode: the node of a ring that the server is, on one worker. Without a ring it does nothing.
+// WorkerNode: one worker's part of a ring node. It does nothing if the server is not in a ring.
 //
-//   join() --> apply(): its store is there --> find(): clients of the pool go through the ring
+// The worker calls join() and then apply(), which supplies the node's store. From then on, find()
+// sends the clients of the node's pool through the ring.
 //
-// Threads: one worker.
+// Threads: Only its worker may use it.
 #pragma once
 
 #include <cstddef>
@@ -25,40 +26,40 @@ namespace kvferry::runtime {
 
 class WorkerNode final : private ring::LocalNodeHost {
  public:
-  /// `is_speaker`: of all workers this one tells of connections to other nodes, and runs the
-  /// convergence engine.
+  /// `is_speaker` is true for the one worker that reports peer connections and runs the convergence
+  /// engine.
   WorkerNode(net::Loop& loop, base::Log& log, WorkerHost& control,
              const front::ClientRegistry& clients, bool is_speaker)
       : loop_(loop), log_(log), control_(control), clients_(clients), is_speaker_(is_speaker) {}
 
-  /// From now on the server is the node of `plan`; or addresses have changed. `socket` listens for
-  /// other nodes; -1: there is none, or it was given before. `figures` are what this worker tells
-  /// of it.
+  /// Makes the server the node of `plan`, or updates its addresses. `socket` is the listening
+  /// socket for peers, or -1 if there is none or it was passed before. The worker publishes its
+  /// counts in `figures`.
   void join(std::shared_ptr<const ring::NodePlan> plan, int socket,
             std::shared_ptr<ring::RingFigures> figures);
-  /// Sends gossip to the node at `host`, if a connection leads there.
+  /// Sends gossip to the node at `host`, if there is a connection to it.
   void gossip(std::string_view host, std::string_view payload);
   /// Calls ring::LocalNode::retry_peers().
   void retry_peers();
-  /// What the file says of the node; null: there is no ring.
+  /// Returns the node's configuration, or null if there is no ring.
   const ring::NodeConfig* config() const { return plan_ == nullptr ? nullptr : &plan_->config; }
-  /// The store is there, or is another one. It lives until the next call, and while it owes
-  /// replies.
+  /// Sets or replaces the node's store, which must live until the next call and until it has
+  /// answered its requests.
   void apply(const pool::PoolContext& context, const ring::OwnStore& store,
              const convergence::StorePlace& place);
 
-  /// The ring as a target whose requests have `levels`. It lives as long as this. Scripts ask for
-  /// it before apply(); nothing may be sent to it until then.
+  /// Returns a target that sends requests to the ring with the consistency `levels`. It lives as
+  /// long as this object. Scripts may obtain it before apply(), but must not send to it until then.
   call::Target& target(const ring::LevelOverride& levels);
   /// Returns the ring if it serves the clients of the pool `name`, and null otherwise.
   call::Target* find(const std::string& name);
 
-  /// No more connections are taken, and those of other nodes end.
+  /// Stops accepting peers, and drains their connections.
   void drain();
-  /// Closes them, and fails what is on its way.
+  /// Closes the connections, and fails the requests in flight.
   void shut();
   bool is_over() const { return node_ == nullptr || node_->is_over(); }
-  /// Renews the figures; call about once a second.
+  /// Publishes the worker's counts. Call it about once a second.
   void keep_house();
 
   /// Returns true until the first attempt to connect to each peer has succeeded or failed.
@@ -103,7 +104,7 @@ class WorkerNode final : private ring::LocalNodeHost {
   WorkerHost& control_;
   const front::ClientRegistry& clients_;
   bool is_speaker_;
-  std::shared_ptr<const ring::NodePlan> plan_;  // Null: there is no ring.
+  std::shared_ptr<const ring::NodePlan> plan_;  // Null if there is no ring.
   int socket_ = -1;
   std::shared_ptr<ring::RingFigures> figures_;
   base::LogThrottle session_throttle_;

@@ -1,7 +1,7 @@
-// WorkerPools: the pools of one protocol that a worker has, over its plans.
+// WorkerPools: one worker's pools of one protocol, across reloads. PoolType is pool::Pool or
+// pool::RedisPool.
 //
-// PoolType is pool::Pool or pool::RedisPool.
-// Threads: one worker.
+// Threads: Only its worker may use it.
 #pragma once
 
 #include <algorithm>
@@ -21,8 +21,8 @@ class WorkerPools {
  public:
   using Snapshots = std::vector<std::shared_ptr<const pool::PoolSnapshot>>;
 
-  /// Takes those of `snapshots` over that speak `protocol`. Pools that are not among them retire.
-  /// A pool that already has its snapshot is left alone.
+  /// Adopts the `snapshots` that use `protocol`, and retires all other pools. A pool that already
+  /// has its snapshot is left alone.
   void apply(const pool::PoolContext& context, const Snapshots& snapshots,
              backend::Protocol protocol) {
     auto before = std::exchange(pools_, {});
@@ -54,7 +54,7 @@ class WorkerPools {
     }
   }
 
-  /// Null when there is none of this name.
+  /// Returns null if no pool has this name.
   PoolType* find(const std::string& name) const {
     const auto found = pools_.find(name);
     return found == pools_.end() ? nullptr : found->second.get();
@@ -67,7 +67,7 @@ class WorkerPools {
   }
   /// Returns the pools that the last apply() has created or changed.
   const std::vector<PoolType*>& changed() const { return changed_; }
-  /// Fails what is outstanding, in retired pools too.
+  /// Fails all outstanding requests, including those of retired pools.
   void shut() {
     for (const auto& [name, pool] : pools_) {
       pool->shut();
@@ -76,7 +76,7 @@ class WorkerPools {
       pool->shut();
     }
   }
-  /// Lets go of retired pools that nobody waits for any more.
+  /// Destroys the retired pools that have drained.
   void sweep() {
     std::erase_if(retired_, [](const auto& pool) { return pool->is_drained(); });
   }

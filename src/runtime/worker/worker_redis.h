@@ -1,7 +1,7 @@
-// WorkerRedis: what one worker answers its clients of Redis about the process: from what all
-// workers share, and from the pools that it has.
+// WorkerRedis: answers the commands of one worker's Redis clients that concern the server, such as
+// INFO and CONFIG. It uses the shared RedisManagement and the worker's own pools.
 //
-// Threads: one worker.
+// Threads: Only its worker may use it.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ namespace kvferry::runtime {
 
 class WorkerRedis final : public front::RedisHost {
  public:
-  /// All three outlive it.
+  /// The arguments must outlive this object.
   WorkerRedis(RedisManagement& management, const WorkerPools<pool::RedisPool>& pools,
               const WorkerDurable& durable) noexcept
       : management_(management), pools_(pools), durable_(durable) {}
@@ -52,7 +52,7 @@ class WorkerRedis final : public front::RedisHost {
   call::RedisLogins* logins(const front::RespOptions& asker) override;
   std::uint16_t key_slot(std::string_view key) override;
   void lend(front::OwnAnswer* own) override { own_answer_ = own; }
-  /// Of the session whose request scripts are being sent; null: there is none.
+  /// Returns the OwnAnswer of the session whose request is being passed to the scripts, or null.
   front::OwnAnswer* own_answer() const { return own_answer_; }
 
  private:

@@ -1,7 +1,9 @@
-// WorkerRoutes: the native routes that one worker has made of a plan's `routes`.
+// WorkerRoutes: one worker's trees of native routes, built from the `routes` of a plan.
 //
-// A tree is made anew when its entry or one of its pools has changed; the one before lives until
-// its last request is answered. Threads: one worker.
+// A tree is rebuilt when its entry or one of its pools changes. The old tree lives until its last
+// request is answered.
+//
+// Threads: Only its worker may use it.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +26,7 @@ class WorkerRoutes {
   /// Returns the target of a pool name that a plan uses.
   using FindPool = std::function<call::Target&(std::string_view name)>;
 
-  /// All outlive it.
+  /// The references must outlive this object.
   struct Setup {
     net::Loop& loop;
     call::CallPool& calls;
@@ -36,15 +38,15 @@ class WorkerRoutes {
 
   explicit WorkerRoutes(const Setup& setup) : setup_(setup) {}
 
-  /// The pools of before still exist. `clock` outlives this.
+  /// The pools of the previous plan must still exist, and `clock` must outlive this object.
   void apply(const RoutePlans& plans, const FindPool& find_pool, const local::StoreTarget& clock);
   bool contains(const std::string& name) const { return slots_.contains(name); }
-  /// What listeners of the entry `name` send to.
+  /// Returns the target for the listeners of the entry `name`.
   call::Target& target(const std::string& name) const;
 
-  /// Lets replaced trees go that are done. No session may have one of them as its target.
+  /// Destroys the replaced trees that are idle. No session may still have one as its target.
   void sweep();
-  /// No request is under way in any tree.
+  /// Returns true if no tree has a request in flight.
   bool is_idle() const;
   bool has_retired() const { return !retired_.empty(); }
 
@@ -60,7 +62,7 @@ class WorkerRoutes {
 
   Setup setup_;
   std::map<std::string, Slot> slots_;
-  std::vector<Slot> retired_;  // Plans too: they have the counters.
+  std::vector<Slot> retired_;  // They keep their plans, which own the counters.
 };
 
 }  // namespace kvferry::runtime
