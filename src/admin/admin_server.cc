@@ -72,7 +72,7 @@ base::Result<std::unique_ptr<AdminServer>> AdminServer::open(net::Loop& loop,
         return raw->is_draining_ ? http::Response{.status = 503, .body = "draining\n"}
                                  : http::Response{.body = "ok\n"};
       },
-      "200 while traffic is welcome, 503 while draining");
+      "200 while serving, 503 while draining");
   return server;
 }
 
@@ -184,10 +184,10 @@ http::Response AdminServer::answer(const http::Request& request, const net::Addr
   }
   if (!allowed.empty()) {
     return {.status = 405,
-            .body = "this path answers " + allowed + "\n",
+            .body = "this path allows only " + allowed + "\n",
             .fields = {{"Allow", allowed}}};
   }
-  return {.status = 404, .body = "no such path; there are\n\n" + list_routes()};
+  return {.status = 404, .body = "no such path; the routes are\n\n" + list_routes()};
 }
 
 void add_state_routes(AdminServer& server, std::function<MetricsModel()> collect) {

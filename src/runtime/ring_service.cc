@@ -16,9 +16,9 @@ base::Result<void> RingService::check_reloadable(
   if (node.has_value() != (node_ != nullptr) ||
       (node && !ring::is_reloadable(node_->config(), *node))) {
     return base::Error(base::ErrorCode::Unsupported,
-                       "of a node of a ring only levels, bucket types, gossip_compat and the "
-                       "store can change while kvferry runs; "
-                       "something else differs: restart it to change it");
+                       "a reload can change only a ring node's consistency levels, bucket types, "
+                       "gossip_compat and store, but another setting of the node differs: restart "
+                       "it to change it");
   }
   return {};
 }

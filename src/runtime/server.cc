@@ -102,17 +102,19 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .clients = client_limit_,
               .watch = watch_,
               .scripts = scripts_.get()}),
-      operators_({.control = control_,
-                  .model = config(),
-                  .registry = registry_,
-                  .store = store_,
-                  .clients = client_limit_,
-                  .workers = workers_,
-                  .pools = pools_,
-                  .has_test_hooks = options_.has_test_hooks,
-                  .reload = [this] { return status_.is_draining ? "it is ending" : reload(); },
-                  .reload_certificates = [this] { reload_certificates(); },
-                  .drain = [this] { drain(); }}),
+      operators_(
+          {.control = control_,
+           .model = config(),
+           .registry = registry_,
+           .store = store_,
+           .clients = client_limit_,
+           .workers = workers_,
+           .pools = pools_,
+           .has_test_hooks = options_.has_test_hooks,
+           .reload =
+               [this] { return status_.is_draining ? "the server is shutting down" : reload(); },
+           .reload_certificates = [this] { reload_certificates(); },
+           .drain = [this] { drain(); }}),
       metrics_({.control = control_,
                 .status = status_,
                 .registry = registry_,
@@ -474,7 +476,7 @@ base::Result<void> Server::renew_certificates() {
 /// Unlike reload(), this leaves the scripts and the reload counters alone.
 void Server::reload_certificates() {
   if (auto applied = renew_certificates(); !applied) {
-    log().write(base::LogLevel::Error, "app", "cannot take over new certificates",
+    log().write(base::LogLevel::Error, "app", "cannot load the new certificates",
                 {{"error", applied.error().text()}});
   }
 }

@@ -74,7 +74,7 @@ std::string change_clients(const Place& place, std::string_view value, bool appl
   std::int64_t number = 0;
   std::string error = read_number(value, 1, std::numeric_limits<std::uint32_t>::max(), number);
   if (error.empty() && static_cast<std::uint64_t>(number) > place.clients_max) {
-    error = fmt::format("the system gives no more descriptors than for {}", place.clients_max);
+    error = fmt::format("the open files limit allows at most {} clients", place.clients_max);
   } else if (error.empty() && applies) {
     place.clients.set_max(static_cast<std::size_t>(number));
   }

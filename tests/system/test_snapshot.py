@@ -290,7 +290,7 @@ def test_the_start_waits_for_a_snapshot_only_so_long(kvferry, wire, path):
     client.expect_in_step()
     end(first)
     second = kvferry(config(path, store=", snapshot_timeout: 1ms"))
-    assert "snapshot read in part: snapshot_timeout was over" in second.log()
+    assert "snapshot read in part: snapshot_timeout expired" in second.log()
     wire(second.port()).expect_in_step()
 
 

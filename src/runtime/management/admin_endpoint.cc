@@ -79,7 +79,7 @@ void AdminEndpoint::add_routes() {
         return reason.empty() ? http::Response{.body = "ready\n"}
                               : http::Response{.status = 503, .body = std::string(reason) + "\n"};
       },
-      "200 while new clients are welcome, else 503 and the reason");
+      "200 while ready for new clients, otherwise 503 and the reason");
   if (handlers_.add_routes) {
     handlers_.add_routes(*server_);
   }

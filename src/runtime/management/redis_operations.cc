@@ -33,7 +33,7 @@ void write_fields(const Fields& fields, ReplyWriter& reply) {
 }
 
 void write_no_pool(std::string_view name, ReplyWriter& reply) {
-  reply.error(fmt::format("ERR kvferry: there is no pool '{}'; KVFERRY POOLS names all", name));
+  reply.error(fmt::format("ERR kvferry: there is no pool '{}'; KVFERRY POOLS lists them", name));
 }
 
 /// A lane of some worker.
@@ -258,7 +258,7 @@ void RedisOperations::act_on_server(const std::string& name, ReplyWriter& reply,
     reply.simple("OK");
   } else if (found.empty()) {
     reply.error(
-        fmt::format("ERR kvferry: there is no server '{}'; KVFERRY BACKENDS names all", name));
+        fmt::format("ERR kvferry: there is no server '{}'; KVFERRY BACKENDS lists them", name));
   } else {
     reply.error(
         fmt::format("ERR kvferry: several pools have a server '{}'; write pool/{}", name, name));

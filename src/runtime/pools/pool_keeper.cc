@@ -278,7 +278,7 @@ const std::shared_ptr<const pool::PoolSnapshot>& PoolKeeper::snapshot() const {
   if (std::exchange(is_snapshot_stale_, false)) {
     if (auto made = make_snapshot(); !made) {
       context_.log.write(base::LogLevel::Error, "pool",
-                         "cannot place keys anew, keeping the placement",
+                         "cannot recompute the key placement; keeping the current one",
                          {{"pool", options_.name}, {"error", made.error().text()}});
     }
   }

@@ -1,14 +1,14 @@
-// RedisServerInfo: what control knows of the servers of a pool of Redis: their versions, which of
-// their commands kvferry does not have, and whether one was started anew.
+// RedisServerInfo: tracks the versions of a Redis pool's servers, their commands that kvferry's
+// table lacks, and their restarts.
 //
-//   server is new, moved, or was lost --> INFO server --> a version that nobody had --> COMMAND
-//                                              \--> started anew, sync_functions --> the functions
-//                                              of
-//                                                   another: FUNCTION DUMP, FUNCTION RESTORE
+// It sends INFO server to each server that is new, has moved or has lost a connection. For a
+// version that it has not seen, it also sends COMMAND. With `sync_functions`, it copies another
+// server's functions to a restarted one, with FUNCTION DUMP and FUNCTION RESTORE.
 //
-// Servers are asked a few at a time; one that does not answer is asked again later, more and more
-// rarely. What a server refuses to tell is done without.
-// Threads:   control.
+// It queries a few servers at a time, and retries with backoff. If a server refuses a command, the
+// pool works without that information.
+//
+// Threads: Only the control thread may use it.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@
 
 namespace kvferry::runtime {
 
-/// A version as servers tell it: "7.0.15" is {7, 0, 15}.
+/// A server's version: "7.0.15" is {7, 0, 15}.
 using ServerVersion = std::vector<std::uint32_t>;
 std::optional<ServerVersion> parse_server_version(std::string_view text);
 
@@ -42,12 +42,12 @@ class RedisServerInfo {
  public:
   static constexpr base::Millis kRetryMin{1000};
   static constexpr base::Millis kRetryMax{30000};
-  /// With `sync_functions` servers are looked at so often, to see that one was started anew while
-  /// nobody needed it.
+  /// With `sync_functions`, servers are queried at this interval to detect the restart of an idle
+  /// one.
   static constexpr base::Millis kRound{10000};
 
-  /// What control lends it; all of it outlives this. `on_news` is called when describe() has
-  /// something else to say, never from within follow().
+  /// The references must outlive this object. `on_news` is called when the result of describe()
+  /// changes, but never from within follow().
   struct Context {
     net::Loop& loop;
     base::Log& log;
@@ -61,13 +61,13 @@ class RedisServerInfo {
   RedisServerInfo(const RedisServerInfo&) = delete;
   RedisServerInfo& operator=(const RedisServerInfo&) = delete;
 
-  /// What the configuration says goes before what servers tell.
+  /// Values from the configuration take precedence over those that servers report.
   void configure(const config::RedisClientOptions& clients);
-  /// The pool is this now: asks servers that are new, or elsewhere.
+  /// Adopts the pool's current servers, and queries those that are new or have moved.
   void follow(const std::shared_ptr<const pool::PoolSnapshot>& snapshot);
-  /// A worker has lost a connection to the server, or did not get one.
+  /// A worker has lost a connection to the server, or has failed to connect.
   void on_failed(const std::string& label);
-  /// Fills in what clients are told of the servers, and the commands that they have.
+  /// Fills in the version that clients see, and the servers' additional commands.
   void describe(front::RespOptions& options) const;
 
  private:
@@ -84,13 +84,13 @@ class RedisServerInfo {
     std::string label;
     net::Address address;
     std::size_t index = 0;       // In the snapshot.
-    ServerVersion version;       // Empty: it has not told.
-    std::string run_id;          // Another one each time it is started.
-    bool is_due = false;         // It is to be asked as soon as it can be.
-    bool has_joined = false;     // It was not there from the begin: it may lack functions.
-    bool has_functions = false;  // It can give them to others.
+    ServerVersion version;       // Empty until the server reports it.
+    std::string run_id;          // Changes at every restart.
+    bool is_due = false;         // It is to be queried as soon as possible.
+    bool has_joined = false;     // It joined later, so it may lack functions.
+    bool has_functions = false;  // Its functions may be copied to other servers.
     backend::Backoff backoff{kRetryMin, kRetryMax};
-    net::Timer timer;  // Until it is asked, or asked again.
+    net::Timer timer;  // Until the next query.
     std::unique_ptr<backend::CommandConnection> inquiry;
     Outcome outcome;  // Of `inquiry`. It replaces or resets that.
   };
@@ -105,11 +105,11 @@ class RedisServerInfo {
   void learn_commands(Server& server, std::string_view reply);
   void copy_functions(Server& to);
   void restore_functions(Server& to, std::string_view dump);
-  /// `server` has told all.
+  /// Called when `server` has answered all queries.
   void rest(Server& server);
   void refresh();
   ServerVersion find_lowest() const;
-  /// Tells of news when the lowest version is another one now.
+  /// Calls `on_news` if the lowest version has changed.
   void compare_versions();
   bool syncs_functions() const { return snapshot_->options.redis.syncs_functions; }
 
@@ -119,9 +119,9 @@ class RedisServerInfo {
   config::RedisClientOptions clients_;
   std::map<ServerVersion, std::vector<redis::CommandDefinition>> learned_;
   std::shared_ptr<const redis::ExtraCommands> commands_;
-  ServerVersion lowest_;  // Empty: none has told.
+  ServerVersion lowest_;  // Empty until a server reports its version.
   std::uint64_t random_state_ = 1;
-  std::size_t asking_ = 0;  // Servers that are being asked.
+  std::size_t asking_ = 0;  // Queries in flight.
   bool is_first_round_ = true;
 };
 

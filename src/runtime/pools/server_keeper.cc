@@ -225,7 +225,7 @@ void ServerKeeper::on_down() {
 }
 
 void ServerKeeper::take_out(base::Millis grace) {
-  context_.log.write(base::LogLevel::Notice, "pool", "an operator takes a backend out of use",
+  context_.log.write(base::LogLevel::Notice, "pool", "backend ejected by an operator",
                      {{"pool", options_.name},
                       {"backend", server_.label},
                       {"grace_ms", std::to_string(grace.count())}});
@@ -240,7 +240,7 @@ void ServerKeeper::cut() {
 }
 
 void ServerKeeper::let_in() {
-  report(base::LogLevel::Notice, "an operator lets a backend back into use");
+  report(base::LogLevel::Notice, "backend readmitted by an operator");
   grace_timer_.cancel();
   timer_.cancel();
   watch_.on_returned(context_.loop.now());
@@ -330,7 +330,7 @@ void ServerKeeper::on_flushed(bool is_done) {
     bring_back();
     return;
   }
-  report(base::LogLevel::Warning, "backend could not be flushed and stays out of use");
+  report(base::LogLevel::Warning, "backend could not be flushed and stays ejected");
   await_check();
 }
 

@@ -208,7 +208,8 @@ void ScriptControl::report_failure(const std::string& text) {
   write_event("type=proxy_error msg=" + lua::one_line(text));
   write_event("type=proxy_conf status=failed");
   setup_.log.write(base::LogLevel::Error, "lua",
-                   "reload of the scripts failed; what ran goes on unchanged", {{"error", text}});
+                   "reload of the scripts failed; the previous scripts keep running",
+                   {{"error", text}});
 }
 
 void ScriptControl::tick(const std::vector<std::unique_ptr<Worker>>& workers) {

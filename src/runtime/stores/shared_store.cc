@@ -18,7 +18,7 @@ constexpr base::Millis kSnapshotLockPoll{10};
 base::Error snapshot_in_use(const std::string& path) {
   return {base::ErrorCode::Refused,
           "snapshot " + path +
-              ": is in use by another process; wait until that has ended, or choose another path"};
+              ": is in use by another process; wait until it has exited, or choose another path"};
 }
 
 local::AskSnapshotStop stop_after(base::Millis timeout,
@@ -162,7 +162,7 @@ base::Result<void> SharedStore::load_snapshot() {
   found_ = Found::Read;
   const local::SnapshotRead& done = *found;
   log_.write(done.is_whole ? base::LogLevel::Notice : base::LogLevel::Warning, "store",
-             done.is_whole ? "snapshot read" : "snapshot read in part: snapshot_timeout was over",
+             done.is_whole ? "snapshot read" : "snapshot read in part: snapshot_timeout expired",
              {{"file", options_.snapshot},
               {"items", std::to_string(done.counts.stored)},
               {"expired", std::to_string(done.counts.expired)},

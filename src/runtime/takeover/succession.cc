@@ -136,7 +136,7 @@ base::Result<void> Succession::commit(const std::vector<ListenerPlan>& listeners
   if (step) {
     context_.options.on_step_for_test("end");
     step = context_.is_interrupted()
-               ? base::Error(base::ErrorCode::Refused, "the new process was told to shut down")
+               ? base::Error(base::ErrorCode::Refused, "the new process was asked to shut down")
                : predecessor_.send(takeover::Commit{});
   }
   if (!step) {

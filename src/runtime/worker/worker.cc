@@ -572,7 +572,7 @@ void Worker::check_drained() {
     KVF_CHECK(!room_->is_cut || now < room_->drain_deadline + kLastTurns);
     if (!std::exchange(room_->is_cut, true)) {
       setup_.log->write(base::LogLevel::Warning, "app",
-                        "drain deadline reached, closing the clients that are left", {});
+                        "drain deadline reached, closing the remaining clients", {});
     }
     for (ServiceSlot& slot : room_->retired_services) {
       slot.service->close_all();

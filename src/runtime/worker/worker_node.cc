@@ -40,7 +40,7 @@ void WorkerNode::start(const pool::PoolContext& context, const ring::OwnStore& s
   auto listening =
       context.loop.listen(net::Address(), {}, node_->peer_port(), std::exchange(socket_, -1));
   if (!listening) {
-    log_.write(base::LogLevel::Error, "ring", "cannot serve the port for other nodes",
+    log_.write(base::LogLevel::Error, "ring", "cannot serve the peer port",
                {{"address", place.to_string()}, {"error", listening.error().text()}});
     return;
   }
@@ -148,7 +148,7 @@ void WorkerNode::on_ring_session_lost(const net::Address& peer, std::string_view
   if (!session_throttle_.allows(loop_.now())) {
     return;
   }
-  log_.write(base::LogLevel::Warning, "ring", "the connection of a node has ended",
+  log_.write(base::LogLevel::Warning, "ring", "a connection from another node was lost",
              {{"node", peer.to_string()},
               {"error", reason},
               {"suppressed", std::to_string(session_throttle_.suppressed())}});

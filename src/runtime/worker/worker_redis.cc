@@ -38,7 +38,7 @@ void WorkerRedis::ask_backend(const front::RespOptions& asker, std::string_view 
     std::string line;
     resp::ReplyWriter(request.version, line)
         .error("ERR kvferry: there is no server '" + std::string(label) +
-               "'; KVFERRY BACKENDS names all");
+               "'; KVFERRY BACKENDS lists them");
     call::fail(call, line, call::not_sent(call::FailureKind::Rejected));
     return;
   }

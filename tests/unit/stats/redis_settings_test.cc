@@ -76,7 +76,7 @@ TEST_F(RedisSettingsTest, SaysWhatIsWrongAsAServerDoes) {
   EXPECT_EQ(change({{"maxclients", "0"}}),
             error("maxclients", "argument must be between 1 and 4294967295 inclusive"));
   EXPECT_EQ(change({{"maxclients", "1001"}}),
-            error("maxclients", "the system gives no more descriptors than for 1000"));
+            error("maxclients", "the open files limit allows at most 1000 clients"));
   EXPECT_EQ(change({{"loglevel", "x"}}),
             error("loglevel",
                   "argument(s) must be one of the following: debug, verbose, notice, warning"));
