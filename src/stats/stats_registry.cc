@@ -8,30 +8,55 @@
 namespace kvferry::stats {
 namespace {
 
-using EntryPositions = std::unordered_map<const void*, std::size_t>;
-
-template <typename Weak>
-void add_or_renew(std::vector<Weak>& entries, EntryPositions& positions, Weak entry) {
-  const auto [position, is_new] = positions.try_emplace(entry.stats.lock().get(), entries.size());
-  if (is_new) {
-    entries.push_back(std::move(entry));
-  } else {
-    entries[position->second] = std::move(entry);
+local::StoreCommandTotals totals_since(local::StoreCommandTotals now,
+                                       const local::StoreCommandTotals& before) {
+  for (std::size_t i = 0; i < now.size(); ++i) {
+    now[i] -= std::min(now[i], before[i]);
   }
-}
-
-template <typename Weak, typename IsExpired>
-void drop_expired(std::vector<Weak>& entries, EntryPositions& positions, IsExpired is_expired) {
-  if (std::erase_if(entries, is_expired) == 0) {
-    return;
-  }
-  positions.clear();
-  for (std::size_t i = 0; i < entries.size(); ++i) {
-    positions[entries[i].stats.lock().get()] = i;
-  }
+  return now;
 }
 
 }  // namespace
+
+template <typename Entry, auto Shared>
+void StatsRegistry::WeakEntries<Entry, Shared>::add(Entry entry) {
+  const std::size_t at = positions_.try_emplace(entry.stats.get(), slots_.size()).first->second;
+  Slot& slot = at == slots_.size() ? slots_.emplace_back() : slots_[at];
+  slot.stats = entry.stats;
+  slot.shared = entry.*Shared;
+  entry.stats = nullptr;
+  entry.*Shared = nullptr;
+  slot.entry = std::move(entry);
+}
+
+template <typename Entry, auto Shared>
+void StatsRegistry::WeakEntries<Entry, Shared>::drop_expired() {
+  const auto is_expired = [](const Slot& slot) {
+    return slot.stats.expired() || slot.shared.expired();
+  };
+  if (std::erase_if(slots_, is_expired) != 0) {
+    positions_.clear();
+    for (std::size_t i = 0; i < slots_.size(); ++i) {
+      positions_[slots_[i].stats.lock().get()] = i;
+    }
+  }
+}
+
+template <typename Entry, auto Shared>
+std::vector<Entry> StatsRegistry::WeakEntries<Entry, Shared>::lock() {
+  drop_expired();
+  std::vector<Entry> alive;
+  alive.reserve(slots_.size());
+  for (const Slot& slot : slots_) {
+    Entry entry = slot.entry;
+    entry.stats = slot.stats.lock();
+    entry.*Shared = slot.shared.lock();
+    if (entry.stats && entry.*Shared) {
+      alive.push_back(std::move(entry));
+    }
+  }
+  return alive;
+}
 
 std::string_view StatsRegistry::state_of(const BackendEntry& entry,
                                          std::string_view so_far) noexcept {
@@ -52,25 +77,17 @@ std::string_view StatsRegistry::state_of(const BackendEntry& entry,
 
 void StatsRegistry::add(const ServiceEntry& entry) {
   const std::lock_guard lock(mutex_);
-  add_or_renew(services_, service_positions_,
-               WeakService{.pool = entry.pool, .address = entry.address, .stats = entry.stats});
+  services_.add(entry);
 }
 
 void StatsRegistry::add(const BackendEntry& entry) {
   const std::lock_guard lock(mutex_);
-  WeakBackend weak{.pool = entry.pool,
-                   .label = entry.label,
-                   .address = entry.address,
-                   .is_ejecting = entry.is_ejecting,
-                   .health = entry.health,
-                   .stats = entry.stats};
-  add_or_renew(backends_, backend_positions_, std::move(weak));
+  backends_.add(entry);
 }
 
 void StatsRegistry::add(const PubsubEntry& entry) {
   const std::lock_guard lock(mutex_);
-  add_or_renew(pubsubs_, pubsub_positions_,
-               WeakPubsub{.pool = entry.pool, .stats = entry.stats, .counts = entry.counts});
+  pubsubs_.add(entry);
 }
 
 void StatsRegistry::add(const local::StoreCommandStats& stats) {
@@ -93,11 +110,7 @@ local::StoreCommandTotals StatsRegistry::sum_stores() const {
 
 local::StoreCommandTotals StatsRegistry::store_totals() {
   const std::lock_guard lock(mutex_);
-  local::StoreCommandTotals totals = sum_stores();
-  for (std::size_t i = 0; i < totals.size(); ++i) {
-    totals[i] -= std::min(totals[i], stores_before_[i]);
-  }
-  return totals;
+  return totals_since(sum_stores(), stores_before_);
 }
 
 void StatsRegistry::reset_store_totals() {
@@ -106,30 +119,22 @@ void StatsRegistry::reset_store_totals() {
   pools_before_ = sum_pools();
 }
 
-local::StoreCommandTotals StatsRegistry::sum_pools() const {
+local::StoreCommandTotals StatsRegistry::sum_pools() {
   local::StoreCommandTotals totals{};
-  for (const WeakBackend& backend : backends_) {
-    if (const auto stats = backend.stats.lock()) {
-      add_pool_counts(stats->outcomes, totals);
-    }
+  for (const BackendEntry& backend : backends_.lock()) {
+    add_pool_counts(backend.stats->outcomes, totals);
   }
   return totals;
 }
 
 local::StoreCommandTotals StatsRegistry::pool_totals() {
   const std::lock_guard lock(mutex_);
-  local::StoreCommandTotals totals = sum_pools();
-  for (std::size_t i = 0; i < totals.size(); ++i) {
-    totals[i] -= std::min(totals[i], pools_before_[i]);
-  }
-  return totals;
+  return totals_since(sum_pools(), pools_before_);
 }
 
 bool StatsRegistry::has_store_listener() {
-  const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(services_, [](const WeakService& service) {
-    return service.pool.empty() && !service.stats.expired();
-  });
+  return std::ranges::any_of(services(),
+                             [](const ServiceEntry& entry) { return entry.pool.empty(); });
 }
 
 void StatsRegistry::set_route_counters(RouteCounters counters) {
@@ -148,69 +153,34 @@ std::map<std::string, std::uint64_t> StatsRegistry::route_counts() {
 
 std::vector<StatsRegistry::ServiceEntry> StatsRegistry::services() {
   const std::lock_guard lock(mutex_);
-  drop_expired(services_, service_positions_,
-               [](const WeakService& weak) { return weak.stats.expired(); });
-  std::vector<ServiceEntry> alive;
-  for (const WeakService& weak : services_) {
-    if (auto stats = weak.stats.lock()) {
-      alive.push_back(
-          ServiceEntry{.pool = weak.pool, .address = weak.address, .stats = std::move(stats)});
-    }
-  }
-  return alive;
-}
-
-void StatsRegistry::drop_expired_backends() {
-  drop_expired(backends_, backend_positions_, [](const WeakBackend& weak) {
-    return weak.stats.expired() || weak.health.expired();
-  });
+  return services_.lock();
 }
 
 void StatsRegistry::set_memberships(Memberships memberships) {
   const std::lock_guard lock(mutex_);
   memberships_ = std::move(memberships);
-  drop_expired_backends();  // Servers also come and go while nobody reads the statistics.
+  backends_.drop_expired();  // Servers come and go even if the statistics are never read.
 }
 
 std::vector<StatsRegistry::BackendEntry> StatsRegistry::backends() {
   const std::lock_guard lock(mutex_);
-  drop_expired_backends();
-  std::vector<BackendEntry> alive;
-  for (const WeakBackend& weak : backends_) {
-    BackendEntry entry{.pool = weak.pool,
-                       .label = weak.label,
-                       .address = weak.address,
-                       .is_ejecting = weak.is_ejecting,
-                       .health = weak.health.lock(),
-                       .stats = weak.stats.lock()};
-    if (const auto pool = memberships_.find(weak.pool); pool != memberships_.end()) {
-      const auto member = pool->second.find(weak.label);
+  std::vector<BackendEntry> members;
+  for (BackendEntry& entry : backends_.lock()) {
+    if (const auto pool = memberships_.find(entry.pool); pool != memberships_.end()) {
+      const auto member = pool->second.find(entry.label);
       if (member == pool->second.end()) {
         continue;
       }
       entry.membership = member->second;
     }
-    if (entry.stats && entry.health) {
-      alive.push_back(std::move(entry));
-    }
+    members.push_back(std::move(entry));
   }
-  return alive;
+  return members;
 }
 
 std::vector<StatsRegistry::PubsubEntry> StatsRegistry::pubsubs() {
   const std::lock_guard lock(mutex_);
-  drop_expired(pubsubs_, pubsub_positions_,
-               [](const WeakPubsub& weak) { return weak.stats.expired(); });
-  std::vector<PubsubEntry> alive;
-  for (const WeakPubsub& weak : pubsubs_) {
-    auto stats = weak.stats.lock();
-    auto counts = weak.counts.lock();
-    if (stats && counts) {
-      alive.push_back(
-          PubsubEntry{.pool = weak.pool, .stats = std::move(stats), .counts = std::move(counts)});
-    }
-  }
-  return alive;
+  return pubsubs_.lock();
 }
 
 }  // namespace kvferry::stats

@@ -1,8 +1,9 @@
-// StatsRegistry: where workers announce their counters, and whoever wants sums finds them.
+// StatsRegistry: the list of all workers' counters, from which the statistics are summed.
 //
-// Counters are held weakly: what a worker has let go of (a removed backend, a closed listener)
-// leaves by itself. Threads: any; a lock guards the list, never the counters. Used when something
-// is made and when somebody looks.
+// Lifetime: The registry holds counters weakly, so those of a removed backend or a closed listener
+//           disappear when their worker releases them.
+// Threads:  Any thread may call it. A lock guards the list, never the counters, and forwarding a
+//           request does not take it.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +13,7 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <unordered_map>
 #include <vector>
 
@@ -52,33 +54,32 @@ class StatsRegistry {
     Membership membership{};  // backends() fills it in.
   };
 
-  /// up, down, ejected (its keys are elsewhere), draining, forced_down: as operators read it.
-  /// "suspect" when the breaker of any worker spares it: `so_far` is what other workers' entries
-  /// gave.
+  /// Returns up, down, ejected, draining or forced_down, or "suspect" if the circuit breaker of any
+  /// worker is open. `so_far` is the result for the other workers' entries.
   static std::string_view state_of(const BackendEntry& entry, std::string_view so_far) noexcept;
-  /// Messages of one pool on one worker; who hears them is known for all workers together.
+  /// One worker's counters for one pool. All workers of the pool share `counts`.
   struct PubsubEntry {
     std::string pool;  // Empty for the embedded store.
     std::shared_ptr<const pubsub::PubsubStats> stats;
     std::shared_ptr<pubsub::SharedSubscriptionCounts> counts;
   };
 
-  /// Adding the same counters again, of any of these three, only renews what is said about them.
+  /// Adding the same counters again only updates the other members of their entry.
   void add(const ServiceEntry& entry);
   void add(const BackendEntry& entry);
   void add(const PubsubEntry& entry);
-  /// Counters of one worker's way to the embedded store; it removes them before they go.
+  /// Adds one worker's counters for the embedded store. Remove them before they are destroyed.
   void add(const local::StoreCommandStats& stats);
   void remove(const local::StoreCommandStats& stats);
-  /// Since the start or the last reset.
+  /// Returns the sums since the start or the last reset.
   local::StoreCommandTotals store_totals();
-  /// The same for the keys that pools have sent to their memcached backends.
+  /// Returns the same for the keys that pools have sent to their memcached backends.
   local::StoreCommandTotals pool_totals();
   /// Resets both.
   void reset_store_totals();
   bool has_store_listener();
 
-  /// What native routes of YAML count, by name; of the configuration that was set last.
+  /// Replaces the counters of the native routes.
   void set_route_counters(RouteCounters counters);
   std::map<std::string, std::uint64_t> route_counts();
 
@@ -86,50 +87,44 @@ class StatsRegistry {
   /// still hold their counters.
   void set_memberships(Memberships memberships);
 
-  /// Everything that is alive now, in the order it was added.
+  /// These return the live entries, in the order in which they were added.
   std::vector<ServiceEntry> services();
   std::vector<BackendEntry> backends();
   std::vector<PubsubEntry> pubsubs();
 
  private:
-  struct WeakService {
-    std::string pool;
-    std::string address;
-    std::weak_ptr<const front::ServiceStats> stats;
-  };
-  struct WeakBackend {
-    std::string pool;
-    std::string label;
-    std::string address;
-    bool is_ejecting = false;
-    std::weak_ptr<const backend::BackendHealth> health;
-    std::weak_ptr<const backend::BackendStats> stats;
+  /// A list of entries that keeps neither their `stats` nor their member `Shared` alive.
+  template <typename Entry, auto Shared = &Entry::stats>
+  class WeakEntries {
+   public:
+    void add(Entry entry);
+    void drop_expired();
+    /// Returns the entries whose pointers are still alive.
+    std::vector<Entry> lock();
+
+   private:
+    struct Slot {
+      Entry entry;  // Its two pointers are null.
+      typename decltype(Entry::stats)::weak_type stats;
+      typename std::remove_reference_t<decltype(Entry().*Shared)>::weak_type shared;
+    };
+    std::vector<Slot> slots_;
+    // Workers update thousands of entries for one plan, so they must not search.
+    std::unordered_map<const void*, std::size_t> positions_;  // By the address of the counters.
   };
 
-  struct WeakPubsub {
-    std::string pool;
-    std::weak_ptr<const pubsub::PubsubStats> stats;
-    std::weak_ptr<pubsub::SharedSubscriptionCounts> counts;
-  };
+  local::StoreCommandTotals sum_stores() const;
+  local::StoreCommandTotals sum_pools();
 
   std::mutex mutex_;
-  std::vector<WeakService> services_;
-  std::vector<WeakBackend> backends_;
-  std::vector<WeakPubsub> pubsubs_;
-  // The position of each entry, by the address of its counters. Workers renew thousands of entries
-  // for one plan, so they must not search.
-  std::unordered_map<const void*, std::size_t> service_positions_;
-  std::unordered_map<const void*, std::size_t> backend_positions_;
-  std::unordered_map<const void*, std::size_t> pubsub_positions_;
+  WeakEntries<ServiceEntry> services_;
+  WeakEntries<BackendEntry, &BackendEntry::health> backends_;
+  WeakEntries<PubsubEntry, &PubsubEntry::counts> pubsubs_;
   RouteCounters route_counters_;
   Memberships memberships_;
-  void drop_expired_backends();
-  local::StoreCommandTotals sum_stores() const;
-  local::StoreCommandTotals sum_pools() const;
-
   std::vector<const local::StoreCommandStats*> stores_;
-  local::StoreCommandTotals
-      stores_before_{};  // What a reset takes off: only workers write their counters.
+  // Only workers write their counters, so a reset records the sums that later reads subtract.
+  local::StoreCommandTotals stores_before_{};
   local::StoreCommandTotals pools_before_{};
 };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "runtime/management/script_stats_text.h"
+#include "stats/counter_sums.h"
 #include "stats/metrics.h"
 #include "stats/stat_line.h"
 #include "stats/stats_text.h"
@@ -64,10 +65,8 @@ std::string StatsCommand::script_rows() const {
   if (setup_.scripts == nullptr) {
     return {};
   }
-  std::uint64_t errors = 0;
-  for (const stats::StatsRegistry::ServiceEntry& service : setup_.registry.services()) {
-    errors += service.stats->parse_errors.get();
-  }
+  const std::uint64_t errors =
+      stats::sum_counter(setup_.registry.services(), &front::ServiceStats::parse_errors);
   return compose_script_rows(*setup_.scripts, errors);
 }
 
