@@ -257,7 +257,7 @@ def test_a_reload_takes_run_time_changes_back(kvferry, redis_server, redis_wire)
     c = redis_wire(port, "c", "pw")
     assert a.value("PING") == c.value("PING") == b"PONG"
     proxy.reload(config.replace("user b on", "user d on"))
-    proxy.wait_log("users were read anew, what ACL SETUSER and ACL DELUSER have changed is gone")
+    proxy.wait_log("users were reloaded, which discards the changes of ACL SETUSER and ACL DELUSER")
     assert b.receive_all() == c.receive_all() == b"", "their users are gone"
     assert a.command("PING") == no_command("ping") and a.value("GET", "x") is None
     assert admin.value("ACL", "USERS") == [b"a", b"d", b"default"]
@@ -290,7 +290,7 @@ def test_the_file_of_a_server(kvferry, redis_server, redis_wire, tmp_path):
     error = client.value("ACL", "LOAD")
     assert isinstance(error, ReplyError)
     assert str(error) == ("ERR kvferry: %s:%d: user 'app' is defined twice; %s:%d: user 'x': unknown command 'gett'; did you mean 'get'?; "
-                          "the users before stay" % (file, count + 1, file, count + 2))
+                          "the users are unchanged" % (file, count + 1, file, count + 2))
     file.write_text("user default on nopass ~* &* +@all\n")
     client.send(request("ACL", "LOAD") + request("ACL", "USERS"))
     assert client.receive_reply() == b"+OK\r\n" and value_of(client.receive_reply()) == [b"default"]

@@ -37,7 +37,7 @@ std::string UserAccounts::load_file() {
   }
   auto users = config::load_user_file(acl_file_);
   if (!users) {
-    return error_reply(users.error().text() + "; the users before stay");
+    return error_reply(users.error().text() + "; the users are unchanged");
   }
   replace(std::move(users).value());
   return "+OK\r\n";
@@ -54,7 +54,8 @@ std::string UserAccounts::save_file() {
 void UserAccounts::replace(acl::UserList users) {
   if (users_.replace(std::move(users))) {
     log_.write(base::LogLevel::Notice, "app",
-               "users were read anew, what ACL SETUSER and ACL DELUSER have changed is gone", {});
+               "users were reloaded, which discards the changes of ACL SETUSER and ACL DELUSER",
+               {});
   }
   const auto now = users_.users();
   for (const auto& card : clients_.list()) {
