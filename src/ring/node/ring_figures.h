@@ -1,6 +1,6 @@
-// RingFigures: what one worker counts of the ring, for others to read.
+// RingFigures publishes one worker's ring metrics to other threads. The worker copies its private
+// counters here about once a second.
 //
-// The worker copies its counts here about once a second; what it counts with belongs to it alone.
 // Threads:   one worker writes, any thread reads.
 #pragma once
 
@@ -37,7 +37,7 @@ enum class RingFigure : std::uint8_t {
   PeerReplyBytes,
   PeerResyncs,
   PeerEjections,
-  // Those that hold now, not since the start.
+  // The remaining figures are gauges.
   PeerLinks,
   PeerSessions,
 };
@@ -70,7 +70,7 @@ constexpr bool is_of_now(RingFigure figure) noexcept {
   return figure >= RingFigure::PeerLinks;
 }
 
-/// What is more than a number.
+/// The metrics that are not single numbers.
 struct RingDetails {
   MissedWrites missed{};
   base::HistogramSum local_latency{};  // As in PeerStats.
