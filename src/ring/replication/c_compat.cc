@@ -115,8 +115,7 @@ std::string_view c_node_refusal(const redis::Request& request, std::size_t buffe
     const std::string_view key = request.args[place.index];
     if (key.empty() || key.size() + kCKeyMarginBytes > buffer_bytes) {
       return "ERR kvferry: Dynomite's C nodes do not accept a key that is empty or too long for "
-             "mbuf_size "
-             "(gossip_compat: c)";
+             "mbuf_size (gossip_compat: c)";
     }
   }
   return {};
