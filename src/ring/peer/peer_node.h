@@ -104,7 +104,7 @@ class PeerNode final : public PeerLinkHost {
                 base::Millis time_max);
   void refuse(call::Call& call, Failure failure) const;
   void refuse_unsent(call::Call& call) const { refuse(call, Failure::NotConnected); }
-  /// The one for calls of `client`, or another one that stands; null: none does.
+  /// Returns the client's usual link, or another if that one is down, or null if all are down.
   PeerLink* find_link(call::ClientId client) const;
 
   PeerNodeHost& host_;

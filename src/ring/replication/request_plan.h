@@ -13,7 +13,6 @@
 // gets a suitable comparison (reply_match.h).
 //
 // Threads:   The function is pure.
-// Threads:   constant once made.
 #pragma once
 
 #include <cstdint>
