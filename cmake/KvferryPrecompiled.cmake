@@ -1,6 +1,6 @@
 # Headers from outside that most sources read, parsed once for each build folder; half of the time to compile our sources
 # went there. Sources still include what they use: the build folder of clang-tidy has no precompiled headers and would
-# find what is missing, as does the preset "headers".
+# find what is missing, as does tools/check_headers.py.
 #
 # kvferry_precompiled(<target> <owner>) lets <target> use those of <owner>, which is one of
 #   kvf_common_headers          for our libraries

@@ -20,6 +20,7 @@ function(kvferry_fuzz_target name)
     target_link_libraries(${target} PRIVATE fuzz_replay)
     add_test(NAME fuzz.${name} COMMAND ${target} "${corpus}")
   endif()
+  set_tests_properties(fuzz.${name} PROPERTIES LABELS ${target})
 endfunction()
 
 if(NOT KVFERRY_FUZZ)

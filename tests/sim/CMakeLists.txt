@@ -10,7 +10,7 @@ target_compile_definitions(sim_test PRIVATE KVF_SIM_SANITIZED=${is_sanitized})
 target_compile_options(sim_test PRIVATE ${KVFERRY_TEST_OPTIONS})
 target_include_directories(sim_test PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(sim_test PRIVATE kvf_ring_replication kvf_ring_membership kvf_tests_folder GTest::gtest GTest::gtest_main Threads::Threads)
-gtest_discover_tests(sim_test TEST_PREFIX "sim." DISCOVERY_TIMEOUT 60)
+kvferry_discover_tests(sim_test sim)
 
 # Thousands of runs take too long without optimization, so the libraries that work most are compiled into the program once more,
 # checks included. The linker takes these copies, since it meets them first.

@@ -2,11 +2,10 @@
 
 KVFERRY_BINARY  the program (build/release/kvferry)
 KVFERRY_LOAD    the load generator (compiled into build/tools when not given)
-KVFERRY_IO      engines to test, separated by commas (epoll,uring)
+KVFERRY_IO      engines to test, separated by commas (chosen for each file by support/schedule.py)
 KVFERRY_REDIS   redis8 or valkey9: the server behind all Redis tests (support/redis_programs.py)
 """
 
-import os
 import sys
 from pathlib import Path
 
@@ -15,7 +14,7 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from support import kvferry as kvferry_support  # noqa: E402
-from support import redis_programs  # noqa: E402
+from support import redis_programs, schedule  # noqa: E402
 from support.fake_backend import FakeBackend  # noqa: E402
 from support.load import Load  # noqa: E402
 from support.memcached import Memcached  # noqa: E402
@@ -31,8 +30,13 @@ def pytest_configure(config):
 
 def pytest_generate_tests(metafunc):
     if "io" in metafunc.fixturenames:
-        engines = os.environ.get("KVFERRY_IO", "epoll,uring").split(",")
+        engines = schedule.engines_of(metafunc.module.__name__)
         metafunc.parametrize("io", redis_programs.setups(metafunc.module.__name__, engines), indirect=True, scope="module")
+
+
+@pytest.hookimpl(tryfirst=True)  # Before xdist reads the groups.
+def pytest_collection_modifyitems(items):
+    schedule.arrange(items)
 
 
 @pytest.fixture(scope="module")

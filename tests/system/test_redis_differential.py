@@ -83,7 +83,8 @@ class Pair:
         return converse(self.ports[0], self.version, requests, whole), converse(self.ports[1], self.version, requests, send)
 
 
-@pytest.fixture(name="pair", scope="module", params=[2, 3])
+@pytest.fixture(name="pair", scope="module", params=[
+    pytest.param(version, marks=pytest.mark.xdist_group("differential_resp%d" % version)) for version in (2, 3)])
 def fixture_pair(request, io, tmp_path_factory):
     folder = tmp_path_factory.mktemp("differential")
     servers = [RedisServer(folder), RedisServer(folder)]

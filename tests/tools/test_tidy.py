@@ -10,6 +10,7 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
 
+import check_headers  # noqa: E402
 import tidy  # noqa: E402
 from lint import changes  # noqa: E402
 from lint.cpp_tokens import significant_tokens  # noqa: E402
@@ -209,3 +210,18 @@ def test_the_marker_advances_only_to_a_commit_without_findings(repository, monke
     head = repository.commit()
     assert repository.tidy("--mark-clean") == 0
     assert changes.marked_commit(repository.root) == head
+
+
+def test_a_header_is_compiled_alone_when_its_code_or_includes_change(repository, capsys):
+    repository.write("src/pool/name.h", "#pragma once\n#include <cstddef>\nstd::size_t length();\n")
+    repository.write("src/pool/broken.h", "#pragma once\nstd::size_t width();\n")
+    repository.write(changes.MARKER, repository.commit() + "\n")
+    repository.write("src/pool/broken.h", "// A comment is no change.\n#pragma once\nstd::size_t width();\n")
+    assert check_headers.main([], repository.root) == 0
+    assert check_headers.main(["--all"], repository.root) == 1
+    assert "src/pool/broken.h does not compile alone" in capsys.readouterr().out
+
+    repository.write("src/pool/name.h", "#pragma once\nstd::size_t length();\n")
+    assert check_headers.main([], repository.root) == 1
+    output = capsys.readouterr().out
+    assert "src/pool/name.h does not compile alone" in output and "broken.h" not in output

@@ -19,6 +19,10 @@ NAMESPACE_ALIAS = re.compile(r"namespace \w+ = [\w: ]+ ;")
 USING_DECLARATION = re.compile(r"using (:: )?(?P<namespace>\w+)( :: \w+)+ ;")
 
 
+def without_comments(text: str) -> list[str]:
+    return [match[0] for match in TOKEN.finditer(text) if not match[0].startswith(("//", "/*"))]
+
+
 def significant_tokens(text: str, namespaces: Set[str]) -> list[str]:
     """Returns the tokens of `text` without what a move rewrites.
 

@@ -23,7 +23,7 @@ target_compile_definitions(convergence_sim_test PRIVATE KVF_SIM_SANITIZED=${is_s
 target_compile_options(convergence_sim_test PRIVATE ${KVFERRY_TEST_OPTIONS})
 target_include_directories(convergence_sim_test PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(convergence_sim_test PRIVATE kvf_convergence_engine kvf_tests_folder GTest::gtest GTest::gtest_main Threads::Threads)
-gtest_discover_tests(convergence_sim_test TEST_PREFIX "sim." DISCOVERY_TIMEOUT 60)
+kvferry_discover_tests(convergence_sim_test sim)
 
 # As for sim_test, the program has its own optimized copies of the libraries that work most.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KVFERRY_SANITIZE)

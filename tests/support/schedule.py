@@ -1,0 +1,42 @@
+"""Decides on which I/O engines each file of system tests runs, and how the files are spread over pytest's processes."""
+
+import os
+import zlib
+
+import pytest
+
+from support.kvferry import uring_refusal
+
+ENGINES = ["epoll", "uring"]
+# The engines differ only in how they move bytes, so these subjects run on both.
+ON_BOTH_ENGINES = {
+    # Transport
+    "test_basic_proxy", "test_bad_backends", "test_descriptor_reserve", "test_memcached_listeners", "test_workers",
+    # TLS
+    "test_lua_tls", "test_redis_tls", "test_tls",
+    # Back-pressure
+    "test_big_values", "test_clients_behave_badly", "test_redis_slow_reader", "test_stalled_uploads",
+    # Upgrades and restarts
+    "test_restart", "test_takeover",
+}
+# These files take longest. They start first, so that no process is left with one of them at the end.
+LONGEST = [
+]
+
+
+def engines_of(module: str) -> list:
+    """Returns the engines of KVFERRY_IO if it is set. Otherwise most files get one engine, which their name selects."""
+    if "KVFERRY_IO" in os.environ:
+        return os.environ["KVFERRY_IO"].split(",")
+    if module in ON_BOTH_ENGINES:
+        return ENGINES
+    return ["epoll"] if uring_refusal() else [ENGINES[zlib.crc32(module.encode()) % len(ENGINES)]]
+
+
+def arrange(items: list):
+    """Orders the tests, and keeps those of a file in one process unless they name their own xdist_group."""
+    ranks = {module: rank for rank, module in enumerate(LONGEST)}
+    items.sort(key=lambda item: ranks.get(item.path.stem, len(ranks)))
+    for item in items:
+        if not item.get_closest_marker("xdist_group"):
+            item.add_marker(pytest.mark.xdist_group(item.path.stem))
