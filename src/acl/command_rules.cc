@@ -7,6 +7,7 @@
 
 #include "acl/rule_words.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/packed_word.h"
@@ -26,13 +27,6 @@ bool is_weighed(const Command& command) noexcept {
 constexpr std::uint32_t kModuleCategories = ~(redis::category_bit("bloom") - 1);
 /// No weighed command has one of these categories, so ACL LIST shows them as they were given.
 constexpr std::uint32_t kUnweighedCategories = kModuleCategories | redis::category_bit("array");
-
-/// Small letters; names are short.
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::ranges::transform(out, out.begin(), resp::small_letter);
-  return out;
-}
 
 /// Names of modules' commands have a dot, which no other command has: a typo is none of them.
 bool is_module_name(std::string_view name) noexcept {
@@ -97,7 +91,7 @@ const CommandRules::ModuleCommand* CommandRules::find_module_command(
 void CommandRules::set_module_command(std::string_view name, bool is_allowed) {
   std::erase_if(module_commands_,
                 [name](const ModuleCommand& one) { return is_word(name, one.name); });
-  module_commands_.push_back({.name = lower(name), .is_allowed = is_allowed});
+  module_commands_.push_back({.name = base::lower_case(name), .is_allowed = is_allowed});
 }
 
 RuleError CommandRules::set_category_named(std::string_view name, bool is_allowed) {

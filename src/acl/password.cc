@@ -7,22 +7,13 @@
 #include <openssl/sha.h>
 
 #include "base/check.h"
+#include "base/number_text.h"
 
 namespace kvferry::acl {
 namespace {
 
 constexpr std::string_view kDigits = "0123456789abcdef";
 constexpr unsigned kBitsPerDigit = 4;
-
-std::string to_digits(std::span<const unsigned char> bytes) {
-  std::string text;
-  text.reserve(bytes.size() * 2);
-  for (const unsigned char byte : bytes) {
-    text.push_back(kDigits[byte >> kBitsPerDigit]);
-    text.push_back(kDigits[byte & 0xfU]);
-  }
-  return text;
-}
 
 }  // namespace
 
@@ -51,7 +42,7 @@ std::optional<PasswordHash> PasswordHash::parse(std::string_view digits) noexcep
 }
 
 std::string PasswordHash::text() const {
-  return to_digits(bytes_);
+  return base::to_hex(bytes_);
 }
 
 bool operator==(const PasswordHash& left, const PasswordHash& right) noexcept {
@@ -65,7 +56,7 @@ std::string generate_password(unsigned bits) {
   const std::size_t size_bytes = (digits + 1) / 2;
   // The system has no random bits: nobody may go on with a password that can be guessed.
   KVF_CHECK(RAND_bytes(bytes.data(), static_cast<int>(size_bytes)) == 1);
-  return to_digits(std::span(bytes).first(size_bytes)).substr(0, digits);
+  return base::to_hex(std::span(bytes).first(size_bytes)).substr(0, digits);
 }
 
 }  // namespace kvferry::acl

@@ -11,18 +11,6 @@ bool has_blank(std::string_view text) noexcept {
   });
 }
 
-std::vector<std::string_view> split_words(std::string_view text) {
-  std::vector<std::string_view> words;
-  while (!text.empty()) {
-    const std::string_view word = text.substr(0, text.find(' '));
-    if (!word.empty()) {
-      words.push_back(word);
-    }
-    text.remove_prefix(std::min(word.size() + 1, text.size()));
-  }
-  return words;
-}
-
 std::string_view join_selectors(std::span<const std::string_view> words,
                                 std::vector<std::string>& rules) {
   std::string_view opening;

@@ -11,8 +11,6 @@ namespace kvferry::acl {
 /// Whether `text` contains white space or NUL, which a word in an ACL file cannot contain.
 bool has_blank(std::string_view text) noexcept;
 
-std::vector<std::string_view> split_words(std::string_view text);
-
 /// Turns `words` into `rules`, joining the words between parentheses into one rule, as in "(+get
 /// ~a)". Returns the word with an unclosed parenthesis, or an empty view if there is none.
 std::string_view join_selectors(std::span<const std::string_view> words,

@@ -1,10 +1,11 @@
 #include "acl/user.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "acl/rule_words.h"
+#include "base/number_text.h"
+#include "base/text.h"
 #include "protocol/redis_commands/command_traits.h"
 #include "protocol/redis_commands/key_spec.h"
 #include "protocol/resp/words.h"
@@ -27,10 +28,7 @@ bool changes_data(const Command& command) noexcept {
 
 RuleError read_number(std::string_view text, std::uint32_t& number) {
   std::uint32_t read = 0;
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), read);
-  if (!text.empty() &&
-      (error != std::errc{} || end != text.data() + text.size() || read > kNumberMax)) {
+  if (!text.empty() && (!base::read_number(text, read) || read > kNumberMax)) {
     return RuleError::BadNumber;
   }
   number = read;
@@ -89,7 +87,7 @@ RuleError User::change_password(char sign, std::string_view text) {
 /// `rules` stand between parentheses.
 RuleError User::add_selector(std::string_view rules) {
   Selector selector;
-  for (const std::string_view rule : split_words(rules)) {
+  for (const std::string_view rule : base::split_words(rules)) {
     // One that ends with a parenthesis would close them when it is read again.
     const RuleError error = rule.ends_with(')') ? RuleError::Syntax : selector.apply(rule);
     if (error != RuleError::None) {

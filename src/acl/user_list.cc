@@ -6,20 +6,13 @@
 #include <utility>
 
 #include "acl/rule_words.h"
+#include "base/text.h"
 #include "protocol/resp/words.h"
 
 namespace kvferry::acl {
 namespace {
 
 constexpr std::string_view kUserWord = "user";
-constexpr std::string_view kBlanks = " \t\r\n";
-
-std::string_view trim(std::string_view text) noexcept {
-  const std::size_t first = text.find_first_not_of(kBlanks);
-  return first == std::string_view::npos
-             ? std::string_view()
-             : text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
-}
 
 /// Where the user `name` is, or would be.
 std::size_t place_of(std::span<const UserPtr> users, std::string_view name) noexcept {
@@ -41,7 +34,7 @@ UserList::UserList() {
 
 void UserList::read_line(std::string_view text, std::uint32_t line,
                          std::vector<ListProblem>& problems) {
-  const std::vector<std::string_view> words = split_words(trim(text));
+  const std::vector<std::string_view> words = base::split_words(base::trim(text));
   if (words.empty() || words[0].starts_with('#')) {
     return;
   }

@@ -1,9 +1,9 @@
 #include "backend/redirect.h"
 
 #include <array>
-#include <charconv>
 #include <utility>
 
+#include "base/number_text.h"
 #include "placement/key_hash.h"
 
 namespace kvferry::backend {
@@ -19,11 +19,6 @@ constexpr std::array<std::pair<std::string_view, Redirect::Kind>, 7> kRedirectWo
     {"-MASTERDOWN ", Redirect::Kind::MasterDown},
 }};
 
-bool read_redirect_number(std::string_view text, std::uint16_t& number) {
-  const auto result = std::from_chars(text.data(), text.data() + text.size(), number);
-  return result.ec == std::errc() && result.ptr == text.data() + text.size();
-}
-
 /// Reads "SLOT HOST:PORT". An IPv6 address may come with or without brackets.
 void read_redirect_target(std::string_view text, Redirect& redirect) {
   const std::size_t blank = text.find(' ');
@@ -31,8 +26,8 @@ void read_redirect_target(std::string_view text, Redirect& redirect) {
   std::uint16_t slot = 0;
   std::uint16_t port = 0;
   if (colon == std::string_view::npos || blank > colon ||
-      !read_redirect_number(text.substr(0, blank), slot) || slot >= placement::kSlotCount ||
-      !read_redirect_number(text.substr(colon + 1), port)) {
+      !base::read_number(text.substr(0, blank), slot) || slot >= placement::kSlotCount ||
+      !base::read_number(text.substr(colon + 1), port)) {
     return;
   }
   const std::string_view host = text.substr(blank + 1, colon - blank - 1);

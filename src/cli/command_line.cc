@@ -1,7 +1,6 @@
 #include "cli/command_line.h"
 
 #include <array>
-#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <getopt.h>
@@ -9,6 +8,7 @@
 #include <string_view>
 
 #include "admin/nutcracker_stats.h"
+#include "base/number_text.h"
 #include "base/result.h"
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
@@ -89,16 +89,6 @@ constexpr auto kOptions = std::to_array<option>({
     {nullptr, 0, nullptr, 0},
 });
 
-template <typename T>
-std::optional<T> to_number(std::string_view text) {
-  T value{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) {
-    return std::nullopt;
-  }
-  return value;
-}
-
 std::optional<std::uint64_t> to_store_bytes(std::string_view text) {
   const config::WholeNumber size = config::parse_bytes(text);
   if (size.state != config::WholeNumber::State::Good || size.value < 0 ||
@@ -143,7 +133,7 @@ CommandLine print_and_exit(Program program, const std::string& text) {
 
 /// Only nutcracker refuses a wrong port. Under other names the pools are served without it.
 std::optional<CommandLine> take_stats_port(CommandLine& line) {
-  if (const auto port = to_number<std::uint16_t>(optarg); port.value_or(0) != 0) {
+  if (const auto port = base::to_number<std::uint16_t>(optarg); port.value_or(0) != 0) {
     line.server.stats_port = port;
     return std::nullopt;
   }
@@ -200,7 +190,7 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       line.server.pid_file = optarg;
       return std::nullopt;
     case 'v': {
-      const auto level = to_number<unsigned>(optarg);
+      const auto level = base::to_number<unsigned>(optarg);
       if (!level) {
         return refuse_option("-v", optarg, "a number from 0 to 11");
       }
@@ -220,7 +210,7 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
                  ? std::nullopt
                  : std::optional(refuse_option("--memory", optarg, "a size such as 64mb or 2gb"));
     case kWorkers:
-      line.server.workers = to_number<std::uint32_t>(optarg);
+      line.server.workers = base::to_number<std::uint32_t>(optarg);
       return line.server.workers && *line.server.workers <= 256
                  ? std::nullopt
                  : std::optional(refuse_option("--workers", optarg, "a number from 0 to 256"));

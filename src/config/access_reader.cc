@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "acl/rule_words.h"
+#include "base/text.h"
 #include "base/text_file.h"
 #include "config/reader.h"
 #include "config/syntax/secret.h"
@@ -59,7 +59,7 @@ std::string shown_user_name(std::string_view name) {
 /// password without its '>', or the second half of one with a space.
 std::string place_of_rule(std::string_view rule, std::string_view line) {
   constexpr std::size_t kFirstRule = 2;
-  const std::vector<std::string_view> words = acl::split_words(line);
+  const std::vector<std::string_view> words = base::split_words(line);
   const std::string_view first_word = rule.substr(0, rule.find(' '));
   for (std::size_t at = kFirstRule; at < words.size(); ++at) {
     if (words[at] == first_word) {
@@ -155,7 +155,7 @@ bool is_cut_by_hash(const Node& item, const Source& source) {
 /// `text` with passwords in place of the files and variables that hold them.
 base::Result<std::string> with_secrets(const UserLine& line) {
   std::string out;
-  for (const std::string_view word : acl::split_words(line.text)) {
+  for (const std::string_view word : base::split_words(line.text)) {
     const Secret secret = word.starts_with('>') ? parse_secret(word.substr(1)) : Secret();
     out += out.empty() ? "" : " ";
     if (!secret.is_set() || secret.kind == Secret::Kind::Text) {

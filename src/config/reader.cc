@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "base/number_text.h"
 #include "config/choices.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/secret.h"
@@ -177,6 +178,17 @@ Problem Reader::place_of(const Node& node, std::string_view key) const {
 
 void Reader::fail_value(const Value& value, std::string_view code, std::string message) {
   fail(*value.node, code, value.info->name, std::move(message), value.info->hint);
+}
+
+void Reader::read_fraction(const Value& value, double& fraction) {
+  // The comparisons also refuse "nan".
+  if (double read = 0; base::read_number(value.text, read) && read >= 0 && read <= 1) {
+    fraction = read;
+  } else {
+    fail_value(value, "E-range",
+               fmt::format("'{}' must be a fraction from 0 to 1, found '{}'", value.info->name,
+                           printable(value.text, 40)));
+  }
 }
 
 void Reader::require(const Node& mapping, const Node& place, std::string_view key,

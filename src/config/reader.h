@@ -102,6 +102,8 @@ class Reader {
   /// Adds an error about a value that has the right type, with the hint of its key.
   void fail_value(const Value& value, std::string_view code, std::string message);
 
+  /// Stores `value` in `fraction` if it is a number from 0 to 1, and reports it otherwise.
+  void read_fraction(const Value& value, double& fraction);
   /// Reports "'key' is missing" at `place`, unless `mapping` has the key.
   void require(const Node& mapping, const Node& place, std::string_view key, std::string_view hint);
   /// Returns true if the list or mapping `node` has 1 to `most` entries, and reports it otherwise.

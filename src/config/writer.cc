@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "acl/rule_words.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/secret.h"
 
@@ -39,7 +39,7 @@ YamlValue Writer::value(const Endpoint& endpoint) const {
 std::string Writer::user_text(const UserLine& line) const {
   const bool hides = secrets_ == Secrets::Hidden;
   std::string out;
-  for (const std::string_view rule : acl::split_words(line.text)) {
+  for (const std::string_view rule : base::split_words(line.text)) {
     if (hides && (rule.starts_with('<') || rule.starts_with('!'))) {
       continue;  // The rule removes a password, and hidden passwords all look alike.
     }

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "protocol/memcache/line_check.h"
 #include "protocol/resp/request_writer.h"
 
@@ -88,13 +89,8 @@ Result<EncodedRequest> encode_memcached(const Request& request) {
 }
 
 std::vector<std::string> words_of(std::string_view line) {
-  std::vector<std::string> words;
-  for (std::size_t start = line.find_first_not_of(' '); start != std::string_view::npos;) {
-    const std::size_t end = line.find(' ', start);
-    words.emplace_back(line.substr(start, end - start));
-    start = line.find_first_not_of(' ', end);
-  }
-  return words;
+  const std::vector<std::string_view> words = base::split_words(line);
+  return {words.begin(), words.end()};
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "backend/failure_text.h"
+#include "base/text.h"
 
 namespace kvferry::fanout {
 
@@ -15,18 +16,13 @@ bool is_twemproxy(const backend::PoolOptions& options) {
   return options.error_style == backend::ErrorStyle::Twemproxy;
 }
 
-char to_upper(char letter) {
-  return letter >= 'a' && letter <= 'z' ? static_cast<char>(letter - 'a' + 'A') : letter;
-}
-
 }  // namespace
 
 std::string partial_line(const backend::PoolOptions& options, const PartialResult& result) {
   if (is_twemproxy(options)) {
     return std::string(kTwemproxyPartLine);
   }
-  std::string name(result.command);
-  std::transform(name.begin(), name.end(), name.begin(), to_upper);
+  std::string name = base::upper_case(result.command);
   std::replace(name.begin(), name.end(), '|', ' ');
   std::string line = "-PARTIAL kvferry: " + name + " finished on " + std::to_string(result.done) +
                      " of " + std::to_string(result.total) + " shards (" +

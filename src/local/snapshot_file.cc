@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/fd.h"
 #include "store/snapshot_reader.h"
 #include "store/snapshot_saver.h"
 
@@ -40,26 +41,6 @@ base::Error stopped(const std::string& path, SnapshotStop stop, std::string_view
              : base::Error(base::ErrorCode::Refused,
                            subject + "interrupted by a signal while " + std::string(doing));
 }
-
-/// A descriptor that closes itself.
-class File {
- public:
-  explicit File(int descriptor) : descriptor_(descriptor) {}
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
-  ~File() { static_cast<void>(close()); }
-
-  int descriptor() const { return descriptor_; }
-  bool is_open() const { return descriptor_ >= 0; }
-  /// 0, or the number of the error.
-  int close() {
-    const int descriptor = std::exchange(descriptor_, -1);
-    return descriptor >= 0 && ::close(descriptor) != 0 ? errno : 0;
-  }
-
- private:
-  int descriptor_;
-};
 
 /// Deletes one retired snapshot of `path` if `error_number` says that the disk is full. Returns
 /// true if that has made room.
@@ -127,8 +108,8 @@ std::string snapshot_folder_of(const std::string& path) {
 
 /// Makes a rename last through a crash of the machine.
 int sync_folder(const std::string& path) {
-  const File folder(open(snapshot_folder_of(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return folder.is_open() && fsync(folder.descriptor()) == 0 ? 0 : errno;
+  const base::Fd folder(open(snapshot_folder_of(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return folder.is_set() && fsync(folder.get()) == 0 ? 0 : errno;
 }
 
 int open_new(const std::string& path) {
@@ -136,10 +117,10 @@ int open_new(const std::string& path) {
   return open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kFileMode);
 }
 
-base::Result<SnapshotWritten> fill(const std::string& snapshot, File& file, store::Store& store,
+base::Result<SnapshotWritten> fill(const std::string& snapshot, base::Fd& file, store::Store& store,
                                    base::Instant now, const AskSnapshotStop& ask) {
   const std::string path = snapshot + ".new";
-  FileSink sink(snapshot, file.descriptor());
+  FileSink sink(snapshot, file.get());
   store::SnapshotSaver saver(store, sink, now);
   std::uint64_t asked_at = 0;
   for (std::size_t steps = 1; saver.step(); ++steps) {
@@ -155,17 +136,17 @@ base::Result<SnapshotWritten> fill(const std::string& snapshot, File& file, stor
     return error_of(path, "cannot be written after byte " + std::to_string(sink.bytes()),
                     sink.error_number());
   }
-  if (fsync(file.descriptor()) != 0) {
+  if (fsync(file.get()) != 0) {
     return error_of(path, "cannot be written", errno);
   }
-  if (const int error_number = file.close(); error_number != 0) {
-    return error_of(path, "cannot be written", error_number);
+  if (close(file.release()) != 0) {
+    return error_of(path, "cannot be written", errno);
   }
   return SnapshotWritten{.items = saver.items(), .bytes = sink.bytes()};
 }
 
 /// Nothing: the time is over.
-base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, const File& file,
+base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, const base::Fd& file,
                                                     store::SnapshotLoader& loader,
                                                     const AskSnapshotStop& ask) {
   store::SnapshotReader reader(loader);
@@ -176,7 +157,7 @@ base::Result<std::optional<std::uint64_t>> read_all(const std::string& path, con
   };
   std::vector<char> buffer(kSnapshotReadBytes);
   for (;;) {
-    const ssize_t count = ::read(file.descriptor(), buffer.data(), buffer.size());
+    const ssize_t count = ::read(file.get(), buffer.data(), buffer.size());
     if (count < 0 && errno == EINTR) {
       continue;
     }
@@ -209,15 +190,15 @@ base::Result<std::optional<SnapshotRead>> read_snapshot(const std::string& path,
                                                         store::Store& store, base::Instant now,
                                                         const AskSnapshotStop& ask) {
   // Without O_NONBLOCK a pipe of this name would be waited for.
-  const File file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-  if (!file.is_open()) {
+  const base::Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!file.is_set()) {
     if (errno == ENOENT) {
       return std::optional<SnapshotRead>();
     }
     return error_of(path, "cannot be opened", errno);
   }
   struct stat status{};
-  if (fstat(file.descriptor(), &status) != 0 || !S_ISREG(status.st_mode)) {
+  if (fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) {
     return base::Error(base::ErrorCode::InvalidInput,
                        "snapshot " + path + ": is not a regular file");
   }
@@ -256,8 +237,8 @@ base::Result<SnapshotWritten> write_snapshot(const std::string& path, store::Sto
                                              base::Instant now, const AskSnapshotStop& ask) {
   const std::string fresh = path + ".new";
   const WithoutSizeSignal guard;
-  File file(open_new(fresh));
-  if (!file.is_open()) {
+  base::Fd file(open_new(fresh));
+  if (!file.is_set()) {
     return error_of(fresh, "cannot be created", errno);
   }
   auto written = fill(path, file, store, now, ask);
@@ -280,8 +261,8 @@ base::Result<void> check_snapshot_place(const std::string& path) {
     return base::Error(base::ErrorCode::InvalidInput, "snapshot " + path + ": is a directory");
   }
   const std::string fresh = path + ".new";
-  const File file(open_new(fresh));
-  if (!file.is_open()) {
+  const base::Fd file(open_new(fresh));
+  if (!file.is_set()) {
     return error_of(fresh, "cannot be created", errno);
   }
   static_cast<void>(unlink(fresh.c_str()));

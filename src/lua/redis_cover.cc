@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "lua/stack.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
@@ -15,18 +16,11 @@ using redis::Routing;
 
 namespace {
 
-char small(char byte) {
-  return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
-}
-
 constexpr std::string_view kMark = "redis:";
 
 /// As constants write a byte of a name.
 char constant_byte(char byte) {
-  if (byte == '|' || byte == '-') {
-    return '_';
-  }
-  return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
+  return byte == '|' || byte == '-' ? '_' : base::to_upper(byte);
 }
 
 bool is_routed(const redis::Command& command) {
@@ -103,7 +97,7 @@ std::optional<RedisCover> cover_of_word(std::string_view word) {
   }
   std::string name(word);
   std::ranges::replace(name, ' ', '|');
-  std::ranges::transform(name, name.begin(), small);
+  std::ranges::transform(name, name.begin(), base::to_lower);
   if (const redis::Command* const command = redis::find_full_name(name)) {
     return RedisCover{.kind = RedisCover::Kind::Command, .command = command};
   }

@@ -4,21 +4,12 @@
 #include <string_view>
 
 #include "protocol/redis_commands/command_table.h"
+#include "protocol/resp/words.h"
 #include "request/route_command.h"
 
 namespace kvferry::lua {
 
 using redis::Routing;
-
-namespace {
-
-bool is_same_name(std::string_view given, std::string_view small) {
-  return std::ranges::equal(given, small, {}, [](char byte) {
-    return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
-  });
-}
-
-}  // namespace
 
 Hookable* RedisAttachments::put(const RedisCover& cover, const RedisHook& hook) {
   Hookable* replaced = nullptr;
@@ -97,7 +88,7 @@ RedisHook RedisHooks::find(const request::RedisAsk& ask) const {
 RedisHook RedisHooks::find_unlisted(const request::RedisAsk& ask) const {
   const std::string_view name = name_of(ask.command(), ask.request->args.front());
   const auto found = std::ranges::find_if(
-      unlisted_, [&](const auto& each) { return is_same_name(name, each.first); });
+      unlisted_, [&](const auto& each) { return resp::is_word(name, each.first); });
   return found == unlisted_.end() ? RedisHook() : found->second;
 }
 

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstddef>
 #include <fmt/format.h>
 #include <string>
 #include <string_view>
 #include <sys/stat.h>
 
+#include "base/number_text.h"
 #include "base/text_file.h"
 #include "lua/stack.h"
 
@@ -25,18 +25,10 @@ void set_note(ErrorNote& note, std::string_view text) {
   note[text.copy(note.data(), note.size() - 1)] = '\0';
 }
 
-/// Returns the number that `text` begins with, or 0.
-std::size_t leading_number(std::string_view text) {
-  std::size_t number = 0;
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
-  const auto result = std::from_chars(text.data(), text.data() + text.size(), number);
-  return result.ec == std::errc{} ? number : 0;
-}
-
 /// Returns the line of `source` that an error of the form "file:line: text" names.
 std::string_view line_of_error(std::string_view error, std::string_view source) {
   const std::string_view place = error.substr(0, error.rfind(": "));
-  const std::size_t number = leading_number(place.substr(place.rfind(':') + 1));
+  const std::size_t number = base::leading_number(place.substr(place.rfind(':') + 1));
   for (std::size_t line = 1; line < number && !source.empty(); ++line) {
     source.remove_prefix(std::min(source.find('\n'), source.size() - 1) + 1);
   }
@@ -47,8 +39,9 @@ std::string_view line_of_error(std::string_view error, std::string_view source) 
 std::string explain_stray_character(std::string_view error, std::string_view source) {
   constexpr std::string_view kStrayMark = "near '<\\";
   const std::size_t mark = error.rfind(kStrayMark);
-  const std::size_t byte =
-      mark == std::string_view::npos ? 0 : leading_number(error.substr(mark + kStrayMark.size()));
+  const std::size_t byte = mark == std::string_view::npos
+                               ? 0
+                               : base::leading_number(error.substr(mark + kStrayMark.size()));
   if (byte < 0x80) {
     return {};
   }

@@ -110,13 +110,6 @@ Address local_address(int fd) noexcept {
   return {reinterpret_cast<const sockaddr*>(&storage), size};
 }
 
-void Fd::reset() noexcept {
-  if (fd_ >= 0) {
-    ::close(fd_);
-    fd_ = -1;
-  }
-}
-
 base::Result<int> open_listening_socket(const Address& address, const ListenOptions& options) {
   if (ListenerRegistry::of_process().inherited_count(address) != 0) {
     return ListenerRegistry::of_process().claim(address, options);

@@ -1,7 +1,6 @@
 #include "observe/key_tracker.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <fmt/format.h>
 #include <functional>
@@ -9,6 +8,7 @@
 #include <xxhash.h>
 
 #include "base/json_text.h"
+#include "base/number_text.h"
 
 namespace kvferry::observe {
 namespace {
@@ -50,11 +50,8 @@ std::string escape_key(std::string_view key, bool escapes_spaces) {
 }
 
 std::optional<std::size_t> parse_report_count(std::string_view word) noexcept {
-  const char* const begin = std::to_address(word.begin());
-  const char* const end = begin + word.size();
   std::size_t count = 0;
-  const std::from_chars_result read = std::from_chars(begin, end, count);
-  if (read.ec != std::errc() || read.ptr != end || count == 0 || count > kReportedKeysMax) {
+  if (!base::read_number(word, count) || count == 0 || count > kReportedKeysMax) {
     return std::nullopt;
   }
   return count;

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <arpa/inet.h>
 #include <cctype>
-#include <charconv>
 #include <cstddef>
 #include <limits>
 #include <utility>
+
+#include "base/number_text.h"
+#include "base/text.h"
 
 namespace kvferry::placement {
 namespace {
@@ -24,8 +26,7 @@ bool is_ipv6_text(std::string_view host) {
 
 std::optional<unsigned> decimal_up_to(std::string_view text, unsigned max) {
   unsigned value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size() || value > max) {
+  if (!base::read_number(text, value) || value > max) {
     return std::nullopt;
   }
   return value;
@@ -111,9 +112,7 @@ bool AddressPattern::matches(std::string_view host, std::uint16_t port) const {
     return false;
   }
   if (!name_.empty()) {
-    return std::ranges::equal(name_, host, [](unsigned char left, unsigned char right) {
-      return std::tolower(left) == std::tolower(right);
-    });
+    return base::equals_any_case(name_, host);
   }
   const auto ip = ip_of(host);
   if (!ip) {

@@ -76,16 +76,6 @@ constexpr bool is_ok_type(AnswerType type) {
          type == AnswerType::End || type == AnswerType::Number;
 }
 
-std::string_view without_line_end(std::string_view line) {
-  if (line.ends_with('\n')) {
-    line.remove_suffix(1);
-  }
-  if (line.ends_with('\r')) {
-    line.remove_suffix(1);
-  }
-  return line;
-}
-
 bool is_two_letters(std::string_view word) {
   return word.size() == 2 && std::ranges::all_of(word, [](char byte) {
            return (byte >= 'A' && byte <= 'Z') || (byte >= 'a' && byte <= 'z');
@@ -141,7 +131,7 @@ bool RouteReply::assign(std::string_view line, std::string_view value) {
   const AnswerType type = meaning_of(code).type;
   const bool is_answer =
       (type != AnswerType::Bad && type != AnswerType::Version && type != AnswerType::Get) ||
-      is_two_letters(memcache::token_at(without_line_end(line), 0));
+      is_two_letters(memcache::token_at(base::without_line_end(line), 0));
   if (!is_answer || line.size() > memcache::kReplyLineBytesMax || !line.ends_with(base::kLineEnd) ||
       line.find('\n') != line.size() - 1 || !fits(line, code, value)) {
     return false;
@@ -240,7 +230,7 @@ void RouteReply::classify() {
     return;
   }
   const std::string_view line = bytes_.substr(0, bytes_.find('\n'));
-  const std::string_view text = without_line_end(line);
+  const std::string_view text = base::without_line_end(line);
   if (wire_code_ == ReplyCode::None || wire_code_ == ReplyCode::Other) {
     wire_code_ = memcache::find_reply_code(text);
   }

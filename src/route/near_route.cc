@@ -1,8 +1,6 @@
 #include "route/near_route.h"
 
-#include <array>
-#include <charconv>
-
+#include "base/number_text.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
 #include "request/key_effect.h"
@@ -18,12 +16,6 @@ namespace {
 
 MetaFlags flags_of(const Request& request) {
   return request.command == Command::Mg ? memcache::parse_meta_flags(request) : MetaFlags{};
-}
-
-void add_number(std::string& text, std::uint64_t number) {
-  std::array<char, 20> digits{};
-  const auto [end, error] = std::to_chars(digits.data(), digits.data() + digits.size(), number);
-  text.append(digits.data(), end);
 }
 
 template <typename Number>
@@ -167,12 +159,12 @@ bool NearRoute::compose(const Request& request, const MetaFlags& flags, const Ne
 
 void NearRoute::compose_classic(const Request& request, const NearItem& item) {
   reply_.append("VALUE ").append(request.key).append(" ");
-  add_number(reply_, item.client_flags.value_or(0));
+  base::append_number(reply_, item.client_flags.value_or(0));
   reply_ += ' ';
-  add_number(reply_, item.value.size());
+  base::append_number(reply_, item.value.size());
   if (request.command == Command::Gets) {
     reply_ += ' ';
-    add_number(reply_, item.cas.value_or(0));
+    base::append_number(reply_, item.cas.value_or(0));
   }
   reply_.append("\r\n").append(item.value).append("\r\nEND\r\n");
 }
@@ -180,21 +172,21 @@ void NearRoute::compose_classic(const Request& request, const NearItem& item) {
 void NearRoute::compose_meta(const Request& request, const MetaFlags& flags, const NearItem& item) {
   reply_.append(flags.has('v') ? "VA " : "HD");
   if (flags.has('v')) {
-    add_number(reply_, item.value.size());
+    base::append_number(reply_, item.value.size());
   }
   for (const char letter : flags.letters()) {
     switch (letter) {
       case 'f':
         reply_ += " f";
-        add_number(reply_, item.client_flags.value_or(0));
+        base::append_number(reply_, item.client_flags.value_or(0));
         break;
       case 's':
         reply_ += " s";
-        add_number(reply_, item.value.size());
+        base::append_number(reply_, item.value.size());
         break;
       case 'c':
         reply_ += " c";
-        add_number(reply_, item.cas.value_or(0));
+        base::append_number(reply_, item.cas.value_or(0));
         break;
       case 'k':
         reply_.append(" k").append(request.key);

@@ -1,12 +1,12 @@
 #include "stats/flash_stats.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <fmt/format.h>
 #include <limits>
 
+#include "base/number_text.h"
 #include "protocol/memcache/number.h"
 #include "protocol/memcache/token_walker.h"
 #include "stats/stat_line.h"
@@ -31,8 +31,7 @@ std::uint64_t bucket_of(flash::Stream stream) {
 }
 
 bool read_flash_fraction(std::string_view text, double& fraction) {
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), fraction);
-  return code == std::errc{} && end == text.data() + text.size() && fraction >= 0 && fraction <= 1;
+  return base::read_number(text, fraction) && fraction >= 0 && fraction <= 1;
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/number_text.h"
 #include "base/result.h"
 #include "cli/exit_status.h"
 #include "cli/explain/key_explainer.h"
@@ -37,21 +38,14 @@ constexpr std::string_view kExplainUsage =
     "              (for a ring: key, hashed bytes, place, nodes)\n"
     "  --keys FILE count the keys of a file by backend\n";
 
-int digit_value(char digit) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  const char lower = digit >= 'A' && digit <= 'F' ? static_cast<char>(digit - 'A' + 'a') : digit;
-  const std::size_t value = kDigits.find(lower);
-  return value == std::string_view::npos ? -1 : static_cast<int>(value);
-}
-
 std::optional<std::string> from_hex(std::string_view digits) {
   if (digits.size() % 2 != 0) {
     return std::nullopt;
   }
   std::string out;
   for (std::size_t at = 0; at < digits.size(); at += 2) {
-    const int high = digit_value(digits[at]);
-    const int low = digit_value(digits[at + 1]);
+    const int high = base::hex_value(digits[at]);
+    const int low = base::hex_value(digits[at + 1]);
     if (high < 0 || low < 0) {
       return std::nullopt;
     }

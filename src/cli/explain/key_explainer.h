@@ -22,7 +22,6 @@ class KeyExplainer {
   virtual void print_counts() = 0;
 };
 
-std::string to_hex(std::string_view bytes);
 /// Returns `bytes` in quotes, with unprintable bytes escaped.
 std::string shown(std::string_view bytes);
 

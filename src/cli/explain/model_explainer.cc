@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/number_text.h"
 #include "placement/key_hash.h"
 #include "placement/placement.h"
 #include "runtime/management/route_paths.h"
@@ -118,13 +119,13 @@ class PoolExplainer final : public KeyExplainer {
  private:
   void print_row(std::string_view key) const {
     if (placement_ == nullptr) {
-      fmt::print(out_, "{}\t-\t-\t-\t-\n", to_hex(key));
+      fmt::print(out_, "{}\t-\t-\t-\t-\n", base::to_hex(key));
       return;
     }
     const placement::Placement::Explained found = placement_->explain(key);
     const bool is_found = found.index != placement::kNoServer;
-    fmt::print(out_, "{}\t{}\t{}\t{}\t{}\n", to_hex(key), to_hex(found.hashed_part), found.hash,
-               is_found ? fmt::format("{}", found.index) : "-",
+    fmt::print(out_, "{}\t{}\t{}\t{}\t{}\n", base::to_hex(key), base::to_hex(found.hashed_part),
+               found.hash, is_found ? fmt::format("{}", found.index) : "-",
                is_found ? owners_[found.index].label : "-");
   }
 
@@ -170,7 +171,7 @@ class DiscoveredPoolExplainer final : public KeyExplainer {
     const std::string_view part = placement::hashed_part(key, options_.hash_tag);
     const std::uint64_t hash = placement::hash_key(options_.hash, part);
     if (is_tsv_) {
-      fmt::print(out_, "{}\t{}\t{}\t-\t-\n", to_hex(key), to_hex(part), hash);
+      fmt::print(out_, "{}\t{}\t{}\t-\t-\n", base::to_hex(key), base::to_hex(part), hash);
       return;
     }
     fmt::print(out_, "  hashed   {}\n", shown(part));

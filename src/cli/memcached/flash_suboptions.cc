@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdint>
 #include <limits>
 #include <optional>
 
+#include "base/number_text.h"
 #include "config/keys/flash_keys.h"
 
 namespace kvferry::cli {
@@ -16,12 +16,6 @@ constexpr std::array<std::string_view, 6> kFlashBuckets = {"default", "compact",
                                                            "chunked", "coldcompact", "old"};
 constexpr std::uint32_t kAnyFlashNumber = std::numeric_limits<std::uint32_t>::max();
 
-template <typename Number>
-bool read_flash_number(std::string_view text, Number& number) {
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return code == std::errc{} && end == text.data() + text.size();
-}
-
 /// Reads a size such as "64m". Returns 0 if it is invalid.
 std::uint64_t read_flash_file_size(std::string_view text) {
   const std::size_t unit =
@@ -29,7 +23,7 @@ std::uint64_t read_flash_file_size(std::string_view text) {
                    : std::string_view("mgtp").find(static_cast<char>(text.back() | 0x20));
   std::uint64_t count = 0;
   if (unit == std::string_view::npos ||
-      !read_flash_number(text.substr(0, text.size() - 1), count)) {
+      !base::read_number(text.substr(0, text.size() - 1), count)) {
     return 0;
   }
   const std::size_t shift = 20 + 10 * unit;
@@ -113,7 +107,7 @@ std::string take_flash_suboption(std::string_view name, std::string_view value,
   }
   if (name == "ext_max_frag") {
     double& fraction = flash.max_fragmentation;
-    const bool is_valid = read_flash_number(value, fraction) && fraction >= 0 && fraction <= 1;
+    const bool is_valid = base::read_number(value, fraction) && fraction >= 0 && fraction <= 1;
     return is_valid ? "" : "a fraction from 0 to 1";
   }
   for (const FlashNumberOption& option : kFlashNumberOptions) {
@@ -121,7 +115,7 @@ std::string take_flash_suboption(std::string_view name, std::string_view value,
       continue;
     }
     std::uint32_t number = 0;
-    if (!read_flash_number(value, number) || number < option.least || number > option.most) {
+    if (!base::read_number(value, number) || number < option.least || number > option.most) {
       return "a number from " + std::to_string(option.least) + " to " + std::to_string(option.most);
     }
     option.set(flash, number);

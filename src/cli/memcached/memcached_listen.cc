@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
+
+#include "base/number_text.h"
 
 namespace kvferry::cli {
 namespace {
@@ -77,12 +78,7 @@ std::optional<std::uint16_t> read_port(std::string_view text) {
   if (text == "-1") {
     return 0;  // memcached's way to ask for any free port.
   }
-  std::uint16_t port = 0;
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (text.empty() || code != std::errc{} || end != text.data() + text.size()) {
-    return std::nullopt;
-  }
-  return port;
+  return base::to_number<std::uint16_t>(text);
 }
 
 /// Splits "host", "host:port", "[v6]", "[v6]:port" and "v6".

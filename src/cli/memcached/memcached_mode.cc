@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
@@ -15,6 +14,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/number_text.h"
 #include "cli/memcached/memcached_command_line.h"
 #include "cli/process/change_user.h"
 #include "cli/serve.h"
@@ -150,9 +150,7 @@ std::string_view environment(const char* name) {
 void take_test_hooks(runtime::ServerOptions& server) {
   server.has_test_hooks = environment("KVFERRY_TEST_HOOKS") == "1";
   if (server.has_test_hooks) {
-    const std::string_view count = environment("KVFERRY_TEST_FAIL_ALLOCATION");
-    const char* const begin = count.data();
-    std::from_chars(begin, begin + count.size(), server.failing_allocation);
+    base::read_number(environment("KVFERRY_TEST_FAIL_ALLOCATION"), server.failing_allocation);
   }
 }
 

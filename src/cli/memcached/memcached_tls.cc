@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 
+#include "base/number_text.h"
 #include "stats/tls_settings.h"
 
 namespace kvferry::cli {
@@ -17,14 +17,6 @@ using net::TlsVersion;
 constexpr std::array<std::string_view, 2> kKeyFormats = {"PEM", "DER"};
 constexpr std::uint32_t kBufferKilobytesMax = 1024 * 1024;
 
-std::optional<std::uint32_t> read_tls_number(std::string_view text) {
-  std::uint32_t number = 0;
-  const char* const begin = text.data();
-  const char* const end = begin + text.size();
-  const auto [stop, error] = std::from_chars(begin, end, number);
-  return error == std::errc{} && stop == end ? std::optional(number) : std::nullopt;
-}
-
 /// The place of `text` in `words`, or its number less `first`.
 template <std::size_t Size>
 std::optional<std::size_t> find(const std::array<std::string_view, Size>& words,
@@ -33,7 +25,7 @@ std::optional<std::size_t> find(const std::array<std::string_view, Size>& words,
   if (word != words.end()) {
     return static_cast<std::size_t>(word - words.begin());
   }
-  const auto number = read_tls_number(text);
+  const auto number = base::to_number<std::uint32_t>(text);
   const bool is_one = number && *number >= first && *number - first < Size;
   return is_one ? std::optional<std::size_t>(*number - first) : std::nullopt;
 }
@@ -56,7 +48,7 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
   } else if (name.ends_with("ssl_kernel_tls")) {
     options.wants_kernel_tls = !name.starts_with("no_");
   } else if (name == "ssl_verify_mode") {
-    const auto mode = read_tls_number(value);
+    const auto mode = base::to_number<std::uint32_t>(value);
     if (!mode || *mode >= stats::kMemcachedVerifyModes.size()) {
       return "0 (none), 1 (request), 2 (require) or 3 (once)";
     }
@@ -74,7 +66,7 @@ std::string_view take_tls_suboption(std::string_view name, std::string_view valu
     }
     tls.min_version = static_cast<TlsVersion>(*version);
   } else {
-    const auto kilobytes = read_tls_number(value);
+    const auto kilobytes = base::to_number<std::uint32_t>(value);
     if (!kilobytes || *kilobytes > kBufferKilobytesMax) {
       return "kilobytes, up to 1048576";
     }

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/number_text.h"
 #include "cli/exit_status.h"
 #include "cli/ring/ring_operator_command.h"
 #include "ring/membership/ring_survey.h"
@@ -183,7 +184,7 @@ class RingExplainer final : public KeyExplainer {
     const std::uint64_t place = ring_->place_of(key);
     const std::span<const std::uint32_t> owners = ring_->owners(ring_->group_at(place));
     if (is_tsv_) {
-      fmt::print(out_, "{}\t{}\t{}", to_hex(key), to_hex(part), place);
+      fmt::print(out_, "{}\t{}\t{}", base::to_hex(key), base::to_hex(part), place);
       for (const std::uint32_t owner : owners) {
         fmt::print(out_, "\t{}", ring_->nodes()[owner].name);
       }

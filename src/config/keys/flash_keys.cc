@@ -1,6 +1,5 @@
 #include "config/keys/flash_keys.h"
 
-#include <charconv>
 #include <fmt/format.h>
 #include <string_view>
 #include <tuple>
@@ -17,17 +16,7 @@ template <auto Member>
 constexpr auto kFlashField = kField<FlashOptions, Member>;
 
 void read_fragmentation(FlashOptions& flash, const Value& value, Reader& reader) {
-  const char* const end = value.text.data() + value.text.size();
-  double fraction = 0;
-  const std::from_chars_result read = std::from_chars(value.text.data(), end, fraction);
-  const bool is_in_range = fraction >= 0 && fraction <= 1;
-  if (read.ec == std::errc() && read.ptr == end && is_in_range) {
-    flash.max_fragmentation = fraction;
-  } else {
-    reader.fail_value(value, "E-range",
-                      fmt::format("'{}' must be a fraction from 0 to 1, found '{}'",
-                                  value.info->name, printable(value.text, 40)));
-  }
+  reader.read_fraction(value, flash.max_fragmentation);
 }
 
 YamlValue write_fragmentation(const FlashOptions& flash, const Writer& /*writer*/) {

@@ -1,7 +1,6 @@
 #include "config/keys/observation_keys.h"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
 #include <optional>
 #include <string>
@@ -18,17 +17,7 @@ constexpr std::string_view kOtlpTracesPath = "/v1/traces";
 
 template <typename Target>
 void read_sampling(Target& target, const Value& value, Reader& reader) {
-  const char* const end = value.text.data() + value.text.size();
-  double fraction = 0;
-  const std::from_chars_result read = std::from_chars(value.text.data(), end, fraction);
-  const bool is_in_range = fraction >= 0 && fraction <= 1;  // Not so for "nan".
-  if (read.ec != std::errc() || read.ptr != end || !is_in_range) {
-    reader.fail_value(value, "E-range",
-                      fmt::format("'{}' must be a fraction from 0 to 1, found '{}'",
-                                  value.info->name, printable(value.text, 40)));
-    return;
-  }
-  target.sampling = fraction;
+  reader.read_fraction(value, target.sampling);
 }
 
 template <typename Target>

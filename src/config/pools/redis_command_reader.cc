@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/reader.h"
@@ -226,10 +227,7 @@ void read_commands(const Value& value, Reader& reader, std::vector<CommandDefini
     }
     CommandDraft draft;
     std::string& name = draft.definition.name;
-    name = entry.key->text;
-    std::ranges::transform(name, name.begin(), [](char byte) {
-      return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
-    });
+    name = base::lower_case(entry.key->text);
     if (!is_name(name)) {
       reader.fail(*entry.key, "E-range", "commands",
                   fmt::format("'{}' cannot be the name of a command", entry.key->text));

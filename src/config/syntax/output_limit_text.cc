@@ -1,10 +1,10 @@
 #include "config/syntax/output_limit_text.h"
 
-#include <algorithm>
 #include <array>
 #include <fmt/format.h>
 #include <vector>
 
+#include "base/text.h"
 #include "config/syntax/scalar.h"
 
 namespace kvferry::config {
@@ -14,18 +14,6 @@ namespace {
 constexpr std::size_t kWordsPerClass = 4;
 constexpr std::int64_t kBytesMin = std::int64_t{64} << 10;
 constexpr std::int64_t kSecondsMax = 86'400;
-
-std::vector<std::string_view> words_of(std::string_view text) {
-  std::vector<std::string_view> words;
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find(' '), text.size());
-    if (end != 0) {
-      words.push_back(text.substr(0, end));
-    }
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return words;
-}
 
 bool is_good(const WholeNumber& number, std::int64_t least, std::int64_t most) {
   return number.state == WholeNumber::State::Good && number.value <= most &&
@@ -40,7 +28,7 @@ std::string class_text(std::string_view name, const ClientOutputLimit& limit) {
 }  // namespace
 
 std::optional<std::string> read_output_limits(std::string_view text, ClientOutputLimits& limits) {
-  const std::vector<std::string_view> words = words_of(text);
+  const std::vector<std::string_view> words = base::split_words(text);
   if (words.empty() || words.size() % kWordsPerClass != 0) {
     return fmt::format("found '{}'", text);
   }

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <sys/stat.h>
 
-#include "acl/rule_words.h"
+#include "base/text.h"
 #include "base/text_file.h"
 
 namespace kvferry::config {
@@ -107,7 +107,7 @@ std::vector<SecretUse> secrets_of(const Model& model) {
     uses.push_back({.secret = entry.redis_auth, .key = "redis_auth", .where = entry.where});
   }
   for (const UserLine& line : model.process.users) {
-    for (const std::string_view rule : acl::split_words(line.text)) {
+    for (const std::string_view rule : base::split_words(line.text)) {
       if (rule.starts_with('>')) {
         uses.push_back(
             {.secret = parse_secret(rule.substr(1)), .key = "users", .where = line.where});

@@ -1,9 +1,10 @@
 #include "config/syntax/suggest.h"
 
 #include <algorithm>
-#include <cctype>
 #include <string>
 #include <vector>
+
+#include "base/text.h"
 
 namespace kvferry::config {
 
@@ -40,9 +41,7 @@ std::size_t edit_distance(std::string_view left, std::string_view right) {
 }
 
 std::string_view suggest(std::string_view text, std::span<const std::string_view> words) {
-  std::string lower(text);
-  std::ranges::transform(lower, lower.begin(),
-                         [](unsigned char byte) { return static_cast<char>(std::tolower(byte)); });
+  const std::string lower = base::lower_case(text);
   std::string_view best;
   std::size_t best_distance = kSuggestDistanceMax + 1;
   // Of equally near words the one of the same length: people replace more than they forget.

@@ -10,32 +10,19 @@
 #include <unistd.h>
 #include <utility>
 
+#include "base/fd.h"
+
 namespace kvferry::convergence {
 namespace {
 
 /// Hints contain keys, so only the owner may read them.
 constexpr mode_t kHintFileMode = 0600;
 
-class OpenHintFile {
- public:
-  /// O_NONBLOCK keeps a named pipe from blocking the call.
-  OpenHintFile(int directory, const std::string& name, int flags) noexcept
-      : descriptor_(openat(directory, name.c_str(), flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK,
-                           kHintFileMode)) {}
-  OpenHintFile(const OpenHintFile&) = delete;
-  OpenHintFile& operator=(const OpenHintFile&) = delete;
-  ~OpenHintFile() {
-    if (is_open()) {
-      close(descriptor_);
-    }
-  }
-
-  bool is_open() const noexcept { return descriptor_ >= 0; }
-  int descriptor() const noexcept { return descriptor_; }
-
- private:
-  int descriptor_;
-};
+/// O_NONBLOCK keeps a named pipe from blocking the call.
+base::Fd open_hint_file(int directory, const std::string& name, int flags) noexcept {
+  return base::Fd(
+      openat(directory, name.c_str(), flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, kHintFileMode));
+}
 
 base::Error hint_io_error(std::string_view action, const std::string& path, int error_number) {
   return base::Error::from_errno("cannot " + std::string(action) + " " + path, error_number);
@@ -123,9 +110,9 @@ base::Result<std::vector<std::string>> HintDirectory::list() const {
 
 base::Result<std::string> HintDirectory::read(const std::string& name,
                                               std::size_t bytes_max) const {
-  const OpenHintFile file(descriptor_, name, O_RDONLY);
+  const base::Fd file = open_hint_file(descriptor_, name, O_RDONLY);
   struct stat status{};
-  if (!file.is_open() || fstat(file.descriptor(), &status) != 0) {
+  if (!file.is_set() || fstat(file.get(), &status) != 0) {
     const int error_number = errno;
     return hint_io_error("read", path_of(name), error_number);
   }
@@ -134,7 +121,7 @@ base::Result<std::string> HintDirectory::read(const std::string& name,
   }
   std::string bytes(std::min(static_cast<std::size_t>(status.st_size), bytes_max), '\0');
   for (std::size_t filled = 0; filled < bytes.size();) {
-    const ssize_t count = ::read(file.descriptor(), &bytes[filled], bytes.size() - filled);
+    const ssize_t count = ::read(file.get(), &bytes[filled], bytes.size() - filled);
     if (count > 0) {
       filled += static_cast<std::size_t>(count);
     } else if (count == 0) {
@@ -148,23 +135,23 @@ base::Result<std::string> HintDirectory::read(const std::string& name,
 
 base::Result<void> HintDirectory::append(const std::string& name, std::uint64_t size,
                                          std::string_view bytes) const {
-  const OpenHintFile file(descriptor_, name, size == 0 ? O_WRONLY | O_CREAT | O_EXCL : O_WRONLY);
-  const int error_number = file.is_open() ? write_all_at(file.descriptor(), size, bytes) : errno;
+  const base::Fd file =
+      open_hint_file(descriptor_, name, size == 0 ? O_WRONLY | O_CREAT | O_EXCL : O_WRONLY);
+  const int error_number = file.is_set() ? write_all_at(file.get(), size, bytes) : errno;
   if (error_number == 0) {
     return {};
   }
-  if (file.is_open()) {
+  if (file.is_set()) {
     // If this fails too, the next start finds a damaged tail and keeps the hints before it.
-    [[maybe_unused]] const int undone =
-        size == 0 ? unlinkat(descriptor_, name.c_str(), 0)
-                  : ftruncate(file.descriptor(), static_cast<off_t>(size));
+    [[maybe_unused]] const int undone = size == 0 ? unlinkat(descriptor_, name.c_str(), 0)
+                                                  : ftruncate(file.get(), static_cast<off_t>(size));
   }
   return hint_io_error("write", path_of(name), error_number);
 }
 
 base::Result<void> HintDirectory::sync(const std::string& name) const {
-  const OpenHintFile file(descriptor_, name, O_WRONLY);
-  if (!file.is_open() || fdatasync(file.descriptor()) != 0) {
+  const base::Fd file = open_hint_file(descriptor_, name, O_WRONLY);
+  if (!file.is_set() || fdatasync(file.get()) != 0) {
     const int error_number = errno;
     return hint_io_error("sync", path_of(name), error_number);
   }

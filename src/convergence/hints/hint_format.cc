@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <charconv>
 #include <cstring>
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "base/number_text.h"
 #include "placement/hash_crc.h"
 
 namespace kvferry::convergence {
@@ -152,13 +152,7 @@ std::optional<std::uint64_t> hint_file_number(std::string_view name) noexcept {
       !std::ranges::all_of(name.substr(0, dot), is_file_name_byte)) {
     return std::nullopt;
   }
-  std::uint64_t number = 0;
-  const char* const end = name.data() + name.size();
-  const auto parsed = std::from_chars(name.data() + dot + 1, end, number);
-  if (parsed.ec != std::errc() || parsed.ptr != end) {
-    return std::nullopt;
-  }
-  return number;
+  return base::to_number(name.substr(dot + 1));
 }
 
 }  // namespace kvferry::convergence

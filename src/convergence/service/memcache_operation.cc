@@ -34,17 +34,6 @@ std::string_view trailing_word(const memcache::Request& request) {
              : std::string_view();
 }
 
-bool has_meta_flag(const memcache::Request& request, char letter) {
-  memcache::TokenWalker words(request.line_text());
-  words.next();
-  words.next();
-  std::string_view flag = words.next_short();
-  while (!flag.empty() && flag.front() != letter) {
-    flag = words.next_short();
-  }
-  return !flag.empty();
-}
-
 }  // namespace
 
 bool is_overwrite(const memcache::Request& request) {
@@ -58,12 +47,12 @@ bool is_overwrite(const memcache::Request& request) {
 
 bool returns_cas(const memcache::Request& request) {
   return request.command == Command::Gets ||
-         (request.command == Command::Mg && has_meta_flag(request, 'c'));
+         (request.command == Command::Mg && memcache::has_meta_flag(request.line_text(), 'c'));
 }
 
 std::string_view refusal_of(const memcache::Request& request) {
   // The node's own reads of a stale item would win the lease that is meant for a client.
-  if (memcache::is_meta(request.command) && has_meta_flag(request, 'I')) {
+  if (memcache::is_meta(request.command) && memcache::has_meta_flag(request.line_text(), 'I')) {
     return "kvferry: a ring with convergence cannot mark items as stale; delete without the flag I";
   }
   return {};

@@ -1,7 +1,8 @@
 #include "convergence/stores/memcached_dump.h"
 
-#include <charconv>
 #include <utility>
+
+#include "protocol/http/query.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -15,25 +16,10 @@ constexpr std::size_t kDumpInputBytesMax = std::size_t{1} << 20;
 
 std::optional<std::string> key_of_dump_line(std::string_view line) {
   constexpr std::string_view kPrefix = "key=";
-  constexpr int kHexBase = 16;
   if (!line.starts_with(kPrefix)) {
     return std::nullopt;
   }
-  line = line.substr(0, line.find(' ')).substr(kPrefix.size());
-  std::string key;
-  for (std::size_t i = 0; i < line.size(); ++i) {
-    auto byte = static_cast<unsigned char>(line[i]);
-    if (byte == '%') {
-      const char* const digits = line.data() + i + 1;
-      i += 2;
-      if (i >= line.size() ||
-          std::from_chars(digits, digits + 2, byte, kHexBase).ptr != digits + 2) {
-        return std::nullopt;
-      }
-    }
-    key += static_cast<char>(byte);
-  }
-  return key;
+  return http::percent_decoded(line.substr(0, line.find(' ')).substr(kPrefix.size()));
 }
 
 MemcachedDump::MemcachedDump(const StoreContext& context)

@@ -2,6 +2,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/number_text.h"
 #include "convergence/stores/memcached_dump.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/saved_state.h"
@@ -18,12 +19,12 @@ struct MemcachedIdentity {
   std::uint64_t flushes = 0;
 
   static MemcachedIdentity in(std::string_view stats) {
-    const std::uint64_t uptime = leading_number(resp::info_field(stats, "STAT uptime", ' '));
-    const std::uint64_t time = leading_number(resp::info_field(stats, "STAT time", ' '));
-    return {.pid = leading_number(resp::info_field(stats, "STAT pid", ' ')),
+    const std::uint64_t uptime = base::leading_number(resp::info_field(stats, "STAT uptime", ' '));
+    const std::uint64_t time = base::leading_number(resp::info_field(stats, "STAT time", ' '));
+    return {.pid = base::leading_number(resp::info_field(stats, "STAT pid", ' ')),
             .uptime = uptime,
             .started_at = static_cast<std::int64_t>(time - uptime),
-            .flushes = leading_number(resp::info_field(stats, "STAT cmd_flush", ' '))};
+            .flushes = base::leading_number(resp::info_field(stats, "STAT cmd_flush", ' '))};
   }
 
   /// In a container, a restarted server usually has the same pid.
@@ -141,9 +142,9 @@ class MemcachedStore final : public TableStore, private Channel, private backend
       on_emptied();
     }
     const std::uint64_t limit = context().options.table_bytes_max;
-    set_table_limit(limit != 0
-                        ? (limit + server_count_ - 1) / server_count_
-                        : leading_number(resp::info_field(stats, "STAT limit_maxbytes", ' ')));
+    set_table_limit(
+        limit != 0 ? (limit + server_count_ - 1) / server_count_
+                   : base::leading_number(resp::info_field(stats, "STAT limit_maxbytes", ' ')));
     return is_same;
   }
 

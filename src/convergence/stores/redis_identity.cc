@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/number_text.h"
 #include "convergence/stores/redis_scripts.h"
 #include "convergence/stores/redis_writes.h"
 #include "convergence/stores/resp_text.h"
@@ -40,14 +41,14 @@ std::uint64_t flushes_in(std::string_view info) {
   std::uint64_t flushes = 0;
   for (const std::string_view name : {"cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb"}) {
     const std::string_view line = resp::info_field(info, name);
-    flushes += leading_number(field_of(line, "calls=", ',')) -
-               leading_number(field_of(line, "failed_calls=", ','));
+    flushes += base::leading_number(field_of(line, "calls=", ',')) -
+               base::leading_number(field_of(line, "failed_calls=", ','));
   }
   return flushes;
 }
 
 bool evicts_by(std::string_view info) {
-  return leading_number(resp::info_field(info, "maxmemory")) != 0 &&
+  return base::leading_number(resp::info_field(info, "maxmemory")) != 0 &&
          resp::info_field(info, "maxmemory_policy") != "noeviction";
 }
 
@@ -85,7 +86,7 @@ void RedisIdentity::open() {
 
 void RedisIdentity::on_greeted(Replies replies) {
   const std::string_view version = resp::info_field(replies.next(), "redis_version");
-  if (leading_number(version) < kRedisMajorMin) {
+  if (base::leading_number(version) < kRedisMajorMin) {
     link_.session.close("the server has version " + quote_reply(version) +
                         "; convergence needs Redis 7.0 or later, or Valkey");
     return;

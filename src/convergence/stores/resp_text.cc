@@ -81,10 +81,4 @@ std::optional<std::string> redis_replay_form(std::string_view command, std::stri
   return removal;
 }
 
-std::uint64_t leading_number(std::string_view text) noexcept {
-  std::uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
-
 }  // namespace kvferry::convergence

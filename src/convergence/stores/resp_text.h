@@ -57,7 +57,4 @@ ScanPage read_scan_reply(std::string_view reply);
 /// Store::replay_form() for Redis commands.
 std::optional<std::string> redis_replay_form(std::string_view command, std::string_view reply);
 
-/// Returns the number at the start of `text`, or 0.
-std::uint64_t leading_number(std::string_view text) noexcept;
-
 }  // namespace kvferry::convergence

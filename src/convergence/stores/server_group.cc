@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/number_text.h"
 #include "convergence/stores/resp_text.h"
 
 namespace kvferry::convergence {
@@ -110,7 +111,8 @@ void ServerGroup::list(std::uint32_t segment, Done<Listing> done) {
 
 // A cursor is the index of a server, a colon, and that server's cursor.
 void ServerGroup::scan(const std::string& cursor, Done<ScanPage> done) {
-  const std::size_t index = std::min<std::size_t>(leading_number(cursor), servers_.size() - 1);
+  const std::size_t index =
+      std::min<std::size_t>(base::leading_number(cursor), servers_.size() - 1);
   servers_[index]->scan(cursor.substr(cursor.find(':') + 1),
                         [this, index, finish = std::move(done)](ScanPage page) mutable {
                           std::erase_if(page.keys, [&](const std::string& key) {

@@ -1,12 +1,12 @@
 #include "lua/bindings/redis_pools.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <deque>
 #include <string_view>
 #include <utility>
 
+#include "base/number_text.h"
 #include "config/pools/pool_reader.h"
 #include "placement/server_label.h"
 
@@ -159,9 +159,7 @@ bool add_server(const ScriptBackend& backend, PoolOptions& pool) {
   server.host = backend.host;
   server.weight = backend.weight;
   server.name = backend.label;
-  const char* const end = backend.port.data() + backend.port.size();
-  const auto [stop, error] = std::from_chars(backend.port.data(), end, server.port);
-  if (error != std::errc{} || stop != end || server.port == 0) {
+  if (!base::read_number(backend.port, server.port) || server.port == 0) {
     return false;
   }
   placement::fill_labels(server);

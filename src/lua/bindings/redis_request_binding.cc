@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/text.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/boxes.h"
 #include "lua/redis_cover.h"
@@ -161,16 +162,13 @@ int find_token(lua_State* lua) {
   const RouteRequest& request = check_request(lua, 1);
   const std::string_view word = check_text(lua, 2);
   const lua_Integer from = luaL_optinteger(lua, 3, 2);
-  const auto lower = [](char byte) {
-    return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
-  };
   const RouteCommand* const command = request.redis();
   const std::size_t count = command != nullptr ? command->words().size() : request.token_count();
   for (auto place = static_cast<std::size_t>(std::max<lua_Integer>(from, 1)); place <= count;
        ++place) {
     const std::string_view token =
         command != nullptr ? command->words()[place - 1] : request.token(place);
-    if (std::ranges::equal(token, word, {}, lower, lower)) {
+    if (base::equals_any_case(token, word)) {
       lua_pushinteger(lua, static_cast<lua_Integer>(place));
       return 1;
     }

@@ -3,9 +3,9 @@
 // Bytes of replies were looked at when they came (resp::ReplyScanner), so that lines end and sizes
 // fit; what does not is taken for an end.
 #include <algorithm>
-#include <charconv>
 
 #include "base/line_end.h"
+#include "base/number_text.h"
 #include "lua/bindings/redis_objects.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/reply_scanner.h"
@@ -53,12 +53,6 @@ std::string_view take_text(const Head& head, std::string_view& rest) {
   const std::string_view text = rest.substr(0, size);
   rest.remove_prefix(std::min(rest.size(), size + base::kLineEndBytes));
   return head.type == '=' ? text.substr(std::min(text.size(), kFormatBytes)) : text;
-}
-
-double number_of(std::string_view text) {
-  double number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
 }
 
 void push_value(lua_State* lua, std::string_view& rest, int depth);
@@ -119,7 +113,7 @@ void push_value(lua_State* lua, std::string_view& rest, int depth) {
       lua_pushinteger(lua, head.number);
       return;
     case ',':
-      lua_pushnumber(lua, number_of(head.text));
+      lua_pushnumber(lua, base::leading_number<double>(head.text));
       return;
     case '#':
       lua_pushboolean(lua, head.text == "t" ? 1 : 0);

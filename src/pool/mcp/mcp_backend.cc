@@ -1,10 +1,10 @@
 #include "pool/mcp/mcp_backend.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/check.h"
+#include "base/number_text.h"
 #include "call/tracer.h"
 
 namespace kvferry::pool {
@@ -12,10 +12,7 @@ namespace kvferry::pool {
 using call::Call;
 
 std::uint16_t mcp_port_of(const McpBackendOptions& options) {
-  std::uint16_t port = 0;
-  const char* const end = options.port.data() + options.port.size();
-  const auto [stop, error] = std::from_chars(options.port.data(), end, port);
-  return error == std::errc{} && stop == end ? port : std::uint16_t{0};
+  return base::to_number<std::uint16_t>(options.port).value_or(0);
 }
 
 void answer_mcp_failure(Call& call, call::Failure failure) {

@@ -1,9 +1,9 @@
 #include "pool/redis/redis_keyspace.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "base/number_text.h"
 #include "protocol/redis_commands/command_ids.h"
 
 namespace kvferry::pool {
@@ -20,12 +20,7 @@ constexpr std::string_view kDatabase = "db";
 /// The number behind `name` in `line`; 0 when there is none.
 std::uint64_t number_after(std::string_view line, std::string_view name) {
   const std::size_t at = line.find(name);
-  std::uint64_t number = 0;
-  if (at != std::string_view::npos) {
-    const std::string_view rest = line.substr(at + name.size());
-    std::from_chars(rest.data(), rest.data() + rest.size(), number);
-  }
-  return number;
+  return at == std::string_view::npos ? 0 : base::leading_number(line.substr(at + name.size()));
 }
 
 }  // namespace

@@ -1,16 +1,11 @@
 #include "pool/redis/scan_cursor.h"
 
-#include <charconv>
-#include <system_error>
+#include "base/number_text.h"
 
 namespace kvferry::pool {
 
 std::optional<std::uint64_t> ScanCursor::read(std::string_view text) noexcept {
-  std::uint64_t number = 0;
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  return error == std::errc{} && stop == end ? std::optional(number) : std::nullopt;
+  return base::to_number(text);
 }
 
 ScanCursor ScanCursor::of(std::uint64_t number) noexcept {

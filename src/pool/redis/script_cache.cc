@@ -2,22 +2,9 @@
 
 #include <openssl/sha.h>
 
+#include "base/number_text.h"
+
 namespace kvferry::pool {
-
-namespace {
-
-constexpr std::string_view kHexLetters = "0123456789abcdef";
-
-/// The value of a hex letter; -1 for other bytes.
-int hex_value(char letter) noexcept {
-  if (letter >= '0' && letter <= '9') {
-    return letter - '0';
-  }
-  const char small = static_cast<char>(letter | 0x20);
-  return small >= 'a' && small <= 'f' ? small - 'a' + 10 : -1;
-}
-
-}  // namespace
 
 ScriptDigest ScriptDigest::of(std::string_view body) noexcept {
   ScriptDigest digest;
@@ -31,8 +18,8 @@ std::optional<ScriptDigest> ScriptDigest::parse(std::string_view text) noexcept 
     return std::nullopt;
   }
   for (std::size_t i = 0; i < digest.bytes_.size(); ++i) {
-    const int high = hex_value(text[2 * i]);
-    const int low = hex_value(text[2 * i + 1]);
+    const int high = base::hex_value(text[2 * i]);
+    const int low = base::hex_value(text[2 * i + 1]);
     if (high < 0 || low < 0) {
       return std::nullopt;
     }
@@ -42,12 +29,7 @@ std::optional<ScriptDigest> ScriptDigest::parse(std::string_view text) noexcept 
 }
 
 std::string ScriptDigest::text() const {
-  std::string text;
-  for (const std::uint8_t byte : bytes_) {
-    text += kHexLetters[byte >> 4U];
-    text += kHexLetters[byte & 15U];
-  }
-  return text;
+  return base::to_hex(bytes_);
 }
 
 void ScriptCache::set_limit(std::uint64_t bytes_max) {

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
+
+#include "base/number_text.h"
 
 namespace kvferry::dnode {
 
@@ -117,19 +118,13 @@ bool is_heartbeat(std::string_view text) noexcept {
          read_number(text.substr(colon + 1), UINT16_MAX).value_or(0) != 0;
 }
 
-void append_number(std::uint64_t number, std::string& text) {
-  std::array<char, 20> digits{};
-  const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), number).ptr;
-  text.append(digits.data(), end);
-}
-
 void compose_record(const GossipRecord& record, std::string& text) {
   text.append(record.dc).append(1, '$').append(record.rack).append(1, '$');
-  append_number(record.token, text);
+  base::append_number(text, record.token);
   text += ',';
-  append_number(seconds_of(record.as_of), text);
+  base::append_number(text, seconds_of(record.as_of));
   text += ',';
-  append_number(static_cast<std::uint64_t>(record.state), text);
+  base::append_number(text, static_cast<std::uint64_t>(record.state));
   text.append(1, ',').append(record.host);
 }
 

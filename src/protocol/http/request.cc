@@ -4,7 +4,7 @@
 #include <array>
 
 #include "base/line_end.h"
-#include "protocol/http/field_text.h"
+#include "base/text.h"
 
 namespace kvferry::http {
 
@@ -40,7 +40,7 @@ constexpr bool is_digit(char byte) noexcept {
 /// RFC 9110 section 5.6.2.
 bool is_token(std::string_view text) noexcept {
   return !text.empty() && std::ranges::all_of(text, [](char byte) {
-    const char lower = to_lower(byte);
+    const char lower = base::to_lower(byte);
     return is_digit(byte) || (lower >= 'a' && lower <= 'z') ||
            kTokenMarks.find(byte) != std::string_view::npos;
   });
@@ -61,8 +61,8 @@ bool is_field_value(std::string_view text) noexcept {
 
 /// Fills what the request line says; `line` is without its line end.
 std::optional<RequestError> parse_request_line(std::string_view line, Request& request) noexcept {
-  request.method = take_until(line, " ");
-  std::string_view target = take_until(line, " ");
+  request.method = base::take_until(line, " ");
+  std::string_view target = base::take_until(line, " ");
   if (!is_token(request.method) || !is_target(target)) {
     return RequestError::BadRequestLine;
   }
@@ -75,7 +75,7 @@ std::optional<RequestError> parse_request_line(std::string_view line, Request& r
   if (!request.is_http10 && line != "HTTP/1.1") {
     return RequestError::VersionUnsupported;
   }
-  request.path = take_until(target, "?");
+  request.path = base::take_until(target, "?");
   request.query = target;
   return std::nullopt;
 }
@@ -106,9 +106,10 @@ std::optional<RequestError> parse_length(std::string_view text, Framing& framing
 
 void parse_connection(std::string_view options, Framing& framing) noexcept {
   while (!options.empty()) {
-    const std::string_view option = trim_blanks(take_until(options, ","));
-    framing.says_close = framing.says_close || equals_any_case(option, "close");
-    framing.says_keep_alive = framing.says_keep_alive || equals_any_case(option, "keep-alive");
+    const std::string_view option = base::trim(base::take_until(options, ","), " \t");
+    framing.says_close = framing.says_close || base::equals_any_case(option, "close");
+    framing.says_keep_alive =
+        framing.says_keep_alive || base::equals_any_case(option, "keep-alive");
   }
 }
 
@@ -118,24 +119,24 @@ std::optional<RequestError> parse_field(std::string_view line, Framing& framing)
     return RequestError::BadField;
   }
   const std::string_view name = line.substr(0, colon);
-  const std::string_view value = trim_blanks(line.substr(colon + 1));
+  const std::string_view value = base::trim(line.substr(colon + 1), " \t");
   // A name with a blank in it is no token; that refuses folded lines as well.
   if (!is_token(name) || !is_field_value(value)) {
     return RequestError::BadField;
   }
-  if (equals_any_case(name, "content-length")) {
+  if (base::equals_any_case(name, "content-length")) {
     return parse_length(value, framing);
   }
-  if (equals_any_case(name, "transfer-encoding")) {
+  if (base::equals_any_case(name, "transfer-encoding")) {
     return RequestError::CodingUnsupported;
   }
-  if (equals_any_case(name, "host")) {
+  if (base::equals_any_case(name, "host")) {
     return ++framing.hosts > 1 ? std::optional(RequestError::BadHost) : std::nullopt;
   }
-  if (equals_any_case(name, "connection")) {
+  if (base::equals_any_case(name, "connection")) {
     parse_connection(value, framing);
-  } else if (equals_any_case(name, "expect")) {
-    framing.expects_continue = equals_any_case(value, "100-continue");
+  } else if (base::equals_any_case(name, "expect")) {
+    framing.expects_continue = base::equals_any_case(value, "100-continue");
   }
   return std::nullopt;
 }
@@ -143,13 +144,13 @@ std::optional<RequestError> parse_field(std::string_view line, Framing& framing)
 /// Parses a complete head. `request.size_bytes` then counts the announced body too.
 std::optional<RequestError> parse_head(std::string_view head, Request& request) noexcept {
   std::string_view rest = head;
-  if (auto error = parse_request_line(take_until(rest, base::kLineEnd), request)) {
+  if (auto error = parse_request_line(base::take_until(rest, base::kLineEnd), request)) {
     return error;
   }
   request.fields = rest.substr(0, rest.size() - base::kLineEnd.size());
   Framing framing;
   for (std::string_view lines = request.fields; !lines.empty();) {
-    if (auto error = parse_field(take_until(lines, base::kLineEnd), framing)) {
+    if (auto error = parse_field(base::take_until(lines, base::kLineEnd), framing)) {
       return error;
     }
   }
@@ -184,9 +185,9 @@ std::string_view text_of(RequestError error) noexcept {
 
 std::optional<std::string_view> Request::field(std::string_view name) const noexcept {
   for (std::string_view lines = fields; !lines.empty();) {
-    std::string_view value = take_until(lines, base::kLineEnd);
-    if (equals_any_case(take_until(value, ":"), name)) {
-      return trim_blanks(value);
+    std::string_view value = base::take_until(lines, base::kLineEnd);
+    if (base::equals_any_case(base::take_until(value, ":"), name)) {
+      return base::trim(value, " \t");
     }
   }
   return std::nullopt;

@@ -1,10 +1,10 @@
 #include "protocol/http/response_parser.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
-#include "protocol/http/field_text.h"
+#include "base/number_text.h"
+#include "base/text.h"
 #include "protocol/http/request.h"
 
 namespace kvferry::http {
@@ -12,11 +12,6 @@ namespace {
 
 base::Error bad_response(std::string_view problem) {
   return {base::ErrorCode::InvalidInput, std::string("bad HTTP response: ").append(problem)};
-}
-
-bool parse_unsigned(std::string_view text, int radix, std::size_t& number) noexcept {
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), number, radix);
-  return read.ec == std::errc() && read.ptr == text.data() + text.size();
 }
 
 }  // namespace
@@ -47,7 +42,7 @@ void ResponseParser::take_body(std::string_view& bytes, std::string& body) {
 
 base::Result<void> ResponseParser::take_line(std::string_view& bytes) {
   const std::size_t given = bytes.size();
-  const std::string_view part = take_until(bytes, "\n");
+  const std::string_view part = base::take_until(bytes, "\n");
   framing_bytes_ += given - bytes.size();
   if (framing_bytes_ > kHeadBytesMax) {
     return bad_response("the head is larger than 8 KiB");
@@ -74,7 +69,7 @@ base::Result<void> ResponseParser::on_line(std::string_view line) {
     return line.empty() ? base::Result<void>()
                         : bad_response("a chunk is longer than its declared size");
   }
-  if (!parse_unsigned(trim_blanks(take_until(line, ";")), 16, left_bytes_)) {
+  if (!base::read_number<16>(base::trim(base::take_until(line, ";"), " \t"), left_bytes_)) {
     return bad_response("a chunk size is not a number");
   }
   phase_ = left_bytes_ == 0 ? Phase::Done : Phase::Chunk;
@@ -82,10 +77,10 @@ base::Result<void> ResponseParser::on_line(std::string_view line) {
 }
 
 base::Result<void> ResponseParser::on_status(std::string_view line) {
-  const std::string_view version = take_until(line, " ");
-  const std::string_view code = take_until(line, " ");
+  const std::string_view version = base::take_until(line, " ");
+  const std::string_view code = base::take_until(line, " ");
   std::size_t number = 0;
-  if (!version.starts_with("HTTP/1.") || code.size() != 3 || !parse_unsigned(code, 10, number)) {
+  if (!version.starts_with("HTTP/1.") || code.size() != 3 || !base::read_number(code, number)) {
     return bad_response("the first line is not HTTP/1.1 CODE REASON");
   }
   status_ = static_cast<int>(number);
@@ -98,14 +93,14 @@ base::Result<void> ResponseParser::on_field(std::string_view line) {
     phase_ = body_phase_ == Phase::Sized && left_bytes_ == 0 ? Phase::Done : body_phase_;
     return {};
   }
-  const std::string_view name = take_until(line, ":");
-  const std::string_view value = trim_blanks(line);
-  const bool is_length = equals_any_case(name, "content-length");
-  if (!is_length && !equals_any_case(name, "transfer-encoding")) {
+  const std::string_view name = base::take_until(line, ":");
+  const std::string_view value = base::trim(line, " \t");
+  const bool is_length = base::equals_any_case(name, "content-length");
+  if (!is_length && !base::equals_any_case(name, "transfer-encoding")) {
     return {};
   }
   const bool is_understood =
-      is_length ? parse_unsigned(value, 10, left_bytes_) : equals_any_case(value, "chunked");
+      is_length ? base::read_number(value, left_bytes_) : base::equals_any_case(value, "chunked");
   if (!is_understood || body_phase_ != Phase::UntilEnd) {
     return bad_response("Content-Length or Transfer-Encoding is invalid");
   }

@@ -2,22 +2,14 @@
 // accept neither spaces nor a plus sign.
 #pragma once
 
-#include <charconv>
 #include <cstdint>
 #include <string_view>
-#include <system_error>
+
+#include "base/number_text.h"
 
 namespace kvferry::memcache {
 
-/// Parses all of `text`. Returns false if it is not a number or is out of range. Signed types
-/// accept a minus sign.
-template <typename Number>
-bool read_number(std::string_view text, Number& number) noexcept {
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  return error == std::errc{} && stop == end;
-}
+using base::read_number;
 
 /// Parses the announced length of a value, which must not exceed `bytes_max`.
 inline bool read_value_length(std::string_view text, std::uint64_t bytes_max,

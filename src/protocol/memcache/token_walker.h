@@ -61,4 +61,16 @@ inline std::string_view token_at(std::string_view text, std::size_t index) noexc
   return token;
 }
 
+/// Returns whether a word after the key of the meta request `line` starts with `letter`.
+inline bool has_meta_flag(std::string_view line, char letter) noexcept {
+  TokenWalker words(line);
+  words.next();
+  words.next();
+  std::string_view flag = words.next_short();
+  while (!flag.empty() && flag.front() != letter) {
+    flag = words.next_short();
+  }
+  return !flag.empty();
+}
+
 }  // namespace kvferry::memcache

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <limits>
 #include <string_view>
 
 #include "base/line_end.h"
+#include "base/number_text.h"
 #include "protocol/memcache/base64.h"
 
 namespace kvferry::memcache_binary {
@@ -18,16 +18,10 @@ constexpr std::size_t kEncodedKeyBytesMax = memcache::encoded_base64_bytes(memca
 /// Meta commands read exptimes with a sign, packets have none.
 constexpr std::uint32_t kExptimeMax = std::numeric_limits<std::int32_t>::max();
 
-void add_number(std::string& text, std::uint64_t number) {
-  std::array<char, std::numeric_limits<std::uint64_t>::digits10 + 1> digits{};
-  const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), number).ptr;
-  text.append(digits.data(), end);
-}
-
 void add_flag(std::string& text, std::string_view flag, std::uint64_t number) {
   text += ' ';
   text += flag;
-  add_number(text, number);
+  base::append_number(text, number);
 }
 
 /// Whether `key` may stand on a line as it is. memcached reads a line up to its first NUL, and

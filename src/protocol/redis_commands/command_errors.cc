@@ -1,5 +1,6 @@
 #include "protocol/redis_commands/command_errors.h"
 
+#include "base/text.h"
 #include "protocol/redis_commands/command_ids.h"
 
 namespace kvferry::redis {
@@ -36,9 +37,7 @@ void append_unknown_subcommand(std::span<const std::string_view> args, std::stri
   text.append("ERR unknown subcommand ");
   append_quoted(args.size() < 2 ? std::string_view() : args[1], kErrorPartBytesMax, text);
   text.append(". Try ");
-  for (const char byte : args.empty() ? std::string_view() : args[0]) {
-    text.push_back(byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte);
-  }
+  text.append(base::upper_case(args.empty() ? std::string_view() : args[0]));
   text.append(" HELP.");
 }
 

@@ -1,10 +1,10 @@
 #include "protocol/redis_commands/command_help.h"
 
 #include <algorithm>
-#include <iterator>
 #include <string>
 #include <string_view>
 
+#include "base/text.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::redis {
@@ -159,12 +159,6 @@ constexpr Line kLines[] = {
 };
 static_assert(std::ranges::is_sorted(kLines, {}, &Line::name));
 
-void append_capitals(std::string_view word, std::string& text) {
-  std::ranges::transform(word, std::back_inserter(text), [](char byte) {
-    return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
-  });
-}
-
 }  // namespace
 
 void compose_help(const Command& container, resp::ReplyWriter& reply) {
@@ -174,12 +168,10 @@ void compose_help(const Command& container, resp::ReplyWriter& reply) {
   const auto* const end = std::find_if_not(
       begin, std::end(kLines), [&](const Line& line) { return line.name.starts_with(prefix); });
   reply.array(static_cast<std::uint64_t>(end - begin) + 1);
-  std::string text;
-  append_capitals(container.name, text);
+  std::string text = base::upper_case(container.name);
   reply.simple(text.append(" <subcommand> [<argument> ...]. Subcommands are:"));
   std::for_each(begin, end, [&](const Line& line) {
-    text.clear();
-    append_capitals(line.name.substr(prefix.size()), text);
+    text = base::upper_case(line.name.substr(prefix.size()));
     text.append(line.arguments.empty() ? "" : " ").append(line.arguments);
     reply.simple(text.append(": ").append(line.meaning));
   });

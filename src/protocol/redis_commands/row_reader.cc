@@ -1,11 +1,11 @@
 #include "protocol/redis_commands/row_reader.h"
 
 #include <array>
-#include <charconv>
 #include <cstdint>
 #include <span>
-#include <system_error>
 
+#include "base/number_text.h"
+#include "base/text.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/packed_word.h"
 
@@ -22,14 +22,6 @@ constexpr std::size_t kColumnCount = 25;
 constexpr std::int32_t kPlaceMax = 100;
 
 using Fields = std::array<std::string_view, kColumnCount>;
-
-/// Cuts what is before `separator` off `text`; all of it when there is none.
-std::string_view cut(std::string_view& text, std::string_view separator) {
-  const std::size_t end = text.find(separator);
-  const std::string_view part = text.substr(0, end);
-  text = end == std::string_view::npos ? std::string_view() : text.substr(end + separator.size());
-  return part;
-}
 
 /// Reads one row; the first thing that is wrong stays in error().
 class RowReader {
@@ -63,10 +55,7 @@ void RowReader::fail(std::string_view what, std::string_view value, std::string_
 
 std::int16_t RowReader::number(std::string_view what, std::string_view text) {
   std::int32_t value = 0;
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
-  const auto [stop, code] = std::from_chars(text.data(), end, value);
-  if (code != std::errc{} || stop != end || value < -kPlaceMax || value > kPlaceMax) {
+  if (!base::read_number(text, value) || value < -kPlaceMax || value > kPlaceMax) {
     fail(what, text, "not a number from -100 to 100");
   }
   return static_cast<std::int16_t>(value);
@@ -76,7 +65,7 @@ std::uint32_t RowReader::bits(std::string_view what, std::string_view words,
                               std::span<const std::string_view> names) {
   std::uint32_t all = 0;
   while (!words.empty()) {
-    const std::string_view word = cut(words, " ");
+    const std::string_view word = base::take_until(words, " ");
     const std::uint32_t bit = std::uint32_t{1} << place(what, word, names);
     if (bit <= all) {
       fail(what, word, "twice, or not in the order of command_names.h");
@@ -108,7 +97,7 @@ bool RowReader::split(std::string_view line, Fields& fields) {
   bool is_more = true;
   while (is_more) {
     is_more = line.find(',') != std::string_view::npos;
-    const std::string_view field = cut(line, ",");
+    const std::string_view field = base::take_until(line, ",");
     if (count < fields.size()) {
       fields.at(count) = field;
     }
@@ -123,7 +112,7 @@ bool RowReader::split(std::string_view line, Fields& fields) {
 
 void RowReader::check_name(std::string_view name) {
   std::string_view rest = name;
-  const std::string_view first = cut(rest, "|");
+  const std::string_view first = base::take_until(rest, "|");
   const bool is_sub = name.size() != first.size();
   for (const std::string_view word : {first, is_sub ? rest : first}) {
     if (word.empty() || word.size() > kWordBytesMax) {
@@ -137,15 +126,15 @@ void RowReader::check_name(std::string_view name) {
 }
 
 void RowReader::read_find(std::string_view& words, KeySpec& spec) {
-  const std::string_view find = cut(words, " ");
+  const std::string_view find = base::take_until(words, " ");
   if (find == "unknown") {
     return;
   }
   const bool is_range = yes_or_no("key_specs", find, "range", "keynum");
   spec.find = is_range ? KeySpec::Find::Range : KeySpec::Find::KeyNum;
-  spec.last = number("key_specs", cut(words, " "));
-  const std::int16_t second = number("key_specs", cut(words, " "));
-  const std::int16_t third = number("key_specs", cut(words, " "));
+  spec.last = number("key_specs", base::take_until(words, " "));
+  const std::int16_t second = number("key_specs", base::take_until(words, " "));
+  const std::int16_t third = number("key_specs", base::take_until(words, " "));
   // COMMAND INFO tells last, step, limit of a range, but place, first, step of a number of keys.
   spec.step = is_range ? second : third;
   spec.limit = is_range ? third : second;
@@ -157,12 +146,12 @@ void RowReader::read_find(std::string_view& words, KeySpec& spec) {
 KeySpec RowReader::read_key_spec(std::string_view text) {
   KeySpec spec;
   std::string_view words = text;
-  const std::string_view begin = cut(words, " ");
+  const std::string_view begin = base::take_until(words, " ");
   if (begin != "unknown") {
     const bool is_index = yes_or_no("key_specs", begin, "index", "keyword");
     spec.begin = is_index ? KeySpec::Begin::Index : KeySpec::Begin::Keyword;
-    spec.keyword = is_index ? std::string_view() : cut(words, " ");
-    spec.begin_at = number("key_specs", cut(words, " "));
+    spec.keyword = is_index ? std::string_view() : base::take_until(words, " ");
+    spec.begin_at = number("key_specs", base::take_until(words, " "));
     if (spec.begin_at == 0 || (is_index && spec.begin_at < 0)) {
       fail("key_specs", text, "begins at the name of the command or before it");
     }
@@ -214,7 +203,7 @@ CommandRow RowReader::read(std::string_view line) {
   command.last_key = number("last_key", last_key);
   command.key_step = number("key_step", key_step);
   for (std::string_view specs = key_specs; !specs.empty();) {
-    row.key_specs.push_back(read_key_spec(cut(specs, "; ")));
+    row.key_specs.push_back(read_key_spec(base::take_until(specs, "; ")));
   }
   command.key_rule = KeyRule{static_cast<std::uint8_t>(place("key_rule", key_rule, kKeyRuleNames))};
   check_key_rule(row);
@@ -236,7 +225,7 @@ CommandRow RowReader::read(std::string_view line) {
   row.tips = tips;
   row.note = note;
   for (std::string_view words = traits; !words.empty();) {
-    row.traits.push_back(cut(words, " "));
+    row.traits.push_back(base::take_until(words, " "));
   }
   command.value_at = static_cast<std::uint8_t>(value_at.empty() ? 0 : number("value_at", value_at));
   row.compare = compare;
@@ -274,13 +263,13 @@ std::vector<CommandRow> read_command_rows(std::string_view text, std::string& er
     error = std::to_string(line);
     error.append(": ").append(why);
   };
-  if (cut(text, "\n") != kColumns) {
+  if (base::take_until(text, "\n") != kColumns) {
     fail(1, "not the columns that are expected");
     return rows;
   }
   for (std::size_t line = 2; !text.empty(); ++line) {
     RowReader reader;
-    CommandRow row = reader.read(cut(text, "\n"));
+    CommandRow row = reader.read(base::take_until(text, "\n"));
     if (!reader.error().empty()) {
       fail(line, reader.error());
       return rows;

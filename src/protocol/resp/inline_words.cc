@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/number_text.h"
+
 namespace kvferry::resp {
 
 namespace {
@@ -13,15 +15,6 @@ bool is_blank(char byte) {
 /// What ends a word outside of quotes: not all that is skipped between words does.
 bool ends_word(char byte) {
   return byte == ' ' || byte == '\t' || byte == '\n' || byte == '\r';
-}
-
-/// 16 for what is no hexadecimal digit.
-unsigned hex_value(char byte) {
-  if (byte >= '0' && byte <= '9') {
-    return static_cast<unsigned>(byte - '0');
-  }
-  const char lower = static_cast<char>(byte | 0x20);
-  return lower >= 'a' && lower <= 'f' ? static_cast<unsigned>(lower - 'a') + 10 : 16;
 }
 
 char escaped(char letter) {
@@ -92,9 +85,10 @@ class Reader {
   }
 
   void read_escape() {
-    if (rest_.size() >= 3 && rest_[0] == 'x' && hex_value(rest_[1]) < 16 &&
-        hex_value(rest_[2]) < 16) {
-      bytes_.push_back(static_cast<char>(hex_value(rest_[1]) * 16 + hex_value(rest_[2])));
+    if (rest_.size() >= 3 && rest_[0] == 'x' && base::hex_value(rest_[1]) >= 0 &&
+        base::hex_value(rest_[2]) >= 0) {
+      bytes_.push_back(
+          static_cast<char>(base::hex_value(rest_[1]) * 16 + base::hex_value(rest_[2])));
       rest_.remove_prefix(3);
       return;
     }

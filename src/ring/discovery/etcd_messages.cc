@@ -1,12 +1,13 @@
 #include "ring/discovery/etcd_messages.h"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/json_text.h"
+#include "base/number_text.h"
 #include "protocol/memcache/base64.h"
 
 namespace kvferry::ring::etcd {
@@ -56,10 +57,7 @@ std::string_view text_at(const Json& object, const char* name) {
 }
 
 std::int64_t number_at(const Json& object, const char* name) {
-  const std::string_view text = text_at(object, name);
-  std::int64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return base::leading_number<std::int64_t>(text_at(object, name));
 }
 
 bool flag_at(const Json& object, const char* name) {

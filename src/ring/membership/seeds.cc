@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <fmt/format.h>
 #include <map>
-#include <system_error>
 #include <tuple>
 #include <utility>
 
+#include "base/number_text.h"
+#include "base/text.h"
 #include "base/text_file.h"
 #include "protocol/dnode/gossip.h"
 
@@ -19,33 +19,10 @@ using base::Error;
 using base::ErrorCode;
 using base::Result;
 
-constexpr std::string_view kBlanks = " \t\r\n";
-
-std::string_view trim(std::string_view text) noexcept {
-  const std::size_t first = text.find_first_not_of(kBlanks);
-  return first == std::string_view::npos
-             ? std::string_view()
-             : text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
-}
-
-/// Takes what stands before the next `separator`, or all.
-std::string_view take_part(std::string_view& text, char separator) noexcept {
-  const std::string_view part = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(text.size(), part.size() + 1));
-  return part;
-}
-
 Error seed_error(std::string_view seed, std::string_view problem) {
   constexpr std::size_t kShownBytesMax = 200;
   return {ErrorCode::InvalidInput,
           fmt::format("seed '{}': {}", seed.substr(0, kShownBytesMax), problem)};
-}
-
-bool parse_port(std::string_view text, std::uint16_t& port) noexcept {
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end is passed with it
-  const auto read = std::from_chars(text.data(), end, port);
-  return !text.empty() && read.ec == std::errc() && read.ptr == end && port != 0;
 }
 
 /// Fills `tokens`; false when one of them is none.
@@ -107,7 +84,7 @@ Result<void> check_list(const std::vector<Seed>& seeds) {
 /// Appends the seeds of `text`, without a look at the others in `seeds`.
 Result<void> append_seeds(std::string_view text, std::vector<Seed>& seeds) {
   while (!text.empty()) {
-    const std::string_view item = trim(take_part(text, '|'));
+    const std::string_view item = base::trim(base::take_until(text, "|"));
     if (item.empty()) {
       continue;
     }
@@ -139,7 +116,7 @@ Result<Seed> parse_seed(std::string_view text) {
   const std::string_view whole = text;
   Seed seed;
   if (const std::size_t blank = text.find(' '); blank != std::string_view::npos) {
-    seed.name = trim(text.substr(blank));
+    seed.name = base::trim(text.substr(blank));
     text = text.substr(0, blank);
   }
   std::array<std::string_view, 4> parts;  // Token, datacenter, rack, port.
@@ -157,7 +134,7 @@ Result<Seed> parse_seed(std::string_view text) {
   seed.host = text;
   seed.rack = parts[2];
   seed.datacenter = parts[1];
-  if (!parse_port(parts[3], seed.port)) {
+  if (!base::read_number(parts[3], seed.port) || seed.port == 0) {
     return seed_error(whole, "the port must be from 1 to 65535");
   }
   if (!parse_tokens(parts[0], seed.tokens)) {
@@ -189,7 +166,7 @@ Result<std::vector<Seed>> parse_seed_file(std::string_view text) {
   }
   std::vector<Seed> seeds;
   for (std::size_t number = 1; !text.empty(); ++number) {
-    std::string_view line = take_part(text, '\n');
+    std::string_view line = base::take_until(text, "\n");
     line = line.substr(0, line.find('#'));
     // Such a character would silently make another host or rack.
     if (const std::optional<base::Lookalike> lookalike = base::find_lookalike(line)) {

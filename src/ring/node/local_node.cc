@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backend/backoff.h"
+#include "base/text.h"
 #include "pool/redis/resp3_upgrader.h"
 #include "protocol/redis_commands/request.h"
 #include "ring/node/peer_options.h"
@@ -32,11 +33,8 @@ bool is_whole(const memcache::Request& request) {
 }
 
 bool is_level_command(std::string_view name) {
-  const auto upper = [](char byte) {
-    return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
-  };
   return name.size() == ClientLevels::kCommand.size() &&
-         std::ranges::equal(name, ClientLevels::kCommand, {}, upper);
+         std::ranges::equal(name, ClientLevels::kCommand, {}, base::to_upper);
 }
 
 }  // namespace

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <fmt/format.h>
 #include <string_view>
 #include <utility>
 
+#include "base/number_text.h"
 #include "net/listen_address.h"
 #include "ring/node/ring_info.h"
 #include "ring/topology/consistency.h"
@@ -35,9 +35,7 @@ Response done() {
 /// The number that `path` ends with, brought within the bounds; anything else counts as 0.
 std::uint32_t last_number(std::string_view path, std::uint32_t least, std::uint32_t most) {
   path.remove_prefix(path.rfind('/') + 1);
-  std::uint32_t number = 0;
-  std::from_chars(path.data(), path.data() + path.size(), number);
-  return std::clamp(number, least, most);
+  return std::clamp(base::leading_number<std::uint32_t>(path), least, most);
 }
 
 /// The part of `path` behind `prefix` up to the next line, and what follows that.

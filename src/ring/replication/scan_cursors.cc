@@ -1,22 +1,13 @@
 #include "ring/replication/scan_cursors.h"
 
 #include <algorithm>
-#include <charconv>
-#include <system_error>
 
+#include "base/number_text.h"
 #include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::ring {
 namespace {
-
-std::optional<std::uint64_t> read_scan_cursor(std::string_view text) {
-  std::uint64_t cursor = 0;
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end is passed with it
-  const auto [stop, error] = std::from_chars(text.data(), end, cursor);
-  return error == std::errc{} && stop == end ? std::optional(cursor) : std::nullopt;
-}
 
 /// One step of FNV-1a. Unlike std::hash, it gives the same result on every node.
 std::uint64_t mix_into_check(std::uint64_t hash, std::uint64_t value) {
@@ -43,7 +34,7 @@ std::optional<ScanCursors::Position> ScanCursors::decode(std::string_view cursor
   if (form_ == Form::Plain) {
     return Position{.replica = 0, .store_cursor = std::string(cursor)};
   }
-  const std::uint64_t number = read_scan_cursor(cursor).value_or(0);
+  const std::uint64_t number = base::to_number(cursor).value_or(0);
   const auto issuer = std::ranges::find_if(replicas, [&](const Replica& replica) {
     return tag_of(replica.node) == number % tag_count();
   });
@@ -67,7 +58,7 @@ std::optional<std::string> ScanCursors::encode(std::string_view page,
   if (form_ == Form::Plain) {
     return issuer == 0 ? std::optional(std::string(page)) : std::nullopt;
   }
-  const std::optional<std::uint64_t> store_cursor = read_scan_cursor(text);
+  const std::optional<std::uint64_t> store_cursor = base::to_number(text);
   const std::uint64_t tag = tag_of(replicas[issuer].node);
   if (!store_cursor || *store_cursor > (kTaggedCursorMax - tag) / tag_count()) {
     return std::nullopt;

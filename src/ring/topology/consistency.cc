@@ -3,15 +3,14 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "base/text.h"
+
 namespace kvferry::ring {
 
 std::optional<Consistency> find_consistency(std::string_view word) noexcept {
-  const auto upper = [](char byte) {
-    return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - 'a' + 'A') : byte;
-  };
   const auto* const found =
       std::ranges::find_if(kConsistencyWords, [&](std::string_view candidate) {
-        return std::ranges::equal(candidate, word, {}, {}, upper);
+        return std::ranges::equal(candidate, word, {}, {}, base::to_upper);
       });
   if (found == kConsistencyWords.end()) {
     return std::nullopt;

@@ -1,9 +1,9 @@
 #include "ring/topology/token.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
-#include <system_error>
+
+#include "base/number_text.h"
 
 namespace kvferry::ring {
 namespace {
@@ -30,10 +30,7 @@ std::uint32_t read_group(std::string_view digits) noexcept {
 
 std::optional<Token> parse_token(std::string_view text) noexcept {
   std::uint32_t magnitude = 0;
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, magnitude);
-  if (text.empty() || read.ec != std::errc() || read.ptr != end ||
-      (text.front() == '0' && text.size() > 1)) {
+  if (!base::read_number(text, magnitude) || (text.front() == '0' && text.size() > 1)) {
     return std::nullopt;
   }
   return Token{.sign = magnitude == 0 ? Token::Sign::Zero : Token::Sign::Plus,

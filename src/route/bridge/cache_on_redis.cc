@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 
+#include "base/number_text.h"
 #include "pool/redis/script_cache.h"
 #include "protocol/memcache/reply_lines.h"
 #include "request/redis_type.h"
@@ -256,12 +257,6 @@ StoredValue read_stored(std::string_view stored, bool keeps_flags, bool shows_un
   return found;
 }
 
-void append_number(std::uint64_t number, std::string& out) {
-  std::array<char, 20> digits{};
-  const auto written = std::to_chars(digits.data(), digits.data() + digits.size(), number);
-  out.append(digits.data(), static_cast<std::size_t>(written.ptr - digits.data()));
-}
-
 /// The flags that a meta request wants back, in its order, and the end of the line.
 void append_flags(const request::RouteRequest& request, const StoredValue& found,
                   std::string& out) {
@@ -272,10 +267,9 @@ void append_flags(const request::RouteRequest& request, const StoredValue& found
       out.append(" O").append(text);
     } else if (letter == 'f' || letter == 's' || letter == 'c') {
       out.append(" ").push_back(letter);
-      append_number(letter == 'f'   ? found.client_flags
-                    : letter == 's' ? found.value.size()
-                                    : found.unique,
-                    out);
+      base::append_number(out, letter == 'f'   ? found.client_flags
+                               : letter == 's' ? found.value.size()
+                                               : found.unique);
     }
     return std::string_view();
   });
@@ -286,12 +280,12 @@ void append_item(const request::RouteRequest& request, const MemcacheOp& op,
                  const StoredValue& found, std::string& out) {
   if (!op.is_meta) {
     out.append("VALUE ").append(op.key).append(" ");
-    append_number(found.client_flags, out);
+    base::append_number(out, found.client_flags);
     out.append(" ");
-    append_number(found.value.size(), out);
+    base::append_number(out, found.value.size());
     if (op.shows_unique) {
       out.append(" ");
-      append_number(found.unique, out);
+      base::append_number(out, found.unique);
     }
     out.append("\r\n").append(found.value).append("\r\nEND\r\n");
     return;
@@ -299,7 +293,7 @@ void append_item(const request::RouteRequest& request, const MemcacheOp& op,
   const bool shows_value = request.find_flag('v').is_found;
   out.append(shows_value ? "VA " : "HD");
   if (shows_value) {
-    append_number(found.value.size(), out);
+    base::append_number(out, found.value.size());
   }
   append_flags(request, found, out);
   if (shows_value) {

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "acl/rule_words.h"
+#include "base/text.h"
 
 namespace kvferry::acl::acl_replies_test {
 namespace {
@@ -14,7 +15,7 @@ namespace {
 class AclRepliesTest : public testing::Test {
  protected:
   /// The reply to "ACL <line>", in version 2.
-  std::string ask(std::string_view line) { return ask(split_words(line)); }
+  std::string ask(std::string_view line) { return ask(base::split_words(line)); }
   std::string ask(std::vector<std::string_view> args) {
     args.insert(args.begin(), "ACL");
     std::string text;

@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "acl/rule_words.h"
+#include "base/text.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 
@@ -17,7 +18,7 @@ namespace {
 /// The text of the rules that `line` makes, all of which are good.
 std::string sum_of(std::string_view line) {
   CommandRules rules;
-  for (const std::string_view rule : split_words(line)) {
+  for (const std::string_view rule : base::split_words(line)) {
     EXPECT_EQ(rules.apply(rule), RuleError::None) << rule;
   }
   std::string text;
@@ -27,10 +28,10 @@ std::string sum_of(std::string_view line) {
 
 bool allows(std::string_view line, std::string_view request) {
   CommandRules rules;
-  for (const std::string_view rule : split_words(line)) {
+  for (const std::string_view rule : base::split_words(line)) {
     EXPECT_EQ(rules.apply(rule), RuleError::None) << rule;
   }
-  const std::vector<std::string_view> args = split_words(request);
+  const std::vector<std::string_view> args = base::split_words(request);
   return rules.has(*redis::resolve(args).command, args);
 }
 
@@ -125,7 +126,7 @@ TEST(CommandRules, LookAtTheCategoriesOfCommandsThatServersHaveTold) {
                               .categories = redis::category_bit("read")};
   const auto has = [](std::string_view line, const redis::Command& command) {
     CommandRules rules;
-    for (const std::string_view rule : split_words(line)) {
+    for (const std::string_view rule : base::split_words(line)) {
       EXPECT_EQ(rules.apply(rule), RuleError::None) << rule;
     }
     return rules.has(command, std::vector<std::string_view>{"json.get", "k"});

@@ -2,13 +2,14 @@
 
 #include <gtest/gtest.h>
 
+#include "base/text.h"
 #include "tests/unit/acl/rules.h"
 
 namespace kvferry::acl::database_rules_test {
 namespace {
 
 bool allows(std::string_view rules, std::uint32_t database, std::string_view request) {
-  const std::vector<std::string_view> args = split_words(request);
+  const std::vector<std::string_view> args = base::split_words(request);
   const redis::Command& command = *redis::resolve(args).command;
   redis::KeyPlaces keys;
   redis::find_keys(command, args, keys);

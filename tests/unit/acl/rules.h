@@ -9,6 +9,7 @@
 
 #include "acl/rule_words.h"
 #include "acl/user.h"
+#include "base/text.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::acl::test {
@@ -17,7 +18,7 @@ namespace kvferry::acl::test {
 inline User user_of(std::string_view line, std::string name = "u") {
   User user{std::move(name)};
   std::vector<std::string> rules;
-  EXPECT_EQ(join_selectors(split_words(line), rules), "") << line;
+  EXPECT_EQ(join_selectors(base::split_words(line), rules), "") << line;
   for (const std::string& rule : rules) {
     EXPECT_EQ(user.apply(rule), RuleError::None) << rule << " of " << line;
   }
@@ -26,7 +27,7 @@ inline User user_of(std::string_view line, std::string name = "u") {
 
 /// What `user` is denied of a request.
 inline Denial check(const User& user, std::string_view request) {
-  const std::vector<std::string_view> args = split_words(request);
+  const std::vector<std::string_view> args = base::split_words(request);
   const redis::Command& command = *redis::resolve(args).command;
   redis::KeyPlaces keys;
   redis::find_keys(command, args, keys);

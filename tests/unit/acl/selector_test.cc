@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/text.h"
 #include "tests/unit/acl/rules.h"
 
 namespace kvferry::acl::selector_test {
@@ -14,7 +15,7 @@ using test::user_of;
 
 std::string text_of(std::string_view rules) {
   Selector selector;
-  for (const std::string_view rule : split_words(rules)) {
+  for (const std::string_view rule : base::split_words(rules)) {
     EXPECT_EQ(selector.apply(rule), RuleError::None) << rule;
   }
   std::string text;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/number_text.h"
 #include "convergence/stores/durable/record_format.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/server_store.h"
@@ -221,7 +222,7 @@ Listing DiskReplica::list(std::uint32_t segment) {
 ScanPage DiskReplica::scan(std::string_view cursor) {
   ScanPage page{.outcome = StoreOutcome::Done};
   const std::uint64_t next =
-      transaction_.scan_items(leading_number(cursor), kScanPageKeys,
+      transaction_.scan_items(base::leading_number(cursor), kScanPageKeys,
                               [&page](std::string_view key, const durable::Item& /*item*/) {
                                 page.keys.emplace_back(key);
                               });

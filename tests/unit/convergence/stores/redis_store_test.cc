@@ -1,3 +1,4 @@
+#include "base/number_text.h"
 #include "convergence/stores/resp_text.h"
 #include "convergence/stores/values.h"
 #include "tests/unit/convergence/stores/store_rig.h"
@@ -216,7 +217,7 @@ TEST_P(RedisStore, AWipeSparesOtherDatabasesAndPassesTheIdentityCheck) {
   server.ask("SELECT 1\r\nSET other x\r\n");
   node.wipe("state");
   const auto checks = [&server] {
-    return leading_number(
+    return base::leading_number(
         resp::info_field(server.ask("INFO commandstats\r\n"), "cmdstat_get:calls", '='));
   };
   for (const std::uint64_t before = checks(); checks() == before;) {
