@@ -1,17 +1,30 @@
 // Counters of a backend on one worker; summed over workers when somebody looks.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
 #include "backend/key_outcomes.h"
-#include "backend/lookup_counts.h"
 #include "base/counter.h"
 #include "base/histogram.h"
 #include "call/failure.h"
 
 namespace kvferry::backend {
+
+/// The hits and misses of reads at one backend, from which a hit rate is computed.
+struct LookupCounts {
+  /// Counts a read of `keys` keys of which `found` exist.
+  void add(std::uint64_t keys, std::uint64_t found) noexcept {
+    hits.add(found);
+    misses.add(keys - std::min(keys, found));
+  }
+
+  base::Counter hits;
+  base::Counter misses;
+};
 
 using call::FailureKind;
 

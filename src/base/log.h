@@ -17,6 +17,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <memory>
 #include <optional>
@@ -26,9 +27,18 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "base/text_sink.h"
 
 namespace kvferry::base {
+
+/// A destination for diagnostic text, which the embedding program chooses. It receives whole lines,
+/// line ends included, and returns false if it could not write them. Several threads may call it
+/// at the same time.
+using TextSink = std::function<bool(std::string_view text)>;
+
+/// The sink that drops all text.
+inline bool discard_text(std::string_view /*text*/) {
+  return true;
+}
 
 enum class LogLevel : std::uint8_t { Error, Warning, Notice, Info, Debug };
 /// The size of the queue of lines that wait for flush().

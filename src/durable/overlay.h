@@ -41,7 +41,6 @@ class Overlay {
   void set_save_point();
   void roll_back();
 
-  bool has_changes() const noexcept { return !dirty_.empty(); }
   /// Returns the memory that the cache has gained since the last seal(), and that of the undo log.
   std::size_t growth_bytes() const noexcept {
     return young_.used_bytes() - sealed_bytes_ + undo_values_.size();

@@ -15,7 +15,6 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "durable/database.h"
-#include "durable/figures.h"
 #include "durable/port.h"
 
 namespace kvferry::durable {

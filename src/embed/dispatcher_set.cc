@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "config/dispatcher_name.h"
+#include "config/syntax/address_text.h"
 
 namespace kvferry::embed {
 namespace {

@@ -1,13 +1,14 @@
 // The meta commands of StoreTarget.
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <limits>
 
+#include "base/instant.h"
 #include "local/store_replies.h"
 #include "local/store_target.h"
 #include "protocol/memcache/base64.h"
 #include "protocol/memcache/meta_flags.h"
-#include "request/meta_exptime.h"
 
 namespace kvferry::local {
 
@@ -17,6 +18,48 @@ using memcache::Command;
 using memcache::MetaError;
 using memcache::MetaFlags;
 using memcache::ReplyCode;
+
+/// Returns whether flag `letter` precedes `other`. Flags take effect from left to right.
+bool is_before(const MetaFlags& flags, char letter, char other) {
+  const auto letters = flags.letters();
+  return std::find(letters.begin(), letters.end(), letter) <
+         std::find(letters.begin(), letters.end(), other);
+}
+
+/// Returns the expiry time of an item that flag N creates. A later T overrides that of N.
+base::Instant exptime_of_new(const MetaFlags& flags, base::Instant now, base::WallOffset offset) {
+  const bool is_touched = flags.has('T') && is_before(flags, 'N', 'T');
+  return base::instant_of_exptime(is_touched ? flags.exptime : flags.vivify_exptime, now, offset);
+}
+
+/// Tracks the expiry time that flag t reports. Call pass() for each flag, in order.
+class ShownExptime {
+ public:
+  /// `before` is the expiry time of an existing item. A new item starts without one.
+  ShownExptime(const MetaFlags& flags, base::Instant now, base::WallOffset offset,
+               base::Instant before, bool is_new)
+      : flags_(flags),
+        now_(now),
+        offset_(offset),
+        exptime_(is_new ? base::kNever : before),
+        is_new_(is_new) {}
+
+  void pass(char letter) {
+    if (letter == 'T') {
+      exptime_ = base::instant_of_exptime(flags_.exptime, now_, offset_);
+    } else if (letter == 'N' && is_new_) {
+      exptime_ = base::instant_of_exptime(flags_.vivify_exptime, now_, offset_);
+    }
+  }
+  base::Instant get() const { return exptime_; }
+
+ private:
+  const MetaFlags& flags_;
+  base::Instant now_;
+  base::WallOffset offset_;
+  base::Instant exptime_;
+  bool is_new_;
+};
 
 store::StoreMode mode_of_flags(const MetaFlags& flags) {
   switch (flags.mode) {
@@ -145,8 +188,7 @@ struct StoreTarget::MetaGetVisit {
 };
 
 void StoreTarget::add_item_flags(const store::ItemView& item, const MetaFlags& flags) {
-  request::ShownExptime exptime(flags, now_, store_.wall_offset(), item.exptime_before,
-                                item.is_new);
+  ShownExptime exptime(flags, now_, store_.wall_offset(), item.exptime_before, item.is_new);
   for (const char letter : flags.letters()) {
     switch (letter) {
       case 'N':
@@ -193,11 +235,11 @@ void StoreTarget::on_meta_get(call::Call& call, const memcache::Request& request
     options.exptime = instant_of(flags.exptime);
   }
   if (flags.has('N')) {
-    options.vivify = request::exptime_of_new(flags, now_, store_.wall_offset());
+    options.vivify = exptime_of_new(flags, now_, store_.wall_offset());
   }
   if (flags.has('R')) {
     options.recache_below = instant_of(flags.recache_exptime);
-    options.recache_sees_exptime = request::is_before(flags, 'T', 'R');
+    options.recache_sees_exptime = is_before(flags, 'T', 'R');
   }
   MetaGetVisit visit{*this, call, flags};
   const store::ReadResult result = store_.read(
@@ -371,7 +413,7 @@ void StoreTarget::on_meta_arith(call::Call& call, const memcache::Request& reque
     options.exptime = instant_of(flags.exptime);
   }
   if (flags.has('N')) {
-    options.vivify = request::exptime_of_new(flags, now_, store_.wall_offset());
+    options.vivify = exptime_of_new(flags, now_, store_.wall_offset());
   }
   const store::ArithResult result = store_.add_delta(store::Key(key), options, now_);
   count_arith(result.status, options.is_decrement);
@@ -410,8 +452,8 @@ void StoreTarget::answer_number(call::Call& call, std::string_view key, const Me
   } else {
     text_.add(memcache::kMetaDone.word());
   }
-  request::ShownExptime exptime(flags, now_, store_.wall_offset(), result.exptime_before,
-                                result.status == store::ArithStatus::Created);
+  ShownExptime exptime(flags, now_, store_.wall_offset(), result.exptime_before,
+                       result.status == store::ArithStatus::Created);
   for (const char letter : flags.letters()) {
     switch (letter) {
       case 'N':

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -20,7 +21,6 @@
 #include "call/target.h"
 #include "lua/bindings/constants.h"
 #include "lua/bindings/redis_objects.h"
-#include "lua/checked_pools.h"
 #include "lua/config_value.h"
 #include "lua/generator.h"
 #include "lua/globals.h"
@@ -149,6 +149,21 @@ class LocalTarget final : public route::RoutingTarget {
   }
 
   call::Target& store_;
+};
+
+/// A memcached pool or ring of the YAML file, as scripts send to it. Such a pool trusts the session
+/// to have refused unsafe lines. A script can edit a line afterwards, or compose its own, so its
+/// requests are checked again here.
+class CheckedPool final : public call::Target {
+ public:
+  /// `pool` must outlive this object.
+  explicit CheckedPool(call::Target& pool) : pool_(pool) {}
+
+  using call::Target::send;
+  void send(call::Call& call, const memcache::Request& request) override;
+
+ private:
+  call::Target& pool_;
 };
 
 class WorkerState final : private ConfigObjects {
@@ -302,7 +317,7 @@ class WorkerState final : private ConfigObjects {
 
   Setup setup_;
   LocalTarget local_;
-  CheckedPools checked_pools_;
+  std::map<const call::Target*, CheckedPool> checked_pools_;
   TicketBook tickets_;  // Slots return their tickets while vm_ closes.
   Vm vm_;
   SavedGlobals globals_;

@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
-#include "base/text_sink.h"
 #include "config/model.h"
 #include "net/loop.h"
 #include "net/resolver.h"

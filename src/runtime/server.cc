@@ -1,15 +1,20 @@
 #include "runtime/server.h"
 
 #include <array>
+#include <chrono>
 #include <climits>
 #include <string>
 #include <unistd.h>
 #include <utility>
 
+#include "admin/admin_server.h"
 #include "admin/nutcracker_stats.h"
 #include "config/access_reader.h"
+#include "protocol/http/query.h"
 #include "runtime/listeners/descriptor_plan.h"
-#include "runtime/management/topology_routes.h"
+#include "runtime/management/key_report.h"
+#include "runtime/management/ring_report.h"
+#include "runtime/management/topology_report.h"
 #include "runtime/management/traffic_routes.h"
 #include "runtime/stores/cache_use.h"
 #include "runtime/stores/flash_tier.h"
@@ -23,6 +28,37 @@ constexpr base::Millis kTick{100};
 std::string own_host_name() {
   std::array<char, HOST_NAME_MAX + 1> name{};
   return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "unknown";
+}
+
+/// Each request reads the current state of `model`, `pools` and `ring`.
+void add_topology_routes(admin::AdminServer& server, const config::Model& model,
+                         const PoolSet& pools, const RingService& ring) {
+  server.add_route(
+      "GET", "/explain",
+      [&model, &pools, &ring](const http::Request& request) -> http::Response {
+        const std::optional<std::string> key = http::query_value(request.query, "key");
+        if (!key) {
+          return {.status = 400, .body = "write /explain?key=KEY, with KEY percent-encoded\n"};
+        }
+        return {.content_type = "application/json",
+                .body = compose_key_report(*key, model, pools, ring)};
+      },
+      "?key=KEY: where requests for a key go now");
+  server.add_route(
+      "GET", "/topology.json",
+      [&pools](const http::Request&) {
+        return http::Response{
+            .content_type = "application/json",
+            .body = compose_topology_report(pools, std::chrono::steady_clock::now())};
+      },
+      "the shards of each pool, with their primaries and replicas");
+  server.add_route(
+      "GET", "/ring.json",
+      [&ring](const http::Request&) {
+        return http::Response{.content_type = "application/json",
+                              .body = compose_ring_report(ring)};
+      },
+      "the nodes of the ring, and how far each is behind");
 }
 
 }  // namespace
@@ -135,23 +171,18 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
               .stats = stats_,
               .administration = operators_.memcache(),
               .on_peer_state = options_.on_peer_state}),
-      admin_(control_, {.collect_metrics = [this] { return metrics_.collect(); },
-                        .reload = [this] { return reload(); },
-                        .why_unready =
-                            [this] {
-                              return shutdown_delay_.is_stopping() ? "stopping"
-                                                                   : ring_.unready_state();
-                            },
-                        .add_routes =
-                            [this](admin::AdminServer& server) {
-                              add_topology_routes(server, config(), pools_, ring_);
-                              add_backup_route(server, durable_);
-                              add_traffic_routes(server, observation_.hub().keys(),
-                                                 operators_.redis().console().slow_log);
-                            }}),
+      admin_(control_,
+             {.collect_metrics = [this] { return metrics_.collect(); },
+              .reload = [this] { return reload(); },
+              .why_unready = [this] { return is_stopping_ ? "stopping" : ring_.unready_state(); },
+              .add_routes =
+                  [this](admin::AdminServer& server) {
+                    add_topology_routes(server, config(), pools_, ring_);
+                    add_backup_route(server, durable_);
+                    add_traffic_routes(server, observation_.hub().keys(),
+                                       operators_.redis().console().slow_log);
+                  }}),
       auto_reload_(control_, options_.config.paths, [this] { reload(); }),
-      shutdown_delay_(control_,
-                      {.on_stopping = options_.on_stopping, .on_elapsed = [this] { drain(); }}),
       tick_timer_(net::Timer::Callback::to<&Server::tick>(this)) {}
 
 Server::~Server() {
@@ -481,10 +512,28 @@ void Server::reload_certificates() {
   }
 }
 
+/// Keeps serving for `shutdown_delay`, so that load balancers see /readyz fail before the listeners
+/// close. Only the first request to stop waits, and a second one cancels the wait.
+bool Server::postpones_drain() {
+  if (std::exchange(is_stopping_, true)) {
+    shutdown_timer_.cancel();
+    return false;
+  }
+  options_.on_stopping();
+  const base::Millis delay = config().process.shutdown_delay;
+  if (delay == base::Millis(0)) {
+    return false;
+  }
+  log().write(base::LogLevel::Notice, "app", "not ready; serving until the delay ends",
+              {{"delay_ms", std::to_string(delay.count())}});
+  control_.loop->timers().arm(shutdown_timer_, control_.loop->now() + delay);
+  return true;
+}
+
 void Server::drain() {
   plans_.release_first_plan();
   handover_.close();
-  if (!status_.is_draining && shutdown_delay_.postpones(config().process.shutdown_delay)) {
+  if (!status_.is_draining && postpones_drain()) {
     return;
   }
   if (std::exchange(status_.is_draining, true)) {

@@ -23,7 +23,6 @@
 #include "admin/report_port.h"
 #include "base/log.h"
 #include "base/result.h"
-#include "base/text_sink.h"
 #include "config/model.h"
 #include "net/loop.h"
 #include "net/timer.h"
@@ -42,7 +41,6 @@
 #include "runtime/reload/plan_publisher.h"
 #include "runtime/ring_service.h"
 #include "runtime/scripts/script_control.h"
-#include "runtime/shutdown_delay.h"
 #include "runtime/stores/durable_stores.h"
 #include "runtime/stores/shared_store.h"
 #include "runtime/takeover/handover.h"
@@ -155,6 +153,7 @@ class Server {
   base::Result<void> reload_secrets();
   base::Result<void> renew_certificates();
   void reload_certificates();
+  bool postpones_drain();
   void drain();
   void step_down();
   void tick();
@@ -187,7 +186,8 @@ class Server {
   AdminEndpoint admin_;
   std::unique_ptr<admin::ReportPort> nutcracker_stats_;
   AutoReload auto_reload_;
-  ShutdownDelay shutdown_delay_;
+  bool is_stopping_ = false;
+  net::Timer shutdown_timer_{net::Timer::Callback::to<&Server::drain>(this)};
   net::Timer tick_timer_;
 };
 

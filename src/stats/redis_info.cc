@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <chrono>
 #include <fmt/format.h>
+#include <map>
 #include <unistd.h>
+#include <utility>
 
 #include "base/process_usage.h"
 #include "protocol/redis_commands/command_table.h"
@@ -14,9 +16,14 @@
 namespace kvferry::stats {
 namespace {
 
+using backend::LatencyMonitor;
 using Sources = RedisInfoSources;
 
 const std::chrono::steady_clock::time_point kUptimeOrigin = std::chrono::steady_clock::now();
+
+void info_line(std::string& out, std::string_view name, std::string_view value) {
+  out.append(name).append(":").append(value).append("\r\n");
+}
 
 template <typename Value>
 void figure_line(std::string& out, std::string_view name, const Value& value) {
@@ -179,6 +186,221 @@ void keyspace(const Sources& sources, std::string& out) {
   }
 }
 
+/// A server, or all of a pool, summed over the workers.
+struct Sum {
+  std::string address;
+  std::string state;
+  bool is_replica = false;
+  std::uint64_t links = 0;
+  std::uint64_t inflight = 0;
+  std::uint64_t queue_bytes = 0;
+  BackendFigures figures;
+};
+
+/// By pool and label.
+std::map<std::pair<std::string, std::string>, Sum> sum_backends(const Sources& sources) {
+  std::map<std::pair<std::string, std::string>, Sum> sums;
+  for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
+    Sum& sum = sums[{entry.pool, entry.label}];
+    sum.address = entry.address;
+    sum.is_replica = entry.membership.role == "replica";
+    sum.state = StatsRegistry::state_of(entry, sum.state);
+    sum.links += entry.stats->links_up.get();
+    sum.inflight += entry.stats->inflight.get();
+    sum.queue_bytes += entry.stats->queue_bytes.get();
+    sum.figures.add(sources.figures.backend(entry.stats));
+  }
+  return sums;
+}
+
+std::uint64_t count_errors(const BackendFigures& figures) {
+  std::uint64_t count = 0;
+  for (const std::uint64_t failures : figures.failures) {
+    count += failures;
+  }
+  return count;
+}
+
+/// What servers and pools have in common, and the kinds of errors that there were.
+std::string figures_text(const Sum& sum) {
+  const BackendFigures& figures = sum.figures;
+  std::string text = fmt::format(
+      "connections={},inflight={},queue_bytes={},requests={},bytes_sent={},bytes_received={},"
+      "p50_usec={},p99_usec={},errors={}",
+      sum.links, sum.inflight, sum.queue_bytes, figures.requests, figures.bytes_sent,
+      figures.bytes_received, figures.latency.quantile_us(0.5), figures.latency.quantile_us(0.99),
+      count_errors(figures));
+  for (std::size_t i = 0; i < figures.failures.size(); ++i) {
+    if (figures.failures[i] != 0) {
+      text += fmt::format(",errors_{}={}", backend::failure_name(static_cast<call::FailureKind>(i)),
+                          figures.failures[i]);
+    }
+  }
+  return text;
+}
+
+/// The monitor that is always there.
+const LatencyMonitor& usual_monitor() {
+  static const LatencyMonitor kAll{.name = "all",
+                                   .commands = {"all"},
+                                   .bounds_us = {100, 200, 500, 1'000, 2'000, 5'000, 10'000, 20'000,
+                                                 50'000, 100'000, 1'000'000}};
+  return kAll;
+}
+
+/// Whether `monitor` counts `command`. Those that wait at their server are counted by name only.
+bool counts(const LatencyMonitor& monitor, const redis::Command& command) {
+  bool is_in = false;
+  for (const std::string_view word : monitor.commands) {
+    const bool adds = !word.starts_with('-');
+    const std::string_view name = adds ? word : word.substr(1);
+    const bool is_meant =
+        name == "all" ? command.routing != redis::Routing::Blocked || !adds : name == command.name;
+    is_in = is_meant ? adds : is_in;
+  }
+  return is_in;
+}
+
+/// A line for each step: up to how many microseconds, their sum, how many requests, and how many
+/// in a hundred up to there; then the total. Sums of steps are about right, that of all is exact.
+void write_steps(const base::HistogramSum& latency, const LatencyMonitor& monitor,
+                 std::string& out) {
+  struct Step {
+    std::uint64_t count = 0;
+    std::uint64_t sum_us = 0;
+  };
+  std::vector<Step> steps(monitor.bounds_us.size() + 1);
+  std::uint64_t lower = 0;
+  for (std::size_t i = 0; i < base::Histogram::kBuckets; ++i) {
+    const std::uint64_t upper = base::Histogram::upper_bound_us(i);
+    const auto at = std::ranges::lower_bound(monitor.bounds_us, upper - 1);
+    Step& step = steps[static_cast<std::size_t>(at - monitor.bounds_us.begin())];
+    step.count += latency.count(i);
+    step.sum_us += latency.count(i) * ((lower + upper - 1) / 2);
+    lower = upper;
+  }
+  const double total = std::max<double>(1, static_cast<double>(latency.total()));
+  std::uint64_t seen = 0;
+  for (std::size_t i = 0; i < steps.size(); ++i) {
+    seen += steps[i].count;
+    const bool is_last = i == monitor.bounds_us.size();
+    out += fmt::format("{} {:>12} {:>16} {:>14} {:>7.2f}%\r\n", is_last ? "> " : "<=",
+                       is_last ? (i == 0 ? 0U : monitor.bounds_us[i - 1]) : monitor.bounds_us[i],
+                       steps[i].sum_us, steps[i].count, static_cast<double>(seen) * 100 / total);
+  }
+  out += fmt::format("{:<15} {:>16} {:>14}\r\n", "total", latency.sum_us(), latency.total());
+}
+
+/// The monitors that `name` names; all for none.
+std::vector<LatencyMonitor> find_monitors(const Sources& sources, std::string_view name) {
+  std::vector<LatencyMonitor> found;
+  if (std::ranges::find(sources.monitors, "all", &LatencyMonitor::name) == sources.monitors.end()) {
+    found.push_back(usual_monitor());
+  }
+  found.insert(found.end(), sources.monitors.begin(), sources.monitors.end());
+  std::erase_if(found, [name](const LatencyMonitor& monitor) {
+    return !name.empty() && monitor.name != name;
+  });
+  return found;
+}
+
+void write_monitor(const Sources& sources, const LatencyMonitor& monitor, std::string& out) {
+  base::HistogramSum latency;
+  for (const auto& [id, command] : sources.figures.fronts().commands) {
+    if (counts(monitor, redis::command(id))) {
+      latency.add(command.latency);
+    }
+  }
+  out.append("# Latency ").append(monitor.name).append("\r\n");
+  write_steps(latency, monitor, out);
+}
+
+void write_server_monitor(const Sources& sources, std::string_view label,
+                          const LatencyMonitor& monitor, std::string& out) {
+  base::HistogramSum latency;
+  for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
+    if (entry.label == label || entry.pool + "/" + entry.label == label) {
+      latency.add(sources.figures.backend(entry.stats).latency);
+    }
+  }
+  out.append("# Serverlatency ").append(label).append(" ").append(monitor.name).append("\r\n");
+  write_steps(latency, monitor, out);
+}
+
+void info_backends(const Sources& sources, std::string& out) {
+  for (const auto& [name, sum] : sum_backends(sources)) {
+    info_line(out, "backend_" + name.first + "/" + name.second,
+              fmt::format("address={},state={},role={},{}", sum.address, sum.state,
+                          sum.is_replica ? "replica" : "master", figures_text(sum)));
+  }
+}
+
+void info_pools(const Sources& sources, std::string& out) {
+  struct Pool {
+    std::size_t backends = 0;
+    std::size_t up = 0;
+    Sum sum;
+  };
+  std::map<std::string, Pool> pools;
+  for (const auto& [name, backend] : sum_backends(sources)) {
+    Pool& pool = pools[name.first];
+    ++pool.backends;
+    pool.up += backend.state == "up" ? 1 : 0;
+    pool.sum.links += backend.links;
+    pool.sum.inflight += backend.inflight;
+    pool.sum.queue_bytes += backend.queue_bytes;
+    pool.sum.figures.add(backend.figures);
+  }
+  for (const auto& [name, pool] : pools) {
+    info_line(out, "pool_" + name,
+              fmt::format("backends={},up={},{}", pool.backends, pool.up, figures_text(pool.sum)));
+  }
+}
+
+void info_slow_log(const Sources& sources, std::string& out) {
+  const front::SlowLog& log = sources.console.slow_log;
+  info_line(out, "slowlog_total", std::to_string(log.total()));
+  for (const front::SlowRequest& request : log.latest(front::kSlowLogLengthMax)) {
+    info_line(out, fmt::format("slowlog_{}", request.id),
+              fmt::format("time={},usec={},backend_msec={},command={}", request.time,
+                          request.taken.count(), request.at_server.count(),
+                          request.words.empty() ? std::string("-") : request.words.front()));
+  }
+}
+
+void info_latency_stats(const Sources& sources, std::string& out) {
+  for (const auto& [id, command] : sources.figures.fronts().commands) {
+    if (command.latency.total() == 0) {
+      continue;
+    }
+    const auto at = [&](double quantile) {
+      return static_cast<double>(command.latency.quantile_us(quantile));
+    };
+    info_line(out, fmt::format("latency_percentiles_usec_{}", redis::command(id).name),
+              fmt::format("p50={:.3f},p99={:.3f},p99.9={:.3f}", at(0.5), at(0.99), at(0.999)));
+  }
+}
+
+/// Answers `INFO latency [monitor]` and `INFO serverlatency <label> [monitor]`. `names` are the
+/// arguments of INFO. Returns false if they have neither form.
+bool compose_latency_monitors(const Sources& sources, std::span<const std::string_view> names,
+                              std::string& out) {
+  const bool is_of_server = !names.empty() && resp::is_word(names[0], "serverlatency");
+  if (!is_of_server && (names.empty() || !resp::is_word(names[0], "latency"))) {
+    return false;
+  }
+  const std::size_t at = is_of_server ? 2 : 1;
+  for (const LatencyMonitor& monitor :
+       find_monitors(sources, names.size() > at ? names[at] : std::string_view())) {
+    if (!is_of_server) {
+      write_monitor(sources, monitor, out);
+    } else if (names.size() > 1) {
+      write_server_monitor(sources, names[1], monitor, out);
+    }
+  }
+  return true;
+}
+
 struct Section {
   std::string_view name;  // In small letters.
   std::string_view title;
@@ -217,10 +439,6 @@ bool is_wanted(const Section& section, std::span<const std::string_view> names) 
 }
 
 }  // namespace
-
-void info_line(std::string& out, std::string_view name, std::string_view value) {
-  out.append(name).append(":").append(value).append("\r\n");
-}
 
 void compose_redis_info(const RedisInfoSources& sources, std::span<const std::string_view> names,
                         std::string& out) {

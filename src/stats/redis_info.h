@@ -48,17 +48,4 @@ struct RedisInfoSources {
 void compose_redis_info(const RedisInfoSources& sources, std::span<const std::string_view> names,
                         std::string& out);
 
-// redis_info_pools.cc and redis_info_latency.cc define these sections.
-void info_pools(const RedisInfoSources& sources, std::string& out);
-void info_backends(const RedisInfoSources& sources, std::string& out);
-void info_latency_stats(const RedisInfoSources& sources, std::string& out);
-void info_slow_log(const RedisInfoSources& sources, std::string& out);
-/// Answers `INFO latency [monitor]` and `INFO serverlatency <label> [monitor]`. `names` are the
-/// arguments of INFO. Returns false if they have neither form.
-bool compose_latency_monitors(const RedisInfoSources& sources,
-                              std::span<const std::string_view> names, std::string& out);
-
-/// Appends "name:value" and a line end.
-void info_line(std::string& out, std::string_view name, std::string_view value);
-
 }  // namespace kvferry::stats

@@ -32,6 +32,16 @@ StoreConfig checked(StoreConfig config) {
   return config;
 }
 
+struct CountingVisitor {
+  ItemVisitor visit;
+  std::size_t count = 0;
+
+  void on_item(const ItemView& item) {
+    ++count;
+    visit(item);
+  }
+};
+
 }  // namespace
 
 StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
@@ -287,6 +297,100 @@ void Store::reset_counters() {
   for (const std::unique_ptr<Shard>& shard : shards_) {
     shard->reset_counters();
   }
+}
+
+// Operations that derive a new value from the old one
+
+void Store::copy(const Key& key, base::Instant now, ItemCopy& copy) {
+  shard_of(key).copy(key, now, copy);
+}
+
+EditStatus Store::replace(const Key& key, const ItemCopy& copy, const EditOptions& options,
+                          std::string_view value, base::Instant now) {
+  if (is_too_large(key.bytes.size(), value.size())) {
+    return EditStatus::TooLarge;
+  }
+  Shard& shard = shard_of(key);
+  if (value.size() <= kInlineBytesMax) {
+    return shard.replace(key, copy, options, value, now);
+  }
+  PendingValue pending;
+  if (begin_value(key, value.size(), pending) != StoreStatus::Stored ||
+      !pending.append(value, now)) {
+    return EditStatus::NoMemory;
+  }
+  return shard.replace(key, copy, options, pending, now);
+}
+
+EditStatus Store::remove_copied(const Key& key, const ItemCopy& copy, base::Instant now) {
+  return shard_of(key).remove_copied(key, copy, now);
+}
+
+EditStatus Store::set_exptime(const Key& key, const ItemCopy& copy, base::Instant exptime,
+                              base::Instant now) {
+  return shard_of(key).set_exptime(key, copy, exptime, now);
+}
+
+bool Store::visit_any(std::uint64_t random, base::Instant now, ItemVisitor visit) {
+  CountingVisitor counter{.visit = visit};
+  for (std::size_t i = 0; i < shard_count_ && counter.count == 0; ++i) {
+    Shard& shard = *shards_[(random + i) % shard_count_];
+    const std::size_t count = shard.bucket_count();
+    const std::size_t first = count == 0 ? 0 : (random >> 16) % count;
+    for (std::size_t k = 0; k < count && counter.count == 0; ++k) {
+      shard.visit_bucket((first + k) % count, now,
+                         ItemVisitor::to<&CountingVisitor::on_item>(&counter));
+    }
+  }
+  return counter.count != 0;
+}
+
+// Operations of a store that has a flash log
+
+std::optional<flash::Entry> Store::locate(const Key& key, base::Instant now) {
+  return shard_of(key).locate(key, now);
+}
+
+void Store::finish_read(const Key& key, const flash::Fetched& fetched, base::Instant now) {
+  KVF_CHECK(mover_ != nullptr);
+  if (fetched.status != flash::FetchStatus::Ok) {
+    shard_of(key).discard(key, fetched.entry);
+  } else if (mover_->is_recache_due() && !should_wait(key, fetched.value.size())) {
+    restore(key, fetched, now);
+  }
+}
+
+RestoreStatus Store::restore(const Key& key, const flash::Fetched& fetched, base::Instant now) {
+  KVF_CHECK(fetched.status == flash::FetchStatus::Ok &&
+            fetched.value.size() == fetched.entry.value_bytes);
+  Shard& shard = shard_of(key);
+  if (fetched.value.size() <= kInlineBytesMax) {
+    return shard.restore(key, fetched.entry, fetched.value, nullptr, now);
+  }
+  PendingValue pending;
+  if (begin_value(key, fetched.value.size(), pending) != StoreStatus::Stored ||
+      !pending.append(fetched.value, now)) {
+    return RestoreStatus::NoMemory;
+  }
+  return shard.restore(key, fetched.entry, pending.rest(), &pending, now);
+}
+
+bool Store::should_wait(const Key& key, std::uint64_t value_bytes) {
+  return mover_ != nullptr && shard_of(key).should_wait(value_bytes);
+}
+
+bool Store::adopt(const ItemView& item, const flash::Entry& entry, base::Instant now) {
+  if (config_.flash == nullptr || entry.key_bytes != item.key.size() ||
+      entry.value_bytes <= Record::kStubBytes ||
+      entry.value_bytes > config_.flash->value_bytes_max() || !config_.flash->adopt(entry)) {
+    return false;
+  }
+  const Key key(item.key);
+  const bool is_added = shard_of(key).adopt(key, item, entry, now);
+  if (!is_added) {
+    config_.flash->release(entry);
+  }
+  return is_added;
 }
 
 }  // namespace kvferry::store

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "config/choices.h"
-#include "config/dispatcher_name.h"
 #include "config/field.h"
 #include "config/pools/pool_reader.h"
 #include "config/pools/topology_rules.h"

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <fmt/format.h>
 
-#include "config/dispatcher_name.h"
 #include "config/syntax/scalar.h"
 
 namespace kvferry::config {

@@ -12,6 +12,10 @@
 
 namespace kvferry::config {
 
+/// The server `dispatcher+NAME` is a backend that an embedding program implements. It is read as a
+/// Unix socket with that text as its path, which `embed` replaces before the configuration is used.
+inline constexpr std::string_view kDispatcherPrefix = "dispatcher+";
+
 /// The kernel's limit on the path of a Unix socket.
 inline constexpr std::size_t kUnixPathBytesMax = 107;
 /// The limit of DNS on a host name.

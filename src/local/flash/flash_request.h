@@ -14,8 +14,10 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/delegate.h"
 #include "base/memory_budget.h"
@@ -24,12 +26,30 @@
 #include "local/embedded_store.h"
 #include "local/flash/flash_reads.h"
 #include "local/flash/flash_values.h"
-#include "local/flash/request_keys.h"
 #include "protocol/memcache/request.h"
+#include "protocol/redis_commands/key_places.h"
 #include "request/held_request.h"
 #include "request/redis_ask.h"
 
 namespace kvferry::local {
+
+/// Finds keys in Redis commands and transactions. Each result holds views of the request, and is
+/// valid until the next call.
+class RedisKeyFinder {
+ public:
+  /// A command that is not known to do without its keys' values counts as needing them.
+  std::span<const std::string_view> with_needed_values(const request::RedisAsk& ask);
+  /// Returns the keys of the commands that may need more memory.
+  std::span<const std::string_view> growing(const request::RedisAsk& ask);
+
+ private:
+  using Filter = bool (*)(const redis::Request&);
+  std::span<const std::string_view> find(const request::RedisAsk& ask, Filter filter,
+                                         bool has_replaced_keys);
+
+  redis::KeyPlaces places_;
+  std::vector<std::string_view> keys_;
+};
 
 /// A client's later keys and requests are read ahead while their values fit in this.
 inline constexpr std::size_t kReadAheadBytes = std::size_t{2} << 20;

@@ -223,7 +223,7 @@ void StoreCommands::load_value(store::ItemCopy& copy) {
   if (!copy.is_found) {
     return;
   }
-  KVF_CHECK(!copy.lacks_value());  // local/flash/request_keys.cc decides what is lent.
+  KVF_CHECK(!copy.lacks_value());  // local/flash/flash_request.cc decides what is lent.
   value_.reserve(static_cast<std::size_t>(copy.value_bytes));
   while (copy.pieces.has_more()) {
     value_.append(copy.pieces.take());

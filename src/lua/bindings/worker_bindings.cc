@@ -11,6 +11,7 @@
 #include "lua/router.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
+#include "protocol/memcache/line_check.h"
 
 namespace kvferry::lua {
 
@@ -337,7 +338,7 @@ void WorkerState::take_ring_levels(lua_State* lua, int index, int options,
   if (box != nullptr && box->ring != nullptr) {
     child.target = setup_.pools.find_ring(read_ring_levels(lua, options, box->ring->levels));
     if (child.serves_memcache()) {
-      child.target = checked_pools_.checked(*child.target);
+      child.target = &checked_pools_.try_emplace(child.target, *child.target).first->second;
     }
   } else if (read_ring_levels(lua, options, {}) != ring::LevelOverride()) {
     raise(lua, "read and write are options for handles of a ring only");
@@ -392,7 +393,7 @@ void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
       return;
   }
   if (!is_redis) {
-    child.target = checked_pools_.checked(*child.target);
+    child.target = &checked_pools_.try_emplace(child.target, *child.target).first->second;
   }
   stage_pool();
 }
@@ -408,6 +409,15 @@ void define_worker_functions(lua_State* lua, WorkerState& state) {
   luaL_setfuncs(lua, kFunctions, 0);
   push_userdata<PoolBox>(lua, kPoolType).child = state.local_child();
   lua_setfield(lua, -2, "internal_handler");
+}
+
+void CheckedPool::send(call::Call& call, const memcache::Request& request) {
+  const std::string_view error = memcache::find_line_error(request);
+  if (error.empty()) [[likely]] {
+    pool_.send(call, request);
+  } else {
+    call::answer(call, error, memcache::ReplyCode::ClientError);
+  }
 }
 
 }  // namespace kvferry::lua

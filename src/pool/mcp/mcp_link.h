@@ -31,7 +31,7 @@
 #include <string>
 #include <string_view>
 
-#include "backend/lookup_counts.h"
+#include "backend/stats.h"
 #include "base/carry_buffer.h"
 #include "base/intrusive_list.h"
 #include "call/call.h"

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "backend/lookup_counts.h"
+#include "backend/stats.h"
 #include "base/counter.h"
 
 namespace kvferry::pool {

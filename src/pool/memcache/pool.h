@@ -52,7 +52,6 @@ class Pool final : public call::Target {
 
  private:
   void send_to_one(backend::Backend& backend, call::Call& call, const memcache::Request& request);
-  void send_to_many(call::Call& call, const memcache::Request& request);
   void broadcast(call::Call& call, const memcache::Request& request);
 
   PoolContext context_;

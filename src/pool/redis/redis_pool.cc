@@ -1,5 +1,7 @@
 #include "pool/redis/redis_pool.h"
 
+#include <algorithm>
+#include <set>
 #include <string>
 
 #include "backend/failure_text.h"
@@ -15,11 +17,13 @@
 #include "pool/redis/resp3_upgrader.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_names.h"
+#include "protocol/redis_commands/waiting.h"
 #include "pubsub/pubsub_replies.h"
 
 namespace kvferry::pool {
 
 using call::Call;
+using call::Explanation;
 using memcache::ReplyCode;
 using redis::Block;
 using redis::Request;
@@ -45,6 +49,27 @@ void reject(Call& call, std::string_view text, const backend::PoolOptions& optio
 /// Answers with an error that a Redis server would give too. That is a reply, not a failure.
 void answer_error(Call& call, std::string_view text) {
   call::answer(call, "-" + std::string(text) + "\r\n", ReplyCode::ServerError);
+}
+
+/// The words of the key `read`, in the order of backend::ReadPolicy.
+constexpr std::string_view kReadPolicyNames[] = {
+    "primary", "prefer_primary", "replica",  "prefer_replica",
+    "any",     "zone",           "zone_any", "priority"};
+static_assert(std::size(kReadPolicyNames) ==
+              static_cast<std::size_t>(backend::ReadPolicy::Priority) + 1);
+
+/// Returns the read policy if it places `request` on any of `shards`, and otherwise "primary".
+std::string_view read_policy_name(const ReplicaReads& reads, const std::set<std::uint32_t>& shards,
+                                  const Request& request) {
+  if (request.command.routing == Routing::Broadcast ||
+      redis::waiting_of(request.command, request.args).is_possible) {
+    return kReadPolicyNames[0];
+  }
+  backend::ReadPolicy policy = backend::ReadPolicy::Primary;
+  for (const std::uint32_t shard : shards) {
+    policy = std::max(policy, reads.policy_for(shard, request));
+  }
+  return kReadPolicyNames[static_cast<std::size_t>(policy)];
 }
 
 }  // namespace
@@ -419,6 +444,55 @@ void RedisPool::refuse_large(Call& call) const {
          "ERR kvferry: cannot route this command: an argument larger than 64 KiB comes before its "
          "keys",
          options());
+}
+
+Explanation RedisPool::explain(const Request& request) {
+  Explanation told;
+  redis::KeyOutcome outcome = redis::KeyOutcome::Found;
+  const std::string_view error = placer_.find_all_keys(request, outcome);
+  told.error = has_one_shard() ? std::string_view() : error;
+  const placement::Placement& placement = *kept_.snapshot().placement;
+  std::set<std::string> servers;
+  std::set<std::uint32_t> shards;
+  for (const redis::KeyPlace& place : placer_.keys().all()) {
+    const std::string_view key = request.args[place.index];
+    placement::Placement::Explained found = placement.explain(key);
+    const bool is_found = found.index != placement::kNoServer;
+    told.keys.push_back(
+        {.key = std::string(key),
+         .hashed = std::string(found.hashed_part),
+         .hash = found.hash,
+         .server = is_found ? options().servers[found.index].label : std::string("-"),
+         .reason = std::move(found.reason)});
+    servers.insert(told.keys.back().server);
+    if (is_found) {
+      shards.insert(found.index);
+    }
+  }
+  for (std::uint32_t shard = 0; placer_.keys().is_empty() && shard < shard_count(); ++shard) {
+    shards.insert(shard);
+  }
+  told.read_from = read_policy_name(reads_, shards, request);
+  const bool is_apart = !placer_.keys().is_empty() && !has_one_shard() &&
+                        request.command.routing != Routing::SplitKeys &&
+                        placer_.place_together(request) == KeyPlacer::kSeveral;
+  if (is_apart && told.error.empty()) {
+    told.error = kCrossSlotError;
+  }
+  if (servers.size() == 1) {
+    told.server = *servers.begin();
+    told.reason = "this server owns every key of the command";
+  } else if (servers.size() > 1) {
+    told.server = std::to_string(servers.size()) + " servers";
+    told.reason = "each server receives its own keys, and the replies are merged";
+  } else if (request.command.routing == Routing::Broadcast) {
+    told.server = "all servers";
+    told.reason = "the command applies to all keys, and the replies are merged";
+  } else {
+    told.server = "any server";
+    told.reason = "the command has no key";
+  }
+  return told;
 }
 
 }  // namespace kvferry::pool

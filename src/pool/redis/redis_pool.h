@@ -72,7 +72,7 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
     return placer_.join(request, place);
   }
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
-  call::Explanation explain(const redis::Request& request) override;  // redis_explain.cc
+  call::Explanation explain(const redis::Request& request) override;
   call::SubscriptionHub* hub(std::string_view /*channel*/) override { return &hub_; }
   RedisHubs* hub() { return &hub_; }
 

@@ -1,5 +1,4 @@
-// Membership holds one node's view of the ring, and produces the records that the node gossips. A
-// seat is one token of one rack (membership_seats.h).
+// Membership holds one node's view of the ring, and produces the records that the node gossips.
 //
 //     peers' records --merge()--> seats --snapshot()--> readers
 //      seed lists --merge_seeds()--^  |
@@ -23,24 +22,61 @@
 #pragma once
 
 #include <chrono>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "base/clock.h"
 #include "protocol/dnode/gossip.h"
 #include "ring/membership/membership_clock.h"
-#include "ring/membership/membership_seats.h"
-#include "ring/membership/membership_snapshot.h"
 #include "ring/membership/membership_states.h"
+#include "ring/membership/phi.h"
 #include "ring/membership/seeds.h"
 #include "ring/topology/token.h"
 
 namespace kvferry::ring {
+
+struct Member {
+  std::string datacenter;
+  std::string rack;
+  std::string host;  // A name or an address, as the node announces it.
+  std::uint16_t port = 0;
+  std::vector<Token> tokens;  // Ascending, at least one.
+  NodeState state = NodeState::Unknown;
+  /// False if the node's heartbeats have stopped, it announced DOWN, or an operator marked it as
+  /// down. It keeps its tokens in all these cases.
+  bool is_alive = false;
+  bool is_self = false;
+
+  friend bool operator==(const Member&, const Member&) = default;
+};
+
+/// An immutable list of the ring's members, which any thread may read. Two nodes that have received
+/// the same records, in any order, list the same members in the same order. Only the local
+/// observations is_alive and is_self differ.
+struct MembershipSnapshot {
+  /// Sorted by datacenter, rack and first token.
+  std::vector<Member> members;
+  /// Increases with each change of `members`.
+  std::uint64_t version = 0;
+
+  /// Returns null if other nodes have taken over all of this node's tokens.
+  const Member* self() const noexcept {
+    for (const Member& member : members) {
+      if (member.is_self) {
+        return &member;
+      }
+    }
+    return nullptr;
+  }
+};
 
 /// After this many intervals without news, a node is gossiped as DOWN, and a token that its node no
 /// longer announces leaves the ring. Dynomite's C implementation uses the same number.
@@ -82,6 +118,67 @@ struct MembershipCounts {
   std::uint64_t refused_full = 0;  // New tokens beyond kSeatsMax.
   std::uint64_t refused_datacenter = 0;
 };
+
+/// A seat, the entry of Membership's table, is one token of one rack of one datacenter. The node
+/// that claims the token holds the seat, and another node may take it over. Gossip identifies nodes
+/// in the same way: a node with several tokens sends several records with the same host.
+struct SeatView {
+  std::string_view datacenter;
+  std::string_view rack;
+  std::uint32_t token = 0;
+
+  friend auto operator<=>(const SeatView&, const SeatView&) = default;
+};
+
+struct SeatName {
+  std::string datacenter;
+  std::string rack;
+  std::uint32_t token = 0;
+
+  SeatView view() const noexcept { return {datacenter, rack, token}; }
+};
+
+/// Lets a SeatMap be searched with a SeatView.
+struct SeatLess {
+  using is_transparent = void;
+  bool operator()(const SeatName& left, const SeatName& right) const noexcept {
+    return left.view() < right.view();
+  }
+  bool operator()(const SeatName& left, const SeatView& right) const noexcept {
+    return left.view() < right;
+  }
+  bool operator()(const SeatView& left, const SeatName& right) const noexcept {
+    return left < right.view();
+  }
+};
+
+struct Seat {
+  std::string host;
+  std::uint16_t port = 0;
+  dnode::NodeState state = dnode::NodeState::Unknown;
+  bool is_alive = false;
+  bool is_own = false;
+  std::chrono::sys_seconds as_of{};  // The record's timestamp, by its node's clock.
+  PhiDetector pulse;
+};
+
+using SeatMap = std::map<SeatName, Seat, SeatLess>;
+
+/// Of two records for one seat, the one with the higher rank wins. The order is total, so the
+/// result does not depend on the order or the repetition of records.
+///
+/// DOWN ranks lowest among equal timestamps. A C node that loses contact with a peer repeats the
+/// peer's last timestamp with the state DOWN, although other nodes may still reach that peer.
+inline auto rank_of(std::chrono::sys_seconds as_of, dnode::NodeState state,
+                    std::string_view host) noexcept {
+  return std::tuple(as_of, state != dnode::NodeState::Down, state, host);
+}
+inline auto rank_of(const Seat& seat) noexcept {
+  return rank_of(seat.as_of, seat.state, seat.host);
+}
+inline auto rank_of(const dnode::GossipRecord& record) noexcept {
+  return rank_of(record.as_of, record.state, record.host);
+}
 
 class Membership {
  public:

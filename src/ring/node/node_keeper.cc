@@ -56,6 +56,10 @@ base::Result<net::Address> address_of(const NodeAddress& address) {
                               : net::Address::from_path(address.path);
 }
 
+/// A connection to a node outside of the ring is closed when it was not used for so many rounds.
+/// That also limits their number, since a round has few such targets.
+constexpr int kOutsiderIdleRoundsMax = 10;
+
 }  // namespace
 
 base::Result<std::unique_ptr<NodeKeeper>> NodeKeeper::make(const Context& context,
@@ -419,6 +423,94 @@ void NodeKeeper::change_places(const std::vector<Place>& places) {
   plan_ = std::move(plan);
   forget_unused_names();
   context_.publish();
+}
+
+void NodeKeeper::send_round(const GossipRound& round, std::uint64_t random) {
+  for (auto& [host, outsider] : talk_->outsiders) {
+    ++outsider.idle_rounds;
+  }
+  for (const GossipAddress& target : round.targets) {
+    const bool is_member = std::ranges::count(plan_->places, target.host, &PeerPlace::host) != 0;
+    for (const std::string& payload : round.payloads) {
+      if (is_member) {
+        context_.gossip(target.host, payload);
+      } else {
+        tell_outsider(target, payload, random);
+      }
+    }
+  }
+  std::erase_if(talk_->outsiders, [](const auto& entry) {
+    return entry.second.idle_rounds > kOutsiderIdleRoundsMax;
+  });
+}
+
+void NodeKeeper::tell_outsider(const GossipAddress& target, std::string_view payload,
+                               std::uint64_t random) {
+  const net::Address address = find_address(target.host, target.port);
+  if (!address.is_set()) {
+    return;  // It is told when it speaks again, by which time its name has been looked up.
+  }
+  Outsider& outsider = talk_->outsiders[target.host];
+  if (outsider.link == nullptr) {
+    const PeerLinkOptions options{.address = address,
+                                  .host = target.host,
+                                  .is_same_dc = target.is_same_datacenter,
+                                  .tls = target.is_same_datacenter
+                                             ? plan_->tls.towards(config().datacenter)
+                                             : plan_->tls.others,
+                                  .buffer_bytes = config().buffer_bytes};
+    outsider.link = std::make_unique<PeerGossipLink>(context_.loop, options, random);
+  }
+  outsider.idle_rounds = 0;
+  outsider.link->send(outsider.payloads++, payload);
+}
+
+base::Result<void> NodeKeeper::open_provider(NodePlan& plan) {
+  if (plan.config.seed_provider == SeedProvider::Simple && !context_.open_provider) {
+    return {};
+  }
+  const ProviderContext context{
+      .loop = context_.loop,
+      .log = context_.log,
+      .on_changed = [this](const Peers& peers) { follow_provider(peers); },
+      .tls_monitor = context_.tls_monitor};
+  auto opened = context_.open_provider ? context_.open_provider(context, plan.config)
+                                       : Provider::open(context, plan.config);
+  if (!opened) {
+    return std::move(opened).error();
+  }
+  provider_ = std::move(opened).value();
+  if (!provider_->peers()) {
+    plan.knows_members = false;
+    plan.state = NodeState::Joining;
+  }
+  return {};
+}
+
+/// A node without a place would take all keys for its own. It therefore stops serving before its
+/// ring shrinks, and starts only when its ring is complete.
+void NodeKeeper::follow_provider(const Peers& peers) {
+  if (!peers) {
+    set_membership(plan_->knows_members, true);
+  }
+  NodeConfig told = config();
+  told.seeds = peers.value_or(std::vector<Seed>());
+  if (talk_ != nullptr) {
+    merge_seeds(told.seeds);
+  } else {
+    change_places(places_of(told));
+  }
+  if (peers) {
+    set_membership(true, talk_ != nullptr && talk_->members.has_lost_tokens());
+  }
+}
+
+/// A name that is being resolved stays until a later change of the ring.
+void NodeKeeper::forget_unused_names() {
+  std::erase_if(names_, [this](const std::unique_ptr<Name>& name) {
+    return !name->dns.is_resolving() &&
+           std::ranges::count(plan_->places, name->dns.host(), &PeerPlace::host) == 0;
+  });
 }
 
 }  // namespace kvferry::ring

@@ -157,10 +157,11 @@ class NodeKeeper {
   void merge_seeds(const std::vector<Seed>& seeds);
   /// Publishes the rings of `places`, unless they are those of the plan.
   void change_places(const std::vector<Place>& places);
-
-  // In node_keeper_gossip.cc.
   void send_round(const GossipRound& round, std::uint64_t random);
   void tell_outsider(const GossipAddress& target, std::string_view payload, std::uint64_t random);
+  base::Result<void> open_provider(NodePlan& plan);
+  void follow_provider(const Peers& peers);
+  void forget_unused_names();
 
   // In node_keeper_names.cc.
   Name* find_name(const std::string& host, std::uint16_t port) const;
@@ -168,11 +169,6 @@ class NodeKeeper {
   void on_resolved(Name& name, const base::Result<net::Resolution>& answer);
   void on_address_found(Name& name, const net::Address& address);
   void renew_address(const Name& name);
-
-  // In node_keeper_seeds.cc.
-  base::Result<void> open_provider(NodePlan& plan);
-  void follow_provider(const Peers& peers);
-  void forget_unused_names();
 
   Context context_;
   std::shared_ptr<const NodePlan> plan_;

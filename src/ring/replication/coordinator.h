@@ -18,7 +18,9 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -26,7 +28,6 @@
 #include "call/target.h"
 #include "protocol/redis_commands/key_places.h"
 #include "ring/replication/cas_queue.h"
-#include "ring/replication/client_levels.h"
 #include "ring/replication/pending_reads.h"
 #include "ring/replication/pop_queue.h"
 #include "ring/replication/request_plan.h"
@@ -38,6 +39,39 @@
 #include "ring/topology/bucket_types.h"
 
 namespace kvferry::ring {
+
+/// Records the consistency level that each client has set with Dynomite's command
+/// "DYNO_CONFIG:CONN_CONSISTENCY level". It applies to the reads and writes of that connection.
+class ClientLevels {
+ public:
+  static constexpr std::string_view kCommand = "DYNO_CONFIG:CONN_CONSISTENCY";
+
+  void set(std::uint64_t client, Consistency level) { levels_.insert_or_assign(client, level); }
+  /// Returns the levels of `client`, or `others` if it has set none.
+  Levels of(std::uint64_t client, const Levels& others) const {
+    if (levels_.empty()) [[likely]] {
+      return others;
+    }
+    const auto found = levels_.find(client);
+    return found == levels_.end() ? others
+                                  : Levels{.read = found->second,
+                                           .write = found->second,
+                                           .fails_over = others.fails_over};
+  }
+  std::optional<Consistency> find(std::uint64_t client) const {
+    const auto found = levels_.find(client);
+    return found == levels_.end() ? std::nullopt : std::optional(found->second);
+  }
+  bool is_empty() const noexcept { return levels_.empty(); }
+  /// Removes the clients for which `is_there(client)` is false.
+  template <typename IsThere>
+  void sweep(const IsThere& is_there) {
+    std::erase_if(levels_, [&](const auto& entry) { return !is_there(entry.first); });
+  }
+
+ private:
+  std::unordered_map<std::uint64_t, Consistency> levels_;
+};
 
 struct RingCounts {
   std::uint64_t reads = 0;  // Requests routed to replicas; each part of a split one counts.

@@ -76,6 +76,42 @@ PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vect
                                     absent_rule(options.on_down));
 }
 
+/// Returns advice if a server in `mode`, as INFO names it, needs another `protocol`.
+std::string_view hint_for_mode(const backend::TopologyOptions& topology, std::string_view mode) {
+  if (mode == "cluster" && topology.kind != backend::TopologyKind::Cluster) {
+    return "backend is a Redis Cluster node; set protocol: redis_cluster";
+  }
+  if (mode == "sentinel") {
+    return "backend is a Sentinel; set protocol: redis_sentinel, with sentinels and masters in "
+           "place of servers";
+  }
+  return {};
+}
+
+/// Returns advice if `error` shows that the pool's settings do not suit its servers.
+std::string_view hint_for_error(const backend::TopologyOptions& topology, std::string_view error) {
+  if (error.starts_with('-')) {
+    error.remove_prefix(1);
+  }
+  if (error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN")) {
+    return hint_for_mode(topology, "cluster");
+  }
+  if (!error.starts_with("READONLY")) {
+    return {};
+  }
+  if (topology.kind == backend::TopologyKind::Fixed ||
+      topology.kind == backend::TopologyKind::Dns) {
+    return "backend is a read-only replica; to follow failovers, set protocol: redis_sentinel, "
+           "or groups with role_source: probe";
+  }
+  if (topology.kind == backend::TopologyKind::Groups &&
+      topology.role_source == backend::RoleSource::Config) {
+    return "the first server of a group is a read-only replica; to follow failovers, set "
+           "role_source: probe";
+  }
+  return {};
+}
+
 }  // namespace
 
 PoolKeeper::PoolKeeper(Context context, backend::PoolOptions options)
@@ -345,14 +381,22 @@ void PoolKeeper::on_down(const std::string& label) {
 }
 
 void PoolKeeper::on_layout_outdated(const std::string& label, std::string_view error) {
-  hints_.on_error(options_, label, error, context_.log);
+  log_hint(label, hint_for_error(options_.topology, error));
   if (layouts_ != nullptr) {
     layouts_->refresh();
   }
 }
 
 void PoolKeeper::on_server_mode(const std::string& label, std::string_view mode) {
-  hints_.on_mode(options_, label, mode, context_.log);
+  log_hint(label, hint_for_mode(options_.topology, mode));
+}
+
+/// Logs each hint once. An empty one is ignored.
+void PoolKeeper::log_hint(const std::string& label, std::string_view hint) {
+  if (!hint.empty() && logged_hints_.insert(hint).second) {
+    context_.log.write(base::LogLevel::Warning, "pool", hint,
+                       {{"pool", options_.name}, {"backend", label}});
+  }
 }
 
 bool PoolKeeper::take_out(const std::string& label, base::Millis grace) {

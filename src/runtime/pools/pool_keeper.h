@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,7 +19,6 @@
 #include "pubsub/subscription_counts.h"
 #include "runtime/pools/keeper_context.h"
 #include "runtime/pools/layout_keeper.h"
-#include "runtime/pools/protocol_hints.h"
 #include "runtime/pools/server_keeper.h"
 
 namespace kvferry::runtime {
@@ -90,6 +90,7 @@ class PoolKeeper {
   base::Result<void> make_snapshot() const;
   std::vector<pool::SnapshotShard> make_shards() const;
   std::vector<bool> find_live_shards(std::size_t shard_count) const;
+  void log_hint(const std::string& label, std::string_view hint);
   ServerKeeper* find(const std::string& label) const;
   const ServerKeeper* find_same(const placement::ServerOptions& server) const;
 
@@ -99,9 +100,9 @@ class PoolKeeper {
   std::shared_ptr<backend::ConnectRate> connect_rate_;
   std::shared_ptr<pool::RedisShared> redis_;                         // Of a Redis pool.
   std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
-  std::unique_ptr<LayoutKeeper> layouts_;  // Null for a fixed list of servers.
-  Servers servers_;                        // In the order of the snapshot.
-  ProtocolHints hints_;
+  std::unique_ptr<LayoutKeeper> layouts_;    // Null for a fixed list of servers.
+  Servers servers_;                          // In the order of the snapshot.
+  std::set<std::string_view> logged_hints_;  // String literals.
   // snapshot() keeps these up to date.
   mutable std::shared_ptr<const pool::PoolSnapshot> snapshot_;
   mutable std::vector<bool> is_live_;  // The shards in the placement of snapshot_.

@@ -15,7 +15,6 @@
 
 #include "base/log.h"
 #include "base/result.h"
-#include "base/text_sink.h"
 #include "config/model.h"
 #include "lua/config_state.h"
 #include "net/loop.h"

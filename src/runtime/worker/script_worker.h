@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/text_sink.h"
 #include "call/call.h"
 #include "call/target.h"
 #include "front/redis/client_registry.h"
