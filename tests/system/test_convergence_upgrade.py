@@ -19,10 +19,12 @@ from support.ring import WORKERS, engine_in_turn
 
 OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 WITHOUT_CONVERGENCE = dict.fromkeys(["convergence", "repair_interval"])
-# What the three racks hold before the upgrade, and the value that adoption chooses.
+# What the three racks hold before the upgrade, and the value that adoption chooses. In a tie it takes the first rack that
+# has finished its recovery, so any of the values may win.
 DIFFERING = {"outvoted": ([b"old", b"new", b"new"], b"new"), "missed": ([b"1", b"1", None], b"1"),
-             "lonely": ([None, b"1", None], b"1"), "tied": ([b"a", b"b", b"c"], b"a")}
-ADOPTED = {key: value for key, (_, value) in DIFFERING.items()}
+             "lonely": ([None, b"1", None], b"1"), "tied": ([b"a", b"b", b"c"], None)}
+ADOPTED = {key: value for key, (_, value) in DIFFERING.items() if value}
+TIED_VALUES = DIFFERING["tied"][0]
 
 
 class NewKeys(Workload):
@@ -91,6 +93,7 @@ def test_a_ring_is_upgraded_under_load_and_adopts_its_data(tmp_path):
         after = ring.wait_equal()
         workload.check(after)
         assert {key: after[key][0] for key in ADOPTED} == ADOPTED
+        assert after["tied"][0] in TIED_VALUES
         for key in typed + list(constant):
             assert after[key] in [contents[key] for contents in before], key
         # Recovery copies only keys that have a version.
@@ -109,6 +112,9 @@ def test_a_ring_of_memcached_servers_adopts_its_items(tmp_path):
         for node in ring.nodes:
             switch_on(ring, node)
         ring.wait_serving()
+        with ring.strings(ring.nodes[0]) as client:
+            values["tied"] = client.get("tied")
+        assert values["tied"] in TIED_VALUES
         ring.wait_stored({**values, **ADOPTED})
         ring.empty_store(ring.nodes[0])
         ring.wait_serving()
