@@ -65,10 +65,12 @@ class Process:
             if cpu is not None:
                 os.sched_setaffinity(0, {cpu})
 
+        # Without a function to run in the child, Python uses vfork, which does not copy the page tables of pytest.
+        needs_preparing = descriptors is not None or cpu is not None
         with open(self.log, "ab") as output:
             self.child = subprocess.Popen(
                 self.argv, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT,
-                env=env, cwd=cwd, preexec_fn=prepare)
+                env=env, cwd=cwd, preexec_fn=prepare if needs_preparing else None)
 
     @property
     def pid(self) -> int:

@@ -21,6 +21,9 @@ ON_BOTH_ENGINES = {
 }
 # These files take longest. They start first, so that no process is left with one of them at the end.
 LONGEST = [
+    "test_takeover", "test_ring_six", "test_clients_behave_badly", "test_redis_scenario", "test_redis_differential", "test_cases",
+    "test_redis_clients", "test_ring_recordings", "test_ring", "test_big_values", "test_convergence_repair", "test_failures",
+    "test_redis_cluster_followers", "test_tls", "test_lua_clients", "test_dashboard",
 ]
 
 
@@ -34,9 +37,11 @@ def engines_of(module: str) -> list:
 
 
 def arrange(items: list):
-    """Orders the tests, and keeps those of a file in one process unless they name their own xdist_group."""
+    """Orders the tests, skips the slow ones, and keeps a file in one process unless its tests name their own xdist_group."""
     ranks = {module: rank for rank, module in enumerate(LONGEST)}
     items.sort(key=lambda item: ranks.get(item.path.stem, len(ranks)))
     for item in items:
+        if item.get_closest_marker("slow") and not os.environ.get("KVFERRY_SLOW"):
+            item.add_marker(pytest.mark.skip(reason="a slow test of tooling: ./test --all runs it, as does KVFERRY_SLOW=1"))
         if not item.get_closest_marker("xdist_group"):
             item.add_marker(pytest.mark.xdist_group(item.path.stem))

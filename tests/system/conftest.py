@@ -26,6 +26,7 @@ from support.wire import Wire  # noqa: E402
 def pytest_configure(config):
     # Many tests check replies in threads of their own, whose failures pytest would only mention.
     config.addinivalue_line("filterwarnings", "error::pytest.PytestUnhandledThreadExceptionWarning")
+    config.addinivalue_line("markers", "slow: runs only with KVFERRY_SLOW=1, which ./test --all sets")
 
 
 def pytest_generate_tests(metafunc):

@@ -11,6 +11,8 @@ import pytest
 from support import load
 from support.kvferry import program
 
+pytestmark = pytest.mark.slow
+
 HEAD = ("system,distance_ms,load_percent,rate,rep,offered,ops,ops_s,p50_us,p99_us,p999_us,late_p50_us,late_p99_us,"
         "refused,wrong,unanswered,cpu_us,load_cpu_s,foreign\n")
 

@@ -139,6 +139,7 @@ def test_zsh_completion_parses_and_names_every_subcommand_and_option(prefix):
     assert documented_words() <= words_of(file.read_text())
 
 
+@pytest.mark.slow
 def test_lintian_finds_no_error(packages):
     # The three stand-ins come from one template.
     call("lintian", "--fail-on", "error", packages["kvferry"], packages["kvferry-nutcracker"])
