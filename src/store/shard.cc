@@ -1,7 +1,6 @@
 #include "store/shard.h"
 
 #include "base/check.h"
-#include "store/new_record.h"
 
 namespace kvferry::store {
 namespace {

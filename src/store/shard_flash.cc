@@ -3,7 +3,6 @@
 
 #include "flash/log.h"
 #include "store/loan.h"
-#include "store/new_record.h"
 #include "store/shard.h"
 
 namespace kvferry::store {

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "store/loan.h"
-#include "store/new_record.h"
 #include "store/shard.h"
 
 namespace kvferry::store {
