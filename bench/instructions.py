@@ -149,6 +149,7 @@ def take_dumps(folder: Path) -> int:
 
 def measure(program: Path, scenario: Scenario) -> dict[str, float]:
     """Returns the instructions per request of each batch."""
+    counts = {}
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         wrapper = folder / "kvferry"
@@ -159,7 +160,6 @@ def measure(program: Path, scenario: Scenario) -> dict[str, float]:
         setup = Setup(folder, stack)
         port = scenario.start(setup)
         control(setup.pids, "--instr=on")
-        counts = {}
         for name, batch in scenario.batches.items():
             totals = []
             with Wire(port, seconds=TIMEOUT_MS / 1000) as client:
@@ -169,7 +169,7 @@ def measure(program: Path, scenario: Scenario) -> dict[str, float]:
                     control(setup.pids, "--dump")
                     totals.append(take_dumps(folder))
             counts[name] = min(totals) / (scenario.rounds * len(KEYS))
-        return counts
+    return counts
 
 
 def main() -> int:
