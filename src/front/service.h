@@ -154,11 +154,12 @@ struct ServiceContext {
   base::SlabPool& sessions;  // Pieces of session_bytes().
   base::MemoryBudget& budget;
   LocalCommands& commands;
-  watch::Hub* watch = nullptr;         // Null: there are no log streams.
-  ClientRegistry* clients = nullptr;   // Of clients of Redis; null: they are not listed.
-  acl::UserRegistry* users = nullptr;  // Of clients of Redis; null where none are served.
-  Console* console = nullptr;          // Required if Redis clients are served.
-  RedisHost* redis_host = nullptr;     // Null: clients of Redis learn little of the process.
+  watch::Hub* watch = nullptr;  // Null: there are no log streams.
+  // These three are required if Redis clients are served.
+  ClientRegistry* clients = nullptr;
+  acl::UserRegistry* users = nullptr;
+  Console* console = nullptr;
+  RedisHost* redis_host = nullptr;  // Null: clients of Redis learn little of the process.
 };
 
 /// Size of a session, for the pool that sessions come from.
@@ -210,7 +211,7 @@ class Service final : public net::AcceptHandler {
 
  private:
   friend class RespClient;
-  friend class ServerLogin;
+  friend class RespConnection;
   friend class Session;
 
   Console& console() const { return *context_.console; }

@@ -155,7 +155,7 @@ void Session::update_reading() {
 
 /// The last request of a client of Redis waits at a server until something comes.
 bool Session::is_waiting() const {
-  return resp_ != nullptr && resp_->is_waiting();
+  return resp_ != nullptr && resp_->blocking().is_blocked();
 }
 
 /// Some of a request that is longer than its begin has been taken, and some has not come.

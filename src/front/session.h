@@ -97,9 +97,10 @@ class Session final : public net::StreamHandler,
   void discard_body(call::Call& call) override;
 
  private:
-  friend class RespClient;  // A part of it, for clients of Redis.
+  // These classes are the Redis side of a session.
+  friend class RespClient;
+  friend class RespConnection;
   friend class RespSubscriber;
-  friend class ServerLogin;
 
   enum class Phase : std::uint8_t { Open, Ending, Dead };
   /// What the client speaks; its first byte says so.

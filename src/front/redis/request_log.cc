@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "front/redis/console.h"
-#include "front/redis/resp_words.h"
 #include "front/redis/shown_request.h"
 #include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::front {
@@ -61,7 +61,7 @@ void RequestLog::record_forwarded(const call::Call& call, base::Nanos taken) con
   request.at_server = time_at_server(call);
   record(command, std::move(request), taken,
          RawSlowRequest{
-             .brief = call.brief, .peer = peer_, .is_transaction = &command == &exec_command()});
+             .brief = call.brief, .peer = peer_, .is_transaction = command.id == redis::Id::Exec});
 }
 
 void RequestLog::record_local(const Command& command, Args args) const {

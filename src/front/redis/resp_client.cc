@@ -1,21 +1,13 @@
-// Requests of a client of Redis out of its bytes, and replies on their way back to it.
+// Parses the requests of a Redis client, receives its replies, and moves it in an upgrade in place.
 #include "front/redis/resp_client.h"
 
 #include <algorithm>
-#include <sys/socket.h>
 #include <utility>
 
 #include "base/line_end.h"
-#include "front/redis/client_registry.h"
-#include "front/redis/console.h"
-#include "front/redis/request_log.h"
 #include "front/redis/resp_lookup.h"
-#include "front/redis/resp_pins.h"
 #include "front/redis/resp_subscriber.h"
-#include "front/redis/server_login.h"
-#include "front/redis/slow_lane.h"
 #include "front/redis/tracking/resp_tracking.h"
-#include "front/session.h"
 #include "protocol/redis_commands/command_errors.h"
 #include "protocol/redis_commands/command_table.h"
 
@@ -24,89 +16,43 @@ namespace kvferry::front {
 using call::Call;
 using call::Flow;
 using memcache::ReplyCode;
+using takeover::ClientProtocol;
 
 namespace {
 
 constexpr std::string_view kTooLargeError = "ERR kvferry: the request is larger than is kept here";
-constexpr std::string_view kMemoryError = "OVERLOAD kvferry: memory limit reached";
-
-/// "host:port" of this end of the connection on `fd`; empty when that cannot be told.
-std::string local_address_of(int fd) {
-  sockaddr_storage storage{};
-  socklen_t size = sizeof(storage);
-  if (getsockname(fd, reinterpret_cast<sockaddr*>(&storage), &size) != 0) {
-    return {};
-  }
-  return net::Address(reinterpret_cast<const sockaddr*>(&storage), size).to_string();
-}
 
 }  // namespace
 
 RespClient::RespClient(Session& session)
-    : session_(session),
-      parser_(session.service_.options_.resp.parser),
-      access_(*session.service_.context_.users),
-      window_(session.service_.context_.budget.limit_bytes()) {
-  const ServiceContext& context = session_.service_.context_;
-  if (context.clients != nullptr) {
-    card_ = context.clients->enter(context.loop.mailbox(), steady_ms(context.loop.now()));
-    card_->set_client(this);
-    card_->edit_texts([this](ClientCard::Texts& texts) {
-      texts.address = peer_text(session_.peer());
-      texts.local_address = local_address();
-      texts.descriptor = session_.stream_->fd();
-    });
+    : RespConnection(session),
+      parser_(options().parser),
+      login_(*this, parser_),
+      window_(worker().budget.limit_bytes()),
+      blocking_(*this) {
+  card_->set_client(this);
+}
+
+RespClient::~RespClient() = default;
+
+RespTransaction& RespClient::transaction() {
+  if (transaction_ == nullptr) {
+    transaction_ = std::make_unique<RespTransaction>(*this, service_.resp_keys_);
   }
-  begin_as_default();
+  return *transaction_;
 }
 
-void RespClient::begin() {
-  if (options().passes_logins) {
-    server_login_ = std::make_unique<ServerLogin>(*this);
-    server_login_->begin();
+void RespClient::let_go() {
+  blocking_.release();
+  if (transaction_ != nullptr) {
+    transaction_->abandon_pin();
   }
-}
-
-RespClient::~RespClient() {
-  if (card_ != nullptr) {
-    card_->set_client(nullptr);
-    session_.service_.context_.clients->leave(*card_);
-  }
-}
-
-const RespOptions& RespClient::options() const {
-  return session_.service_.options_.resp;
-}
-
-std::string RespClient::local_address() const {
-  return session_.stream_ == nullptr ? std::string() : local_address_of(session_.stream_->fd());
-}
-
-/// Whether anybody reads the lines of MONITOR.
-bool RespClient::is_monitored() const {
-  const watch::Hub* const hub = session_.service_.context_.watch;
-  return hub != nullptr && hub->wants(watch::Stream::RedisCommands);
-}
-
-/// Slow requests are shown with their words; only what is kept now is there then.
-void RespClient::keep_brief(Call& call, std::string_view bytes) const {
-  if (session_.service_.console().slow_log.is_on()) {
-    call.brief.keep(bytes);
-  }
-}
-
-RequestLog RespClient::request_log() const {
-  return {session_.service_.context_, session_.peer(), card_.get(), database_};
 }
 
 void RespClient::note_buffers() {
-  if (card_ != nullptr && session_.stream_ != nullptr) {
+  if (session_.stream_ != nullptr) {
     card_->note_buffers(session_.carry_.size(), session_.stream_->output_bytes());
   }
-}
-
-void RespClient::kill() {
-  session_.abort("normal");
 }
 
 std::size_t RespClient::consume(std::string_view bytes) {
@@ -116,14 +62,13 @@ std::size_t RespClient::consume(std::string_view bytes) {
   const auto parsed = parser_.parse(bytes);
   if (parsed.is_need_more()) {
     const bool is_too_large = bytes.size() > options().gather_bytes_max;
-    const bool is_too_much =
-        bytes.size() >= call::kApartBytesMin && session_.service_.context_.budget.is_exhausted();
+    const bool is_too_much = bytes.size() >= call::kApartBytesMin && worker().budget.is_exhausted();
     if ((is_too_large || is_too_much) && intake_ == Intake::Whole) [[unlikely]] {
       // Its arguments are short, or were to be waited for; there are more of them than are kept.
       parser_.rewind();
       parser_.skip();
       refusal_ = is_too_large ? kTooLargeError : kMemoryError;
-      session_.service_.stats_->memory_refusals.add(static_cast<std::uint64_t>(!is_too_large));
+      stats().memory_refusals.add(static_cast<std::uint64_t>(!is_too_large));
       intake_ = Intake::Discard;
       return consume(bytes);
     }
@@ -136,7 +81,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
   if (intake_ != Intake::Whole) [[unlikely]] {
     return go_on(run, bytes);
   }
-  if (session_.service_.console().pause.is_on() && waits_for_pause(run)) [[unlikely]] {
+  if (worker().console->pause.is_on() && waits_for_pause(run)) [[unlikely]] {
     parser_.rewind();
     return 0;
   }
@@ -144,7 +89,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
     return begin_long_request(run, bytes);
   }
   const bool is_large = run.size_bytes >= call::kApartBytesMin;
-  if (is_large && must_go_alone(run)) [[unlikely]] {
+  if (is_large && !run.args.empty() && !is_in_multi() && has_outstanding()) [[unlikely]] {
     parser_.rewind();
     session_.hold(Session::kBarrier);
     return 0;
@@ -152,8 +97,8 @@ std::size_t RespClient::consume(std::string_view bytes) {
   if (run.args.empty()) [[unlikely]] {
     return run.size_bytes;
   }
-  if (session_.service_.prefetch_) {
-    lookahead_.on_request(bytes, run.size_bytes, session_.service_.prefetch_);
+  if (service_.prefetch_) {
+    lookahead_.on_request(bytes, run.size_bytes, service_.prefetch_);
   }
   ++session_.turn_requests_;
   dispatch(run.args, run.is_inline ? std::string_view{} : bytes.substr(0, run.size_bytes));
@@ -167,19 +112,15 @@ std::size_t RespClient::consume(std::string_view bytes) {
     return 0;
   }
   if (is_large) [[unlikely]] {
-    begin_lane();
+    hold_later_requests();
   }
   return run.size_bytes;
-}
-
-bool RespClient::must_go_alone(const resp::RequestRun& run) const {
-  return !run.args.empty() && transaction_ == nullptr && !session_.queue_.empty();
 }
 
 /// A request whose first long argument has been announced.
 std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::string_view bytes) {
   if (may_stream(run)) {
-    if (!session_.queue_.empty()) {
+    if (has_outstanding()) {
       // Its bytes go another way than those before it.
       parser_.rewind();
       session_.hold(Session::kBarrier);
@@ -190,8 +131,8 @@ std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::str
   if (run.size_bytes + run.streamed_bytes > options().gather_bytes_max) {
     return begin_discard(run, kTooLargeError);
   }
-  if (session_.service_.context_.budget.is_exhausted()) {
-    session_.service_.stats_->memory_refusals.add(1);
+  if (worker().budget.is_exhausted()) {
+    stats().memory_refusals.add(1);
     return begin_discard(run, kMemoryError);
   }
   parser_.gather();
@@ -200,8 +141,8 @@ std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::str
 
 /// Whether the target needs no more of the request than what is there.
 bool RespClient::may_stream(const resp::RequestRun& run) {
-  if (!options().streams_values || !is_known_ || transaction_ != nullptr || run.args.size() < 2 ||
-      mute_ != Mute::Off || session_.service_.context_.budget.is_exhausted()) {
+  if (!options().streams_values || !login_.is_authenticated() || is_in_multi() ||
+      run.args.size() < 2 || mute_ != Mute::Off || worker().budget.is_exhausted()) {
     return false;
   }
   const redis::Resolution found = look_up_command(options(), run.args, run.arg_count);
@@ -216,11 +157,11 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
   streamed_left_ = run.streamed_bytes + base::kLineEndBytes;
   is_last_run_ = run.is_last();
   const redis::Command& command = *look_up_command(options(), run.args, run.arg_count).command;
-  session_.service_.stats_->resp.of(command.id).calls.add(1);
+  stats().resp.of(command.id).calls.add(1);
   if (is_monitored()) [[unlikely]] {
     request_log().monitor_streamed(command, run);
   }
-  Call& call = make_call(command);
+  Call& call = make_call(command.id);
   keep_brief(call, bytes.substr(0, run.size_bytes));
   call.body_source = &session_;
   session_.body_call_ = &call;
@@ -231,7 +172,7 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
                                .bytes = bytes.substr(0, size_bytes),
                                .version = version_,
                                .database = database_};
-  if (observe::Sampler* const sampler = session_.service_.sampler_.get()) {
+  if (observe::Sampler* const sampler = service_.sampler_.get()) {
     sampler->observe(call, request, run.streamed_bytes);
   }
   if (tracking_ != nullptr) [[unlikely]] {
@@ -260,27 +201,27 @@ std::size_t RespClient::go_on(const resp::RequestRun& run, std::string_view byte
   const bool is_whole_end = run.is_last() && run.streamed_bytes == 0;
   is_last_run_ = run.is_last();
   streamed_left_ = run.streamed_bytes == 0 ? 0 : run.streamed_bytes + base::kLineEndBytes;
-  if (intake_ == Intake::Stream) {
-    pass_piece(bytes.substr(0, size_bytes), is_whole_end);
-  } else if (is_whole_end) {
-    end_discard();
-  }
+  take_piece(bytes.substr(0, size_bytes), is_whole_end);
   return size_bytes;
 }
 
 std::size_t RespClient::take_streamed(std::string_view bytes) {
   const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(streamed_left_, bytes.size()));
   streamed_left_ -= part;
-  const bool is_end = streamed_left_ == 0 && is_last_run_;
-  if (intake_ == Intake::Stream) {
-    pass_piece(bytes.substr(0, part), is_end);
-  } else if (is_end) {
-    end_discard();
-  }
+  take_piece(bytes.substr(0, part), streamed_left_ == 0 && is_last_run_);
   return part;
 }
 
-void RespClient::pass_piece(std::string_view bytes, bool is_last) {
+/// Forwards or drops the next bytes of a request that has been consumed in part.
+void RespClient::take_piece(std::string_view bytes, bool is_last) {
+  if (intake_ != Intake::Stream) {
+    intake_ = is_last ? Intake::Whole : intake_;
+    if (is_last && !refusal_.empty()) {
+      ++session_.turn_requests_;
+      reject(redis::unknown_command(), std::exchange(refusal_, {}));
+    }
+    return;
+  }
   Call& call = *session_.body_call_;
   if (is_last) {
     intake_ = Intake::Whole;
@@ -301,18 +242,10 @@ void RespClient::drop_rest() {
   }
 }
 
-void RespClient::end_discard() {
-  intake_ = Intake::Whole;
-  if (!refusal_.empty()) {
-    ++session_.turn_requests_;
-    reject(redis::unknown_command(), std::exchange(refusal_, {}));
-  }
-}
-
 /// Nobody knows where the next request begins: the client is told and left.
 std::size_t RespClient::on_parse_failure(const resp::ParseFailure& failure,
                                          std::size_t size_bytes) {
-  session_.service_.stats_->parse_errors.add(1);
+  stats().parse_errors.add(1);
   if (intake_ == Intake::Stream) {
     session_.end();  // The taker of the body learns that the rest does not come.
     return size_bytes;
@@ -322,7 +255,7 @@ std::size_t RespClient::on_parse_failure(const resp::ParseFailure& failure,
   if (!line.empty()) {
     session_.answer_with(line, ReplyCode::ClientError);
   }
-  session_.phase_ = Session::Phase::Ending;
+  close_after_reply();
   return size_bytes;
 }
 
@@ -332,40 +265,67 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   }
   window_.on_reply_part(part.bytes.size(), part.is_last);
   if (part.is_last) {
-    if (pins_ != nullptr) [[unlikely]] {
-      take_pinned_reply(call, part);
-    }
+    blocking_.on_reply(call);
     if (tracking_ != nullptr) [[unlikely]] {
       tracking_->on_reply(call, memcache::is_error(part.code));
     }
-    RespCommandStats& stats = session_.service_.stats_->resp.of(call.redis_command);
-    const base::Nanos taken = session_.service_.context_.loop.now() - call.origin.started;
-    stats.latency.record(taken);
+    RespCommandStats& counts = stats().resp.of(call.redis_command);
+    const base::Nanos taken = loop().now() - call.origin.started;
+    counts.latency.record(taken);
     if (taken == base::Nanos(0) && !part.failure) {
-      session_.service_.context_.loop.batcher().note_immediate_reply();
+      loop().batcher().note_immediate_reply();
     }
-    if (session_.service_.console().is_late(taken)) [[unlikely]] {
+    if (worker().console->is_late(taken)) [[unlikely]] {
       request_log().record_forwarded(call, taken);
     }
     if (memcache::is_error(part.code)) [[unlikely]] {
-      stats.failed.add(1);
-      session_.service_.stats_->forward_errors.add(part.failure ? 1 : 0);
-      session_.service_.stats_->resp.errors.add(part.is_first ? part.bytes : "-ERR");
+      counts.failed.add(1);
+      stats().forward_errors.add(part.failure ? 1 : 0);
+      stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
     }
-    session_.service_.stats_->replies[static_cast<std::size_t>(part.code)].add(1);
-    if (selected_) [[unlikely]] {
-      take_selected(call, part.code);
+    stats().replies[static_cast<std::size_t>(part.code)].add(1);
+    if (transaction_ != nullptr) [[unlikely]] {
+      transaction_->on_reply(call, part);
     }
   }
   return session_.take_reply(call, part);
 }
 
-void RespClient::prefetch(const Call& call) const {
-  session_.prefetch(call);
+bool RespClient::is_mid_exchange() const {
+  return is_in_multi() || (transaction_ != nullptr && transaction_->is_bound()) ||
+         mute_ == Mute::Next || mute_ == Mute::This;
 }
 
-void RespClient::on_blocked(Call& call) {
-  session_.on_blocked(call);
+void RespClient::export_state(takeover::ClientState& state) const {
+  state.protocol = version_ == resp::Version::Two ? ClientProtocol::Resp2 : ClientProtocol::Resp3;
+  state.database = database_;
+  state.is_muted = mute_ == Mute::On;
+  const ClientCard::Texts texts = card_->texts();
+  state.id = card_->id();
+  state.name = texts.name;
+  state.lib_name = texts.lib_name;
+  state.lib_version = texts.lib_version;
+  login_.export_state(state);
+}
+
+bool RespClient::import_state(const takeover::ClientState& state) {
+  if (state.database >= options().databases || state.is_passthrough != options().passes_logins) {
+    return false;
+  }
+  if (state.id != 0) {
+    card_->set_client(nullptr);
+    card_ = worker().clients->renumber(*card_, state.id);
+    card_->set_client(this);
+    card_->edit_texts([&state](ClientCard::Texts& texts) {
+      texts.name = state.name;
+      texts.lib_name = state.lib_name;
+      texts.lib_version = state.lib_version;
+    });
+  }
+  set_version(state.protocol == ClientProtocol::Resp2 ? resp::Version::Two : resp::Version::Three);
+  set_database(static_cast<std::uint32_t>(state.database));
+  mute_ = state.is_muted ? Mute::On : Mute::Off;
+  return login_.import_state(state);
 }
 
 }  // namespace kvferry::front

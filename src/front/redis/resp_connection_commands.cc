@@ -1,17 +1,14 @@
-// Commands about the connection itself: who the client is, which version and database it uses.
-#include <charconv>
+// HELLO, RESET, SELECT, MULTI and EXEC, each of which involves several parts of a RespClient.
 #include <optional>
 #include <string>
 #include <utility>
 
-#include "front/redis/client_registry.h"
 #include "front/redis/commands/resp_client_commands.h"
 #include "front/redis/resp_client.h"
-#include "front/redis/resp_pins.h"
 #include "front/redis/resp_subscriber.h"
-#include "front/redis/server_login.h"
-#include "front/session.h"
+#include "front/redis/tracking/resp_tracking.h"
 #include "protocol/redis_commands/command_errors.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
@@ -24,9 +21,6 @@ using resp::Version;
 
 namespace {
 
-constexpr std::string_view kNoIntegerError = "ERR value is not an integer or out of range";
-constexpr std::string_view kOutOfRangeError =
-    "ERR value is out of range, value must between -2147483648 and 2147483647";
 constexpr std::string_view kHelloNeedsLogin =
     "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH "
     "<user> <pass> option can "
@@ -37,9 +31,8 @@ struct Hello {
   std::optional<Version> version;
   std::string_view user;
   std::string_view password;
-  std::string_view name;
+  std::optional<std::string> name;
   bool has_login = false;
-  bool has_name = false;
 };
 
 /// False: the error is written.
@@ -65,7 +58,6 @@ bool read_hello(RespClient::Args args, ReplyWriter& reply, Hello& hello) {
       hello.password = args[i + 2];
       i += 3;
     } else if (is_word(args[i], "setname") && left >= 1) {
-      hello.has_name = true;
       hello.name = args[i + 1];
       i += 2;
     } else {
@@ -78,15 +70,12 @@ bool read_hello(RespClient::Args args, ReplyWriter& reply, Hello& hello) {
 
 }  // namespace
 
-void RespClient::quit(Args /*args*/, ReplyWriter& reply) {
-  reply.simple("OK");
-  session_.phase_ = Session::Phase::Ending;
-}
-
-/// Everything that the client has set returns to what it was at its begin.
-void RespClient::reset(Args /*args*/, ReplyWriter& reply) {
-  forget_transaction();
-  end_monitor();
+void RespClient::reset(ReplyWriter& reply) {
+  if (transaction_ != nullptr) {
+    transaction_->reset();
+  }
+  session_.watcher_.reset();
+  card_->note_monitor(false);
   leave_hub();
   stop_tracking();
   set_version(Version::Two);
@@ -94,86 +83,60 @@ void RespClient::reset(Args /*args*/, ReplyWriter& reply) {
   is_silent_ = false;
   set_database(0);
   allows_replicas_ = false;
-  if (card_ != nullptr) {
-    card_->edit_texts([](ClientCard::Texts& texts) { texts.name.clear(); });
-  }
-  begin_as_default();
+  card_->edit_texts([](ClientCard::Texts& texts) { texts.name.clear(); });
+  login_.reset();
   reply.simple("RESET");
-}
-
-void RespClient::readonly(Args /*args*/, ReplyWriter& reply) {
-  allows_replicas_ = true;
-  reply.simple("OK");
-}
-
-void RespClient::readwrite(Args /*args*/, ReplyWriter& reply) {
-  allows_replicas_ = false;
-  reply.simple("OK");
 }
 
 void RespClient::select(Args args, ReplyWriter& reply) {
   std::uint32_t database = 0;
   if (const std::string_view error = read_database(args[1], database); !error.empty()) {
     reply.error(error);
-  } else if (pins_ != nullptr && pins_->is_bound() && !has_lost_pin()) {
-    select_at_pin(args, database);
-  } else {
+  } else if (transaction_ == nullptr || !transaction_->select(args, database)) {
     set_database(database);
     reply.simple("OK");
   }
 }
 
-/// The error when `word` names no database.
-std::string_view RespClient::read_database(std::string_view word, std::uint32_t& database) const {
-  std::int64_t number = 0;
-  if (!resp::read_integer(word, number)) {
-    return kNoIntegerError;
+void RespClient::multi(ReplyWriter& reply) {
+  if (transaction().multi(reply)) {
+    rules_at_multi_ = login_.access().changes();
+    if (tracking_ != nullptr) {
+      tracking_->on_multi();
+    }
   }
-  if (number > INT32_MAX || number < INT32_MIN) {
-    return kOutOfRangeError;
+}
+
+void RespClient::exec(ReplyWriter& reply) {
+  if (transaction().check_exec(is_in_multi() && may_exec(), reply)) {
+    call::Call& call = make_call(redis::Id::Exec);
+    if (tracking_ != nullptr) {
+      tracking_->on_exec(call);
+    }
+    transaction_->execute(call);
   }
-  if (number != 0 && options().cluster != nullptr) {
-    return "ERR SELECT is not allowed in cluster mode";
-  }
-  if (number < 0 || number >= static_cast<std::int64_t>(options().databases)) {
-    return "ERR DB index is out of range";
-  }
-  database = static_cast<std::uint32_t>(number);
-  return {};
 }
 
 void RespClient::set_version(Version version) {
   if (version != version_) {
-    begin_lane();
-    if (pins_ != nullptr && pins_->held != nullptr) {
-      forgo_pin();  // Its connection speaks the version that was.
+    hold_later_requests();
+    if (transaction_ != nullptr) {
+      transaction_->abandon_pin();  // Its connection speaks the old version.
     }
   }
   version_ = version;
   if (subscriber_ != nullptr) {
     subscriber_->set_version(version);
   }
-  if (card_ != nullptr) {
-    card_->note_version(static_cast<std::uint8_t>(version_));
-  }
+  card_->note_version(static_cast<std::uint8_t>(version_));
 }
 
-/// What is sent from now on travels on other connections than what was sent before: it waits until
-/// that is answered.
-void RespClient::begin_lane() {
-  if (!session_.queue_.empty()) {
-    session_.hold(Session::kBarrier);
+/// Returns is_subscribed(). An unused subscriber is dropped, as it belongs to the previous login.
+bool RespClient::prepare_login() {
+  if (!is_subscribed()) {
+    subscriber_.reset();
   }
-}
-
-void RespClient::set_database(std::uint32_t database) {
-  if (database != database_) {
-    begin_lane();
-  }
-  database_ = database;
-  if (card_ != nullptr) {
-    card_->note_database(database);
-  }
+  return subscriber_ != nullptr;
 }
 
 void RespClient::hello(Args args, ReplyWriter& reply) {
@@ -181,50 +144,32 @@ void RespClient::hello(Args args, ReplyWriter& reply) {
   if (!read_hello(args, reply, hello)) {
     return;
   }
+  const auto finish = [this, version = hello.version.value_or(version_),
+                       name = hello.name](std::string& text) { end_hello(version, name, text); };
   if (hello.version == Version::Three && !options().speaks_version_three) {
-    refuse_version(args, reply);
-    return;
-  }
-  HelloRest rest{.version = hello.version, .name = {}};
-  if (hello.has_name) {
-    rest.name = hello.name;
-  }
-  if (hello.has_login && server_login_ != nullptr) {
-    server_login_->log_in(hello.user, hello.password, std::move(rest));
-    return;
-  }
-  if (hello.has_login && !log_in(hello.user, hello.password, "HELLO", reply)) {
-    return;
-  }
-  if (!is_known_) {
+    // Client libraries differ in the error that makes them fall back to RESP2.
+    std::string error;
+    if (options().hello_refusal == HelloRefusal::UnknownCommand) {
+      redis::append_unknown_command(args, error);
+    }
+    reply.error(error.empty() ? "NOPROTO unsupported protocol version" : error);
+  } else if (hello.has_login) {
+    login_.log_in(hello.user, hello.password, finish, prepare_login(), service_.resp_reply_);
+  } else if (!login_.is_authenticated()) {
     reply.error(kHelloNeedsLogin);
+  } else {
+    finish(service_.resp_reply_);
+  }
+}
+
+/// Completes HELLO for an authenticated client, and appends the reply to `text`.
+void RespClient::end_hello(Version version, const std::optional<std::string>& name,
+                           std::string& text) {
+  ReplyWriter reply(version, text);
+  if (name && !set_client_name(*card_, *name, reply)) {
     return;
   }
-  end_hello(rest, session_.service_.resp_reply_);
-}
-
-/// The rest of HELLO, for a client that may say it; the answer is written to `text`.
-void RespClient::end_hello(const HelloRest& rest, std::string& text) {
-  ReplyWriter reply(version_, text);
-  if (rest.name && !set_client_name(card_.get(), *rest.name, reply)) {
-    return;
-  }
-  set_version(rest.version.value_or(version_));
-  ReplyWriter writer(version_, text);  // Its own answer is in the new version already.
-  write_hello(writer);
-}
-
-/// Libraries go on in version 2 after one of these, each after another.
-void RespClient::refuse_version(Args args, ReplyWriter& reply) const {
-  std::string error = "NOPROTO unsupported protocol version";
-  if (options().hello_refusal == HelloRefusal::UnknownCommand) {
-    error.clear();
-    redis::append_unknown_command(args, error);
-  }
-  reply.error(error);
-}
-
-void RespClient::write_hello(ReplyWriter& reply) const {
+  set_version(version);
   reply.map(7);
   reply.bulk("server");
   reply.bulk(options().server_name);
@@ -233,7 +178,7 @@ void RespClient::write_hello(ReplyWriter& reply) const {
   reply.bulk("proto");
   reply.integer(static_cast<int>(version_));
   reply.bulk("id");
-  reply.integer(card_ == nullptr ? 0 : static_cast<std::int64_t>(card_->id()));
+  reply.integer(static_cast<std::int64_t>(card_->id()));
   reply.bulk("mode");
   reply.bulk(options().cluster == nullptr ? "standalone" : "cluster");
   reply.bulk("role");

@@ -1,28 +1,26 @@
-// From requests of a client of Redis to answers: who may ask, what is answered here, what goes to
-// the target.
+// Decides whether a request of a Redis client is refused, answered locally or sent to the target.
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "front/admin_commands.h"
-#include "front/redis/client_registry.h"
 #include "front/redis/commands/resp_handlers.h"
-#include "front/redis/console.h"
 #include "front/redis/redis_host.h"
-#include "front/redis/request_log.h"
 #include "front/redis/resp_client.h"
 #include "front/redis/resp_lookup.h"
-#include "front/redis/server_login.h"
+#include "front/redis/resp_subscriber.h"
 #include "front/redis/tracking/resp_tracking.h"
-#include "front/session.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/request.h"
+#include "protocol/redis_commands/waiting.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::front {
 
 using call::Call;
 using redis::Command;
+using redis::Id;
 using redis::InMulti;
 using redis::Routing;
 
@@ -41,9 +39,13 @@ std::string capitals_of(std::string_view name) {
   return text;
 }
 
-/// UNWATCH is queued as others are, and has no effect there.
-bool is_queued(const Command& command) {
-  return command.in_multi == InMulti::Queued || command.in_multi == InMulti::NoEffect;
+/// Returns the error for a command that the proxy refuses, with a hint for operators.
+std::string refusal_of(const Command& command, const RespOptions& options) {
+  std::string text = RespConnection::refused_text(command);
+  if (options.has_servers) {
+    text.append("; operators may use KVFERRY BACKEND <label> ").append(capitals_of(command.name));
+  }
+  return text;
 }
 
 /// Whether `request`, which the command table refuses inside a transaction, is about the whole
@@ -52,16 +54,12 @@ bool runs_on_sole_server(call::Target& target, const redis::Request& request) {
   const Command& command = request.command;
   const bool is_about_server = command.routing == Routing::Broadcast
                                    ? (command.flags & redis::kPubSub) == 0
-                                   : command.name == "info";
+                                   : command.id == Id::Info;
   call::BlockPlace place;
   return is_about_server && target.join(request, place).empty() && place.is_sole_server;
 }
 
 }  // namespace
-
-call::Target& RespClient::target() const {
-  return own_target_ == nullptr ? *session_.service_.target_ : *own_target_;
-}
 
 void RespClient::dispatch(Args args, std::string_view bytes) {
   is_silent_ = mute_ == Mute::On || mute_ == Mute::This;
@@ -72,22 +70,18 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
   const redis::Resolution found =
       look_up_command(options(), args, static_cast<std::uint32_t>(args.size()));
   const Command& command = *found.command;
-  if (card_ != nullptr) {
-    card_->note_command(command.id, steady_ms(session_.service_.context_.loop.now()));
-  }
-  if (!is_known_ && (command.flags & redis::kNoAuth) == 0) [[unlikely]] {
+  card_->note_command(command.id, steady_ms(loop().now()));
+  if (!login_.is_authenticated() && (command.flags & redis::kNoAuth) == 0) [[unlikely]] {
     reject(command, kUnauthenticated);
-  } else if (!check_name_and_arity(options(), found, args, session_.service_.resp_scratch_))
-      [[unlikely]] {
-    reject(command, session_.service_.resp_scratch_);
+  } else if (!check_name_and_arity(options(), found, args, service_.resp_scratch_)) [[unlikely]] {
+    reject(command, service_.resp_scratch_);
   } else if (subscriber_ != nullptr && !is_served_now(command)) [[unlikely]] {
     refuse_now(found, args);
-  } else if (access_.is_free() && !command.is_gated) [[likely]] {
+  } else if (login_.access().is_free() && !command.is_gated) [[likely]] {
     run(command, args, bytes);
   } else if (may_run(command, args)) {
     if (command.is_gated) {
-      session_.service_.report_admin_command(session_, "redis",
-                                             describe_admin_command(command, args));
+      service_.report_admin_command(session_, "redis", describe_admin_command(command, args));
     }
     run(command, args, bytes);
   }
@@ -99,65 +93,57 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
   }
 }
 
-/// A command that may be asked for.
+/// Runs a command that has passed all checks.
 void RespClient::run(const Command& command, Args args, std::string_view bytes) {
-  if (transaction_ != nullptr && is_queued(command)) [[unlikely]] {
-    queue(request_of(command, args, bytes));
-    return;
-  }
-  if (transaction_ != nullptr && command.in_multi == InMulti::Refused) [[unlikely]] {
-    const redis::Request request = request_of(command, args, bytes);
-    if (runs_on_sole_server(target(), request)) {
-      queue(request);
-    } else {
-      reject(command, std::string("ERR kvferry: ")
-                          .append(command.name)
-                          .append(" is not allowed inside a transaction"));
-    }
+  // UNWATCH is queued like other commands, and has no effect there.
+  if (is_in_multi() &&
+      (command.in_multi == InMulti::Queued || command.in_multi == InMulti::NoEffect ||
+       command.in_multi == InMulti::Refused)) [[unlikely]] {
+    run_in_transaction(request_of(command, args, bytes));
     return;
   }
   const bool is_ours = command.routing == Routing::Local || command.routing == Routing::Session;
   const bool is_hooked = is_ours && options().hooked != nullptr && (*options().hooked)[command.id];
   if (command.routing == Routing::Refused) [[unlikely]] {
-    reject(command, refusal_of(command));
+    reject(command, refusal_of(command, options()));
     return;
   }
   if (is_monitored() && !was_put_off_) [[unlikely]] {
     report(command, args);
   }
-  if (is_ours && !is_hooked) [[unlikely]] {
-    static const Command* const kWatch = redis::find_command("watch");
-    if (&command == kWatch) {
-      watch(request_of(command, args, bytes));
-      return;
-    }
+  if (is_ours && !is_hooked && command.id != Id::Watch) [[unlikely]] {
     answer_here(command, args);
     return;
   }
-  if (is_hooked) [[unlikely]] {
-    send_hooked(request_of(command, args, bytes));
-    return;
-  }
-  const bool may_wait =
+  const redis::Request request = request_of(command, args, bytes);
+  const bool may_block =
       command.routing == Routing::Blocked || (command.flags & redis::kBlocking) != 0;
-  if (pins_ != nullptr || may_wait) [[unlikely]] {
-    send_pinned(request_of(command, args, bytes));
+  if (is_hooked) [[unlikely]] {
+    send_hooked(request);
+  } else if (is_ours) [[unlikely]] {
+    has_pinned_ = true;
+    transaction().watch(request);
+  } else if (may_block && redis::waiting_of(command, args).is_possible) [[unlikely]] {
+    has_pinned_ = true;
+    blocking_.send(request);
+  } else if (transaction_ != nullptr && transaction_->is_bound()) [[unlikely]] {
+    transaction_->send(request);
+  } else {
+    send(request);
+  }
+}
+
+void RespClient::run_in_transaction(const redis::Request& request) {
+  if (request.command.in_multi == InMulti::Refused && !runs_on_sole_server(target(), request)) {
+    reject(request.command, std::string("ERR kvferry: ")
+                                .append(request.command.name)
+                                .append(" is not allowed inside a transaction"));
     return;
   }
-  send(request_of(command, args, bytes));
-}
-
-std::string RespClient::refused_text(const Command& command) {
-  return std::string("ERR kvferry: '").append(command.name).append("' is refused by the proxy");
-}
-
-/// Operators are told what they can do.
-std::string RespClient::refusal_of(const Command& command) const {
-  std::string text = refused_text(command);
-  if (options().has_servers) {
-    text.append("; operators may use KVFERRY BACKEND <label> ").append(capitals_of(command.name));
+  has_pinned_ = has_pinned_ || options().transactions.mode == TransactionMode::Session;
+  if (transaction_->queue(request) && tracking_ != nullptr) {
+    tracking_->on_queued(request);
   }
-  return text;
 }
 
 /// Implements ConnectionControl for the duration of one command. It lives on the stack, so that a
@@ -166,9 +152,9 @@ class RespClient::Control final : public ConnectionControl {
  public:
   Control(RespClient& client, const Command& command) : client_(client), command_(command) {}
 
-  Call& defer_reply() override { return client_.make_call(command_); }
-  void hold_later_requests() override { client_.session_.hold(Session::kBarrier); }
-  void close_after_reply() override { client_.session_.phase_ = Session::Phase::Ending; }
+  Call& defer_reply() override { return client_.make_call(command_.id); }
+  void hold_later_requests() override { client_.hold_later_requests(); }
+  void close_after_reply() override { client_.close_after_reply(); }
   void set_reply_mode(ReplyMode mode) override {
     if (mode == ReplyMode::On) {
       client_.mute_ = Mute::Off;
@@ -182,14 +168,14 @@ class RespClient::Control final : public ConnectionControl {
   std::string local_address() const override { return client_.local_address(); }
   call::Target& target() const override { return client_.target(); }
   std::function<call::Target*()> target_finder() const override {
-    const Service& service = client_.session_.service_;
-    if (client_.server_login_ != nullptr) {
-      return [login = client_.server_login_->held()] { return &login->target(); };
+    const Service& service = client_.service_;
+    if (client_.login_.is_passthrough()) {
+      return [login = client_.login_.backend_login()] { return &login->target(); };
     }
     if (client_.own_target_ == nullptr) {
       return [&service] { return service.target_; };
     }
-    return [&service, pool = client_.access_.user().additions().pool] {
+    return [&service, pool = client_.login_.access().user().additions().pool] {
       return service.context_.commands.redis_pool(pool);
     };
   }
@@ -202,25 +188,25 @@ class RespClient::Control final : public ConnectionControl {
 void RespClient::run_handler(const CommandHandler& handler, const Command& command, Args args,
                              resp::ReplyWriter& reply) {
   Control control(*this, command);
-  handler.run({.service = session_.service_,
-               .worker = session_.service_.context_,
+  handler.run({.service = service_,
+               .worker = worker(),
                .options = options(),
-               .access = access_,
-               .card = card_.get(),
+               .access = login_.access(),
+               .card = *card_,
                .version = version_,
                .database = database_,
                .is_subscribed = is_subscribed(),
-               .is_auth_passthrough = server_login_ != nullptr,
+               .is_auth_passthrough = login_.is_passthrough(),
                .connection = control},
               args, reply);
 }
 
 /// PROXY is an alias of KVFERRY.
-void RespClient::dispatch_as_kvferry(Args args, resp::ReplyWriter& /*reply*/) {
+void RespClient::dispatch_as_kvferry(Args args) {
   std::vector<std::string_view> words(args.begin(), args.end());
   words.front() = "kvferry";
   dispatch(words, {});
-  session_.service_.resp_reply_.clear();  // The nested dispatch has already sent this reply.
+  service_.resp_reply_.clear();  // The nested dispatch has already sent this reply.
 }
 
 /// The answer that the session has to a request which a script is looking at.
@@ -249,7 +235,7 @@ class RespClient::HookedAnswer final : public OwnAnswer {
 /// A command of the session that a script answers, which may ask for the usual answer.
 void RespClient::send_hooked(const redis::Request& request) {
   HookedAnswer own(*this, request);
-  RedisHost* const host = session_.service_.context_.redis_host;
+  RedisHost* const host = worker().redis_host;
   if (host != nullptr) {
     host->lend(&own);
   }
@@ -260,35 +246,33 @@ void RespClient::send_hooked(const redis::Request& request) {
 }
 
 void RespClient::answer_here(const Command& command, Args args) {
-  std::string& text = session_.service_.resp_reply_;
+  std::string& text = service_.resp_reply_;
   text.clear();
   resp::ReplyWriter reply(version_, text);
   if (const CommandHandler* const handler = find_handler(command)) {
     run_handler(*handler, command, args, reply);
-  } else if (const StateCommand state_command = find_state_command(command)) {
-    (this->*state_command)(args, reply);
-  } else {
+  } else if (!run_state_command(command, args, reply)) {
     reject(command,
            std::string("ERR kvferry: '").append(command.name).append("' is not available here"));
     return;
   }
-  RespCommandStats& stats = session_.service_.stats_->resp.of(command.id);
-  stats.calls.add(is_put_off_ ? 0 : 1);
+  RespCommandStats& counts = stats().resp.of(command.id);
+  counts.calls.add(is_put_off_ ? 0 : 1);
   if (text.empty()) {
     return;  // It is answered later, or with nothing.
   }
-  stats.latency.record(base::Nanos(0));
-  stats.failed.add(text.front() == '-' ? 1 : 0);
-  if (session_.service_.console().is_late(base::Nanos(0))) {
+  counts.latency.record(base::Nanos(0));
+  counts.failed.add(text.front() == '-' ? 1 : 0);
+  if (worker().console->is_late(base::Nanos(0))) {
     request_log().record_local(command, args);
   }
-  answer(command, text);
+  answer(text);
 }
 
 /// What a target is sent; valid until the next one is made.
 redis::Request RespClient::request_of(const Command& command, Args args, std::string_view bytes) {
   if (bytes.empty()) {  // It came inline.
-    std::string& scratch = session_.service_.resp_scratch_;
+    std::string& scratch = service_.resp_scratch_;
     scratch.clear();
     resp::append_request(args, scratch);
     bytes = scratch;
@@ -299,106 +283,108 @@ redis::Request RespClient::request_of(const Command& command, Args args, std::st
           .bytes = bytes,
           .version = version_,
           .database = database_,
-          .client_id = card_ == nullptr ? 0 : card_->id()};
-}
-
-/// Counts a request that is passed on. False: there is no memory for it, and it is refused.
-bool RespClient::can_afford(const Command& command) {
-  if (session_.service_.context_.budget.is_exhausted()) [[unlikely]] {
-    session_.service_.stats_->memory_refusals.add(1);
-    reject(command, "OVERLOAD kvferry: memory limit reached");
-    return false;
-  }
-  session_.service_.stats_->resp.of(command.id).calls.add(1);
-  return true;
+          .client_id = card_->id()};
 }
 
 void RespClient::send(const redis::Request& request) {
   if (can_afford(request.command)) [[likely]] {
-    target().send(make_call(request), request);
+    target().send(make_call_for(request), request);
   }
 }
 
-Call& RespClient::make_call(const redis::Request& request) {
-  Call& call = make_call(request.command);
+Call& RespClient::make_call_for(const redis::Request& request) {
+  Call& call = make_call(request.command.id);
   keep_brief(call, request.bytes);
   if (tracking_ != nullptr) [[unlikely]] {
     tracking_->on_request(call, request);
   }
-  if (observe::Sampler* const sampler = session_.service_.sampler_.get()) [[unlikely]] {
+  if (observe::Sampler* const sampler = service_.sampler_.get()) [[unlikely]] {
     sampler->observe(call, request);
   }
   return call;
 }
 
-Call& RespClient::make_call(const Command& command) {
-  Call& call = session_.begin_call();
-  call.origin.allows_replicas = allows_replicas_;
-  call.sink = this;
-  call.redis_command = command.id;
-  call.quiet = is_silent_ ? call::Quiet::All : call::Quiet::No;
-  return call;
-}
-
 void RespClient::reject(const Command& command, std::string_view error) {
-  session_.service_.stats_->resp.of(command.id).rejected.add(1);
+  stats().resp.of(command.id).rejected.add(1);
   if (transaction_ != nullptr) {
     transaction_->fail();
   }
-  std::string& text = session_.service_.resp_reply_;
+  std::string& text = service_.resp_reply_;
   text.clear();
   resp::ReplyWriter(version_, text).error(error);
-  answer(command, text);
+  answer(text);
 }
 
-void RespClient::answer(const Command& /*command*/, std::string_view reply) {
-  if (reply.front() == '-') [[unlikely]] {
-    session_.service_.stats_->resp.errors.add(reply);
-  }
-  if (!is_silent_) {
-    session_.answer_with(reply, call::redis_reply_code(reply[0], reply[1]));
+/// Runs a command that changes the state of the connection. Returns false for any other command.
+bool RespClient::run_state_command(const Command& command, Args args, resp::ReplyWriter& reply) {
+  switch (command.id) {
+    case Id::Auth:
+      login_.auth(args, prepare_login(), service_.resp_reply_);
+      return true;
+    case Id::ClientCaching:
+      client_caching(args, reply);
+      return true;
+    case Id::ClientGetredir:
+      client_get_redirect(reply);
+      return true;
+    case Id::ClientTracking:
+      client_tracking(args, reply);
+      return true;
+    case Id::ClientTrackinginfo:
+      client_tracking_info(reply);
+      return true;
+    case Id::Discard:
+      transaction().discard(reply);
+      return true;
+    case Id::Exec:
+      exec(reply);
+      return true;
+    case Id::Hello:
+      hello(args, reply);
+      return true;
+    case Id::Monitor:
+      monitor(reply);
+      return true;
+    case Id::Multi:
+      multi(reply);
+      return true;
+    case Id::Proxy:
+      dispatch_as_kvferry(args);
+      return true;
+    case Id::Reset:
+      reset(reply);
+      return true;
+    case Id::Select:
+      select(args, reply);
+      return true;
+    case Id::Subscribe:
+    case Id::Psubscribe:
+    case Id::Ssubscribe:
+      subscribe(command, args, reply);
+      return true;
+    case Id::Unsubscribe:
+    case Id::Punsubscribe:
+    case Id::Sunsubscribe:
+      unsubscribe(command, args);
+      return true;
+    default:
+      return run_simple_command(command, reply);
   }
 }
 
-RespClient::StateCommand RespClient::find_state_command(const Command& command) {
-  struct Row {
-    std::string_view name;
-    StateCommand run;
-  };
-  using C = RespClient;
-  static constexpr Row kRows[] = {
-      {"auth", &C::authenticate},
-      {"client|caching", &C::client_caching},
-      {"client|getredir", &C::client_get_redirect},
-      {"client|tracking", &C::client_tracking},
-      {"client|trackinginfo", &C::client_tracking_info},
-      {"discard", &C::discard},
-      {"exec", &C::exec},
-      {"hello", &C::hello},
-      {"monitor", &C::monitor},
-      {"multi", &C::multi},
-      {"proxy", &C::dispatch_as_kvferry},
-      {"psubscribe", &C::subscribe},
-      {"punsubscribe", &C::unsubscribe},
-      {"quit", &C::quit},
-      {"readonly", &C::readonly},
-      {"readwrite", &C::readwrite},
-      {"reset", &C::reset},
-      {"select", &C::select},
-      {"ssubscribe", &C::subscribe},
-      {"subscribe", &C::subscribe},
-      {"sunsubscribe", &C::unsubscribe},
-      {"unwatch", &C::unwatch},
-      {"unsubscribe", &C::unsubscribe},
-  };
-  static const std::vector<StateCommand> kById = [] {
-    std::vector<StateCommand> by_id(redis::command_count() + 1, nullptr);
-    for (const Row& row : kRows) {
-      by_id[redis::find_full_name(row.name)->id] = row.run;
-    }
-    return by_id;
-  }();
-  return kById[command.id];
+/// Continues run_state_command() with the commands whose reply is always OK.
+bool RespClient::run_simple_command(const Command& command, resp::ReplyWriter& reply) {
+  if (command.id == Id::Quit) {
+    close_after_reply();
+  } else if (command.id == Id::Readonly || command.id == Id::Readwrite) {
+    allows_replicas_ = command.id == Id::Readonly;
+  } else if (command.id == Id::Unwatch) {
+    transaction().unwatch();
+  } else {
+    return false;
+  }
+  reply.simple("OK");
+  return true;
 }
 
 }  // namespace kvferry::front

@@ -70,7 +70,7 @@ class RespSubscriber::Ear final : public call::Subscriber {
   }
   void on_dropped() override {
     hub_ = nullptr;
-    client_.note_subscriptions();
+    owner_.publish_counts();
     session_.end();
   }
 
@@ -85,10 +85,20 @@ class RespSubscriber::Ear final : public call::Subscriber {
   bool is_over_ = false;  // The client has left too much unread, and is about to be closed.
 };
 
-RespSubscriber::RespSubscriber(Session& session, RespClient& client, resp::Version version)
-    : session_(session), client_(client), version_(version) {}
+RespSubscriber::RespSubscriber(Session& session, RespClient& client)
+    : session_(session), client_(client), version_(client.version()) {}
 
-RespSubscriber::~RespSubscriber() = default;
+RespSubscriber::~RespSubscriber() {
+  client_.card().note_subscriptions({});
+}
+
+void RespSubscriber::publish_counts() const {
+  std::array<std::uint32_t, call::kChannelKinds> counts{};
+  for (const ChannelKind kind : call::kAllChannelKinds) {
+    counts[static_cast<std::size_t>(kind)] = static_cast<std::uint32_t>(count(kind));
+  }
+  client_.card().note_subscriptions(counts);
+}
 
 void RespSubscriber::set_version(resp::Version version) noexcept {
   version_ = version;
@@ -181,7 +191,7 @@ void RespSubscriber::on_subscribed(std::string_view error) {
   if (session_.phase_ == Session::Phase::Open) {
     session_.write(text);
   }
-  client_.note_subscriptions();
+  publish_counts();
   session_.unhold(Session::kHub);
 }
 
@@ -199,15 +209,17 @@ void RespSubscriber::unsubscribe(ChannelKind kind, Names names, std::string& tex
     for (const auto& ear : ears_) {
       ear->leave(kind, name);
     }
-    write_left(kind, &name, told_count(kind), writer);
+    write_left(kind, &name, writer);
   }
   if (all.empty()) {
-    write_left(kind, nullptr, told_count(kind), writer);
+    write_left(kind, nullptr, writer);
   }
+  publish_counts();
 }
 
-void RespSubscriber::write_left(ChannelKind kind, const std::string_view* name, std::size_t count,
-                                ReplyWriter& writer) {
+/// `name` is null if the client had no subscription to end.
+void RespSubscriber::write_left(ChannelKind kind, const std::string_view* name,
+                                ReplyWriter& writer) const {
   writer.push(3);
   writer.bulk(kLeft[static_cast<std::size_t>(kind)]);
   if (name == nullptr) {
@@ -215,7 +227,7 @@ void RespSubscriber::write_left(ChannelKind kind, const std::string_view* name, 
   } else {
     writer.bulk(*name);
   }
-  writer.integer(static_cast<std::int64_t>(count));
+  writer.integer(static_cast<std::int64_t>(told_count(kind)));
 }
 
 }  // namespace kvferry::front

@@ -34,7 +34,7 @@ class RespSubscriber final {
  public:
   using Names = std::span<const std::string_view>;
 
-  RespSubscriber(Session& session, RespClient& client, resp::Version version);
+  RespSubscriber(Session& session, RespClient& client);
   ~RespSubscriber();
   RespSubscriber(const RespSubscriber&) = delete;
   RespSubscriber& operator=(const RespSubscriber&) = delete;
@@ -48,12 +48,7 @@ class RespSubscriber final {
   void set_version(resp::Version version) noexcept;
 
   bool hears_any() const noexcept;
-  std::size_t count(call::ChannelKind kind) const noexcept;
   std::vector<call::Channel*> channels(call::ChannelKind kind) const;
-
-  /// Of UNSUBSCRIBE where `left` is over; null name: there was nothing to leave.
-  static void write_left(call::ChannelKind kind, const std::string_view* name, std::size_t count,
-                         resp::ReplyWriter& writer);
 
  private:
   class Ear;
@@ -63,8 +58,12 @@ class RespSubscriber final {
     std::vector<std::string> names;
   };
 
+  std::size_t count(call::ChannelKind kind) const noexcept;
   /// The number that is told with each change: shard channels are counted by themselves.
   std::size_t told_count(call::ChannelKind kind) const;
+  void publish_counts() const;
+  void write_left(call::ChannelKind kind, const std::string_view* name,
+                  resp::ReplyWriter& writer) const;
   Ear& ear_at(call::SubscriptionHub& hub);
   void ask_next();
   void on_joined(const call::Channel& channel);

@@ -1,103 +1,124 @@
-// RespTransaction: what a client has said since MULTI.
+// RespTransaction implements MULTI, EXEC, DISCARD, WATCH and UNWATCH for one Redis client. It needs
+// join(), execute() and pin() from the target.
 //
-//   Open --command refused--> Failed     EXEC is refused; commands are queued for nothing
-//     \--------idle too long--> Dropped   the same, and nothing is kept
+// Commands after MULTI are buffered until EXEC. In TransactionMode::Session the backend queues them
+// instead, from the first command with a key on.
 //
-// Threads: one worker.
+//   queue:  Closed --MULTI--> Open --rejected command--> Failed    --EXEC, DISCARD--> Closed
+//                               \----idle timeout------> Dropped  /
+//
+// WATCH, and queueing on the backend, bind the client to a pin (call/redis_pin.h). The next
+// transaction then runs on that pin or not at all.
+//
+//   pin:    none --WATCH, first key--> held --EXEC, DISCARD, UNWATCH--> none
+//                                        \--idle timeout, HELLO--> abandoned --^
+//
+// Lifetime:  The connection outlives it.
+// Threads:   It is used on one worker.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "base/clock.h"
 #include "call/target.h"
-#include "front/resp_options.h"
-#include "net/loop.h"
+#include "front/redis/resp_connection.h"
 #include "net/timer.h"
+#include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
 
 namespace kvferry::front {
 
-inline constexpr std::string_view kTransactionTooLarge =
-    "ERR kvferry: the transaction is larger than is kept here";
-
 class RespTransaction {
  public:
-  enum class Phase : std::uint8_t { Open, Failed, Dropped };
+  /// `keys` is scratch space, which the clients of a worker may share.
+  RespTransaction(RespConnection& connection, redis::KeyPlaces& keys);
 
-  /// `on_idle` is called when nothing was added for options.idle_max.
-  RespTransaction(net::Loop& loop, const TransactionOptions& options, net::Timer::Callback on_idle)
-      : loop_(loop), options_(options), timer_(on_idle) {
-    restart_timer();
-  }
+  /// Returns true between MULTI and EXEC or DISCARD.
+  bool is_open() const { return queue_.phase != Phase::Closed; }
+  /// Returns true if the client holds a pin or has had to abandon it.
+  bool is_bound() const { return pin_.held != nullptr || pin_.is_abandoned; }
+  /// Returns true if the backend queues the commands, so that block() lacks some of them.
+  bool is_queued_by_backend() const { return pin_.multi == BackendMulti::Accepted; }
+  /// Returns the buffered commands.
+  redis::Block block() const;
+  /// Returns the database of the last queued SELECT.
+  std::optional<std::uint32_t> selected() const { return queue_.selected; }
 
-  /// False: the limits are reached, and it was not taken.
-  bool add(const redis::Command& command, std::uint32_t arg_count, std::string_view bytes) {
-    if (phase_ == Phase::Dropped) {
-      return true;
-    }
-    if (!count(bytes.size())) {
-      return false;
-    }
-    commands_.push_back({.command = &command,
-                         .arg_count = arg_count,
-                         .begin = bytes_.size(),
-                         .size_bytes = bytes.size()});
-    bytes_.append(bytes);
-    return true;
-  }
-  /// As add(), for a command that the server queues: nothing of it is kept.
-  bool count(std::size_t size_bytes) {
-    if (size_ >= options_.commands_max || size_bytes_ + size_bytes > options_.bytes_max) {
-      return false;
-    }
-    restart_timer();
-    ++size_;
-    size_bytes_ += size_bytes;
-    return true;
-  }
-  /// A command was refused: EXEC will be, too.
-  void fail() noexcept { phase_ = phase_ == Phase::Open ? Phase::Failed : phase_; }
-  /// Its time is over: nothing is kept.
-  void drop() noexcept {
-    phase_ = Phase::Dropped;
-    std::vector<redis::QueuedCommand>().swap(commands_);
-    std::string().swap(bytes_);
-    size_ = 0;
-  }
-  Phase phase() const noexcept { return phase_; }
-  /// How many commands were queued.
-  std::size_t size() const noexcept { return size_; }
-  /// Where its keys are, for the target.
-  call::BlockPlace& place() noexcept { return place_; }
-  /// SELECT is among its commands: the database that they leave behind.
-  void select(std::uint32_t database) noexcept { selected_ = database; }
-  std::optional<std::uint32_t> selected() const noexcept { return selected_; }
-  /// Those that are kept.
-  redis::Block block(resp::Version version, std::uint32_t database) const noexcept {
-    return {.commands = commands_, .bytes = bytes_, .version = version, .database = database};
-  }
+  // These methods handle the current request. They answer it, send it or put it off.
+
+  /// Returns true if a transaction has begun.
+  bool multi(resp::ReplyWriter& reply);
+  /// Returns true if `request` has joined the transaction, which must be open.
+  bool queue(const redis::Request& request);
+  /// Returns true if the caller must call execute(). Otherwise the transaction has ended and the
+  /// reply is written. `is_permitted` is false if ACL rules no longer allow a queued command.
+  bool check_exec(bool is_permitted, resp::ReplyWriter& reply);
+  void execute(call::Call& call);
+  void discard(resp::ReplyWriter& reply);
+  void watch(const redis::Request& request);
+  /// Forwards an ordinary command of a client for which is_bound() is true.
+  void send(const redis::Request& request);
+  /// Sends SELECT to the pin. Returns false, and does nothing, if there is no usable pin.
+  bool select(RespConnection::Args args, std::uint32_t database);
+
+  /// Makes EXEC refuse the open transaction, if there is one.
+  void fail();
+  /// Releases the pin, so that no key is watched.
+  void unwatch();
+  /// Ends the transaction and releases the pin.
+  void reset();
+  /// Releases a held pin, and keeps the next transaction from running.
+  void abandon_pin();
+  /// Call this with the last part of every reply.
+  void on_reply(const call::Call& call, const call::ReplyPart& part);
 
  private:
-  void restart_timer() {
-    if (options_.idle_max) {
-      loop_.timers().arm(timer_, loop_.now() + *options_.idle_max);
-    }
-  }
+  enum class Phase : std::uint8_t { Closed, Open, Failed, Dropped };
+  /// The state of the MULTI that precedes the first command for the backend's queue.
+  enum class BackendMulti : std::uint8_t { NotSent, Sent, Accepted, Refused };
 
-  net::Loop& loop_;
-  TransactionOptions options_;
-  net::Timer timer_;
-  std::vector<redis::QueuedCommand> commands_;
-  std::string bytes_;
-  std::size_t size_ = 0;
-  std::uint64_t size_bytes_ = 0;
-  call::BlockPlace place_;
-  std::optional<std::uint32_t> selected_;
-  Phase phase_ = Phase::Open;
+  struct Queue {
+    Phase phase = Phase::Closed;
+    TransactionOptions options;  // As they were at MULTI.
+    std::vector<redis::QueuedCommand> commands;
+    std::string bytes;
+    std::size_t size = 0;  // Both sizes include the commands that the backend queues.
+    std::uint64_t size_bytes = 0;
+    call::BlockPlace place;
+    std::optional<std::uint32_t> selected;
+  };
+  struct Pin {
+    call::RedisPinPtr held;
+    const call::Target* target = nullptr;  // It is only compared, as a reload may replace it.
+    call::BlockPlace place;                // Where the watched keys are.
+    std::size_t watched_bytes = 0;         // The size of all WATCH requests.
+    BackendMulti multi = BackendMulti::NotSent;
+    std::string refusal;  // The error text of BackendMulti::Refused.
+    bool is_abandoned = false;
+    bool is_watching = false;  // A WATCH has succeeded.
+    bool has_backlog = false;  // The backend has yet to receive the buffered commands.
+  };
+
+  bool is_pin_lost() const;
+  bool acquire_pin(call::Call& call, const redis::Request& request);
+  void forget_pin();
+  void send_on_pin(call::Call& call, RespConnection::Args args);
+  bool has_keys(const redis::Request& request);
+  bool begin_on_backend(const redis::Request& request);
+  bool add(const redis::Request& request, bool is_for_backend);
+  Queue close_queue();
+  void restart_timer();
+  void on_idle();
+
+  RespConnection& connection_;
+  redis::KeyPlaces& keys_;
+  Queue queue_;
+  Pin pin_;
+  net::Timer idle_timer_;                   // For the open transaction, or else for WATCH.
+  std::optional<std::uint32_t> selecting_;  // Takes effect if the outstanding call succeeds.
 };
 
 }  // namespace kvferry::front

@@ -22,8 +22,7 @@ constexpr std::string_view kPoolRule = "pool=";
 /// In passthrough mode the users are defined on the backends, which may differ from each other.
 void acl_in_passthrough(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   if (is_word(args[1], "whoami")) {
-    reply.bulk(context.card == nullptr ? std::string(acl::kDefaultName)
-                                       : context.card->texts().user);
+    reply.bulk(context.card.texts().user);
   } else {
     reply.error("ERR kvferry: the servers of this pool have its users; ask them themselves");
   }
@@ -31,12 +30,10 @@ void acl_in_passthrough(const CommandContext& context, CommandArgs args, ReplyWr
 
 /// Makes every connection of `user` check its rules again, and close if it has lost its access.
 void revalidate_connections(const CommandContext& context, std::string_view user) {
-  if (context.worker.clients != nullptr) {
-    const auto follow_rules = [](RespClient& client) { client.follow_rules(); };
-    for (const auto& card : context.worker.clients->list()) {
-      if (card.get() != context.card && card->texts().user == user) {
-        ClientCard::post(card, follow_rules);
-      }
+  const auto follow_rules = [](RespClient& client) { client.follow_rules(); };
+  for (const auto& card : context.worker.clients->list()) {
+    if (card.get() != &context.card && card->texts().user == user) {
+      ClientCard::post(card, follow_rules);
     }
   }
   if (context.access.user().name() == user && !context.connection.revalidate_user()) {

@@ -12,7 +12,6 @@
 #include "front/redis/client_registry.h"
 #include "front/redis/console.h"
 #include "front/redis/resp_client.h"
-#include "front/redis/unblocking.h"
 #include "protocol/redis_commands/command_ids.h"
 #include "protocol/resp/integer.h"
 #include "protocol/resp/words.h"
@@ -34,11 +33,11 @@ bool is_printable(std::string_view text) {
 }
 
 void client_id(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
-  reply.integer(context.card == nullptr ? 0 : static_cast<std::int64_t>(context.card->id()));
+  reply.integer(static_cast<std::int64_t>(context.card.id()));
 }
 
 void client_get_name(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
-  const std::string name = context.card == nullptr ? std::string() : context.card->texts().name;
+  const std::string name = context.card.name();
   if (name.empty()) {
     reply.null();
   } else {
@@ -64,19 +63,14 @@ void client_set_info(const CommandContext& context, CommandArgs args, ReplyWrite
                             is_name ? "lib-name" : "lib-ver"));
     return;
   }
-  if (context.card != nullptr) {
-    context.card->edit_texts(
-        [&](ClientCard::Texts& texts) { (is_name ? texts.lib_name : texts.lib_version) = value; });
-  }
+  context.card.edit_texts(
+      [&](ClientCard::Texts& texts) { (is_name ? texts.lib_name : texts.lib_version) = value; });
   reply.simple("OK");
 }
 
 void client_info(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
   context.connection.publish_buffer_sizes();
-  reply.verbatim("txt",
-                 context.card == nullptr
-                     ? std::string()
-                     : client_line(*context.card, steady_ms(context.worker.loop.now())) + "\n");
+  reply.verbatim("txt", client_line(context.card, steady_ms(context.worker.loop.now())) + "\n");
 }
 
 /// Returns one line for each client of the given type. A non-empty `ids` restricts the list
@@ -116,10 +110,6 @@ void client_list(const CommandContext& context, CommandArgs args, ReplyWriter& r
     return;
   }
   ClientRegistry* const clients = context.worker.clients;
-  if (clients == nullptr) {
-    reply.verbatim("txt", "");
-    return;
-  }
   // Each worker first publishes the buffer sizes of its clients.
   ClientCard::post_all(
       clients->list(), [](RespClient& client) { client.note_buffers(); },
@@ -133,14 +123,10 @@ void client_list(const CommandContext& context, CommandArgs args, ReplyWriter& r
 
 /// Closes the matching clients other than the caller, and returns their number.
 std::int64_t kill_others(const CommandContext& context, const ClientFilter& filter) {
-  const ClientRegistry* const clients = context.worker.clients;
-  if (clients == nullptr) {
-    return 0;
-  }
   const std::int64_t now_ms = steady_ms(context.worker.loop.now());
   std::int64_t count = 0;
-  for (const auto& card : clients->list()) {
-    if (card.get() != context.card && filter.matches(*card, now_ms)) {
+  for (const auto& card : context.worker.clients->list()) {
+    if (card.get() != &context.card && filter.matches(*card, now_ms)) {
       ++count;
       ClientCard::post(card, [](RespClient& client) { client.kill(); });
     }
@@ -158,13 +144,12 @@ void client_kill(const CommandContext& context, CommandArgs args, ReplyWriter& r
     reply.error(*error);
     return;
   }
-  const acl::UserRegistry* const users = context.worker.users;
-  if (filter.user && users != nullptr && users->users()->find(*filter.user) == nullptr) {
+  if (filter.user && context.worker.users->users()->find(*filter.user) == nullptr) {
     reply.error(fmt::format("ERR No such user '{}'", *filter.user));
     return;
   }
-  const bool kills_caller = context.card != nullptr && !filter.skips_caller &&
-                            filter.matches(*context.card, steady_ms(context.worker.loop.now()));
+  const bool kills_caller =
+      !filter.skips_caller && filter.matches(context.card, steady_ms(context.worker.loop.now()));
   const std::int64_t count = kill_others(context, filter) + (kills_caller ? 1 : 0);
   if (!is_old_form) {
     reply.integer(count);
@@ -213,9 +198,8 @@ void client_unblock(const CommandContext& context, CommandArgs args, ReplyWriter
   } else if (args.size() == 4 && !is_word(args[3], "timeout") && !is_word(args[3], "error")) {
     reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   } else {
-    const ClientRegistry* const clients = context.worker.clients;
     const auto other =
-        clients == nullptr || id <= 0 ? nullptr : clients->find(static_cast<std::uint64_t>(id));
+        id <= 0 ? nullptr : context.worker.clients->find(static_cast<std::uint64_t>(id));
     if (other == nullptr || !other->is_waiting()) {
       reply.integer(0);
       return;
@@ -224,7 +208,8 @@ void client_unblock(const CommandContext& context, CommandArgs args, ReplyWriter
     const call::Unblocking how = is_error ? call::Unblocking::Error : call::Unblocking::Timeout;
     // The reply is sent after the other client's worker and its backend have answered.
     const auto answer = std::make_shared<UnblockAnswer>(context.defer_to_any_thread());
-    ClientCard::post(other, [how, answer](RespClient& client) { client.unblock(how, answer); });
+    ClientCard::post(other,
+                     [how, answer](RespClient& client) { client.blocking().unblock(how, answer); });
   }
 }
 
@@ -252,10 +237,8 @@ void client_pause(const CommandContext& context, CommandArgs args, ReplyWriter& 
 
 void client_unpause(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
   context.worker.console->pause.unpause();
-  if (context.worker.clients != nullptr) {
-    ClientCard::post_all(
-        context.worker.clients->list(), [](RespClient& client) { client.end_pause(); }, [] {});
-  }
+  ClientCard::post_all(
+      context.worker.clients->list(), [](RespClient& client) { client.end_pause(); }, [] {});
   reply.simple("OK");
 }
 
@@ -282,14 +265,12 @@ std::span<const CommandHandler> client_handlers() {
   return kClientHandlers;
 }
 
-bool set_client_name(ClientCard* card, std::string_view name, ReplyWriter& reply) {
+bool set_client_name(ClientCard& card, std::string_view name, ReplyWriter& reply) {
   if (!is_printable(name)) {
     reply.error(kBadName);
     return false;
   }
-  if (card != nullptr) {
-    card->edit_texts([name](ClientCard::Texts& texts) { texts.name = name; });
-  }
+  card.edit_texts([name](ClientCard::Texts& texts) { texts.name = name; });
   return true;
 }
 

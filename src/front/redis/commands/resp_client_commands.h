@@ -10,8 +10,8 @@ namespace kvferry::front {
 
 std::span<const CommandHandler> client_handlers();
 
-/// Sets the name of a client, whose `card` may be null. If Redis would not allow the name, this
+/// Sets the name of a client. If Redis would not allow the name, this
 /// writes the error and returns false.
-bool set_client_name(ClientCard* card, std::string_view name, resp::ReplyWriter& reply);
+bool set_client_name(ClientCard& card, std::string_view name, resp::ReplyWriter& reply);
 
 }  // namespace kvferry::front

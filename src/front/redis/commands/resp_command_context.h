@@ -68,7 +68,7 @@ struct CommandContext {
   const ServiceContext& worker;
   const RespOptions& options;
   const RespAccess& access;
-  ClientCard* card;  // Null if the process keeps no list of clients.
+  ClientCard& card;
   resp::Version version;
   std::uint32_t database;
   bool is_subscribed;

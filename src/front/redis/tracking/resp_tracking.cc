@@ -7,9 +7,7 @@
 #include <utility>
 
 #include "acl/user.h"
-#include "front/redis/client_registry.h"
-#include "front/redis/server_login.h"
-#include "front/session.h"
+#include "protocol/redis_commands/command_ids.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/redis_commands/key_spec.h"
 
@@ -19,26 +17,22 @@ RespClient::Tracking::Tracking(RespClient& client)
     : client_(client),
       watch_(*this),
       task_(net::Task::Callback::to<&Tracking::run_task>(this)),
-      rules_seen_(client.access_.changes()) {
-  client_.session_.service_.stats_->resp.tracking_clients.add(1);
+      rules_seen_(client.login_.access().changes()) {
+  client_.stats().resp.tracking_clients.add(1);
 }
 
 RespClient::Tracking::~Tracking() {
-  client_.session_.service_.stats_->resp.tracking_clients.sub(1);
-}
-
-net::Loop& RespClient::Tracking::loop() const {
-  return client_.session_.service_.context_.loop;
+  client_.stats().resp.tracking_clients.sub(1);
 }
 
 /// Returns the target of the client's requests, apart from a slow lane, or null if it is gone.
 call::Target* RespClient::Tracking::home_target() const {
-  if (client_.server_login_ != nullptr) {
-    const call::RedisLoginPtr& login = client_.server_login_->held();
+  if (client_.login_.is_passthrough()) {
+    const call::RedisLoginPtr& login = client_.login_.backend_login();
     return login == nullptr ? nullptr : &login->target();
   }
-  const Service& service = client_.session_.service_;
-  const std::string& pool = client_.access_.user().additions().pool;
+  const Service& service = client_.service_;
+  const std::string& pool = client_.login_.access().user().additions().pool;
   return pool.empty() ? service.target_ : service.context_.commands.redis_pool(pool);
 }
 
@@ -79,14 +73,12 @@ void RespClient::Tracking::set_mode(TrackingMode mode) {
 }
 
 void RespClient::Tracking::publish_mode() const {
-  if (client_.card_ != nullptr) {
-    client_.card_->edit_texts([this](ClientCard::Texts& texts) {
-      texts.tracking_flags.assign("t")
-          .append(is_redirect_broken_ ? "R" : "")
-          .append(mode_.is_broadcast ? "B" : "");
-      texts.redirect = static_cast<std::int64_t>(mode_.redirect);
-    });
-  }
+  client_.card_->edit_texts([this](ClientCard::Texts& texts) {
+    texts.tracking_flags.assign("t")
+        .append(is_redirect_broken_ ? "R" : "")
+        .append(mode_.is_broadcast ? "B" : "");
+    texts.redirect = static_cast<std::int64_t>(mode_.redirect);
+  });
 }
 
 /// Calls `visit(use, key)` for each key that matters to tracking, and once for a flush.
@@ -116,7 +108,7 @@ void RespClient::Tracking::begin_call(call::Call& call) {
 }
 
 void RespClient::Tracking::on_request(call::Call& call, const redis::Request& request) {
-  if (!mode_.is_on || client_.transaction_ != nullptr) {
+  if (!mode_.is_on || client_.is_in_multi()) {
     return;
   }
   begin_call(call);
@@ -179,7 +171,7 @@ void RespClient::Tracking::on_own_write(KeyUse use, std::string_view key) {
 }
 
 void RespClient::Tracking::on_dispatched(const redis::Command& command) {
-  if (is_default_reversed_ && !client_.is_put_off_ && client_.transaction_ == nullptr &&
+  if (is_default_reversed_ && !client_.is_put_off_ && !client_.is_in_multi() &&
       !command.name.starts_with("client|")) {
     is_default_reversed_ = false;
   }
@@ -197,13 +189,13 @@ void RespClient::Tracking::on_reply(const call::Call& call, bool is_error) {
 /// Returns whether the key patterns of the client's user allow it to read `key`.
 bool RespClient::Tracking::may_read(std::string_view key) {
   // No rule can deny RESET, so only the key decides the result.
-  static const redis::Command& reset = *redis::find_command("reset");
+  const redis::Command& reset = redis::command(redis::Id::Reset);
   const std::array<std::string_view, 2> args = {reset.name, key};
   checked_key_.clear();
   checked_key_.add(1, redis::kAccessAccess);
   const acl::Ask ask{.command = reset, .args = args, .keys = checked_key_};
   return std::ranges::any_of(
-      client_.access_.user().selectors(),
+      client_.login_.access().user().selectors(),
       [&ask](const acl::Selector& selector) { return !selector.check(ask); });
 }
 
@@ -216,7 +208,7 @@ void RespClient::Tracking::on_key_changed(std::string_view key) {
   if (!mode_.is_on || (mode_.is_broadcast && !mode_.has_prefix_of(key))) {
     return;
   }
-  const std::uint64_t rules = client_.access_.changes();
+  const std::uint64_t rules = client_.login_.access().changes();
   if (!mode_.is_broadcast || may_read(key)) {
     invalidate(key);
   } else if (std::exchange(rules_seen_, rules) != rules) {
@@ -258,7 +250,7 @@ void RespClient::Tracking::run_task() {
 
 void RespClient::Tracking::send_due() {
   const call::Call* const oldest = client_.session_.queue_.front();
-  const bool is_blocked = client_.is_waiting();
+  const bool is_blocked = client_.blocking_.is_blocked();
   std::optional<base::SteadyTime> oldest_request;
   if (oldest != nullptr && !is_blocked) {
     oldest_request = oldest->origin.started;
@@ -279,7 +271,7 @@ void RespClient::Tracking::send(Invalidation invalidation) {
     }
     return;
   }
-  if (const auto card = client_.session_.service_.context_.clients->find(mode_.redirect)) {
+  if (const auto card = client_.worker().clients->find(mode_.redirect)) {
     ClientCard::post(card, [invalidation = std::move(invalidation)](RespClient& receiver) {
       if (receiver.version_ == resp::Version::Three || receiver.is_subscribed()) {
         receiver.push_tracking_message(invalidation.encode(receiver.version_));

@@ -72,7 +72,7 @@ class RespClient::Tracking final : private call::ChangeListener {
   void on_source_started() override;
   void on_source_gone() override { on_all_changed(); }
 
-  net::Loop& loop() const;
+  net::Loop& loop() const { return client_.loop(); }
   call::Target* home_target() const;
   std::string_view follow_target();
   void begin_call(call::Call& call);

@@ -5,10 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "front/redis/client_registry.h"
 #include "front/redis/resp_client.h"
 #include "front/redis/tracking/resp_tracking.h"
-#include "front/session.h"
 #include "protocol/resp/words.h"
 
 namespace kvferry::front {
@@ -27,10 +25,9 @@ const TrackingMode& RespClient::tracking_mode() const {
 }
 
 void RespClient::client_tracking(Args args, resp::ReplyWriter& reply) {
-  const ClientRegistry* const clients = session_.service_.context_.clients;
   std::shared_ptr<ClientCard> receiver;
   const auto client_exists = [&](std::uint64_t id) {
-    receiver = clients == nullptr ? nullptr : clients->find(id);
+    receiver = worker().clients->find(id);
     return receiver != nullptr;
   };
   TrackingMode mode = tracking_mode();
@@ -62,7 +59,7 @@ void RespClient::client_tracking(Args args, resp::ReplyWriter& reply) {
 }
 
 void RespClient::stop_tracking() {
-  if (tracking_ != nullptr && card_ != nullptr) {
+  if (tracking_ != nullptr) {
     card_->edit_texts([](ClientCard::Texts& texts) {
       texts.tracking_flags.clear();
       texts.redirect = -1;
@@ -90,11 +87,11 @@ void RespClient::client_caching(Args args, resp::ReplyWriter& reply) {
   }
 }
 
-void RespClient::client_get_redirect(Args /*args*/, resp::ReplyWriter& reply) {
+void RespClient::client_get_redirect(resp::ReplyWriter& reply) {
   reply.integer(shown_redirect(tracking_mode()));
 }
 
-void RespClient::client_tracking_info(Args /*args*/, resp::ReplyWriter& reply) {
+void RespClient::client_tracking_info(resp::ReplyWriter& reply) {
   const TrackingMode& mode = tracking_mode();
   const bool is_reversed = mode.is_on && tracking_->is_default_reversed();
   std::vector<std::string_view> flags = {mode.is_on ? "on" : "off"};
@@ -126,11 +123,11 @@ void RespClient::client_tracking_info(Args /*args*/, resp::ReplyWriter& reply) {
 }
 
 bool RespClient::is_tracking() const {
-  return tracking_ != nullptr || (card_ != nullptr && card_->is_redirect_target());
+  return tracking_ != nullptr || card_->is_redirect_target();
 }
 
 void RespClient::check_again() {
-  access_.set_free(false);
+  login_.access().set_free(false);
   if (tracking_ != nullptr) {
     tracking_->check_target();
   }
@@ -138,7 +135,7 @@ void RespClient::check_again() {
 
 void RespClient::push_tracking_message(std::string_view message) {
   const bool is_over_limit = output_watch_ != nullptr && output_watch_->is_over;
-  if (session_.phase_ == Session::Phase::Dead || session_.stream_ == nullptr || is_over_limit) {
+  if (is_closed() || session_.stream_ == nullptr || is_over_limit) {
     return;
   }
   if (const std::size_t unread_bytes = session_.push(message);

@@ -1,7 +1,5 @@
 // Clients of Redis that keep something at the target: watched keys, requests that wait, and
 // transactions that the server queues.
-#include "front/redis/resp_pins.h"
-
 #include <string>
 
 #include "tests/unit/front/redis/resp_rig.h"

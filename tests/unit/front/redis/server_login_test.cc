@@ -1,7 +1,5 @@
 // Clients whose servers judge who they are: what is asked when, what waits for the answer, and what
 // each answer changes.
-#include "front/redis/server_login.h"
-
 #include <chrono>
 #include <map>
 #include <memory>

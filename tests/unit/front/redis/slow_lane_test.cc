@@ -1,6 +1,4 @@
 // Slow requests of Redis clients go another way than the others.
-#include "front/redis/slow_lane.h"
-
 #include <memory>
 
 #include "tests/unit/front/redis/resp_rig.h"
