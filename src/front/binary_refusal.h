@@ -1,8 +1,9 @@
-// The answer to clients that open with memcached's binary protocol where it is not served: on
-// listeners whose requests Lua hooks decide on, and where the command line says -B ascii.
+// Composes the reply to a client that uses memcached's binary protocol where it is not served: on
+// listeners with Lua hooks, and with -B ascii.
 //
-// A client of that protocol understands a binary "unknown command" and says so; without any answer
-// it waits for ever. Source: memcached binary protocol, "Response header"; status 0x0081.
+// Such a client can report a binary "unknown command", but would wait forever without a reply.
+//
+// Source: memcached binary protocol, "Response header"; status 0x0081.
 #pragma once
 
 #include <string>
@@ -10,8 +11,8 @@
 
 namespace kvferry::front {
 
-/// A response to the request at the front of `bytes`, of which the first bytes may be all that
-/// came: what is missing of its opcode and opaque counts as zero.
+/// Returns the response to the request at the front of `bytes`. The request may be incomplete;
+/// missing bytes of its opcode and opaque count as zero.
 std::string compose_binary_refusal(std::string_view bytes);
 
 }  // namespace kvferry::front

@@ -1,15 +1,14 @@
-// BinaryReply: stands between whoever answers a call and the session of a binary client, and makes
-// a binary response of the meta reply, part by part.
+// BinaryReply translates the meta reply to one call into a binary response, part by part, and
+// passes it to the session of a binary client.
 //
-//   Line --the line says a value--> Value --its last byte--> End --last part--> (gone)
-//     |                       \--a number--> Number --last part--> (gone)
+//   Line --announces a value--> Value --last byte--> End --last part--> (gone)
+//     |--announces a number--> Number --last part--> (gone)
 //     \--any other line, or an error--> End
 //
-// The header of a response holds the length of its value and nothing of what comes after it, so
-// it can leave before the value has come.
+// The header of a response depends only on the reply line, so it is sent before the value arrives.
 //
-// Lifetime:  from the dispatch of a packet to the last part of its reply; pieces of a BinaryDesk.
-// Threads:   one worker.
+// Lifetime:  A BinaryDesk allocates it, from the dispatch of a packet to the last reply part.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <array>
@@ -28,13 +27,13 @@ namespace kvferry::front {
 
 class BinaryDesk;
 
-/// Makes `out` a whole response without extras or key.
+/// Sets `out` to a complete response without extras or key.
 void compose_binary_text(std::string& out, memcache_binary::Opcode opcode, std::uint32_t opaque,
                          memcache_binary::Status status, std::string_view text);
 
 class BinaryReply final : public call::ReplySink {
  public:
-  /// `session` hears the parts; it outlives the call.
+  /// `session` receives the translated parts, and must outlive the call.
   BinaryReply(BinaryDesk& desk, call::ReplySink& session,
               const memcache_binary::Request& packet) noexcept;
 
@@ -55,20 +54,19 @@ class BinaryReply final : public call::ReplySink {
 
   BinaryDesk& desk_;
   call::ReplySink& session_;
-  std::uint64_t value_left_ = 0;  // Bytes of the value that have not come.
-  std::uint64_t number_ = 0;      // Of increment and decrement, as far as it has come.
-  std::uint64_t cas_ = 0;         // The same.
+  std::uint64_t value_left_ = 0;  // Bytes of the value that have not arrived.
+  std::uint64_t number_ = 0;      // The digits of an increment or decrement so far.
+  std::uint64_t cas_ = 0;         // The CAS value that goes with number_.
   std::uint32_t opaque_;
   memcache_binary::Opcode opcode_;
   memcache_binary::Order order_;
   Phase phase_ = Phase::Line;
-  bool has_begun_ = false;  // The session has had the first part.
+  bool has_begun_ = false;  // The session has received the first part.
   std::uint8_t key_bytes_ = 0;
-  std::array<char, memcache::kKeyBytesMax> key_;  // Of opcodes that repeat it.
+  std::array<char, memcache::kKeyBytesMax> key_;  // Kept for opcodes that return the key.
 };
 
-/// What the binary sessions of one service share: memory for replies in flight, and texts that are
-/// composed in.
+/// Holds what the binary sessions of one service share: memory for replies and scratch buffers.
 class BinaryDesk {
  public:
   explicit BinaryDesk(base::MemoryBudget& budget) : replies_(sizeof(BinaryReply), budget) {}
@@ -82,13 +80,13 @@ class BinaryDesk {
     std::destroy_at(&reply);
     replies_.release(&reply);
   }
-  /// For the request that is being sent.
+  /// Returns the buffer for the request that is being sent.
   std::string& request_text() noexcept { return request_text_; }
-  /// Gives back what a large value has made of request_text().
+  /// Frees request_text() if a large value has enlarged it.
   void shrink_request_text() noexcept;
-  /// For the part that is being passed on.
+  /// Returns the buffer for the reply part that is being passed on.
   std::string& reply_text() noexcept { return reply_text_; }
-  /// Gives memory of earlier bursts back; call about once a second.
+  /// Frees the memory of earlier bursts. Call it about once a second.
   void trim() noexcept { replies_.trim(); }
 
  private:

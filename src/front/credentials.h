@@ -1,7 +1,7 @@
-// Credentials: who may use a listener that asks clients for a name and a password.
+// Credentials holds the users and passwords of a memcached listener that requires authentication.
 //
 // Source:  memcached protocol.txt, "Authentication"; the file has lines of user:password.
-// Threads: immutable.
+// Threads: It is immutable, so any thread may read it.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@
 
 namespace kvferry::front {
 
-/// Longest "user password" of a client.
+/// The longest "user password" that a client may send.
 inline constexpr std::size_t kAuthenticationBytesMax = 1024;
 
 class Credentials {
@@ -25,7 +25,8 @@ class Credentials {
   /// number of the line, never its content.
   static base::Result<Credentials> parse(std::string_view text);
 
-  /// Whether `value` ("user password") is one of them. Takes the same time wherever they differ.
+  /// Returns whether `value` ("user password") is valid. The time taken does not depend on where it
+  /// differs from a valid one.
   bool allow(std::string_view value) const noexcept;
 
  private:

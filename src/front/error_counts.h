@@ -1,9 +1,8 @@
-// ErrorCounts: how often each kind of error was sent to clients of Redis. The first word of an
-// error is its kind.
+// ErrorCounts counts the errors sent to Redis clients by their first word, such as WRONGTYPE.
 //
-// Limits:  scripts and servers may invent any number of words; those beyond kErrorKindsMax count as
+// Limits:  Scripts and backends may use any number of words. Those beyond kErrorKindsMax count as
 //          kOtherErrors.
-// Threads: add() on the owning thread, for_each() on any.
+// Threads: Only the owning thread calls add(). Any thread may call for_each().
 #pragma once
 
 #include <array>
@@ -16,20 +15,18 @@
 namespace kvferry::front {
 
 inline constexpr std::size_t kErrorKindsMax = 64;
-/// Longer words are cut.
+/// Longer words are truncated.
 inline constexpr std::size_t kErrorWordBytesMax = 24;
 inline constexpr std::string_view kOtherErrors = "OTHER";
 
-/// The kind of the error that `reply` is, in either version of the protocol: "WRONGTYPE". "ERR"
-/// when its first word is none.
+/// Returns the first word of a RESP2 or RESP3 error reply, or "ERR" if that is not an error code.
 std::string_view error_kind(std::string_view reply) noexcept;
 
 class ErrorCounts {
  public:
-  /// Counts an error reply.
   void add(std::string_view reply) noexcept;
 
-  /// Calls `use(kind, count)` for each kind that has come.
+  /// Calls `use(kind, count)` for each kind that has occurred.
   template <typename Use>
   void for_each(Use use) const {
     const std::size_t count = count_.load(std::memory_order_acquire);
@@ -46,7 +43,7 @@ class ErrorCounts {
   };
 
   std::array<Kind, kErrorKindsMax> kinds_;
-  std::atomic<std::size_t> count_{0};  // Kinds below it are never written again but for counts.
+  std::atomic<std::size_t> count_{0};  // Of the kinds below it, only the counts change.
 };
 
 }  // namespace kvferry::front

@@ -1,8 +1,8 @@
-// How much a client may leave unread before it is closed, as redis-server's
-// client-output-buffer-limit says it.
+// These limits close a client that leaves too much output unread, like Redis's
+// client-output-buffer-limit.
 //
 // Source:    redis.io, "Client handling"; redis.conf of 7.0.
-// Threads:   values; one user at a time.
+// Threads:   These are plain values without locks.
 #pragma once
 
 #include <cstddef>
@@ -13,17 +13,17 @@
 
 namespace kvferry::front {
 
-/// What a client has not read is not looked at below this; limits are not below it either.
+/// Less unread output than this is never checked, and no limit may be smaller.
 inline constexpr std::size_t kOutputLimitBytesMin = std::size_t{64} * 1024;
 
-/// 0 bytes: no such limit.
+/// A size of 0 disables that limit.
 struct OutputLimit {
-  std::uint64_t hard_bytes = 0;  // At once.
-  std::uint64_t soft_bytes = 0;  // For longer than soft_time.
+  std::uint64_t hard_bytes = 0;  // Reaching it closes the client at once.
+  std::uint64_t soft_bytes = 0;  // Staying above it for soft_time closes the client.
   base::Seconds soft_time{0};
 };
 
-/// By what a client does: one that hears channels cannot be slowed down, others can.
+/// Subscribers have their own limits, because back-pressure cannot slow down their output.
 struct OutputLimits {
   OutputLimit normal{};
   OutputLimit pubsub{.hard_bytes = std::uint64_t{32} << 20,
@@ -31,13 +31,13 @@ struct OutputLimits {
                      .soft_time = base::Seconds(60)};
 };
 
-/// Watches one client.
+/// Applies an OutputLimit to one client.
 class OutputGuard {
  public:
   enum class Verdict : std::uint8_t {
     Fine,
-    Watch,  // Above the soft limit: ask again within a second.
-    Over,   // It is to be closed.
+    Watch,  // The client is above the soft limit; check again within a second.
+    Over,   // The client must be closed.
   };
 
   Verdict look(const OutputLimit& limit, std::uint64_t unread_bytes,
@@ -54,7 +54,7 @@ class OutputGuard {
   }
 
  private:
-  std::optional<base::SteadyTime> since_;  // That it has been above the soft limit.
+  std::optional<base::SteadyTime> since_;  // When the client rose above the soft limit.
 };
 
 }  // namespace kvferry::front

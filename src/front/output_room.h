@@ -1,14 +1,14 @@
-// OutputRoom: how much of its replies a client of Redis may leave unread before its requests wait.
+// OutputRoom decides how much output a Redis client may leave unread before back-pressure stops its
+// requests.
 //
-// A slow reader gets a window. But many libraries write a whole pipeline before they read its first
-// reply, and a server keeps all replies for them. Such a client stands still until its bytes are
-// taken; if we waited for it to read, neither would ever go on. So the room grows for a client that
-// sends and reads nothing:
+// A slow reader gets a fixed window. But many libraries write a whole pipeline before they read the
+// first reply, and Redis buffers all replies for them. Back-pressure would deadlock such a client,
+// so its allowance grows while it sends and does not read:
 //
-//   window --still sends, has read nothing since the last look--> twice as much, up to a limit
-//     ^---------------------------- it has read --------------------------/
+//   window --still sending, nothing read since the last check--> doubled, up to a limit
+//     ^------------------------- the client has read ---------------------/
 //
-// Threads: values; one worker.
+// Threads: It is used on one worker.
 #pragma once
 
 #include <algorithm>
@@ -19,9 +19,9 @@
 
 namespace kvferry::front {
 
-/// Between two looks at a client that waits.
+/// The interval between checks of a client under back-pressure.
 inline constexpr base::Millis kRoomLookInterval{50};
-/// The most that one client may leave unread where memory has no limit.
+/// The most that one client may leave unread if there is no memory limit.
 inline constexpr std::size_t kOutputRoomBytesMax = std::size_t{256} << 20;
 /// While more than this part of the memory limit is in use, every client has only its window. The
 /// rest of the limit thus stays free for clients that read, however many others do not.
@@ -35,12 +35,12 @@ class OutputRoom {
       : window_bytes_(window_bytes), bytes_(window_bytes) {}
 
   std::size_t bytes() const noexcept { return bytes_; }
-  /// It has read nearly all.
+  /// Returns to the window. Call it when the client has read nearly all its output.
   void reset() noexcept {
     bytes_ = window_bytes_;
     seen_bytes_ = 0;
   }
-  /// A look at a client that waits with `unread_bytes`. True: it may go on.
+  /// Checks a client under back-pressure. Returns true if its requests may continue.
   bool look(std::size_t unread_bytes, bool is_sending, std::size_t bytes_max) noexcept {
     const bool has_read = unread_bytes < std::exchange(seen_bytes_, unread_bytes);
     if (has_read || !is_sending || bytes_ >= bytes_max) {
@@ -53,7 +53,7 @@ class OutputRoom {
  private:
   std::size_t window_bytes_;
   std::size_t bytes_;
-  std::size_t seen_bytes_ = 0;  // Unread at the last look.
+  std::size_t seen_bytes_ = 0;  // The unread bytes at the last check.
 };
 
 }  // namespace kvferry::front

@@ -1,5 +1,4 @@
-// PeerAddress: whom a session talks to, as small as it can be kept, and the lines about
-// connections.
+// PeerAddress is a compact copy of a client's address. The functions format it for logs.
 //
 // Source:  The lines follow memcached's `watch connevents`.
 // Threads: These are plain values.
@@ -18,18 +17,18 @@ struct PeerAddress {
   std::array<std::uint8_t, 16> ip{};
   std::int32_t fd = -1;
   std::uint16_t port = 0;
-  std::uint16_t family = 0;  // AF_INET, AF_INET6, or something without an address.
+  std::uint16_t family = 0;  // AF_INET, AF_INET6, or a family without an IP address.
 
   static PeerAddress of(const net::Address& address, int fd) noexcept;
 };
 
-/// Whether the peer is on this machine: a loopback address, or a Unix socket.
+/// Returns true for a loopback address or a Unix socket.
 bool is_local(const PeerAddress& peer) noexcept;
-/// "127.0.0.1:50188", "[::1]:50188"; of a Unix socket "unix:0".
+/// Returns "127.0.0.1:50188", "[::1]:50188" or, for a Unix socket, "unix:0".
 std::string peer_text(const PeerAddress& peer);
-/// "type=conn_new rip=127.0.0.1 rport=5 transport=tcp cfd=7".
+/// Returns fields such as "type=conn_new rip=127.0.0.1 rport=5 transport=tcp cfd=7".
 std::string conn_new_fields(const PeerAddress& peer);
-/// The same with `reason`, which is one of normal, error, idle_timeout, shutdown.
+/// Returns the fields of a closed connection. `reason` is normal, error, idle_timeout or shutdown.
 std::string conn_close_fields(const PeerAddress& peer, std::string_view reason);
 
 }  // namespace kvferry::front

@@ -1,6 +1,6 @@
-// RespOptions: what a listener offers to clients of Redis.
+// RespOptions configures how a listener serves Redis clients.
 //
-// Threads: plain values.
+// Threads: These are plain values.
 #pragma once
 
 #include <cstdint>
@@ -20,85 +20,83 @@ namespace kvferry::front {
 
 class ClusterFace;
 
-/// Bytes of a request that is kept whole because nobody takes it in pieces.
+/// The default size limit of a request that cannot be streamed, and so must be buffered.
 inline constexpr std::uint64_t kGatherBytesMaxDefault = std::uint64_t{512} << 20;
 
-/// Who queues the commands between MULTI and EXEC.
+/// Selects where the commands between MULTI and EXEC are queued.
 enum class TransactionMode : std::uint8_t {
-  Buffered,  // The session, which sends them all at EXEC.
-  Session,   // The server, on a connection that is the client's meanwhile.
-  Off,       // Nobody: MULTI and WATCH are refused.
+  Buffered,  // The proxy queues them, and sends them all at EXEC.
+  Session,   // The backend queues them, on a connection reserved for the client.
+  Off,       // MULTI and WATCH are refused.
 };
 
 struct TransactionOptions {
   TransactionMode mode = TransactionMode::Buffered;
   std::uint32_t commands_max = 10'000;
-  std::uint64_t bytes_max = std::uint64_t{64} << 20;  // Of its commands; and of what is watched.
-  /// What was queued, or watched, is dropped when the client is silent for so long; none: never.
+  std::uint64_t bytes_max = std::uint64_t{64} << 20;  // For its commands, and for WATCH requests.
+  /// Queued commands and watches are dropped when the client is idle for this long, if it is set.
   std::optional<base::Millis> idle_max = base::Millis(60'000);
 };
 
-/// How long a client may take to log in, where it has to.
+/// The default time within which a client must log in, if a login is required.
 inline constexpr base::Millis kHandshakeTimeoutDefault{10'000};
 
-/// What a listener lets its clients run, whatever the rules of their users say.
+/// The listener's command rules, which apply whatever a client's ACL rules are.
 struct CommandLimits {
-  acl::CommandRules denied;  // Nobody may run these.
-  acl::CommandRules open;    // Commands for administrators that everybody may run.
+  acl::CommandRules denied;  // No client may run these.
+  acl::CommandRules open;    // Administrative commands that every client may run.
 
   friend bool operator==(const CommandLimits&, const CommandLimits&) = default;
 };
 
-/// What a client is told that asks for version 3 where it is not spoken.
+/// Selects the reply to HELLO 3 on a listener without RESP3.
 enum class HelloRefusal : std::uint8_t {
-  NoProto,         // As a server that knows version 2 only.
-  UnknownCommand,  // As a server from before HELLO.
+  NoProto,         // Like a server that supports only RESP2.
+  UnknownCommand,  // Like a server that predates HELLO.
 };
 
 struct RespOptions {
-  /// A client whose first byte is '*' speaks the Redis protocol.
+  /// A client whose first byte is '*' is served as a Redis client.
   bool is_served = false;
-  /// Every client does, unless its first byte is that of memcached's binary protocol: inline
-  /// requests are understood.
+  /// Every client is served as a Redis client, unless it opens with memcached's binary protocol.
+  /// This allows inline requests.
   bool is_only = false;
   resp::ParserLimits parser;
   std::uint64_t gather_bytes_max = kGatherBytesMaxDefault;
   std::uint32_t databases = 16;
-  /// Commands that the table does not have go to the target, which takes their first argument for a
-  /// key.
+  /// Unknown commands go to the target, which takes their first argument as the key.
   bool passes_unknown = true;
-  /// Commands beside those of the table; null: none.
+  /// Commands in addition to the built-in table. It may be null.
   std::shared_ptr<const redis::ExtraCommands> extra_commands{};
-  /// A value of a command with one key is passed on while it comes.
+  /// A large value of a single-key command is forwarded as it arrives.
   bool streams_values = true;
   TransactionOptions transactions;
   OutputLimits output_limits{};
-  /// What the default user logs in with here, instead of its own passwords (twemproxy's
-  /// redis_auth).
+  /// Replaces the default user's passwords on this listener, like twemproxy's redis_auth.
   std::optional<acl::PasswordHash> password{};
-  /// The servers judge who clients are, and what they may do there.
+  /// The backends authenticate the clients and check their permissions.
   bool passes_logins = false;
-  /// They take long, and go over connections of their own; null: none do.
+  /// These commands use separate backend connections. It may be null.
   std::shared_ptr<const acl::CommandRules> slow_commands{};
-  /// INFO tells how many keys the servers have, which they are asked for.
+  /// INFO asks the backends for their key counts and reports the sum.
   bool sums_keyspace = false;
-  std::shared_ptr<const CommandLimits> limits{};  // Null: there are none.
+  std::shared_ptr<const CommandLimits> limits{};  // It may be null.
   base::Millis handshake_timeout = kHandshakeTimeoutDefault;
   bool speaks_version_three = true;
   HelloRefusal hello_refusal = HelloRefusal::NoProto;
-  /// Commands, by id, that the target answers although the session could; null: there are none.
+  /// Marks, by id, the local commands that go to the target instead. It may be null.
   std::shared_ptr<const std::vector<bool>> hooked{};
-  /// The pool behind the listener; empty: the embedded store.
+  /// The pool behind the listener, or empty for the embedded store.
   std::string pool;
   /// Routes or scripts decide where each command goes.
   bool is_routed = false;
   /// The listener belongs to a ring, and `pool` is the store of this node.
   bool is_ring = false;
-  /// Operators may ask single servers.
+  /// Operators may send commands to a single backend with KVFERRY BACKEND.
   bool has_servers = false;
-  /// It stands in for a Redis Cluster; null: for a single server.
+  /// If this is set, the listener emulates a Redis Cluster instead of a single server.
   std::shared_ptr<const ClusterFace> cluster;
-  // What clients read of the server that they think they talk to.
+  // The server name and version that clients are shown.
   std::string server_name = "redis";
   std::string server_version = "7.0.15";
   base::Seconds idle_timeout{0};  // ServiceOptions::idle_timeout, for CONFIG GET.

@@ -1,5 +1,4 @@
-// What clients of Redis have asked one listener for, on one worker; summed over workers when
-// somebody looks.
+// Counters of the Redis commands of one listener on one worker. Readers sum them over all workers.
 #pragma once
 
 #include <atomic>
@@ -14,14 +13,13 @@ namespace kvferry::front {
 
 struct RespCommandStats {
   base::Counter calls;
-  base::Counter rejected;       // Refused before they were passed on.
+  base::Counter rejected;       // Refused without being forwarded.
   base::Counter failed;         // Answered with an error.
-  base::LazyHistogram latency;  // From parsed to answered, of all calls.
+  base::LazyHistogram latency;  // From parsing to the reply, of all calls.
 };
 
-/// One row a command, by its place in the table; the place behind the last one is for commands that
-/// the table does not have. Made when the first command comes: most listeners have no clients of
-/// Redis.
+/// Holds one row per command id, and a last one for unknown commands. The rows are allocated at the
+/// first command, because most listeners have no Redis clients.
 class RespStats {
  public:
   RespStats() = default;
@@ -32,7 +30,7 @@ class RespStats {
                                                      // published once by an atomic pointer
   }
 
-  /// Owning thread.
+  /// Only the owning thread may call this.
   RespCommandStats& of(redis::CommandId command) {
     RespCommandStats* rows = rows_.load(std::memory_order_relaxed);
     if (rows == nullptr) [[unlikely]] {
@@ -42,13 +40,13 @@ class RespStats {
     }
     return rows[command];
   }
-  /// Any thread; null while there was no command.
+  /// Any thread may call this. Returns null before the first command.
   const RespCommandStats* find(redis::CommandId command) const noexcept {
     const RespCommandStats* rows = rows_.load(std::memory_order_acquire);
     return rows == nullptr ? nullptr : rows + command;
   }
 
-  ErrorCounts errors;  // Of all error replies.
+  ErrorCounts errors;
   base::Counter tracking_clients;
 
  private:

@@ -1,7 +1,7 @@
-// Service: what one listener offers on one worker: a target, limits, and the sessions of its
-// clients.
+// Service runs one listener on one worker. It accepts clients, enforces their limits, owns their
+// sessions and gives them the target for their requests.
 //
-// Threads: one worker. ClientLimit and ServiceStats are shared with others as they say.
+// Threads: It is used on one worker. Other threads share its ClientLimit and read its ServiceStats.
 #pragma once
 
 #include <atomic>
@@ -43,7 +43,7 @@ class Session;
 struct PeerAddress;
 struct SessionTag;
 
-/// How many clients there are, over all workers, and how many there may be. Any thread.
+/// Counts and limits clients over all workers. Any thread may use it.
 class ClientLimit {
  public:
   explicit ClientLimit(std::size_t max) noexcept : max_(max) {}
@@ -66,32 +66,32 @@ class ClientLimit {
   std::atomic<std::size_t> count_{0};
 };
 
-/// What ACL LOAD and ACL SAVE ask for.
+/// Distinguishes ACL LOAD from ACL SAVE.
 enum class UserFileTask : std::uint8_t { Load, Save };
 
-/// Answers what concerns the server itself. Called on the worker.
+/// Answers the commands that concern the process itself. Its methods are called on the worker.
 class LocalCommands {
  public:
-  /// The version as clients read it, three numbers with dots.
+  /// Returns the version that clients are shown, as three numbers with dots.
   virtual std::string_view version() const = 0;
-  /// Appends the reply to `stats <words>` ("" for plain stats), its last line included; false when
-  /// `words` is unknown.
+  /// Appends the complete reply to `stats <words>`, where `words` may be empty. Returns false if
+  /// they are unknown.
   virtual bool stats(std::string_view words, std::string& out) = 0;
-  /// A client on descriptor `fd` spoke the binary protocol and is being refused.
+  /// Reports that the client on `fd` is refused because it uses the binary protocol.
   virtual void on_binary_client(int fd) = 0;
-  /// verbosity <level>.
+  /// Runs `verbosity <level>`.
   virtual void set_verbosity(unsigned level) = 0;
-  /// Appends the reply to one of memcached's other administration commands; false when it is not
-  /// known. Asked on listeners that allow administration only.
+  /// Appends the reply to another of memcached's administration commands, or returns false if it is
+  /// unknown. It is called only for listeners that allow administration.
   virtual bool administer(const memcache::Request& /*request*/, std::string& /*out*/) {
     return false;
   }
   /// Records that `client` has sent a command that changes the server. `via` names the protocol.
   virtual void on_admin_command(std::string_view /*via*/, std::string_view /*client*/,
                                 std::string_view /*command*/) {}
-  /// The pool `name`, of Redis servers, on this worker; null when there is none.
+  /// Returns this worker's Redis pool `name`, or null if there is none.
   virtual call::Target* redis_pool(const std::string& /*name*/) { return nullptr; }
-  /// Reads or writes the file of users; the process says to `reply` what came of it.
+  /// Loads or saves the ACL file, and sends the result to `reply`.
   virtual void run_user_file_task(UserFileTask /*task*/,
                                   const std::shared_ptr<LaterReply>& /*reply*/) {}
 
@@ -99,79 +99,78 @@ class LocalCommands {
   ~LocalCommands() = default;
 };
 
-/// Bytes of a reply whose turn has not come that are kept before its source is paused, unless the
-/// options say another number.
+/// The default of ServiceOptions::reply_buffer_bytes.
 inline constexpr std::size_t kStashWindowBytes = std::size_t{1} << 20;
 
 struct ServiceOptions {
   memcache::ParserLimits parser;
   memcache::ErrorWords words = memcache::ErrorWords::Proxy;
-  /// flush_all and its like go to the target; elsewhere they are refused with ERROR.
+  /// flush_all and similar commands go to the target. Otherwise they are refused with ERROR.
   bool allows_admin = false;
-  /// flush_all of a client on this machine goes to the target even without allows_admin.
+  /// flush_all from a client on this machine goes to the target even without allows_admin.
   bool allows_local_flush = false;
-  /// `quit` with words behind it closes, as memcached 1.6 does it; else it is an error, as
-  /// memccapable wants it.
+  /// `quit` with arguments closes the connection, as in memcached 1.6. Otherwise it is an error, as
+  /// memccapable expects.
   bool quits_with_words = false;
-  /// Clients may speak the text protocol, and the binary one; the first byte of each tells. Where
-  /// binary is not served its clients are told so.
+  /// The memcached protocols that are served. A client's first byte selects one, and a binary
+  /// client gets an error if its protocol is off.
   bool serves_text = true;
   bool serves_binary = true;
   /// Clients may read the log streams (`watch`).
   bool allows_watch = false;
-  /// Commands without a key that go to the target all the same.
+  /// These commands go to the target although they have no key.
   std::bitset<memcache::kCommandCount> hooked;
-  /// Lines that announce a value are looked at before they are passed on (Session::is_sound).
+  /// The line of a storage command is validated before it is forwarded (Session::is_sound).
   bool judges_lines = true;
-  /// In place of a reply that was cut off before its turn came.
+  /// Replaces a reply that broke off before any of it was sent.
   std::string_view cut_line = "SERVER_ERROR kvferry: connection to backend lost\r\n";
-  /// Calls of one client that may be in flight; then its requests wait.
+  /// A client's further requests wait while it has this many calls in flight.
   std::uint32_t inflight_max = 1024;
-  /// Requests of one client that are started in one turn; then others get theirs.
+  /// At most this many requests of one client start in one event-loop iteration.
   std::uint32_t requests_per_turn = 320;
-  /// What is kept of a reply that has to wait for its turn; then its source waits, too.
+  /// A reply that waits behind earlier ones is buffered up to this size. Then its source is paused.
   std::size_t reply_buffer_bytes = kStashWindowBytes;
-  /// A client that does not read, and blocks a backend link with that, is closed after this.
+  /// A client that blocks a backend link by not reading is closed after this time.
   base::Millis stall_timeout{10000};
-  /// How long the next kBodyProgressBytes of a streamed value may take to come from the client;
-  /// and the next bytes of another large request, or of any during a drain.
+  /// The time allowed for the next kBodyProgressBytes of a streamed value. It also limits the wait
+  /// for the next bytes of another large request, and of any request during a drain.
   base::Millis body_timeout{30000};
-  /// A client without a request for so long is closed; 0: never.
+  /// A client that sends no request for this long is closed. 0 disables the timeout.
   base::Seconds idle_timeout{0};
   /// TCP keepalive is enabled on client connections.
   bool has_keepalive = false;
-  /// Clients speak TLS; null: in clear. New clients get what was configured last.
+  /// Null disables TLS. A change applies to new clients only.
   net::TlsContextPtr tls{};
-  /// Clients say who they are before anything else (ASCII authentication of memcached); null: no.
+  /// If this is set, clients must first log in with memcached's ASCII authentication.
   std::shared_ptr<const Credentials> credentials{};
   RespOptions resp{};
 };
 
-/// What a worker lends its services; all of it outlives them.
+/// The resources that a worker lends to its services. All of them must outlive the services.
 struct ServiceContext {
   net::Loop& loop;
   call::CallPool& calls;
-  base::SlabPool& sessions;  // Pieces of session_bytes().
+  base::SlabPool& sessions;  // Its slots have session_bytes().
   base::MemoryBudget& budget;
   LocalCommands& commands;
-  watch::Hub* watch = nullptr;  // Null: there are no log streams.
+  watch::Hub* watch = nullptr;  // Null if there are no log streams.
   // These three are required if Redis clients are served.
   ClientRegistry* clients = nullptr;
   acl::UserRegistry* users = nullptr;
   Console* console = nullptr;
-  RedisHost* redis_host = nullptr;  // Null: clients of Redis learn little of the process.
+  RedisHost* redis_host = nullptr;  // If null, Redis clients get little data on the process.
 };
 
-/// Size of a session, for the pool that sessions come from.
+/// Returns the size of a Session, for ServiceContext::sessions.
 std::size_t session_bytes() noexcept;
 
 class Service final : public net::AcceptHandler {
  public:
-  /// `target` and `limits` must outlive the service or be replaced. `process_limit` counts all
-  /// clients of the process.
+  /// `target` must outlive the service or be replaced by configure(). `process_limit` counts all
+  /// clients of the process, and must outlive the service.
   Service(const ServiceContext& context, ServiceOptions options, call::Target& target,
           ClientLimit& process_limit, std::shared_ptr<ClientLimit> listener_limit);
-  /// No session may be left: see is_drained().
+  /// Requires is_drained().
   ~Service();
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
@@ -179,10 +178,11 @@ class Service final : public net::AcceptHandler {
   // net::AcceptHandler
   void on_accepted(net::StreamPtr stream, const net::Address& peer) override;
 
-  /// Requests that come from now on go to `target` and follow `options`.
+  /// Applies `options` and `target` to all later requests.
   void configure(const ServiceOptions& options, call::Target& target);
   const ServiceOptions& options() const { return options_; }
-  /// Where the old item of a value that was refused as too large is dropped; none for pools.
+  /// Sets the function that deletes a key's old item when its new value is refused as too large.
+  /// Pools have none.
   void set_forget(base::Delegate<void(std::string_view)> forget) { forget_ = forget; }
   /// Sets the receiver of the keys that pipelined Redis requests are about to use. It may be empty.
   void set_prefetch(KeyPrefetch prefetch) { prefetch_ = prefetch; }
@@ -191,15 +191,14 @@ class Service final : public net::AcceptHandler {
   /// Sets what samples the requests for hot keys and traces. It is null while both are off.
   void set_sampler(std::unique_ptr<observe::Sampler> sampler) { sampler_ = std::move(sampler); }
   const observe::Sampler* sampler() const { return sampler_.get(); }
-  /// No new requests: sessions end when what they have sent is answered.
+  /// Starts a drain: each session ends when the requests that it has received are answered.
   void drain();
-  /// Closes every session at once. Calls in flight keep hulls of sessions alive until they are
-  /// answered.
+  /// Closes every connection at once. A session stays allocated until its calls are answered.
   void close_all();
   bool is_drained() const { return live_ == 0; }
   bool is_draining() const { return is_draining_; }
-  /// Closes clients that were idle for longer than the idle timeout, and gives spare memory back;
-  /// call about once a second.
+  /// Closes clients that have exceeded the idle timeout, and frees spare memory. Call it about once
+  /// a second.
   void keep_house();
   /// `visit` may end the session that it is given, but no other.
   void for_each_session(const std::function<void(Session&)>& visit);
@@ -217,11 +216,11 @@ class Service final : public net::AcceptHandler {
   Console& console() const { return *context_.console; }
   void refuse_handshake(const PeerAddress& peer, bool has_entered);
   void release(Session& session);
-  /// Made when the first binary client comes.
+  /// Creates the desk on first use.
   BinaryDesk& binary_desk();
   /// Appends the reply to `stats <words>`. Returns false if `words` are unknown.
   bool compose_stats(std::string_view words, std::string& out) const;
-  /// Tells those that watch connections.
+  /// Writes a line for `watch connevents`.
   void report_closed(const Session& session, std::string_view reason) const;
   /// Does nothing if `command` is empty.
   void report_admin_command(const Session& session, std::string_view via,
@@ -237,15 +236,15 @@ class Service final : public net::AcceptHandler {
   base::Delegate<void(std::string_view)> forget_;
   KeyPrefetch prefetch_;
   std::unique_ptr<BinaryDesk> binary_desk_;
-  // Where replies to, and requests of, clients of Redis are composed.
+  // The Redis clients of the service share these scratch buffers.
   std::string resp_reply_;
   std::string resp_scratch_;
-  redis::KeyPlaces resp_keys_;  // Of a request that is being checked.
+  redis::KeyPlaces resp_keys_;
   base::List<Session, SessionTag> sessions_;
   std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.
   std::size_t live_ = 0;
   std::uint64_t next_lane_ = 1;
-  base::SteadyTime reads_until_{};  // Of a drain: a client that never pauses is heard so long.
+  base::SteadyTime reads_until_{};  // A drain stops reading from busy clients at this time.
   bool is_draining_ = false;
 };
 

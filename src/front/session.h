@@ -1,10 +1,11 @@
-// Session: one client connection and the order of its replies. See README.md for how it holds and
-// dies.
+// Session serves one client connection: it turns requests into calls, and writes their replies in
+// request order. README.md describes its back-pressure and how it closes.
 //
 //   Open --on_end, quit, drain--> Ending --queue empty, output sent--> (gone)
 //     \__________________________________ on_closed, broken reply --> Dead --queue empty--> (gone)
 //
-// Threads: one worker.
+// Lifetime:  Its Service destroys it when the connection has closed and no call is outstanding.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <algorithm>
@@ -31,14 +32,12 @@ namespace kvferry::front {
 
 class RespClient;
 
-/// Unsent output of a client from which its requests wait, and from which a streamed reply is
-/// paused.
+/// With this much unsent output, a client's requests wait and a streamed reply is paused.
 inline constexpr std::size_t kOutputWindowBytes = std::size_t{256} * 1024;
-/// What a client may send while its last request waits at a server; then it is not read from until
-/// that is answered.
+/// A client in a blocking command may send this much more. Then reading stops until the reply.
 inline constexpr std::size_t kWaitingBytesMax = std::size_t{1} << 20;
-/// How much of a streamed value must come before its client gets ServiceOptions::body_timeout anew:
-/// a client that sends single bytes holds a connection to a backend as one that sends nothing.
+/// This much of a streamed value must arrive to restart ServiceOptions::body_timeout, because a
+/// client that trickles bytes holds a backend connection as long as one that sends nothing.
 inline constexpr std::size_t kBodyProgressBytes = std::size_t{16} * 1024;
 
 class Session final : public net::StreamHandler,
@@ -49,17 +48,17 @@ class Session final : public net::StreamHandler,
   Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted);
   ~Session();
 
-  /// Serves nothing: writes `line`, then closes.
+  /// Writes `line` and closes the connection without serving a request.
   void reject(std::string_view line);
-  /// Ends at the first gap in the client's requests, when all before it is answered. What waits in
-  /// the socket counts as before it, and so does the rest of a request that has begun.
+  /// Closes the connection at the first pause in the client's requests, once all are answered.
+  /// Requests that wait in the socket, and the rest of a partial request, are still served.
   void drain();
-  /// Closes now; `reason` is for those that watch connections.
+  /// Closes the connection at once. `reason` appears in `watch connevents`.
   void abort(std::string_view reason = "error");
   void set_peer(const PeerAddress& peer) { peer_ = peer; }
-  /// A client of Redis, which is closed unless it logs in in time, where it has to.
+  /// Starts the handshake timeout of a Redis client, if it has to log in.
   void await_first_login();
-  /// The listener allows other commands than before.
+  /// Makes the next request pass all permission checks, because the listener's options changed.
   void check_again();
   const PeerAddress& peer() const { return peer_; }
   bool is_counted() const { return is_counted_; }
@@ -103,9 +102,9 @@ class Session final : public net::StreamHandler,
   friend class RespSubscriber;
 
   enum class Phase : std::uint8_t { Open, Ending, Dead };
-  /// What the client speaks; its first byte says so.
+  /// The client's protocol, which its first byte selects.
   enum class Wire : std::uint8_t { Unknown, Text, Binary, Resp };
-  /// Reasons not to parse; bits.
+  /// Each bit is a reason to stop parsing.
   enum Hold : std::uint8_t {
     kInflight = 1,
     kOutput = 2,
@@ -113,7 +112,7 @@ class Session final : public net::StreamHandler,
     kBody = 8,
     kTurn = 16,
     kPaused = 32,     // CLIENT PAUSE
-    kHub = 64,        // SUBSCRIBE waits for its answer.
+    kHub = 64,        // SUBSCRIBE or CLIENT TRACKING waits for the backends.
     kTakeover = 128,  // An upgrade in place. It takes effect only outside is_mid_exchange().
   };
 
@@ -135,7 +134,7 @@ class Session final : public net::StreamHandler,
   void await_login();
   void on_login_late();
   std::size_t on_parse_failure(const memcache::ParseFailure& failure, std::string_view bytes);
-  /// False when the request must wait: nothing of it was taken.
+  /// Returns false if the request must wait. Nothing of it is consumed then.
   bool dispatch(const memcache::Request& request);
   bool dispatch_streamed(const memcache::Request& request);
   call::Call& make_call(const memcache::Request& request);
@@ -163,7 +162,7 @@ class Session final : public net::StreamHandler,
   void refuse_before_login(const memcache::ParseFailure& failure);
   void refuse_memory(const memcache::Request& request);
 
-  // Of clients that speak the binary protocol.
+  // The binary protocol: session_binary.cc.
   std::size_t consume_packet(std::string_view bytes);
   std::size_t on_packet_failure(const memcache_binary::ParseFailure& failure);
   bool dispatch_packet(const memcache_binary::Request& packet);
@@ -220,7 +219,7 @@ class Session final : public net::StreamHandler,
   std::string_view cut_line() const;
   bool end_if_ready();
   void end();
-  /// What becomes of replies that were written and not yet sent.
+  /// Selects what happens to output that has not been sent yet.
   enum class Farewell : std::uint8_t { DropOutput, SendOutput };
   void die(std::string_view reason, Farewell farewell = Farewell::DropOutput);
   void release_if_done();
@@ -242,18 +241,18 @@ class Session final : public net::StreamHandler,
   base::CarryBuffer carry_;
   net::Task task_;
   std::unique_ptr<net::Timer> stall_timer_;  // Only while a reply is paused for this client.
-  std::unique_ptr<net::Timer> look_timer_;   // Armed while a client of Redis waits for its output.
-  std::unique_ptr<net::Timer> body_timer_;   // Armed while the rest of a request is waited for.
-  std::unique_ptr<net::Timer> login_timer_;  // Of a client of Redis that has to log in.
-  call::Call* body_call_ = nullptr;          // Whose body is being received.
-  std::uint64_t body_left_ = 0;              // Bytes of it still to come, with what ends it.
-  std::uint64_t skip_left_ = 0;              // Bytes to swallow.
-  std::size_t body_progress_bytes_ = 0;      // Of the body, since body_timer_ was armed.
-  std::size_t early_bytes_ = 0;              // Of whole replies that wait for their turn.
-  std::uint32_t body_opaque_ = 0;            // Of the packet that the body belongs to.
-  memcache_binary::Opcode body_opcode_{};    // The same.
-  std::unique_ptr<RespClient> resp_;         // Of a client that speaks the Redis protocol.
-  std::unique_ptr<Watcher> watcher_;  // Of a client that gets log lines, and nothing else any more.
+  std::unique_ptr<net::Timer> look_timer_;   // Checks a Redis client that is not reading.
+  std::unique_ptr<net::Timer> body_timer_;   // Limits the wait for the rest of a request.
+  std::unique_ptr<net::Timer> login_timer_;  // Limits the wait for a Redis client's login.
+  call::Call* body_call_ = nullptr;          // The call whose value is being streamed.
+  std::uint64_t body_left_ = 0;              // Its missing bytes, including the line end.
+  std::uint64_t skip_left_ = 0;              // Input bytes to discard.
+  std::size_t body_progress_bytes_ = 0;      // Bytes received since body_timer_ was armed.
+  std::size_t early_bytes_ = 0;              // Bytes of complete replies behind earlier ones.
+  std::uint32_t body_opaque_ = 0;            // The opaque of the streamed binary request.
+  memcache_binary::Opcode body_opcode_{};    // Its opcode.
+  std::unique_ptr<RespClient> resp_;         // Set for a Redis client.
+  std::unique_ptr<Watcher> watcher_;         // Set after `watch` or MONITOR.
   PeerAddress peer_;
   call::ClientId client_id_;
   ConnectionEntry listed_;
@@ -263,13 +262,13 @@ class Session final : public net::StreamHandler,
   Phase phase_ = Phase::Open;
   Wire wire_ = Wire::Unknown;
   std::uint8_t holds_ = 0;
-  bool is_parsing_ = false;   // Within consume(): this may not be released now.
-  bool is_spilling_ = false;  // Others wait behind this client: take more than its windows.
+  bool is_parsing_ = false;   // consume() is running, so the session must not be destroyed.
+  bool is_spilling_ = false;  // The client blocks others, so it may buffer beyond its windows.
   bool has_ended_ = false;    // The client will send no more.
-  bool is_locked_ = false;    // It has not said who it is, and has to.
+  bool is_locked_ = false;    // The client has yet to authenticate.
   bool is_draining_ = false;
   bool has_lost_framing_ = false;  // It is closed because of input that could not be parsed.
-  bool is_counted_;                // By the limits of clients; a rejected one is not.
+  bool is_counted_;                // It counts against the client limits; a rejected one does not.
 };
 
 }  // namespace kvferry::front

@@ -1,6 +1,6 @@
 // The replies to `stats hotkeys`, `stats bigkeys` and `stats slowlog` of memcached clients.
 //
-// Threads: the worker of the client that asks.
+// Threads: It runs on the worker of the requesting client.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,7 @@
-// Watcher: brings the lines of log streams to the loop of the client that watches them.
+// Watcher delivers the lines of log streams to the event loop of a client that has sent `watch` or
+// MONITOR.
 //
-// Threads: one worker; the hub calls from any.
+// Threads: It is used on one worker. The hub may notify it from any thread.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +16,8 @@ namespace kvferry::front {
 
 class Watcher {
  public:
-  /// Null when the hub takes no more watchers. `on_lines` is called on the loop when there are
-  /// lines after there were none.
+  /// Returns null if the hub has reached its limit of watchers. `on_lines` runs on `loop` whenever
+  /// the first line after a take() has arrived.
   static std::unique_ptr<Watcher> start(watch::Hub& hub, watch::StreamMask mask, net::Loop& loop,
                                         base::Delegate<void()> on_lines);
   ~Watcher();
@@ -27,7 +28,8 @@ class Watcher {
   std::string take(std::uint64_t& skipped) { return feed_->take(skipped); }
 
  private:
-  /// What messages to the loop hold: they may arrive when the watcher is gone. Loop thread.
+  /// Notifications share this, as they may arrive after the watcher is destroyed. Only the loop's
+  /// thread uses it.
   struct Place {
     base::Delegate<void()> on_lines;
     bool is_left = false;

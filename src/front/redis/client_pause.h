@@ -1,9 +1,10 @@
-// ClientPause: whether requests of Redis clients wait, over all workers: CLIENT PAUSE.
+// ClientPause holds the state of CLIENT PAUSE for all workers.
 //
-//   Off --pause()--> Writes or All --unpause(), or its time is over--> Off
+//   Off --pause()--> Writes or All --unpause(), or timeout--> Off
 //
-// A pause that comes while another holds never shortens or weakens it, as with a server.
-// Threads:   any. is_on() is one load; the rest is asked while it is on.
+// As in Redis, a second pause never shortens or weakens the current one.
+//
+// Threads:   Any thread may use it. is_on() is one atomic load; the other methods take a lock.
 #pragma once
 
 #include <atomic>
@@ -14,7 +15,7 @@
 
 namespace kvferry::front {
 
-/// Longer pauses end after this.
+/// Longer pauses are cut to this length.
 inline constexpr base::Millis kClientPauseMax{24 * 3600 * 1000};
 
 class ClientPause {
@@ -22,7 +23,7 @@ class ClientPause {
   enum class Mode : std::uint8_t { Off, Writes, All };
 
   bool is_on() const noexcept { return mode_.load(std::memory_order_relaxed) != Mode::Off; }
-  /// What waits at `now`; Off once its time is over.
+  /// Returns the mode at `now`, which is Off once the pause has expired.
   Mode mode(base::SteadyTime now) {
     const std::lock_guard lock(mutex_);
     if (now >= end_) {

@@ -1,9 +1,10 @@
-// ClientRegistry: the clients of Redis that the process has, over all workers, for the CLIENT
-// commands.
+// ClientRegistry lists the Redis clients of all workers, for the CLIENT commands.
 //
-// A client has a card, which its worker fills in and everybody may read. To act on a client of
-// another worker, work is posted to the loop that owns it. Threads:   any. A lock guards the list:
-// it changes when clients come and go, and is read by CLIENT LIST and its kin only.
+// Each client has a card, which its worker writes and any thread may read. To act on a client of
+// another worker, post work to the loop that owns it.
+//
+// Threads:   Any thread may use it. Its lock is taken when clients connect or disconnect and by
+//            commands such as CLIENT LIST, but not for ordinary requests.
 #pragma once
 
 #include <array>
@@ -31,7 +32,7 @@ inline std::int64_t steady_ms(base::SteadyTime time) noexcept {
   return std::chrono::duration_cast<base::Millis>(time.time_since_epoch()).count();
 }
 
-/// What others may know of a client.
+/// The public state of one client, as CLIENT LIST shows it.
 class ClientCard {
  public:
   struct Texts {
@@ -64,7 +65,7 @@ class ClientCard {
     edit(texts_);
   }
 
-  // Written by the worker at each request.
+  // The owning worker calls these, note_command() for every request.
   void note_command(std::uint16_t command, std::int64_t now_ms) noexcept {
     command_.store(command, std::memory_order_relaxed);
     active_ms_.store(now_ms, std::memory_order_relaxed);
@@ -75,29 +76,28 @@ class ClientCard {
   void note_version(std::uint8_t version) noexcept {
     version_.store(version, std::memory_order_relaxed);
   }
-  /// It reads the lines of MONITOR.
   void note_monitor(bool is_monitor) noexcept {
     is_monitor_.store(is_monitor, std::memory_order_relaxed);
   }
   /// Another client has named it in CLIENT TRACKING ... REDIRECT. Any worker may call this.
   void note_redirect_target() noexcept { is_redirect_target_.store(true); }
   bool is_redirect_target() const noexcept { return is_redirect_target_.load(); }
-  /// How many channels, patterns and shard channels it hears.
+  /// Sets the numbers of subscribed channels, patterns and shard channels.
   void note_subscriptions(const std::array<std::uint32_t, 3>& counts) noexcept {
     for (std::size_t i = 0; i < counts.size(); ++i) {
       subscriptions_[i].store(counts[i], std::memory_order_relaxed);
     }
   }
-  /// How many commands wait for EXEC; -1: there is no transaction.
+  /// Sets the number of commands queued after MULTI, or -1 outside a transaction.
   void note_queued(std::int32_t commands) noexcept {
     queued_.store(commands, std::memory_order_relaxed);
   }
 
-  /// Its last request waits at a server until something comes.
+  /// Sets whether the client is in a blocking command.
   void note_waiting(bool is_waiting) noexcept {
     is_waiting_.store(is_waiting, std::memory_order_relaxed);
   }
-  /// Bytes that have come and were not looked at, and those that wait to be sent.
+  /// Sets the sizes of the unparsed input and the unsent output.
   void note_buffers(std::size_t input_bytes, std::size_t output_bytes) noexcept {
     input_bytes_.store(input_bytes, std::memory_order_relaxed);
     output_bytes_.store(output_bytes, std::memory_order_relaxed);
@@ -127,7 +127,7 @@ class ClientCard {
   /// thread.
   static void post_all(const std::vector<std::shared_ptr<ClientCard>>& cards,
                        const std::function<void(RespClient&)>& work, std::function<void()> done);
-  /// Owning worker: whom the card is about; null when it is gone.
+  /// Only the owning worker may call this. `client` is null once it has disconnected.
   void set_client(RespClient* client) noexcept { client_ = client; }
 
  private:
@@ -149,15 +149,15 @@ class ClientCard {
   std::atomic<std::size_t> output_bytes_{0};
   mutable std::mutex mutex_;
   Texts texts_;
-  RespClient* client_ = nullptr;  // The owning worker's alone.
+  RespClient* client_ = nullptr;  // Only the owning worker uses it.
 };
 
 class ClientRegistry {
  public:
-  /// The card of a client that has come; numbers grow and are never used twice.
+  /// Adds a client and returns its card. Ids increase and are never reused.
   std::shared_ptr<ClientCard> enter(std::shared_ptr<net::Mailbox> owner, std::int64_t now_ms);
   void leave(const ClientCard& card);
-  /// All that are there, in the order in which they came.
+  /// Returns all cards in order of their ids.
   std::vector<std::shared_ptr<ClientCard>> list() const;
   std::shared_ptr<ClientCard> find(std::uint64_t id) const;
 

@@ -1,9 +1,8 @@
-// Console: what operators see and steer of the clients of Redis, over all workers: slow requests,
-// late ones, a pause, the sampling of MONITOR.
+// Console holds the operator tools that all workers share: the slow log, the latency monitor,
+// CLIENT PAUSE and the sampling rate of MONITOR.
 //
-// Lifetime:  of the process; services read it at each request, which costs a load for each thing
-//            that is off.
-// Threads:   any.
+// Lifetime:  It lives as long as the process.
+// Threads:   Any thread may use it. A tool that is off costs one atomic load per request.
 #pragma once
 
 #include <atomic>
@@ -20,20 +19,20 @@ class Console {
   SlowLog slow_log;
   LatencyEvents latency_events;
   ClientPause pause;
-  std::atomic<std::uint64_t> monitor_lines_lost{0};  // That clients of MONITOR were too slow for.
+  std::atomic<std::uint64_t> monitor_lines_lost{0};  // Dropped for slow MONITOR clients.
 
-  /// Whether a request that has taken so long is one for the slow log, or a late one.
+  /// Returns whether `taken` reaches the threshold of the slow log or of the latency monitor.
   bool is_late(base::Nanos taken) const noexcept {
     return taken >= slow_log.threshold() || latency_events.includes(taken);
   }
-  /// MONITOR shows one request in so many; 1: all.
+  /// MONITOR shows one of this many requests.
   std::uint32_t monitor_rate() const noexcept {
     return monitor_rate_.load(std::memory_order_relaxed);
   }
   void set_monitor_rate(std::uint32_t rate) noexcept {
     monitor_rate_.store(rate, std::memory_order_relaxed);
   }
-  /// Whether the request that has come now is one of those. Asked while somebody monitors.
+  /// Returns whether MONITOR shows the current request. Call it only while a client is monitoring.
   bool is_sampled() noexcept {
     const std::uint32_t rate = monitor_rate();
     return rate <= 1 || requests_seen_.fetch_add(1, std::memory_order_relaxed) % rate == 0;

@@ -1,9 +1,10 @@
-// LatencyEvents: the worst times of late, for LATENCY LATEST, HISTORY, GRAPH and DOCTOR.
+// LatencyEvents is the latency monitor behind LATENCY LATEST, HISTORY, GRAPH and DOCTOR.
 //
-// An event has a name and a series of samples: the longest time of each second in which one was
-// reached that is as long as the threshold.
+// An event has a name and a series of samples. A sample is the highest latency of one second in
+// which the threshold was reached.
+//
 // Source:    redis.io, "Redis latency monitoring"; redis-server 7.0.
-// Threads:   any. The threshold is one load; a lock is taken for late ones and by those who look.
+// Threads:   Any thread may use it. The threshold is atomic; the other methods take a lock.
 #pragma once
 
 #include <atomic>
@@ -22,7 +23,7 @@
 
 namespace kvferry::front {
 
-/// Samples that an event keeps.
+/// The number of samples that an event keeps.
 inline constexpr std::size_t kLatencySamplesMax = 160;
 
 struct LatencySample {
@@ -32,13 +33,13 @@ struct LatencySample {
 
 struct LatencyEvent {
   std::string name;
-  std::deque<LatencySample> samples;  // The oldest first; never empty.
-  base::Millis longest{0};            // Of all times, those that are no longer kept included.
+  std::deque<LatencySample> samples;  // Oldest first, and never empty.
+  base::Millis longest{0};            // The maximum, including discarded samples.
 };
 
 class LatencyEvents {
  public:
-  /// Times from this on are events; none are while it is 0.
+  /// Latencies at or above the threshold are recorded. 0 disables the monitor.
   base::Millis threshold() const noexcept {
     return base::Millis(threshold_ms_.load(std::memory_order_relaxed));
   }
@@ -51,9 +52,9 @@ class LatencyEvents {
   }
   void add(std::string_view name, std::int64_t time, base::Millis taken);
 
-  /// By name.
+  /// Returns the events sorted by name.
   std::vector<LatencyEvent> all() const;
-  /// Forgets the events called `names`, or all for none; gives how many there were.
+  /// Removes the events in `names`, or all if it is empty. Returns how many were removed.
   std::size_t forget(std::span<const std::string_view> names);
 
  private:
@@ -62,9 +63,9 @@ class LatencyEvents {
   std::map<std::string, LatencyEvent, std::less<>> events_;
 };
 
-/// A bar for each of the latest samples of `event`, for people.
+/// Returns the text of LATENCY GRAPH, with one bar for each recent sample.
 std::string latency_graph(const LatencyEvent& event, std::int64_t now);
-/// What the events say, and where to look next.
+/// Returns the text of LATENCY DOCTOR.
 std::string latency_report(const std::vector<LatencyEvent>& events, base::Millis threshold);
 
 }  // namespace kvferry::front

@@ -1,9 +1,10 @@
-// LaterReply: the answer to a call that other threads have to say something about first.
+// LaterReply lets another thread answer a call.
 //
-// Answered once; when it is dropped without that (a thread has ended with what it had to do), the
-// call gets an error, so that nobody waits for ever.
-// Lifetime:  held by whoever is to answer; the call lives until then.
-// Threads:   any. The call is answered on the loop of its worker.
+// If it is destroyed unanswered, for example because that thread has stopped, the call gets an
+// error, so the client never waits forever.
+//
+// Lifetime:  The code that will answer holds it. The call lives until it is answered.
+// Threads:   Any thread may answer. The reply is delivered on the loop of the call's worker.
 #pragma once
 
 #include <memory>

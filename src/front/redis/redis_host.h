@@ -1,6 +1,7 @@
-// RedisHost: what the process tells clients of Redis about itself, and does for their operators.
+// RedisHost is the interface through which a Redis session reads and controls the process, for
+// INFO, CONFIG, KVFERRY and similar commands. `asker` is always the client's listener.
 //
-// Threads: the worker whose clients ask; what it says about other threads is its own care.
+// Threads: It is called on the client's worker. The implementation synchronises with other threads.
 #pragma once
 
 #include <cstdint>
@@ -27,14 +28,13 @@ namespace kvferry::front {
 
 class LaterReply;
 
-/// What a session would answer itself to a request that scripts have taken from it.
+/// Gives a Lua hook kvferry's own reply to a local command that the hook has intercepted.
 class OwnAnswer {
  public:
-  /// Whose request it is, and which command.
   virtual std::uint64_t client_id() const = 0;
   virtual const redis::Command& command() const = 0;
-  /// Appends the reply, in the client's version of the protocol. False: this command is answered
-  /// later, or does more than answer.
+  /// Appends the reply in the client's protocol version. Returns false if the command defers its
+  /// reply or changes the connection.
   virtual bool append_to(std::string& reply) = 0;
 
  protected:
@@ -46,28 +46,28 @@ class RedisHost {
   using Args = std::span<const std::string_view>;
   using Settings = std::vector<std::pair<std::string, std::string>>;
 
-  /// Appends what INFO tells a client of a listener with these options: the sections that `names`
-  /// name, or the usual ones for none.
+  /// Appends the INFO sections in `names`, or the default sections if it is empty.
   virtual void info(const RespOptions& asker, Args names, std::string& out) = 0;
-  /// What CONFIG GET may tell: names in small letters, and values.
+  /// Returns the settings for CONFIG GET, with names in lower case.
   virtual Settings settings(const RespOptions& asker) = 0;
-  /// CONFIG SET: takes all of `changes` (names in small letters) over, or none. Gives the error.
+  /// Applies all `changes` of CONFIG SET, or none. Their names are in lower case. Returns the error
+  /// text, or an empty string.
   virtual std::string change_settings(const RespOptions& asker, const Settings& changes) = 0;
-  /// CONFIG RESETSTAT: what is counted for clients begins at 0 again.
+  /// Runs CONFIG RESETSTAT.
   virtual void reset_statistics() = 0;
 
   struct CommandLatency {
     std::string_view command;
     base::HistogramSum latency;
   };
-  /// Of each command that was answered since the last reset, by name.
+  /// Returns the latencies of each command answered since the last reset, sorted by name.
   virtual std::vector<CommandLatency> latencies() = 0;
-  /// What an operator has asked for with KVFERRY: `args` begin with the subcommand. The process
-  /// does it in its own time and gives the reply, in `version`, to `reply`.
+  /// Runs a KVFERRY command, whose `args` begin with the subcommand. The result goes to `reply`
+  /// later, encoded in `version`.
   virtual void operate(Args args, resp::Version version,
                        const std::shared_ptr<LaterReply>& reply) = 0;
-  /// Sends `request` to the one server called `label`, or "pool/label"; `call` gets its answer, or
-  /// an error when there is none of that name.
+  /// Sends `request` to the backend named `label` or "pool/label". `call` gets the reply, or an
+  /// error if there is no such backend.
   virtual void ask_backend(const RespOptions& asker, std::string_view label, call::Call& call,
                            const redis::Request& request) = 0;
   /// Sends `request` to the listener's own pool, past any ring or script. Returns false, and leaves
@@ -81,21 +81,20 @@ class RedisHost {
   /// Sends the RESP2 `request` to that server. Requires has_sole_store_server().
   virtual void ask_store_server(const RespOptions& /*asker*/, call::Call& /*call*/,
                                 std::string_view /*request*/) {}
-  /// Tells `done` the lines of INFO keyspace of the servers behind a listener with
-  /// RespOptions::sums_keyspace. False: there are none, and it is told nothing.
+  /// Calls `done` with the INFO keyspace lines of the backends, for RespOptions::sums_keyspace.
+  /// Returns false, and never calls `done`, if there are no backends.
   virtual bool count_keys(const RespOptions& /*asker*/,
                           // NOLINTNEXTLINE(performance-unnecessary-value-param): others keep it
                           std::function<void(std::string_view lines)> /*done*/) {
     return false;
   }
-  /// Where slow requests go that clients of a listener with RespOptions::slow_commands send; null:
-  /// where all others go.
+  /// Returns the target for RespOptions::slow_commands, or null if they use the ordinary target.
   virtual call::Target* slow_lane(const RespOptions& /*asker*/) { return nullptr; }
-  /// Who judges logins of a listener with RespOptions::passes_logins; null: its pool is gone.
+  /// Returns the authenticator for RespOptions::passes_logins, or null if the pool is gone.
   virtual call::RedisLogins* logins(const RespOptions& /*asker*/) { return nullptr; }
-  /// The slot of `key` in a Redis Cluster.
+  /// Returns the slot of `key` in a Redis Cluster.
   virtual std::uint16_t key_slot(std::string_view key) = 0;
-  /// Scripts may ask for `own` until this is called with null.
+  /// Makes `own` available to scripts until this is called with null.
   virtual void lend(OwnAnswer* /*own*/) {}
 
  protected:

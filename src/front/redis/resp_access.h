@@ -1,9 +1,10 @@
-// RespAccess: which user a client of Redis is, kept up to date with the list of users.
+// RespAccess holds the ACL user of one Redis client, and follows changes to that user.
 //
-//   login --> user_ --is free of checks--> one comparison a request, until the list changes
+// A client that needs no permission checks is marked "free". Its requests then cost one comparison,
+// until any user changes.
 //
-// Lifetime:  the registry outlives it. It is one of the clients that its user's meter counts.
-// Threads:   one worker.
+// Lifetime:  The registry must outlive it. After a login it counts against the user's client limit.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <cstdint>
@@ -20,13 +21,13 @@ class RespAccess {
   RespAccess& operator=(const RespAccess&) = delete;
   ~RespAccess() { leave(); }
 
-  /// Nobody has changed any user since the client was found to be free of checks.
+  /// Returns true if the client was marked free and no user has changed since.
   bool is_free() const noexcept { return registry_.generation() == free_at_; }
-  /// `is_free` holds until the list of users changes; call it in the turn of renew().
+  /// Sets the mark. Call it in the same event-loop iteration as renew().
   void set_free(bool is_free) noexcept { free_at_ = is_free ? seen_at_ : 0; }
 
   const acl::User& user() const noexcept { return *user_; }
-  /// Grows whenever user() becomes another one or gets other rules.
+  /// Returns a number that increases whenever user() or its rules change.
   std::uint64_t changes() const noexcept { return changes_; }
   bool has_logged_in() const noexcept { return is_counted_; }
   /// Returns false if the user has been deleted, even if its name is in use again.
@@ -35,7 +36,7 @@ class RespAccess {
     return now != nullptr && &now->meter() == &user_->meter();
   }
 
-  /// The client has logged in. False: as many others have as may.
+  /// Logs in as `user`. Returns false if the user has reached its client limit.
   bool become(const acl::UserPtr& user) {
     if (!user->meter().try_enter(user->additions().clients_max)) {
       return false;
@@ -44,9 +45,9 @@ class RespAccess {
     is_counted_ = true;
     return true;
   }
-  /// Back to the default user, as which nobody is counted.
+  /// Returns to the default user, without counting against its client limit.
   void reset() { take(registry_.users()->default_user()); }
-  /// Takes over what has become of the user. False: it is gone.
+  /// Loads the user's current rules. Returns false if the user has been deleted.
   bool renew() {
     const std::uint64_t generation = registry_.generation();
     if (generation == seen_at_) {
@@ -54,7 +55,7 @@ class RespAccess {
     }
     const acl::UserPtr now = registry_.users()->find(user_->name());
     if (now == nullptr || &now->meter() != &user_->meter()) {
-      return false;  // One that has come since under the same name is another user.
+      return false;  // A new user with the same name is a different user.
     }
     changes_ += now == user_ ? 0 : 1;
     user_ = now;
@@ -78,8 +79,8 @@ class RespAccess {
 
   const acl::UserRegistry& registry_;
   acl::UserPtr user_;
-  std::uint64_t seen_at_ = 0;  // When user_ was looked at; 0: not since it was taken.
-  std::uint64_t free_at_ = 0;  // The generation in which no check is needed; 0: none.
+  std::uint64_t seen_at_ = 0;  // The generation in which user_ was last loaded, or 0.
+  std::uint64_t free_at_ = 0;  // The generation in which no check is needed, or 0.
   std::uint64_t changes_ = 0;
   bool is_counted_ = false;
 };

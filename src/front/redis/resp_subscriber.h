@@ -1,14 +1,14 @@
-// RespSubscriber: what a client of Redis hears: from SUBSCRIBE to frames between its replies.
+// RespSubscriber holds the subscriptions of one Redis client, and delivers their messages.
 //
-// SUBSCRIBE begins when all requests before it are answered, and those behind it wait until it is:
-// so no message of a channel comes before the answer, and each request meets the mode that those
-// before it have left. Messages come between whole replies (Session::push).
+// SUBSCRIBE starts when all earlier requests are answered, and later ones wait for it. So no
+// message precedes its confirmation, and each request sees the mode that earlier ones have set.
+// Messages are written between whole replies (Session::push).
 //
-// Where routes lead channels to several pools, the client has an Ear at the hub of each. One
-// SUBSCRIBE asks them one after the other, and is answered when the last one has.
+// If routes lead channels to several pools, the client has one Ear at the hub of each. SUBSCRIBE
+// asks the hubs in turn, and is answered after the last one.
 //
-// Lifetime:  from the first SUBSCRIBE until the client hears nothing; owned by its RespClient.
-// Threads:   one worker.
+// Lifetime:  Its RespClient owns it while the client has subscriptions.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <cstddef>
@@ -39,12 +39,13 @@ class RespSubscriber final {
   RespSubscriber(const RespSubscriber&) = delete;
   RespSubscriber& operator=(const RespSubscriber&) = delete;
 
-  /// Hears `names` at the hubs that `target` has for them. False: there is none for one of them,
-  /// and nothing was done.
+  /// Subscribes to `names` at the hubs of `target`. Returns false, and does nothing, if a name has
+  /// no hub.
   bool subscribe(call::ChannelKind kind, Names names, call::Target& target);
-  /// Leaves `names`, or all of `kind` when there are none, and appends what is told about it.
+  /// Unsubscribes from `names`, or from all of `kind` if it is empty, and appends the
+  /// confirmations.
   void unsubscribe(call::ChannelKind kind, Names names, std::string& text);
-  /// Frames that follow are in `version`.
+  /// Sets the protocol version of later messages.
   void set_version(resp::Version version) noexcept;
 
   bool hears_any() const noexcept;
@@ -52,14 +53,14 @@ class RespSubscriber final {
 
  private:
   class Ear;
-  /// Names that a SUBSCRIBE has yet to ask a hub for.
+  /// The names that the current SUBSCRIBE has yet to send to one hub.
   struct Part {
     call::SubscriptionHub* hub;
     std::vector<std::string> names;
   };
 
   std::size_t count(call::ChannelKind kind) const noexcept;
-  /// The number that is told with each change: shard channels are counted by themselves.
+  /// Returns the count in a confirmation. Shard channels are counted separately.
   std::size_t told_count(call::ChannelKind kind) const;
   void publish_counts() const;
   void write_left(call::ChannelKind kind, const std::string_view* name,
@@ -73,10 +74,10 @@ class RespSubscriber final {
   RespClient& client_;
   std::vector<std::unique_ptr<Ear>> ears_;
   resp::Version version_;
-  bool is_waiting_ = false;   // For the answers of hubs.
-  call::ChannelKind kind_{};  // Of what is being subscribed to.
-  std::vector<Part> parts_;   // The next one last.
-  std::string joined_;        // Frames about it.
+  bool is_waiting_ = false;   // A hub has yet to confirm.
+  call::ChannelKind kind_{};  // The kind of the current SUBSCRIBE.
+  std::vector<Part> parts_;   // The next part is last.
+  std::string joined_;        // The confirmations so far.
 };
 
 }  // namespace kvferry::front

@@ -1,5 +1,5 @@
-// The settings of CONFIG GET that describe whatever holds the data. Behind a pool only its servers
-// know their values.
+// These settings of CONFIG GET describe the data store. Behind a pool, only the backends know their
+// values.
 #pragma once
 
 #include <algorithm>

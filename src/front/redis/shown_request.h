@@ -1,9 +1,8 @@
-// ShownRequest: a request of a Redis client as logs and MONITOR show it, without its secrets.
+// ShownRequest presents a Redis request for logs and MONITOR, with its secrets redacted.
 //
-// Source:    redis-server 7.0: what MONITOR and SLOWLOG show of AUTH, HELLO, ACL SETUSER, CONFIG
-// SET and MIGRATE.
-// Lifetime:  views the arguments.
-// Threads:   pure.
+// Source:    redis-server 7.0, for AUTH, HELLO, ACL SETUSER, CONFIG SET and MIGRATE.
+// Lifetime:  The arguments must outlive it.
+// Threads:   It has no shared state.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +22,7 @@ class ShownRequest {
   explicit ShownRequest(std::span<const std::string_view> args) noexcept;
 
   std::size_t size() const noexcept { return args_.size(); }
-  /// The argument at `index`, or kRedacted.
+  /// Returns the argument at `index`, or kRedacted.
   std::string_view operator[](std::size_t index) const noexcept {
     return is_secret(index) ? kRedacted : args_[index];
   }
@@ -32,22 +31,22 @@ class ShownRequest {
   bool is_secret(std::size_t index) const noexcept;
 
   std::span<const std::string_view> args_;
-  // These are secret ...
+  // The arguments in this range are secret.
   std::size_t secret_begin_ = 0;
   std::size_t secret_end_ = 0;
-  std::size_t settings_begin_ = 0;  // ... and values of secret settings from here on; 0: none.
+  std::size_t settings_begin_ = 0;  // Values of secret settings are hidden from here on, unless 0.
 };
 
-/// Appends `bytes` in double quotes: quotes and backslashes get a backslash, line ends and their
-/// like are \n \r \t \a \b, everything else that is no printable ASCII is \x and two digits.
+/// Appends `bytes` in double quotes. Quotes and backslashes are escaped, as are \n \r \t \a \b. Any
+/// other byte that is not printable ASCII becomes \x and two digits.
 void append_quoted(std::string_view bytes, std::string& out);
 
-/// Longer arguments are cut in lines of MONITOR, ...
+/// MONITOR truncates longer arguments.
 inline constexpr std::size_t kMonitorWordBytesMax = std::size_t{16} * 1024;
-/// ... and what is behind so many bytes is left out.
+/// MONITOR omits the rest of a line after this size.
 inline constexpr std::size_t kMonitorLineBytesMax = std::size_t{64} * 1024;
 
-/// The line of MONITOR about a request to `database` by the client at `address`, its end included.
+/// Returns the MONITOR line, with its line end, for a request of the client at `address`.
 std::string monitor_line(base::WallTime now, std::uint32_t database, std::string_view address,
                          const ShownRequest& request);
 

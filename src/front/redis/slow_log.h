@@ -1,12 +1,10 @@
-// SlowLog: the requests of both protocols that took long, over all workers.
+// SlowLog records the slow Redis and memcached requests of all workers.
 //
 // When a backend stalls or pipelines are deep, every request is slow. The log therefore stores a
 // forwarded request as its raw bytes in a ring, and formats it only when latest() is called.
 //
-// Source:    redis-server 7.0: SLOWLOG; how many and how long arguments are shown.
-// Threads:   any. is_on() and the threshold are one load each; a lock is taken for slow requests
-// and
-//            by those who look.
+// Source:    redis-server 7.0, for SLOWLOG and the limits on the arguments that it shows.
+// Threads:   Any thread may use it. The threshold is atomic; adding and reading take a lock.
 #pragma once
 
 #include <atomic>
@@ -31,16 +29,16 @@ inline constexpr std::int64_t kSlowLogMicrosDefault = 10'000;
 inline constexpr std::size_t kSlowLogLengthDefault = 1024;
 /// The most that CONFIG SET slowlog-max-len may ask for.
 inline constexpr std::size_t kSlowLogLengthMax = 100'000;
-/// Arguments of a request that are shown, and bytes of each.
+/// The log shows this many arguments of a request, and this many bytes of each.
 inline constexpr std::size_t kSlowArgsMax = 32;
 inline constexpr std::size_t kSlowArgBytesMax = 128;
 
 struct SlowRequest {
-  std::uint64_t id = 0;   // Given by the log.
+  std::uint64_t id = 0;   // Assigned by the log.
   std::int64_t time = 0;  // When it was answered, in seconds since 1970.
-  base::Micros taken{0};  // From parsed to answered.
+  base::Micros taken{0};  // From parsing to the reply.
   base::Millis at_server{
-      0};  // Of that, from queued at a server to answered; 0: no server, or less.
+      0};  // The part of `taken` since it was queued for a backend; 0 without a backend.
   std::vector<std::string> words;
   std::string address;
   std::string client_name;
@@ -57,38 +55,37 @@ struct RawSlowRequest {
   std::uint64_t pool_id = 0;  // Set for a memcached request; see Service::set_pool_name().
 };
 
-/// The arguments of a request as the log shows them, without secrets. `count` is how many there
-/// are, of which `args` are at hand; of the last one of these `missing_bytes` are not.
+/// Returns the arguments of a request as the log shows them, without secrets. The request has
+/// `count` arguments, of which `args` are available. The last of these lacks `missing_bytes`.
 std::vector<std::string> slow_words(std::span<const std::string_view> args, std::size_t count,
                                     std::uint64_t missing_bytes = 0);
-/// The same from the begin of a request's bytes, an array of bulk strings that is cut anywhere.
+/// Does the same for the encoded start of a request, which may be truncated anywhere.
 std::vector<std::string> words_of_brief(std::string_view bytes);
 
 class SlowLog {
  public:
   static constexpr base::Nanos kNever{std::numeric_limits<std::int64_t>::max()};
 
-  /// Whether any request may come into it.
   bool is_on() const noexcept { return threshold() != kNever; }
-  /// Requests that took so long or longer are slow.
+  /// Requests that take at least this long are logged.
   base::Nanos threshold() const noexcept {
     return base::Nanos(threshold_ns_.load(std::memory_order_relaxed));
   }
-  /// 0: all requests are slow; negative: none is.
+  /// 0 logs every request, and a negative value disables the log.
   void set_threshold_us(std::int64_t micros) noexcept;
   std::int64_t threshold_us() const noexcept;
-  /// The oldest ones go when there are more.
+  /// The oldest entries are dropped beyond this length.
   void set_length_max(std::size_t length);
   std::size_t length_max() const;
 
   /// With `raw`, the `words` and `address` of `request` are ignored.
   void add(SlowRequest request, const std::optional<RawSlowRequest>& raw = std::nullopt);
-  /// The latest `count`, the last one first.
-  /// With `pool_id`, only the memcached requests of that pool are returned.
+  /// Returns up to `count` entries, newest first. With `pool_id`, only the memcached requests of
+  /// that pool are returned.
   std::vector<SlowRequest> latest(std::size_t count,
                                   std::optional<std::uint64_t> pool_id = std::nullopt) const;
   std::size_t length() const;
-  /// How many there ever were.
+  /// Returns the number of entries ever added.
   std::uint64_t total() const;
   void clear();
 

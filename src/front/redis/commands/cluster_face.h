@@ -1,10 +1,12 @@
-// ClusterFace: how a listener stands in for a Redis Cluster, so that clients that know only
-// clusters can use any pool.
+// ClusterFace lets a listener emulate a Redis Cluster, so that cluster-only clients can use any
+// pool.
 //
-// The addresses that it announces are shown as nodes that own equal ranges of slots, in their
-// order. Every one of them serves every key, so nobody is ever sent elsewhere. Source:    redis.io,
-// cluster specification; the replies of redis-server 7.0 to CLUSTER. Lifetime:  constant once made;
-// published with the options of its listener. Threads:   any.
+// The announced addresses appear as nodes that own equal slot ranges, in their order. Each of them
+// serves every key, so no client is ever redirected.
+//
+// Source:    redis.io, cluster specification; the replies of redis-server 7.0 to CLUSTER.
+// Lifetime:  It is published with the options of its listener.
+// Threads:   It is immutable, so any thread may read it.
 #pragma once
 
 #include <cstddef>
@@ -20,31 +22,31 @@ inline constexpr std::uint32_t kClusterSlots = 16384;
 struct ClusterNode {
   std::string host;
   std::uint16_t port = 0;
-  std::string id;  // 40 hexadecimal digits, the same wherever the address is announced.
+  std::string id;  // 40 hexadecimal digits that depend only on the address.
 };
 
-/// The node at `address`, "host:port" with brackets around a host that has colons.
+/// Returns the node at `address`, which is "host:port". A host with colons is in brackets.
 ClusterNode make_cluster_node(std::string_view address);
 
 class ClusterFace {
  public:
-  /// `addresses` as make_cluster_node() takes them; none: each client sees the address that it has
-  /// connected to, alone.
+  /// `addresses` have the form that make_cluster_node() takes. If there are none, each client sees
+  /// one node: the address to which it has connected.
   explicit ClusterFace(const std::vector<std::string>& addresses);
 
-  /// The nodes that a client sees whose connection ends at `local_address` here.
+  /// Returns the nodes for a client that has connected to `local_address`.
   std::vector<ClusterNode> nodes(std::string_view local_address) const;
 
  private:
   std::vector<ClusterNode> nodes_;
 };
 
-/// The first slot of node `index` of `count`; of `count` itself: one behind the last slot.
+/// Returns the first slot of node `index` among `count`, or kClusterSlots if `index` is `count`.
 constexpr std::uint32_t first_slot(std::size_t index, std::size_t count) noexcept {
   return static_cast<std::uint32_t>(index * kClusterSlots / count);
 }
 
-/// Which of `nodes` is the one at `local_address`; the first when none is.
+/// Returns the index of the node at `local_address`, or 0 if there is none.
 std::size_t find_self(const std::vector<ClusterNode>& nodes, std::string_view local_address);
 
 }  // namespace kvferry::front

@@ -10,8 +10,8 @@ namespace kvferry::front {
 
 std::span<const CommandHandler> client_handlers();
 
-/// Sets the name of a client. If Redis would not allow the name, this
-/// writes the error and returns false.
+/// Sets the name of a client. If Redis would not allow the name, this writes the error and returns
+/// false.
 bool set_client_name(ClientCard& card, std::string_view name, resp::ReplyWriter& reply);
 
 }  // namespace kvferry::front

@@ -1,11 +1,12 @@
-// SlotScan: looks for the keys of one slot of a cluster among all keys of a target, which knows no
-// slots: COUNTKEYSINSLOT and GETKEYSINSLOT for listeners that stand in for a cluster.
+// SlotScan implements CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT for an emulated cluster. The target
+// has no slots, so it scans all keys and filters them.
 //
 //   start() --SCAN 0--> target --keys, cursor--> SCAN cursor ... --cursor 0--> the client's call
 //
-// It takes as long as SCAN of everything takes, a step at a time, and finds what SCAN finds.
-// Lifetime:  owns itself until the client's call is answered.
-// Threads:   one worker.
+// It takes as long as a full SCAN, and gives the same guarantees.
+//
+// Lifetime:  It deletes itself when it has answered the client's call.
+// Threads:   It is used on one worker.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +23,7 @@
 
 namespace kvferry::front {
 
-/// Keys of one slot that are kept; more are an error.
+/// A slot with more keys than this yields an error.
 inline constexpr std::size_t kSlotKeysMax = 1'000'000;
 
 class SlotScan final : public call::ReplySink {
@@ -30,19 +31,19 @@ class SlotScan final : public call::ReplySink {
   struct Setup {
     net::Loop& loop;
     call::CallPool& calls;
-    /// Whom to ask; a reload may replace it in between, or leave none.
+    /// Returns the current target, which a reload may replace or remove (null).
     std::function<call::Target*()> target;
     std::uint32_t database = 0;
-    /// Whether a key is in the slot.
+    /// Returns whether a key is in the slot.
     std::function<bool(std::string_view key)> is_wanted;
-    /// The scan is to end early: nobody waits for long any more.
+    /// Returns true if the scan must stop early, because the listener is draining.
     std::function<bool()> is_ending;
-    /// Enough keys; then the scan ends.
+    /// The scan ends when it has found this many keys.
     std::size_t keys_max = kSlotKeysMax;
     /// Composes the reply from the keys.
     std::function<std::string(const std::vector<std::string>& keys)> compose;
   };
-  /// Answers `call` in the end.
+  /// Starts a scan that will answer `call`.
   static void start(Setup setup, call::Call& call);
 
   // call::ReplySink
@@ -56,7 +57,7 @@ class SlotScan final : public call::ReplySink {
 
   void go_on();
   void ask(call::Target& target);
-  /// Takes the keys of reply_. False: it is none.
+  /// Collects the keys in reply_. Returns false if it is not a valid SCAN reply.
   bool take_keys();
   /// Answers the client's call and deletes this object. With a `failure`, `reply` is an error.
   void finish(std::string_view reply, call::Failure failure = {});
@@ -65,10 +66,10 @@ class SlotScan final : public call::ReplySink {
   call::Call& call_;
   net::Task task_;
   std::string cursor_ = "0";
-  std::string reply_;      // To the SCAN that is under way.
+  std::string reply_;      // The reply to the outstanding SCAN.
   call::Failure failure_;  // Set if `reply_` reports a failure.
   std::unordered_set<std::string> found_;
-  std::vector<std::string> keys_;  // The same in the order in which they came.
+  std::vector<std::string> keys_;  // The keys of found_, in order of arrival.
 };
 
 }  // namespace kvferry::front
