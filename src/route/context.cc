@@ -14,7 +14,7 @@ namespace {
 
 /// A handle whose target speaks memcached's protocol was sent a request of Redis.
 constexpr std::string_view kNoRedisLine =
-    "-ERR kvferry: what this route asks does not speak Redis\r\n";
+    "-ERR kvferry: the target of this route does not support Redis commands\r\n";
 
 /// A sub-request is malformed, or its target does not serve its protocol.
 constexpr call::Failure kNotSendable = call::not_sent(call::FailureKind::Rejected);

@@ -60,7 +60,7 @@ struct RouteSetup {
 inline constexpr std::string_view kBackendFailureLine = "SERVER_ERROR backend failure\r\n";
 /// The counterpart of kBackendFailureLine for Redis clients.
 inline constexpr std::string_view kNoAnswerLine =
-    "-TIMEOUT kvferry: no answer in the time of this route; the command may have run\r\n";
+    "-TIMEOUT kvferry: no reply within this route's timeout; the command may have run\r\n";
 
 class NativeRoute : public RoutingTarget {
  public:

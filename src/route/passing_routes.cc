@@ -15,7 +15,8 @@ constexpr std::string_view kWrongCommandLine = "SERVER_ERROR invalid command for
 constexpr std::string_view kTooLongLine = "SERVER_ERROR request too long for route_ttl\r\n";
 
 constexpr std::string_view kLimitError = "OVERLOAD kvferry: rate limit of this route reached";
-constexpr std::string_view kNoTtlError = "ERR kvferry: this route is for memcached's commands";
+constexpr std::string_view kNoTtlError =
+    "ERR kvferry: a ttl route supports only memcached commands";
 
 }  // namespace
 

@@ -11,7 +11,7 @@ namespace kvferry::route {
 namespace {
 
 constexpr std::string_view kNoRenameLine =
-    "SERVER_ERROR keys of memcached cannot be renamed on their way\r\n";
+    "SERVER_ERROR a rename route supports only Redis commands\r\n";
 constexpr std::string_view kTooLargeError = "ERR kvferry: the request is too large to be renamed";
 
 /// Returns the request of `command`, which must not be a transaction.

@@ -44,7 +44,7 @@ def test_clients_of_memcached_on_redis(both, wire):
         assert direct.value("TTL", "k") > 80, "a script keeps the time to live"
     client.ask(b"touch k 0\r\ntouch none 0\r\ntouch k 50\r\n", b"TOUCHED\r\nNOT_FOUND\r\nTOUCHED\r\n")
     client.ask(b"delete k\r\ndelete k\r\n", b"DELETED\r\nNOT_FOUND\r\n")
-    client.ask(b"set k 5 0 1\r\nx\r\n", b"CLIENT_ERROR kvferry: flags of items are not kept by this bridge to Redis\r\n")
+    client.ask(b"set k 5 0 1\r\nx\r\n", b"CLIENT_ERROR kvferry: this bridge to Redis does not store client flags\r\n")
     client.ask(b"set k 0 0 1 noreply\r\nx\r\nmg k v q\r\nmg none v q\r\nmn\r\n", b"VA 1\r\nx\r\nMN\r\n")
     client.expect_in_step()
 
@@ -99,7 +99,7 @@ def test_clients_of_redis_on_memcached(both, redis_wire, wire):
     assert client.value("SETNX", "a", "x") == 0 and client.value("EXISTS", "a", "b", "none") == 2
     assert client.value("EXPIRE", "a", 100) == 1 and client.value("EXPIRE", "none", 100) == 0
     assert client.value("DEL", "a", "b", "none") == 2 and client.value("GET", "a") is None
-    assert client.command("HGET", "h", "f") == b"-ERR kvferry: memcached has nothing like 'hget'\r\n"
+    assert client.command("HGET", "h", "f") == b"-ERR kvferry: memcached has no equivalent of 'hget'\r\n"
     assert client.command("SET", "text", "x") == b"+OK\r\n"
     assert client.command("INCR", "text") == b"-ERR value is not an integer or out of range\r\n"
     value = b"v" * (512 << 10)

@@ -59,7 +59,7 @@ std::string latency_graph(const LatencyEvent& event, std::int64_t now) {
     return left.taken < right.taken;
   };
   const auto [least, most] = std::ranges::minmax_element(event.samples, longer);
-  std::string text = fmt::format("{}: {} to {} ms, {} ms at worst ever\n", event.name,
+  std::string text = fmt::format("{}: {} to {} ms, {} ms all-time maximum\n", event.name,
                                  least->taken.count(), most->taken.count(), event.longest.count());
   const std::size_t shown = std::min(event.samples.size(), kGraphRows);
   for (std::size_t i = event.samples.size() - shown; i < event.samples.size(); ++i) {
@@ -74,8 +74,8 @@ std::string latency_graph(const LatencyEvent& event, std::int64_t now) {
 
 std::string latency_report(const std::vector<LatencyEvent>& events, base::Millis threshold) {
   if (threshold.count() == 0) {
-    return "Late requests are not recorded. CONFIG SET latency-monitor-threshold <ms> begins to "
-           "record those that take so long or longer.\n";
+    return "Latency spikes are not recorded. Use CONFIG SET latency-monitor-threshold <ms> to "
+           "record the requests that take at least that long.\n";
   }
   if (events.empty()) {
     return fmt::format("No request has taken {} ms or more.\n", threshold.count());
@@ -87,14 +87,14 @@ std::string latency_report(const std::vector<LatencyEvent>& events, base::Millis
       sum += sample.taken.count();
     }
     text += fmt::format(
-        "{}: {} seconds with late requests, {} ms in the mean of their worst, {} ms at "
-        "worst ever.\n",
+        "{}: {} seconds with latency spikes, {} ms average peak, {} ms all-time maximum.\n",
         event.name, event.samples.size(), sum / static_cast<std::int64_t>(event.samples.size()),
         event.longest.count());
   }
   return text +
-         "\nSLOWLOG GET has the requests; INFO slowlog tells how much of their time they spent at "
-         "a server. INFO backends has p50 and p99 of each server.\n";
+         "\nSLOWLOG GET lists the requests, and INFO slowlog shows how much of their time was "
+         "spent "
+         "at a backend. INFO backends shows the p50 and p99 of each backend.\n";
 }
 
 }  // namespace kvferry::front

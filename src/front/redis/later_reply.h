@@ -24,7 +24,7 @@ class LaterReply {
   LaterReply(const LaterReply&) = delete;
   LaterReply& operator=(const LaterReply&) = delete;
   ~LaterReply() {
-    answer("-ERR kvferry: the process is ending\r\n",
+    answer("-ERR kvferry: the process is shutting down\r\n",
            call::outcome_unknown(call::FailureKind::Rejected));
   }
 

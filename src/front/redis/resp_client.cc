@@ -20,7 +20,8 @@ using takeover::ClientProtocol;
 
 namespace {
 
-constexpr std::string_view kTooLargeError = "ERR kvferry: the request is larger than is kept here";
+constexpr std::string_view kTooLargeError =
+    "ERR kvferry: the request exceeds this listener's size limit";
 
 }  // namespace
 

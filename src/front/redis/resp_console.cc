@@ -64,7 +64,7 @@ void RespClient::monitor(resp::ReplyWriter& reply) {
                        base::Delegate<void()>::to<&Session::pass_watched>(&session_));
   }
   if (session_.watcher_ == nullptr) {
-    reply.error("ERR kvferry: too many clients watch already");
+    reply.error("ERR kvferry: too many clients are running MONITOR or watch");
     return;
   }
   card_->note_monitor(true);

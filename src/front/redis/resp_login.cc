@@ -20,9 +20,9 @@ namespace {
 constexpr std::string_view kNoPasswordSet =
     "ERR AUTH <password> called without any password configured for the default user. Are you sure "
     "your configuration is correct?";
-constexpr std::string_view kNoPool = "-UNAVAIL kvferry: this pool is not there any more\r\n";
+constexpr std::string_view kNoPool = "-UNAVAIL kvferry: this pool no longer exists\r\n";
 constexpr std::string_view kSubscribedLogin =
-    "-ERR kvferry: AUTH has to wait until no channel is subscribed to\r\n";
+    "-ERR kvferry: unsubscribe from all channels before AUTH\r\n";
 
 /// Further wrong passwords in a row are answered after kFailedLoginDelay.
 constexpr std::uint32_t kFailedLoginsFree = 4;

@@ -132,7 +132,7 @@ bool RespClient::may_run(const Command& command, Args args) {
   if (!additions.pool.empty()) {
     own_target_ = worker().commands.redis_pool(additions.pool);
     if (own_target_ == nullptr && !is_always_allowed(command)) {
-      reject(command, "UNAVAIL kvferry: the pool of user " + user.name() + " is not there");
+      reject(command, "UNAVAIL kvferry: the pool of user " + user.name() + " does not exist");
       return false;
     }
   } else if (goes_aside) {

@@ -68,7 +68,7 @@ void RespClient::subscribe(const redis::Command& command, Args args, ReplyWriter
     subscriber_ = std::make_unique<RespSubscriber>(session_, *this);
   }
   if (!subscriber_->subscribe(kind_of(command), args.subspan(1), target())) {
-    reply.error("ERR kvferry: messages cannot be subscribed to here");
+    reply.error("ERR kvferry: this listener does not support subscriptions to this channel");
   }
 }
 

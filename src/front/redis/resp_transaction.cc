@@ -20,7 +20,7 @@ using resp::ReplyWriter;
 namespace {
 
 constexpr std::string_view kTransactionTooLarge =
-    "ERR kvferry: the transaction is larger than is kept here";
+    "ERR kvferry: the transaction exceeds this listener's limits";
 constexpr std::string_view kRulesChanged =
     "EXECABORT Transaction discarded because of: NOPERM ACLs rules changed between the moment the "
     "transaction was accumulated and the EXEC call. This command is no longer allowed for the "

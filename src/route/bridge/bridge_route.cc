@@ -14,7 +14,8 @@ namespace kvferry::route {
 namespace {
 
 constexpr std::string_view kNoTransactions = "ERR kvferry: memcached has no transactions";
-constexpr std::string_view kUnwritable = "ERR kvferry: memcached takes no such request";
+constexpr std::string_view kUnwritable =
+    "ERR kvferry: this command cannot be translated for memcached";
 constexpr call::Failure kUntranslated = call::not_sent(call::FailureKind::Rejected);
 /// An answer that has grown beyond this gives its room back.
 constexpr std::size_t kAnswerBytesKept = std::size_t{4} * 1024;

@@ -16,11 +16,11 @@ namespace {
 
 constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n";
 constexpr std::string_view kNoFlags =
-    "CLIENT_ERROR kvferry: flags of items are not kept by this bridge to Redis\r\n";
+    "CLIENT_ERROR kvferry: this bridge to Redis does not store client flags\r\n";
 constexpr std::string_view kNoMetaFlag =
-    "CLIENT_ERROR kvferry: a bridge to Redis does not have this flag\r\n";
+    "CLIENT_ERROR kvferry: a bridge to Redis does not support this flag\r\n";
 constexpr std::string_view kNoCommand =
-    "CLIENT_ERROR kvferry: a bridge to Redis does not have this command\r\n";
+    "CLIENT_ERROR kvferry: a bridge to Redis does not support this command\r\n";
 constexpr std::string_view kBadDelta = "CLIENT_ERROR invalid numeric delta argument\r\n";
 
 constexpr std::size_t kDeltaDigitsMax = 20;

@@ -117,7 +117,7 @@ CommandRefusal read_set_options(const request::RouteCommand& command, base::Wall
     const bool is_instant = resp::is_word(word, "exat") || resp::is_word(word, "pxat");
     if (!is_instant && !resp::is_word(word, "ex") && !resp::is_word(word, "px")) {
       return resp::is_word(word, "get") || resp::is_word(word, "keepttl")
-                 ? untranslatable("ERR kvferry: memcached has nothing like this option of SET")
+                 ? untranslatable("ERR kvferry: memcached has no equivalent of this option of SET")
                  : CommandRefusal{std::string(kSyntax)};
     }
     if (++i == words.size()) {
@@ -178,7 +178,7 @@ CommandRefusal write_expire(const request::RouteCommand& command, base::WallTime
   const Words words = command.words();
   std::int64_t seconds = 0;
   if (words.size() > 3) {
-    return untranslatable("ERR kvferry: memcached has nothing like the options of EXPIRE");
+    return untranslatable("ERR kvferry: memcached has no equivalent of the options of EXPIRE");
   }
   if (!resp::read_integer(words[2], seconds)) {
     return {std::string(kNotANumber)};
@@ -203,14 +203,13 @@ CommandRefusal write_cache_request(const request::RouteCommand& command, base::W
   value.clear();
   const CacheVerb kind = command.is_block() ? CacheVerb::None : kind_of(command);
   if (kind == CacheVerb::None) {
-    return untranslatable(std::string("ERR kvferry: memcached has nothing like '")
+    return untranslatable(std::string("ERR kvferry: memcached has no equivalent of '")
                               .append(command.name())
                               .append("'"));
   }
   const std::string_view key = command.words()[1];
   if (!is_cache_key(key)) {
-    return untranslatable(
-        "ERR kvferry: memcached takes no such key: it has up to 250 bytes, and no blanks");
+    return untranslatable("ERR kvferry: a memcached key must have at most 250 bytes and no spaces");
   }
   switch (kind) {
     case CacheVerb::Get:
@@ -243,7 +242,7 @@ call::Failure append_failure(const request::RouteReply& reply, resp::ReplyWriter
     writer.error(kNotANumber);
     return {};
   } else {
-    writer.error(std::string("ERR kvferry: memcached has answered: ").append(line));
+    writer.error(std::string("ERR kvferry: memcached replied: ").append(line));
   }
   return reply.failure() ? reply.failure() : call::outcome_unknown(call::FailureKind::Rejected);
 }

@@ -84,7 +84,7 @@ TEST_F(RedisKindsTest, ATimeoutIsAnError) {
   AllFastestRoute fastest(redis_setup(), false, base::Micros(1000));
   test::Outcome& outcome = ask(fastest, "get k");
   ASSERT_TRUE(rig_.run_until([&] { return outcome.is_done; }));
-  EXPECT_TRUE(outcome.bytes.starts_with("-TIMEOUT kvferry: no answer in the time"));
+  EXPECT_TRUE(outcome.bytes.starts_with("-TIMEOUT kvferry: no reply within"));
   for (FakeRedis* target : {&x_, &y_, &z_}) {
     target->answer("$-1\r\n");
   }
@@ -129,7 +129,7 @@ TEST_F(RedisKindsTest, WhatSpeaksMemcachedIsAnErrorForClientsOfRedis) {
   DirectRoute direct(setup({{.target = &a_}}));
   EXPECT_TRUE(ask(direct, "get k").is_failure());
   SplitRoute waiting(setup({{.target = &a_}}));
-  EXPECT_TRUE(ask(waiting, "get k").bytes.starts_with("-ERR kvferry: what this route"));
+  EXPECT_TRUE(ask(waiting, "get k").bytes.starts_with("-ERR kvferry: the target of this route"));
   SplitRoute other(redis_setup());
   EXPECT_EQ(send(other, "get k\r\n").bytes, "SERVER_ERROR backend failure\r\n");
 }

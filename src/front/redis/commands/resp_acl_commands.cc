@@ -24,7 +24,8 @@ void acl_in_passthrough(const CommandContext& context, CommandArgs args, ReplyWr
   if (is_word(args[1], "whoami")) {
     reply.bulk(context.card.texts().user);
   } else {
-    reply.error("ERR kvferry: the servers of this pool have its users; ask them themselves");
+    reply.error(
+        "ERR kvferry: the backends manage this pool's users; send ACL commands to them directly");
   }
 }
 

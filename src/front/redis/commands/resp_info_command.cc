@@ -55,7 +55,7 @@ void defer_for_keyspace(const CommandContext& context, RedisHost& host, Keyspace
         later->answer(info_reply(version, gap.filled_with(lines)));
       });
   if (!is_asked) {
-    later->answer("-UNAVAIL kvferry: this pool is not there any more\r\n",
+    later->answer("-UNAVAIL kvferry: this pool no longer exists\r\n",
                   call::not_sent(call::FailureKind::Draining));
   }
 }

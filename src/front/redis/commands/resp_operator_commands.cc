@@ -113,7 +113,7 @@ void kvferry_explain(const CommandContext& context, CommandArgs args, ReplyWrite
 void kvferry_operate(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   RedisHost* const host = context.worker.redis_host;
   if (host == nullptr) {
-    reply.error("ERR kvferry: nobody here knows");
+    reply.error("ERR kvferry: KVFERRY commands are not available on this listener");
     return;
   }
   host->operate(args.subspan(1), context.version, context.defer_to_any_thread());
@@ -125,8 +125,8 @@ void kvferry_backend(const CommandContext& context, CommandArgs args, ReplyWrite
   if (!may_share_connection(command, words)) {
     reply.error(std::string("ERR kvferry: '")
                     .append(command.name)
-                    .append("' would change a connection that others use; connect to the server "
-                            "itself for it"));
+                    .append("' would change a shared backend connection; connect to the "
+                            "backend directly"));
     return;
   }
   send_to_backend(context, args[2], words);
@@ -153,12 +153,13 @@ void send_to_backend(const CommandContext& context, std::string_view label, Comm
   if (context.is_auth_passthrough) {
     // The request would run with the pool's credentials instead of the client's.
     call::fail(call,
-               "-ERR kvferry: clients log in at the servers here; connect to the server itself\r\n",
+               "-ERR kvferry: not available with auth_mode: passthrough; connect to the backend "
+               "directly\r\n",
                call::not_sent(call::FailureKind::Rejected));
     return;
   }
   if (host == nullptr) {
-    call::fail(call, "-ERR kvferry: there are no servers\r\n",
+    call::fail(call, "-ERR kvferry: this listener has no backends\r\n",
                call::not_sent(call::FailureKind::Rejected));
     return;
   }

@@ -103,8 +103,8 @@ void config_reset(const CommandContext& context, CommandArgs /*args*/, ReplyWrit
 
 void config_rewrite(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
   reply.error(
-      "ERR kvferry: the configuration file is not written by the program; what CONFIG SET has "
-      "changed holds until the next reload");
+      "ERR kvferry: CONFIG REWRITE is not supported, so edit the configuration file; changes made "
+      "with CONFIG SET last until the next reload");
 }
 
 constexpr CommandHandler kServerHandlers[] = {

@@ -75,7 +75,8 @@ bool SlotScan::take_keys() {
 /// Takes the last reply, if there was one, and asks on or answers.
 void SlotScan::go_on() {
   if (setup_.is_ending()) {
-    finish("-ERR kvferry: the process is ending\r\n", outcome_unknown(FailureKind::Rejected));
+    finish("-ERR kvferry: the process is shutting down\r\n",
+           outcome_unknown(FailureKind::Rejected));
     return;
   }
   const bool is_first = reply_.empty();
@@ -83,18 +84,18 @@ void SlotScan::go_on() {
     if (reply_.front() == '-') {
       finish(reply_, failure_);
     } else {
-      finish("-ERR kvferry: a server gave no good answer to SCAN\r\n",
+      finish("-ERR kvferry: a backend sent an invalid reply to SCAN\r\n",
              failure_ ? failure_ : outcome_unknown(FailureKind::BadReply));
     }
   } else if (keys_.size() >= kSlotKeysMax) {
-    finish("-ERR kvferry: the slot has more keys than are kept\r\n",
+    finish("-ERR kvferry: the slot has too many keys; use SCAN instead\r\n",
            outcome_unknown(FailureKind::Overload));
   } else if (keys_.size() >= setup_.keys_max || (!is_first && cursor_ == "0")) {
     finish(setup_.compose(keys_));
   } else if (call::Target* const target = setup_.target(); target != nullptr) {
     ask(*target);
   } else {
-    finish("-UNAVAIL kvferry: the pool is not there any more\r\n",
+    finish("-UNAVAIL kvferry: this pool no longer exists\r\n",
            {.kind = FailureKind::Draining, .may_have_run = !is_first});
   }
 }

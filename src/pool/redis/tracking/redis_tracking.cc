@@ -68,7 +68,7 @@ void RedisTracking::stop() {
 
 std::string_view RedisTracking::list_sources(std::vector<call::ReachedSource>& sources) {
   if (phase_ == Phase::Retired) {
-    return "UNAVAIL kvferry: this pool is not there any more";
+    return "UNAVAIL kvferry: this pool no longer exists";
   }
   sources.push_back({.source = this});
   return {};

@@ -64,7 +64,7 @@ TEST(LatencyEvents, AreShownToPeople) {
       << graph;
   EXPECT_NE(latency_report({}, Millis(0)).find("latency-monitor-threshold"), std::string::npos);
   EXPECT_NE(latency_report({}, Millis(5)).find("5 ms"), std::string::npos);
-  EXPECT_NE(latency_report(events.all(), Millis(5)).find("15 ms in the mean"), std::string::npos);
+  EXPECT_NE(latency_report(events.all(), Millis(5)).find("15 ms average peak"), std::string::npos);
 }
 
 }  // namespace

@@ -130,7 +130,7 @@ TEST_P(RespClientTest, RefusesWhatIsLongerThanIsKept) {
   Peer& client = connect();
   client.send(request({"MSET", "a", value, "b", value}) +
               request({"ECHO", std::string(400'000, 'e')}) + request({"PING"}));
-  const std::string refusal = "-ERR kvferry: the request is larger than is kept here\r\n";
+  const std::string refusal = "-ERR kvferry: the request exceeds this listener's size limit\r\n";
   expect_client(client, refusal + refusal + "+PONG\r\n");
   EXPECT_EQ(redis_.held.size(), 0U);
 }

@@ -322,7 +322,7 @@ TEST_P(RespPinsTest, ATransactionHasLimits) {
   options_.resp.transactions.bytes_max = 100;
   configure();
   Peer& client = connect();
-  const std::string refusal = "-ERR kvferry: the transaction is larger than is kept here\r\n";
+  const std::string refusal = "-ERR kvferry: the transaction exceeds this listener's limits\r\n";
   client.send(request({"MULTI"}) + request({"GET", "a"}) + request({"GET", "a"}) +
               request({"GET", "a"}) + request({"DISCARD"}) + request({"MULTI"}) +
               request({"GET", std::string(100, 'x')}) + request({"DISCARD"}) +

@@ -85,7 +85,8 @@ TEST_P(RespRequestsTest, OfARequestThatIsRefusedNothingIsKept) {
     EXPECT_LT(rig_.budget.used_bytes(), 6'000'000U) << at;
   }
   client.send(request({"PING"}));
-  expect_client(client, "-ERR kvferry: the request is larger than is kept here\r\n+PONG\r\n");
+  expect_client(client,
+                "-ERR kvferry: the request exceeds this listener's size limit\r\n+PONG\r\n");
 }
 
 TEST_P(RespRequestsTest, UnknownCommandsAreRefusedWhereThatIsAskedFor) {

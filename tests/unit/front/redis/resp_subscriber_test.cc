@@ -127,7 +127,8 @@ TEST_P(RespSubscriberTest, ARefusalIsOneLineAndChangesNothing) {
   expect_client(client, "-UNAVAIL no\r\n+PONG\r\n");
   redis_.has_hub = false;
   client.send(request({"SUBSCRIBE", "a"}));
-  expect_client(client, "-ERR kvferry: messages cannot be subscribed to here\r\n");
+  expect_client(client,
+                "-ERR kvferry: this listener does not support subscriptions to this channel\r\n");
 }
 
 TEST_P(RespSubscriberTest, AClientThatGoesWhileItWaitsIsForgotten) {

@@ -258,7 +258,7 @@ TEST_P(RespUsersTest, AsksControlForTheFileOfUsersAndWaitsForIt) {
   Peer& client = connect();
   client.send(request({"ACL", "LOAD"}) + request({"PING"}));
   // Nobody answers here, which is an answer too.
-  expect_client(client, "-ERR kvferry: the process is ending\r\n+PONG\r\n");
+  expect_client(client, "-ERR kvferry: the process is shutting down\r\n+PONG\r\n");
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, RespUsersTest, testing::ValuesIn(test::kEngines), test::name_of);

@@ -144,7 +144,7 @@ TEST_P(ServerLoginTest, WithoutAServerTheClientHearsItAndIsClosed) {
   host_.judges = nullptr;
   Peer& other = connect();
   other.send(request({"PING"}));
-  expect_client(other, "-UNAVAIL kvferry: this pool is not there any more\r\n");
+  expect_client(other, "-UNAVAIL kvferry: this pool no longer exists\r\n");
   expect_closed(other);
 }
 
@@ -155,9 +155,11 @@ TEST_P(ServerLoginTest, WhatServersAllowIsForThemToSay) {
   expect(client, {"AUTH", "ann", "pw"}, "+OK\r\n");
   expect(client, {"EVAL", "return 1", "0"}, "$6\r\nann/pw\r\n");
   expect(client, {"ACL", "LIST"},
-         "-ERR kvferry: the servers of this pool have its users; ask them themselves\r\n");
+         "-ERR kvferry: the backends manage this pool's users; send ACL commands to them "
+         "directly\r\n");
   expect(client, {"KVFERRY", "BACKEND", "b", "GET", "a"},
-         "-ERR kvferry: clients log in at the servers here; connect to the server itself\r\n");
+         "-ERR kvferry: not available with auth_mode: passthrough; connect to the backend "
+         "directly\r\n");
 }
 
 TEST_P(ServerLoginTest, AGuesserWaits) {

@@ -68,7 +68,7 @@ TEST_F(BridgeTest, ReadsForClientsOfMemcached) {
       {"mg k T60 v\r\n", "GETEX k EX 60", bulk("x"), "VA 1\r\nx\r\n"},
       {"get k\r\n", "GET k", "-WRONGTYPE no\r\n", "SERVER_ERROR WRONGTYPE no\r\n"},
       {"mg k t\r\n", "", "x",
-       "CLIENT_ERROR kvferry: a bridge to Redis does not have this flag\r\n"},
+       "CLIENT_ERROR kvferry: a bridge to Redis does not support this flag\r\n"},
   });
 }
 
@@ -82,7 +82,7 @@ TEST_F(BridgeTest, StoresForClientsOfMemcached) {
       {"add k 0 -1 1\r\nx\r\n", "EXISTS k", ":0\r\n", "STORED\r\n"},
       {"replace k 0 5 1\r\nx\r\n", "SET k x EX 5 XX", "+OK\r\n", "STORED\r\n"},
       {"set k 7 0 1\r\nx\r\n", "", "x",
-       "CLIENT_ERROR kvferry: flags of items are not kept by this bridge to Redis\r\n"},
+       "CLIENT_ERROR kvferry: this bridge to Redis does not store client flags\r\n"},
       {"ms k 1 T5 ME k\r\nx\r\n", "SET k x EX 5 NX", "$-1\r\n", "NS kk\r\n"},
       {"ms k 1\r\nx\r\n", "SET k x", "+OK\r\n", "HD\r\n"},
       {"delete k\r\n", "DEL k", ":1\r\n", "DELETED\r\n"},
@@ -158,12 +158,13 @@ TEST_F(BridgeTest, ServesClientsOfRedisFromMemcached) {
       {"expire k 10", "touch k 10\r\n", "TOUCHED\r\n", ":1\r\n"},
       {"expire k 0", "delete k\r\n", "DELETED\r\n", ":1\r\n"},
       {"get k", "get k\r\n", "SERVER_ERROR busy\r\n",
-       "-ERR kvferry: memcached has answered: SERVER_ERROR busy\r\n"},
-      {"hget k f", "", "x", "-ERR kvferry: memcached has nothing like 'hget'\r\n"},
-      {"set k v GET", "", "x", "-ERR kvferry: memcached has nothing like this option of SET\r\n"},
+       "-ERR kvferry: memcached replied: SERVER_ERROR busy\r\n"},
+      {"hget k f", "", "x", "-ERR kvferry: memcached has no equivalent of 'hget'\r\n"},
+      {"set k v GET", "", "x",
+       "-ERR kvferry: memcached has no equivalent of this option of SET\r\n"},
       {"set k v EX 0", "", "x", "-ERR invalid expire time in 'set' command\r\n"},
       {"get " + std::string(251, 'k'), "", "x",
-       "-ERR kvferry: memcached takes no such key: it has up to 250 bytes, and no blanks\r\n"},
+       "-ERR kvferry: a memcached key must have at most 250 bytes and no spaces\r\n"},
   });
 }
 
@@ -198,7 +199,7 @@ TEST_F(BridgeTest, WhatItsPoolSpeaksPassesAsItIs) {
 TEST_F(BridgeTest, ATransactionIsNoneOfMemcached) {
   const auto bridge = to_cache();
   EXPECT_EQ(run_block(*bridge, {"set k 1"}).bytes,
-            "-ERR kvferry: memcached has nothing like 'exec'\r\n");
+            "-ERR kvferry: memcached has no equivalent of 'exec'\r\n");
 }
 
 }  // namespace

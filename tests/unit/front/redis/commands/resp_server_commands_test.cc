@@ -171,7 +171,7 @@ TEST_P(RespServerCommandsTest, KvferryIsAnsweredByTheProcess) {
   EXPECT_EQ(ask({"KVFERRY", "POOLS"}), "+DONE\r\n");
   EXPECT_EQ(ask({"PROXY", "RELOAD"}), "+DONE\r\n");
   EXPECT_EQ(host_.operated, (std::vector<std::string>{"POOLS", "RELOAD"}));
-  EXPECT_EQ(ask({"kvferry", "lanes"}), "-ERR kvferry: the process is ending\r\n")
+  EXPECT_EQ(ask({"kvferry", "lanes"}), "-ERR kvferry: the process is shutting down\r\n")
       << "nobody answers, and nobody waits";
   EXPECT_EQ(ask({"KVFERRY", "nosuch"}), "-ERR unknown subcommand 'nosuch'. Try KVFERRY HELP.\r\n");
 }
@@ -183,7 +183,7 @@ TEST_P(RespServerCommandsTest, AsksOneServer) {
   EXPECT_EQ(host_.asked, "two " + request({"info", "memory"}));
   host_.asked.clear();
   for (const char* const word : {"SUBSCRIBE", "SELECT", "MONITOR", "BLPOP"}) {
-    EXPECT_NE(ask({"KVFERRY", "BACKEND", "one", word, "1"}).find("a connection that others use"),
+    EXPECT_NE(ask({"KVFERRY", "BACKEND", "one", word, "1"}).find("a shared backend connection"),
               std::string::npos);
   }
   EXPECT_EQ(host_.asked, "");
