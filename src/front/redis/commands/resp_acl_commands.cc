@@ -1,10 +1,11 @@
-#include "front/redis/commands/resp_acl_commands.h"
-
+// The ACL subcommands. The acl module parses the rules and formats the replies; these handlers
+// apply the changes to open connections.
 #include <memory>
 #include <string>
 
 #include "acl/acl_replies.h"
 #include "front/redis/client_registry.h"
+#include "front/redis/commands/resp_handlers.h"
 #include "front/redis/resp_access.h"
 #include "front/redis/resp_client.h"
 #include "protocol/redis_commands/command_ids.h"

@@ -1,5 +1,5 @@
-#include "front/redis/commands/resp_cluster_commands.h"
-
+// The CLUSTER subcommands and ASKING, both for listeners that emulate a Redis Cluster and for those
+// that do not.
 #include <algorithm>
 #include <cstdint>
 #include <fmt/format.h>
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "front/redis/commands/cluster_face.h"
+#include "front/redis/commands/resp_handlers.h"
 #include "front/redis/commands/slot_scan.h"
 #include "front/redis/redis_host.h"
 #include "protocol/redis_commands/command_ids.h"

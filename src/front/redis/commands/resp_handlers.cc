@@ -3,13 +3,8 @@
 #include <vector>
 
 #include "base/check.h"
-#include "front/redis/commands/resp_acl_commands.h"
 #include "front/redis/commands/resp_client_commands.h"
-#include "front/redis/commands/resp_cluster_commands.h"
-#include "front/redis/commands/resp_key_reports.h"
-#include "front/redis/commands/resp_latency_commands.h"
 #include "front/redis/commands/resp_operator_commands.h"
-#include "front/redis/commands/resp_server_commands.h"
 #include "protocol/redis_commands/command_table.h"
 
 namespace kvferry::front {

@@ -2,10 +2,19 @@
 // HELLO, SELECT, MULTI, SUBSCRIBE and similar) are not in it; RespClient runs those itself.
 #pragma once
 
+#include <span>
+
 #include "front/redis/commands/resp_command_context.h"
 #include "protocol/redis_commands/command.h"
 
 namespace kvferry::front {
+
+// Each of these returns the handlers of one source file.
+std::span<const CommandHandler> acl_handlers();
+std::span<const CommandHandler> cluster_handlers();
+std::span<const CommandHandler> key_report_handlers();
+std::span<const CommandHandler> latency_handlers();
+std::span<const CommandHandler> server_handlers();
 
 /// Returns the handler of `command`, or null if it has none.
 const CommandHandler* find_handler(const redis::Command& command);

@@ -1,5 +1,4 @@
-#include "front/redis/commands/resp_key_reports.h"
-
+// KVFERRY HOTKEYS and KVFERRY BIGKEYS.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -10,6 +9,7 @@
 
 #include "acl/selector.h"
 #include "acl/user.h"
+#include "front/redis/commands/resp_handlers.h"
 #include "front/redis/resp_access.h"
 #include "observe/key_tracker.h"
 #include "observe/sampler.h"

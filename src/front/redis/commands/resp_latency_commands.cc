@@ -1,5 +1,4 @@
-#include "front/redis/commands/resp_latency_commands.h"
-
+// The SLOWLOG and LATENCY subcommands, which read what RequestLog has recorded.
 #include <algorithm>
 #include <bit>
 #include <chrono>
@@ -8,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "front/redis/commands/resp_handlers.h"
 #include "front/redis/console.h"
 #include "front/redis/redis_host.h"
 #include "protocol/redis_commands/command_ids.h"

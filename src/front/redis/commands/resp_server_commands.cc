@@ -1,5 +1,5 @@
-#include "front/redis/commands/resp_server_commands.h"
-
+// The commands that describe or configure the Redis server that kvferry appears to be: INFO,
+// CONFIG, COMMAND, ROLE, TIME, PING, ECHO and the HELP subcommands.
 #include <algorithm>
 #include <chrono>
 #include <fmt/format.h>
@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "front/redis/commands/resp_config_get.h"
+#include "front/redis/commands/resp_handlers.h"
 #include "front/redis/commands/resp_info_command.h"
 #include "front/redis/redis_host.h"
 #include "protocol/redis_commands/command_help.h"

@@ -1,6 +1,4 @@
 // Commands about the server: CONFIG, LATENCY, CLUSTER, KVFERRY, and what is refused of CLIENT.
-#include "front/redis/commands/resp_server_commands.h"
-
 #include "front/redis/commands/cluster_face.h"
 #include "tests/unit/front/redis/resp_rig.h"
 
