@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/instant.h"
+#include "base/number_text.h"
 #include "local/redis/scan_options.h"
 #include "local/redis/store_commands.h"
 #include "local/store_events.h"
@@ -57,7 +58,7 @@ struct MatchingKeys {
 void run_scan(Keyspace& keyspace, CommandArgs args, resp::ReplyWriter& reply) {
   std::uint64_t cursor = 0;
   local::ScanOptions options;
-  const std::string_view error = local::read_cursor(args[1], cursor)
+  const std::string_view error = base::read_number(args[1], cursor)
                                      ? local::read_scan_options(args.subspan(2), options)
                                      : "ERR invalid cursor";
   if (!error.empty()) {

@@ -1,12 +1,12 @@
 #include "cli/memcached/memcached_command_line.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/number_text.h"
 #include "cli/memcached/flash_suboptions.h"
 #include "cli/memcached/memcached_listen.h"
 #include "cli/memcached/memcached_option_table.h"
@@ -41,12 +41,6 @@ std::string_view without_blanks(char letter, std::string_view value) {
   return value;
 }
 
-template <typename T>
-bool read_whole(std::string_view text, T& value, int base = 10) {
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), value, base);
-  return !text.empty() && code == std::errc{} && end == text.data() + text.size();
-}
-
 /// Reads a size such as "64", "64m" or "2GB". A number without a suffix counts in `unit`.
 std::optional<std::uint64_t> read_size(std::string_view text, std::uint64_t unit) {
   if (text.size() > 2 && (text.back() | 0x20) == 'b' && text[text.size() - 2] > '9') {
@@ -62,7 +56,7 @@ std::optional<std::uint64_t> read_size(std::string_view text, std::uint64_t unit
     text.remove_suffix(1);
   }
   std::uint64_t number = 0;
-  if (!read_whole(text, number) || number > kMegabytesMax * kMegabyte / unit) {
+  if (!base::read_number(text, number) || number > kMegabytesMax * kMegabyte / unit) {
     return std::nullopt;
   }
   return number * unit;
@@ -188,13 +182,13 @@ class Reader {
   }
   /// -1 asks for any free port.
   bool take_port(std::string_view name, std::string_view text, std::optional<std::uint16_t>& out) {
-    return read_whole(text == "-1" ? "0" : text, out.emplace()) ||
+    return base::read_number(text == "-1" ? "0" : text, out.emplace()) ||
            refuse_value(name, "a port", text);
   }
   /// memcached has no upper limits, so a number above `max` is lowered with a warning.
   bool take_number(std::string_view name, std::string_view text, std::uint32_t min,
                    std::uint32_t max, std::uint32_t& out) {
-    if (!read_whole(text, out) || out < min) {
+    if (!base::read_number(text, out) || out < min) {
       return refuse_value(
           name, "a number from " + std::to_string(min) + " to " + std::to_string(max), text);
     }
@@ -336,7 +330,7 @@ bool Reader::take_listening(char letter, std::string_view value) {
       return !value.empty() || refuse_value("-s", "a path", value);
     case 'a': {
       std::uint32_t mode = 0;
-      const bool is_mode = read_whole(value, mode, 8) && mode <= kUnixModeMax;
+      const bool is_mode = base::read_number<8>(value, mode) && mode <= kUnixModeMax;
       listen_.unix_mode = mode & kUnixPermissionBits;
       return is_mode || refuse_value("-a", "an access mode in octal, such as 700", value);
     }

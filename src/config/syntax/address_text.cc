@@ -1,10 +1,10 @@
 #include "config/syntax/address_text.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <fmt/format.h>
 
+#include "base/number_text.h"
 #include "config/syntax/scalar.h"
 
 namespace kvferry::config {
@@ -56,9 +56,7 @@ bool take_host(std::string_view text, std::string& out) {
 
 AddressError parse_mode(std::string_view text, std::optional<std::uint32_t>& out) {
   std::uint32_t mode = 0;
-  const auto result = std::from_chars(text.data(), text.data() + text.size(), mode, 8);
-  if (text.empty() || result.ec != std::errc() || result.ptr != text.data() + text.size() ||
-      mode > kModeMax) {
+  if (!base::read_number<8>(text, mode) || mode > kModeMax) {
     return {"E-addr", fmt::format("mode must be an octal number from 0 to 0777, found {}", text)};
   }
   out = mode;

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "base/number_text.h"
 #include "local/redis/scan_options.h"
 #include "local/redis/store_commands.h"
 #include "protocol/redis_commands/command_ids.h"
@@ -182,7 +183,7 @@ void StoreCommands::keys(Request& request) {
 
 void StoreCommands::scan(Request& request) {
   std::uint64_t cursor = 0;
-  if (!read_cursor(request.args[1], cursor)) {
+  if (!base::read_number(request.args[1], cursor)) {
     request.reply.error("ERR invalid cursor");
     return;
   }

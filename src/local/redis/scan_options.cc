@@ -1,18 +1,8 @@
 #include "local/redis/scan_options.h"
 
-#include <charconv>
-#include <system_error>
-
 #include "protocol/resp/integer.h"
 
 namespace kvferry::local {
-
-bool read_cursor(std::string_view text, std::uint64_t& cursor) {
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it.
-  const auto [stop, error] = std::from_chars(text.data(), end, cursor);
-  return error == std::errc{} && stop == end;
-}
 
 std::string_view read_scan_options(std::span<const std::string_view> words, ScanOptions& options) {
   for (std::size_t i = 0; i < words.size(); i += 2) {

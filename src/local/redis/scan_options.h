@@ -15,8 +15,6 @@ struct ScanOptions {
   bool has_strings = true;  // False if TYPE selects a type other than string.
 };
 
-/// Returns false if `text` is not a cursor.
-bool read_cursor(std::string_view text, std::uint64_t& cursor);
 /// Parses the words after the cursor. Returns the error, or an empty text.
 std::string_view read_scan_options(std::span<const std::string_view> words, ScanOptions& options);
 

@@ -4,6 +4,8 @@
 #include <array>
 #include <limits>
 
+#include "base/text.h"
+
 namespace kvferry::redis {
 namespace {
 
@@ -25,10 +27,6 @@ bool has_only_keys(const std::vector<KeySpec>& specs) {
 /// The place of the last key as COMMAND tells it: from the first argument, or from the end.
 std::int16_t last_key(const KeySpec& spec) {
   return static_cast<std::int16_t>(spec.last < 0 ? spec.last : spec.begin_at + spec.last);
-}
-
-char small(char byte) {
-  return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
 }
 
 }  // namespace
@@ -166,10 +164,10 @@ const ExtraCommands::Entry* ExtraCommands::find(std::string_view name,
   if (name.size() + bar_bytes + word.size() > text.size()) {
     return nullptr;
   }
-  char* end = std::ranges::transform(name, text.begin(), small).out;
+  char* end = std::ranges::transform(name, text.begin(), base::to_lower).out;
   if (!word.empty()) {
     *end++ = '|';
-    end = std::ranges::transform(word, end, small).out;
+    end = std::ranges::transform(word, end, base::to_lower).out;
   }
   const auto found =
       commands_.find(std::string_view(text.data(), static_cast<std::size_t>(end - text.data())));

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 
+#include "base/text.h"
 #include "protocol/redis_commands/command_names.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/reply_cursor.h"
@@ -305,9 +306,7 @@ class ListReader {
     if (command.keys.empty() && told.has_movable_keys && !command.is_container) {
       return;
     }
-    std::ranges::transform(command.name, command.name.begin(), [](char byte) {
-      return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
-    });
+    command.name = base::lower_case(command.name);
     classify(told);
     commands_.push_back(std::move(command));
   }
