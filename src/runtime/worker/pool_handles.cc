@@ -11,8 +11,8 @@ namespace kvferry::runtime {
 
 namespace {
 
-constexpr std::string_view kGoneLine = "SERVER_ERROR kvferry: this pool is not there any more\r\n";
-constexpr std::string_view kGoneError = "UNAVAIL kvferry: this pool is not there any more";
+constexpr std::string_view kGoneLine = "SERVER_ERROR kvferry: this pool no longer exists\r\n";
+constexpr std::string_view kGoneError = "UNAVAIL kvferry: this pool no longer exists";
 
 }  // namespace
 
