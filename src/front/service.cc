@@ -31,8 +31,7 @@ Service::Service(const ServiceContext& context, ServiceOptions options, call::Ta
       target_(&target),
       process_limit_(process_limit),
       listener_limit_(std::move(listener_limit)),
-      stats_(std::make_shared<ServiceStats>()),
-      next_lane_(call::reserve_client_ids()) {}
+      stats_(std::make_shared<ServiceStats>()) {}
 
 Service::~Service() {
   KVF_CHECK(live_ == 0);
@@ -66,7 +65,7 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
     net::set_keepalive(stream->fd());
   }
   auto* session = new (context_.sessions.acquire())
-      Session(*this, std::move(stream), next_lane_++, has_entered);
+      Session(*this, std::move(stream), next_client_id_++, has_entered);
   session->set_peer(peer);
   sessions_.push_back(*session);
   ++live_;

@@ -243,7 +243,7 @@ class Service final : public net::AcceptHandler {
   base::List<Session, SessionTag> sessions_;
   std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.
   std::size_t live_ = 0;
-  std::uint64_t next_lane_ = 1;
+  call::ClientId next_client_id_ = call::reserve_client_ids();
   base::SteadyTime reads_until_{};  // A drain stops reading from busy clients at this time.
   bool is_draining_ = false;
 };
