@@ -1,4 +1,5 @@
-// Channel: a pipeline of commands to one store, whose replies come back in groups and in order.
+// StoreChannel: a pipeline of commands to one store, whose replies come back in groups and in
+// order.
 //
 // Lifetime: the replies are valid only during the callback that receives them.
 // Threads:  that of the engine.
@@ -15,7 +16,7 @@ using backend::quote_reply;
 using backend::recycle;
 using backend::Replies;
 
-class Channel {
+class StoreChannel {
  public:
   using OnReplies = backend::CommandConnection::OnReplies;
 
@@ -26,7 +27,7 @@ class Channel {
   virtual void expect(std::size_t count, base::Millis extra_time, OnReplies done) = 0;
 
  protected:
-  ~Channel() = default;
+  ~StoreChannel() = default;
 };
 
 }  // namespace kvferry::convergence

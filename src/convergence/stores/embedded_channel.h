@@ -1,4 +1,4 @@
-// EmbeddedChannel: the embedded store as a Channel, in both of its protocols.
+// EmbeddedChannel: the embedded store as a StoreChannel, in both of its protocols.
 //
 // Commands run in order: within send(), unless one of them waits for the flash tier. Their replies
 // are kept for the end of the event-loop iteration in which their group becomes complete.
@@ -20,7 +20,7 @@
 
 namespace kvferry::convergence {
 
-class EmbeddedChannel final : public Channel, private call::ReplySink {
+class EmbeddedChannel final : public StoreChannel, private call::ReplySink {
  public:
   EmbeddedChannel(net::Loop& loop, call::Target& target);
   EmbeddedChannel(const EmbeddedChannel&) = delete;

@@ -56,9 +56,9 @@ class EmbeddedTableStore final : public TableStore {
   }
 
  private:
-  Channel& channel() noexcept override { return channel_; }
+  StoreChannel& channel() noexcept override { return channel_; }
 
-  void run(std::initializer_list<std::string_view> words, Channel::OnReplies done) {
+  void run(std::initializer_list<std::string_view> words, StoreChannel::OnReplies done) {
     std::string command;
     append_command(command, words);
     channel_.send(command);

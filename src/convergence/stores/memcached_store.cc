@@ -34,7 +34,7 @@ struct MemcachedIdentity {
   }
 };
 
-class MemcachedStore final : public TableStore, private Channel, private backend::SessionHost {
+class MemcachedStore final : public TableStore, private StoreChannel, private backend::SessionHost {
  public:
   MemcachedStore(const StoreContext& context, const pool::PoolSnapshot& pool, std::size_t index)
       : TableStore(context, memcached_dialect()),
@@ -79,7 +79,7 @@ class MemcachedStore final : public TableStore, private Channel, private backend
   }
 
  private:
-  Channel& channel() noexcept override { return *this; }
+  StoreChannel& channel() noexcept override { return *this; }
   void send(std::string_view commands) override { session_.send(commands); }
   void expect(std::size_t count, base::Millis extra_time, OnReplies done) override {
     session_.expect(count, extra_time, std::move(done));

@@ -36,7 +36,7 @@ TableStore::PendingPtr TableStore::acquire(std::span<const std::string> keys) {
   return pending;
 }
 
-void TableStore::send_commands(std::size_t count, Channel::OnReplies done) {
+void TableStore::send_commands(std::size_t count, StoreChannel::OnReplies done) {
   channel().send(commands_);
   recycle(commands_);
   channel().expect(count, {}, std::move(done));

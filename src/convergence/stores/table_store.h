@@ -40,7 +40,7 @@ class TableStore : public ServerStore {
   TableStore(const StoreContext& context, const Dialect& dialect) noexcept
       : context_(context), dialect_(dialect) {}
 
-  virtual Channel& channel() noexcept = 0;
+  virtual StoreChannel& channel() noexcept = 0;
 
   const StoreContext& context() const noexcept { return context_; }
   /// Sets the cap on the table; 0 means none.
@@ -77,7 +77,7 @@ class TableStore : public ServerStore {
   /// Sends commands_, and passes the replies to `Handler`.
   template <void (TableStore::*Handler)(Pending&, Replies)>
   void submit(PendingPtr pending, std::size_t count);
-  void send_commands(std::size_t count, Channel::OnReplies done);
+  void send_commands(std::size_t count, StoreChannel::OnReplies done);
   /// Answers with `result`, or with Failed if the store closes first.
   template <typename Result>
   void answer_later(Result result, Done<Result> done);
