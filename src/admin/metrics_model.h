@@ -91,7 +91,8 @@ struct MetricTable {
 };
 
 template <typename Source, std::size_t Size>
-constexpr MetricTable<Source, Size> metric_table(MetricGroup group, const MetricRow<Source> (&rows)[Size]) {
+constexpr MetricTable<Source, Size> metric_table(MetricGroup group,
+                                                 const MetricRow<Source> (&rows)[Size]) {
   return {group, std::to_array(rows)};
 }
 
@@ -131,8 +132,7 @@ class MetricsModel {
 
  private:
   template <typename Table, typename Read>
-  void add_rows(const Table& table, std::initializer_list<std::string_view> labels,
-                Read read) {
+  void add_rows(const Table& table, std::initializer_list<std::string_view> labels, Read read) {
     records_.push_back({.group = &table.group, .labels = {labels.begin(), labels.end()}});
     records_.back().values.reserve(table.rows.size());
     for (const auto& row : table.rows) {

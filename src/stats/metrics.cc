@@ -13,8 +13,8 @@ namespace {
 
 using admin::field;
 using admin::kUnpublished;
-using admin::MetricParts;
 using admin::metric_table;
+using admin::MetricParts;
 using admin::MetricValue;
 using backend::BackendStats;
 using base::ProcessUsage;

@@ -10,8 +10,8 @@ namespace kvferry::ring {
 namespace {
 
 using admin::field;
-using admin::MetricParts;
 using admin::metric_table;
+using admin::MetricParts;
 using admin::MetricValue;
 using convergence::Counters;
 using convergence::MemberReport;
@@ -42,10 +42,10 @@ constexpr auto kRingMetrics = metric_table<RingTotals>(
      {peer_latencies, "", "kvferry_ring_peer_duration_seconds",
       "Latency of `local` and `remote` peers", "datacenter"}});
 
-constexpr auto kRingConnectionMetrics = metric_table<RingTotals>(
-    {.section = "Ring", .key = "ring_now"},
-    {{ring_figures<true>, admin::kEachPart, "kvferry_ring_connections",
-      "Outgoing `peer_links` and incoming `peer_sessions`", "kind"}});
+constexpr auto kRingConnectionMetrics =
+    metric_table<RingTotals>({.section = "Ring", .key = "ring_now"},
+                             {{ring_figures<true>, admin::kEachPart, "kvferry_ring_connections",
+                               "Outgoing `peer_links` and incoming `peer_sessions`", "kind"}});
 
 constexpr auto kMissedWriteMetrics = metric_table<std::uint64_t>(
     {.section = "Ring", .key = "missed_writes", .labels = "node, command, reason, scope"},

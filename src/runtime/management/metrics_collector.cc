@@ -15,8 +15,8 @@ namespace kvferry::runtime {
 namespace {
 
 using admin::field;
-using admin::MetricParts;
 using admin::metric_table;
+using admin::MetricParts;
 using admin::MetricValue;
 
 MetricValue redis_events(const pool::RedisShared& redis) {

@@ -50,7 +50,7 @@ bool RedirectedClient::tracks(const Call& call) const {
 }
 
 TrackedCall& RedirectedClient::track(Call& call, backend::UnansweredRequests& requests,
-                                const LanePlace& place) {
+                                     const LanePlace& place) {
   TrackedCall*& entry = by_call_[&call];
   if (entry == nullptr) {
     if (auto* const split = dynamic_cast<RedisSplit*>(call.sink)) {
@@ -100,12 +100,15 @@ void RedirectedClient::advance(bool is_tick) {
   }
   release_held();
   const base::SteadyTime expired = home_.now() - hold_time_max(home_.options());
-  held_.release([&](const UnroutedCall& next) { return !calls_.empty() && next.since() <= expired; },
-                [this](std::unique_ptr<UnroutedCall> next) {
-    home_.count(RedisEvent::RedirectFailed);
-    fail_held(*next, {.kind = call::FailureKind::Draining,
-               .detail = "earlier commands were not redirected in time; the command did not run"});
-  });
+  held_.release(
+      [&](const UnroutedCall& next) { return !calls_.empty() && next.since() <= expired; },
+      [this](std::unique_ptr<UnroutedCall> next) {
+        home_.count(RedisEvent::RedirectFailed);
+        fail_held(
+            *next,
+            {.kind = call::FailureKind::Draining,
+             .detail = "earlier commands were not redirected in time; the command did not run"});
+      });
 }
 
 /// Sends probes and enforces deadlines, neither of which waits for a round.
@@ -236,7 +239,8 @@ void RedirectedClient::resend(TrackedCall& tracked, RedisBackend& node, bool is_
 }
 
 /// The call may have ended when this returns.
-void RedirectedClient::write(TrackedCall& tracked, std::string_view request, std::uint32_t reply_count) {
+void RedirectedClient::write(TrackedCall& tracked, std::string_view request,
+                             std::uint32_t reply_count) {
   Call& call = *tracked.call;
   call.reply_count = tracked.replies_left = reply_count + (tracked.is_asking ? 1 : 0);
   call.repeats = 0;

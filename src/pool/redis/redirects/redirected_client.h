@@ -1,6 +1,8 @@
-// RedirectedClient: the calls of one client while their route is in doubt. README.md has the invariants.
+// RedirectedClient: the calls of one client while their route is in doubt. README.md has the
+// invariants.
 //
-// redirected_client.cc resends calls and releases held requests; redirected_client_replies.cc is the sink.
+// redirected_client.cc resends calls and releases held requests; redirected_client_replies.cc is
+// the sink.
 //
 // Lifetime:  owned by the Redirector, which removes it in advance() only.
 // Threads:   one worker.
@@ -17,9 +19,9 @@
 #include "backend/failure_text.h"
 #include "backend/unanswered_requests.h"
 #include "call/call.h"
-#include "pool/redis/redirects/unrouted_call.h"
 #include "pool/redis/redirects/routes.h"
 #include "pool/redis/redirects/tracked_call.h"
+#include "pool/redis/redirects/unrouted_call.h"
 #include "request/client_queue.h"
 
 namespace kvferry::pool {

@@ -4,8 +4,8 @@
 
 #include "backend/redirect.h"
 #include "base/check.h"
-#include "pool/redis/redirects/redirected_client.h"
 #include "pool/redis/redirects/redirect_policy.h"
+#include "pool/redis/redirects/redirected_client.h"
 #include "pool/redis/redirects/redirector.h"
 
 namespace kvferry::pool {
@@ -62,7 +62,7 @@ Flow RedirectedClient::on_reply(Call& call, const ReplyPart& part) {
 }
 
 void RedirectedClient::note_error(TrackedCall& tracked, std::uint32_t replies_left,
-                             const ReplyPart& part) {
+                                  const ReplyPart& part) {
   const KeptRequest& request = tracked.request;
   if (tracked.is_asking && replies_left > request.reply_count) {
     tracked.is_asking_refused = true;
@@ -300,7 +300,7 @@ void RedirectedClient::fail(TrackedCall& tracked, std::string_view reason, bool 
 }
 
 void RedirectedClient::answer_error(TrackedCall& tracked, const std::string& error,
-                               call::Failure failure) {
+                                    call::Failure failure) {
   Call& call = untrack(tracked);
   call.source = this;  // The call is on no link.
   call::fail(call, error, failure);

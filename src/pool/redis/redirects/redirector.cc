@@ -6,8 +6,8 @@
 
 #include "backend/unanswered_requests.h"
 #include "placement/key_hash.h"
-#include "pool/redis/redirects/redirected_client.h"
 #include "pool/redis/redirects/redirect_policy.h"
+#include "pool/redis/redirects/redirected_client.h"
 #include "protocol/redis_commands/block_requests.h"
 
 namespace kvferry::pool {

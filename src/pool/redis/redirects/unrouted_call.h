@@ -41,9 +41,7 @@ class UnroutedCall final : private call::BodySink {
   /// Returns whether the sender of a streamed request has gone, so that the call has been answered.
   bool is_abandoned() const { return call_ == nullptr; }
   base::SteadyTime since() const { return since_; }
-  std::size_t memory_bytes() const {
-    return sizeof(*this) + request_.copied_bytes();
-  }
+  std::size_t memory_bytes() const { return sizeof(*this) + request_.copied_bytes(); }
 
  private:
   call::Flow on_body(call::Call& call, std::string_view bytes, bool is_last) override;

@@ -143,7 +143,8 @@ TEST(RouteReader, TellsWhatDoesNotFitTheProtocol) {
       {"default: m", "pool 'm' speaks memcache, but this entry of routes serves redis clients"},
       {"default: {ttl: {child: a, ttl: 5}}", "route 'ttl' is for entries with protocol: memcache"},
       {"default: {commands: {nothing: a}}", "'nothing' is not a command or category of Redis"},
-      {"default: {commands: {\"@nothing\": a}}", "'@nothing' is not a command or category of Redis"},
+      {"default: {commands: {\"@nothing\": a}}",
+       "'@nothing' is not a command or category of Redis"},
       {"default: {rename: {child: a, to: x}}", "'from' is missing in 'rename'"},
       {"default: {split: {child_a: a, child_b: c, percent: 0}}", "percent"},
   };
