@@ -1,4 +1,5 @@
-// Counters of a backend on one worker; summed over workers when somebody looks.
+// The counters of one backend on one worker. The worker writes them, and a report on any thread
+// sums them over all workers.
 #pragma once
 
 #include <algorithm>
@@ -28,14 +29,14 @@ struct LookupCounts {
 
 using call::FailureKind;
 
-/// How many kinds of failure a backend counts.
+/// The number of kinds of failure that a backend counts.
 inline constexpr std::size_t kFailureKinds = static_cast<std::size_t>(FailureKind::Handshake) + 1;
 static_assert(FailureKind{} == FailureKind::Unresolved);
 
-/// The word used in metrics and logs.
+/// Returns the name of the failure in metrics and logs.
 std::string_view failure_name(FailureKind kind) noexcept;
 
-/// What waits on the links of a backend at one moment.
+/// A sample of the requests that are queued on a backend's connections.
 struct QueueSample {
   std::uint64_t unsent_bytes = 0;
   std::uint64_t unsent_calls = 0;   // Calls whose request has not been sent completely.
@@ -63,17 +64,17 @@ struct BackendStats {
   base::Counter bytes_sent;
   base::Counter bytes_received;
   base::Counter connects;
-  base::Counter stray_replies;  // Bytes that answered no request; the link was closed.
+  base::Counter stray_replies;  // Replies to no request; each closed its connection.
   base::Counter links_up;       // Gauge.
   base::Counter inflight;       // Gauge: calls that wait for a reply.
   base::Counter queue_bytes;    // Gauge, taken about once a second: bytes that wait to be sent.
-  base::Counter stalls;        // Times a slow client blocked a link and a fresh one took its place.
-  base::Counter repeats;       // Calls that were sent again after their connection was lost.
-  base::Counter late_replies;  // Replies to calls that had run out of time; dropped.
-  base::Counter pins;          // Gauge: connections that belong to one client of Redis each.
-  base::Counter waiting;       // Gauge: those of them on which the client waits for something.
-  base::Counter watch_lost;    // Watched keys that came to nothing since their connection was lost.
-  base::Counter is_spared;     // Gauge: 1 while the breaker holds calls back.
+  base::Counter stalls;         // Connections replaced because a slow client blocked them.
+  base::Counter repeats;        // Calls that were sent again after their connection was lost.
+  base::Counter late_replies;   // Replies that arrived after their timeout and were dropped.
+  base::Counter pins;           // Gauge: connections dedicated to one Redis client.
+  base::Counter waiting;        // Gauge: dedicated connections in a blocking command.
+  base::Counter watch_lost;     // WATCH commands invalidated by a lost connection.
+  base::Counter is_spared;      // Gauge: 1 while the circuit breaker is open.
 
   base::Counter cross_zone_reads;  // Reads that the read policy sent to another zone.
 
@@ -86,7 +87,7 @@ struct BackendStats {
   LookupCounts redis_lookups;   // Of GET, GETEX, GETDEL, HGET, MGET and HMGET.
 
   std::array<base::Counter, kFailureKinds> failures;  // Calls, by cause.
-  base::Histogram latency;                            // Queued to answered.
+  base::Histogram latency;                            // From queueing a request to its reply.
 };
 
 }  // namespace kvferry::backend

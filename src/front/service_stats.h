@@ -1,4 +1,5 @@
-// What one listener has done on one worker; summed over workers when somebody looks.
+// The counters of one listener on one worker. The worker writes them, and a report on any thread
+// sums them over all workers.
 #pragma once
 
 #include <array>
@@ -18,14 +19,15 @@ namespace kvferry::front {
 inline constexpr std::size_t kReplyCodeCount =
     static_cast<std::size_t>(memcache::ReplyCode::Other) + 1;
 
-/// One histogram a command: most listeners see few.
+/// Holds a latency histogram for each command. It allocates one at the command's first use, because
+/// most listeners see few commands.
 class CommandLatencies {
  public:
-  /// Owning thread.
+  /// Threads: only the worker that owns the counters may call this.
   void record(memcache::Command command, base::Nanos latency) noexcept {
     histograms_[static_cast<std::size_t>(command)].record(latency);
   }
-  /// Any thread; null while the command was not seen.
+  /// Returns null if the command has not been seen. Any thread may call this.
   const base::Histogram* find(memcache::Command command) const noexcept {
     return histograms_[static_cast<std::size_t>(command)].find();
   }
@@ -37,29 +39,30 @@ class CommandLatencies {
 struct ServiceStats {
   base::Counter connections;  // Gauge.
   base::Counter connections_accepted;
-  base::Counter connections_rejected;  // Over a limit of clients.
+  base::Counter connections_rejected;  // Refused by a limit on the number of clients.
   base::Counter connections_ended;     // The client closed them, or asked for that.
   base::Counter connections_aborted;   // An error, a limit or the shutdown closed them.
   base::Counter forward_errors;        // Requests that got an error in place of a backend's reply.
   base::Counter clients_stalled;       // Closed because they did not read.
-  base::Counter clients_over_limit;    // Closed because they had left too much unread.
-  base::Counter bodies_stalled;        // Streamed values given up because the rest did not come.
+  base::Counter clients_over_limit;    // Closed because their unread replies exceeded the limit.
+  base::Counter bodies_stalled;        // Streamed values whose remainder did not arrive in time.
   base::Counter bytes_received;
   base::Counter bytes_sent;
   base::Counter authentications;
   base::Counter authentications_failed;
   base::Counter logins_late;  // Closed because they did not log in within handshake_timeout.
-  base::Counter denials;      // Requests that rules of users, or of the listener, do not allow.
+  base::Counter denials;      // Requests refused by an ACL or by the listener's rules.
   base::Counter idle_kicks;   // Closed because they were idle for too long.
   base::Counter yields;       // A client's requests had to wait for the next event-loop iteration.
   base::Counter parse_errors;
   base::Counter memory_refusals;  // Requests refused because the memory limit was reached.
   base::Counter inflight;         // Gauge.
   std::array<base::Counter, memcache::kCommandCount> requests;
-  std::array<base::Counter, kReplyCodeCount> replies;  // By code, hidden ones included.
+  std::array<base::Counter, kReplyCodeCount>
+      replies;  // By reply code, including suppressed replies.
   CommandLatencies latencies;
   ConnectionList open_connections;
-  RespStats resp;  // Of clients of Redis.
+  RespStats resp;  // Counters of Redis clients.
 };
 
 }  // namespace kvferry::front

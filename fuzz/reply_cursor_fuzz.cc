@@ -1,5 +1,7 @@
 // ReplyCursor ends a value where ReplyScanner does, and returns only views into its input. The
 // words of an array, and the keys of an invalidation, give the same bytes when written again.
+#include "protocol/resp/reply_cursor.h"
+
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -8,7 +10,6 @@
 
 #include "fuzz/fuzz_support.h"
 #include "pool/redis/tracking/invalidation_feed.h"
-#include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/reply_scanner.h"
 #include "protocol/resp/request_writer.h"
 
