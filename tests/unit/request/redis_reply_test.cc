@@ -107,7 +107,7 @@ TEST(RedisReply, OneThatIsTooLargeIsAnError) {
   reply.take(part_of(piece, false, false), command);
   reply.take(part_of("x", false, true), command);
   EXPECT_EQ(reply.code(), AnswerCode::ServerError);
-  EXPECT_TRUE(reply.bytes().starts_with("-OVERLOAD kvferry: the reply is larger")) << reply.bytes();
+  EXPECT_TRUE(reply.bytes().starts_with("-OVERLOAD kvferry: the reply exceeds")) << reply.bytes();
 }
 
 }  // namespace

@@ -238,7 +238,7 @@ TEST_F(RedisTreeTest, CommandsForAllServersGoToAllRoutes) {
   x_.answer(":3\r\n");
   y_.answer(":4\r\n");
   EXPECT_EQ(size.bytes, ":7\r\n");
-  EXPECT_TRUE(ask(*tree, "scan 0").bytes.starts_with("-ERR kvferry: a cursor"));
+  EXPECT_TRUE(ask(*tree, "scan 0").bytes.starts_with("-ERR kvferry: cannot scan"));
   const auto single = make(prefixes({"u:"}, {pool("x"), pool("x")}));
   x_.take();
   ask(*single, "scan 0");

@@ -298,7 +298,7 @@ std::string key_on(StoreRig& node, std::size_t index) {
 
 /// Makes the store reconnect although its servers have not changed.
 void reconnect(StoreRig& node) {
-  node.pool.redis.user += "unused without a password";
+  node.pool.servers.front().host.insert(0, "/");  // Another address of the same socket.
   node.store->relocate(node.place());
   node.await_reopening();
 }
