@@ -127,9 +127,8 @@ std::size_t estimate_sample_bytes(const MetricValue& value) {
 
 MetricValue info_value(std::initializer_list<std::string_view> labels) {
   MetricValue value = std::uint64_t{1};
-  for (auto label = std::rbegin(labels); label != std::rend(labels); ++label) {
-    value = MetricParts{{std::string(*label), value}};
-  }
+  std::for_each(std::rbegin(labels), std::rend(labels),
+                [&](std::string_view label) { value = MetricParts{{std::string(label), value}}; });
   return value;
 }
 

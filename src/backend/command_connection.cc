@@ -230,7 +230,7 @@ bool CommandConnection::take_reply() {
     return false;
   }
   const std::size_t begin = std::exchange(reply_begin_, scanned_);
-  const std::string_view reply(rest.data(), scanned_ - begin);
+  const std::string_view reply = rest.substr(0, scanned_ - begin);
   if (login_steps_.empty() && !(setup_.on_push && (groups_.empty() || is_push(reply)))) {
     spans_.emplace_back(begin - group_begin_, reply.size());
     return true;

@@ -298,7 +298,7 @@ MetricValue backend_timeouts(const BackendView& view) {
 }
 
 MetricValue backend_latency(const BackendView& view) {
-  const auto sum = std::make_shared<base::HistogramSum>();
+  auto sum = std::make_shared<base::HistogramSum>();
   for (const StatsRegistry::BackendEntry& entry : view.workers) {
     sum->add(entry.stats->latency);
   }

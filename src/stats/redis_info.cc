@@ -373,8 +373,8 @@ void info_latency_stats(const Sources& sources, std::string& out) {
     if (command.latency.total() == 0) {
       continue;
     }
-    const auto at = [&](double quantile) {
-      return static_cast<double>(command.latency.quantile_us(quantile));
+    const auto at = [&latency = command.latency](double quantile) {
+      return static_cast<double>(latency.quantile_us(quantile));
     };
     info_line(out, fmt::format("latency_percentiles_usec_{}", redis::command(id).name),
               fmt::format("p50={:.3f},p99={:.3f},p99.9={:.3f}", at(0.5), at(0.99), at(0.999)));

@@ -1,7 +1,6 @@
 // Certificates for tests, made when they are needed: an authority, and what it signs.
 #pragma once
 
-#include <cstdio>
 #include <memory>
 #include <string>
 #include <utility>
@@ -34,7 +33,7 @@ class TestAuthority {
       : folder_(std::move(folder)), key_(make_key()) {
     certificate_ = make(CertificateWish{.common_name = name, .alt_names = {}}, *key_, nullptr);
     path_ = folder_ + "/" + name + ".pem";
-    write(path_, [&](std::FILE* file) { return PEM_write_X509(file, certificate_.get()); });
+    write(path_, [&](BIO* file) { return PEM_write_bio_X509(file, certificate_.get()); });
   }
 
   const std::string& path() const { return path_; }
@@ -44,9 +43,9 @@ class TestAuthority {
     const KeyPtr key = make_key();
     const CertificatePtr certificate = make(wish, *key, this);
     CertificateFiles files{folder_ + "/" + name + ".crt", folder_ + "/" + name + ".key"};
-    write(files.cert, [&](std::FILE* file) { return PEM_write_X509(file, certificate.get()); });
-    write(files.key, [&](std::FILE* file) {
-      return PEM_write_PrivateKey(file, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+    write(files.cert, [&](BIO* file) { return PEM_write_bio_X509(file, certificate.get()); });
+    write(files.key, [&](BIO* file) {
+      return PEM_write_bio_PrivateKey(file, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
     });
     return files;
   }
@@ -63,9 +62,9 @@ class TestAuthority {
 
   template <typename Write>
   static void write(const std::string& path, Write write_to) {
-    std::FILE* const file = std::fopen(path.c_str(), "w");
+    BIO* const file = BIO_new_file(path.c_str(), "w");
     KVF_CHECK(file != nullptr && write_to(file) == 1);
-    std::fclose(file);
+    BIO_free(file);
   }
 
   static void add_extension(X509& certificate, X509& issuer, int kind, const char* text) {

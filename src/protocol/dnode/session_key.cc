@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
@@ -70,15 +69,12 @@ void RingKey::Free::operator()(evp_pkey_st* key) const noexcept {
 }
 
 base::Result<RingKey> RingKey::open(const std::string& path) {
-  struct CloseFile {
-    void operator()(std::FILE* file) const noexcept { static_cast<void>(std::fclose(file)); }
-  };
-  const std::unique_ptr<std::FILE, CloseFile> file(std::fopen(path.c_str(), "re"));
+  const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(path.c_str(), "re"), &BIO_free);
   if (file == nullptr) {
     return Error::from_errno("cannot read '" + path + "'", errno);
   }
   ERR_clear_error();
-  KeyPtr key(PEM_read_PrivateKey(file.get(), nullptr, &refuse_password, nullptr));
+  KeyPtr key(PEM_read_bio_PrivateKey(file.get(), nullptr, &refuse_password, nullptr));
   if (key == nullptr) {
     return Error(ErrorCode::InvalidInput,
                  "cannot use the private key in '" + path +

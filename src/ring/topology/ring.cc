@@ -144,6 +144,7 @@ std::vector<Ring::Arc> Ring::arcs_of_rack(std::uint32_t rack) const {
 /// Lays the arcs of all racks over each other. False: the table would be too large.
 bool Ring::lay_racks() {
   std::vector<Arcs> layers;
+  layers.reserve(racks_.size());
   for (std::uint32_t rack = 0; rack < racks_.size(); ++rack) {
     layers.push_back(arcs_of_rack(rack));
   }

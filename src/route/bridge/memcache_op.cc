@@ -131,7 +131,11 @@ bool read_mode(Command command, std::string_view text, Verb& verb) {
   return false;
 }
 
-/// One flag of a meta request.
+std::string_view refusal_unless(bool is_valid, std::string_view refusal) {
+  return is_valid ? std::string_view() : refusal;
+}
+
+/// Reads one flag of a meta request. Returns the refusal, or an empty text.
 std::string_view read_flag(Command command, char letter, std::string_view text, MemcacheOp& op) {
   if (letter == 'q' || letter == 'k' || letter == 'O') {
     return {};
@@ -141,35 +145,34 @@ std::string_view read_flag(Command command, char letter, std::string_view text, 
   const bool counts = command == Command::Ma;
   switch (letter) {
     case 'v':
-      return reads || counts ? std::string_view() : kNoMetaFlag;
+      return refusal_unless(reads || counts, kNoMetaFlag);
     case 'f':
     case 's':
-      return reads ? std::string_view() : kNoMetaFlag;
+      return refusal_unless(reads, kNoMetaFlag);
     case 'c':
       op.shows_unique = true;
-      return reads ? std::string_view() : kNoMetaFlag;
+      return refusal_unless(reads, kNoMetaFlag);
     case 'T':
       if (!reads && !stores) {
         return kNoMetaFlag;
       }
-      return read_times(text, op) ? std::string_view() : kBadLine;
+      return refusal_unless(read_times(text, op), kBadLine);
     case 'F':
       if (!stores) {
         return kNoMetaFlag;
       }
-      return memcache::read_number(text, op.client_flags) ? std::string_view() : kBadLine;
+      return refusal_unless(memcache::read_number(text, op.client_flags), kBadLine);
     case 'C':
       if (!stores) {
         return kNoMetaFlag;
       }
       op.verb = Verb::Swap;
-      return memcache::read_number(text, op.unique) ? std::string_view() : kBadLine;
+      return refusal_unless(memcache::read_number(text, op.unique), kBadLine);
     case 'D':
       op.delta = text;
-      return counts && is_delta(text) ? std::string_view() : kBadDelta;
+      return refusal_unless(counts && is_delta(text), kBadDelta);
     case 'M':
-      return (stores || counts) && read_mode(command, text, op.verb) ? std::string_view()
-                                                                     : kNoMetaFlag;
+      return refusal_unless((stores || counts) && read_mode(command, text, op.verb), kNoMetaFlag);
     default:
       return kNoMetaFlag;
   }

@@ -57,12 +57,12 @@ TEST_F(TlsContextTest, TakesBothFromOneFile) {
 }
 
 TEST_F(TlsContextTest, TakesAKeyInDerForm) {
-  std::FILE* file = std::fopen(files_.key.c_str(), "r");
-  EVP_PKEY* key = PEM_read_PrivateKey(file, nullptr, nullptr, nullptr);
-  std::fclose(file);
-  file = std::fopen(folder_.file("key.der").c_str(), "w");
-  ASSERT_EQ(i2d_PrivateKey_fp(file, key), 1);
-  std::fclose(file);
+  BIO* file = BIO_new_file(files_.key.c_str(), "r");
+  EVP_PKEY* key = PEM_read_bio_PrivateKey(file, nullptr, nullptr, nullptr);
+  BIO_free(file);
+  file = BIO_new_file(folder_.file("key.der").c_str(), "w");
+  ASSERT_EQ(i2d_PrivateKey_bio(file, key), 1);
+  BIO_free(file);
   EVP_PKEY_free(key);
   TlsOptions options = server();
   options.key = folder_.file("key.der");
@@ -126,15 +126,15 @@ TEST_F(TlsContextTest, RefusesAKeyWithoutItsCertificate) {
 }
 
 TEST_F(TlsContextTest, AsksNobodyForThePasswordOfAKey) {
-  std::FILE* file = std::fopen(files_.key.c_str(), "r");
-  EVP_PKEY* key = PEM_read_PrivateKey(file, nullptr, nullptr, nullptr);
-  std::fclose(file);
-  file = std::fopen(folder_.file("locked.key").c_str(), "w");
+  BIO* file = BIO_new_file(files_.key.c_str(), "r");
+  EVP_PKEY* key = PEM_read_bio_PrivateKey(file, nullptr, nullptr, nullptr);
+  BIO_free(file);
+  file = BIO_new_file(folder_.file("locked.key").c_str(), "w");
   ASSERT_EQ(
-      PEM_write_PrivateKey(file, key, EVP_aes_128_cbc(),
-                           reinterpret_cast<const unsigned char*>("word"), 4, nullptr, nullptr),
+      PEM_write_bio_PrivateKey(file, key, EVP_aes_128_cbc(),
+                               reinterpret_cast<const unsigned char*>("word"), 4, nullptr, nullptr),
       1);
-  std::fclose(file);
+  BIO_free(file);
   EVP_PKEY_free(key);
   TlsOptions options = server();
   options.key = folder_.file("locked.key");

@@ -24,7 +24,8 @@ TEST(HeldRequest, KeepsAMemcachedRequestInOnePiece) {
   std::ranges::fill(bytes, 'x');
   const memcache::Request& request = held.memcache();
   EXPECT_FALSE(held.is_redis());
-  EXPECT_EQ(std::string_view(request.line.data(), request.size_bytes), original);
+  ASSERT_EQ(request.size_bytes, original.size());
+  EXPECT_TRUE(std::equal(original.begin(), original.end(), request.line.begin()));
   EXPECT_EQ(request.key, "key");
   EXPECT_EQ(request.key.data(), request.line.data() + 4);
   EXPECT_EQ(request.value, "ab");
@@ -63,7 +64,9 @@ TEST(HeldRequest, KeepsTheHeadOfAStreamedRedisCommand) {
                                   .bytes = view,
                                   .database = 2});
   std::ranges::fill(bytes, 'x');
-  const redis::Request& request = *held.redis().request;
+  const RedisAsk ask = held.redis();
+  KVF_CHECK(ask.request != nullptr);
+  const redis::Request& request = *ask.request;
   EXPECT_EQ(request.bytes, original);
   EXPECT_EQ(request.args[1], "k");
   EXPECT_EQ(request.database, 2U);

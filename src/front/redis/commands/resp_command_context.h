@@ -87,9 +87,9 @@ enum class HookAccess : std::uint8_t { Denied, Allowed };
 
 /// Binds a command to the function that answers it.
 struct CommandHandler {
-  redis::CommandId command;
+  redis::CommandId command{};
   /// Writes one reply or defers it. The caller has checked the arity and the permissions.
-  void (*run)(const CommandContext& context, CommandArgs args, resp::ReplyWriter& reply);
+  void (*run)(const CommandContext& context, CommandArgs args, resp::ReplyWriter& reply) = nullptr;
   HookAccess hook_access = HookAccess::Denied;
 };
 

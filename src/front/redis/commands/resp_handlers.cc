@@ -11,14 +11,18 @@ namespace kvferry::front {
 
 namespace {
 
+void add_handler(std::vector<const CommandHandler*>& by_id, const CommandHandler& handler) {
+  KVF_CHECK(by_id[handler.command] == nullptr);
+  by_id[handler.command] = &handler;
+}
+
 std::vector<const CommandHandler*> index_handlers_by_id() {
   std::vector<const CommandHandler*> by_id(redis::command_count() + 1, nullptr);
   for (const auto group :
        {acl_handlers(), client_handlers(), cluster_handlers(), key_report_handlers(),
         latency_handlers(), operator_handlers(), server_handlers()}) {
     for (const CommandHandler& handler : group) {
-      KVF_CHECK(by_id[handler.command] == nullptr);
-      by_id[handler.command] = &handler;
+      add_handler(by_id, handler);
     }
   }
   return by_id;

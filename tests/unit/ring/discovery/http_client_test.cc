@@ -11,8 +11,7 @@ namespace {
 
 using testing::HasSubstr;
 
-class HttpClientTest : public testing::TestWithParam<test::Engine> {
- protected:
+struct HttpClientTest : testing::TestWithParam<test::Engine> {
   /// The body or the error, when the server answers `response`; it says nothing when that is empty.
   std::string ask(std::string_view response, HttpClient::Line line = nullptr) {
     server.on_input = [response](test::Peer& peer) {

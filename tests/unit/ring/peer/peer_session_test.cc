@@ -14,15 +14,13 @@ using kvferry::test::Engine;
 using kvferry::test::LoopRig;
 using test::kGet;
 using test::reply_of;
-using test::request_of;
 
 std::string reply_frame(int id, const std::string& reply) {
   return "   $2014$ " + std::to_string(id) + " 5 0 1 1 *1 d *" + std::to_string(reply.size()) +
          "\r\n" + reply;
 }
 
-class PeerSessionTest : public testing::TestWithParam<Engine> {
- protected:
+struct PeerSessionTest : testing::TestWithParam<Engine> {
   void dial(PeerSessionOptions options = {}) {
     node = std::make_unique<test::Node>(rig, calls, std::move(options));
     peer.dial(node->address());

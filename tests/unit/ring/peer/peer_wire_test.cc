@@ -22,8 +22,7 @@ using kvferry::test::Pieces;
 
 constexpr std::string_view kRequest = "*2\r\n$3\r\nGET\r\n$1\r\na\r\n";
 
-class PeerWireTest : public testing::Test {
- protected:
+struct PeerWireTest : testing::Test {
   /// What `messages` become on the wire.
   std::string write(PeerWire& wire, const std::vector<std::string>& messages, FrameType type) {
     base::ByteChain output;

@@ -12,7 +12,7 @@
 namespace kvferry::ring::ring_test {
 namespace {
 
-RingNode node(std::string datacenter, std::string rack, std::vector<std::uint32_t> tokens,
+RingNode node(std::string datacenter, std::string rack, const std::vector<std::uint32_t>& tokens,
               std::string name) {
   RingNode made{.datacenter = std::move(datacenter),
                 .rack = std::move(rack),
