@@ -1,5 +1,6 @@
 #include "base/text_file.h"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdint>
@@ -100,7 +101,7 @@ bool looks_like_utf16(std::string_view bytes) {
   return true;
 }
 
-std::string with_lf_line_ends(std::string_view text) {
+std::string with_lf_line_ends(std::string_view text, BareCr bare_cr) {
   std::string out;
   out.reserve(text.size());
   for (const char byte : text) {
@@ -109,12 +110,15 @@ std::string with_lf_line_ends(std::string_view text) {
     }
     out.push_back(byte);
   }
+  if (bare_cr == BareCr::EndsLine) {
+    std::ranges::replace(out, '\r', '\n');
+  }
   return out;
 }
 
 }  // namespace
 
-Result<std::string> decode_text(std::string_view bytes) {
+Result<std::string> decode_text(std::string_view bytes, BareCr bare_cr) {
   if (bytes.starts_with(kUtf32LittleMark) || bytes.starts_with(kUtf32BigMark)) {
     return encoding_error("UTF-32");
   }
@@ -124,7 +128,7 @@ Result<std::string> decode_text(std::string_view bytes) {
     if (!text) {
       return encoding_error("damaged UTF-16");
     }
-    return with_lf_line_ends(*text);
+    return with_lf_line_ends(*text, bare_cr);
   }
   if (looks_like_utf16(bytes)) {
     return encoding_error("UTF-16 without a byte order mark");
@@ -132,10 +136,10 @@ Result<std::string> decode_text(std::string_view bytes) {
   while (bytes.starts_with(kUtf8Mark)) {
     bytes.remove_prefix(kUtf8Mark.size());
   }
-  return with_lf_line_ends(bytes);
+  return with_lf_line_ends(bytes, bare_cr);
 }
 
-Result<std::string> read_text_file(const std::string& path, std::size_t bytes_max) {
+Result<std::string> read_text_file(const std::string& path, std::size_t bytes_max, BareCr bare_cr) {
   const std::string failure = fmt::format("cannot read '{}'", path);
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"),
                                                              &std::fclose);
@@ -154,7 +158,7 @@ Result<std::string> read_text_file(const std::string& path, std::size_t bytes_ma
                    fmt::format("{}: the file is larger than {} bytes", failure, bytes_max));
     }
   }
-  Result<std::string> text = decode_text(bytes);
+  Result<std::string> text = decode_text(bytes, bare_cr);
   if (!text) {
     return Error(text.error().code(), fmt::format("{}: the file {}", failure, text.error().text()));
   }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,18 +16,22 @@
 
 namespace kvferry::base {
 
+/// The meaning of a CR without an LF behind it. A random password may contain one.
+enum class BareCr : std::uint8_t { EndsLine, IsText };
+
 /// Removes a UTF-8 byte order mark, converts UTF-16 with a byte order mark to UTF-8, and replaces
-/// CRLF with LF. All other bytes are kept, even if they are not UTF-8.
+/// CRLF and CR with LF. All other bytes are kept, even if they are not UTF-8.
 ///
 /// Errors: UTF-32, damaged UTF-16, and UTF-16 without a byte order mark. The error text continues a
 /// sentence that begins with the name of the file.
-Result<std::string> decode_text(std::string_view bytes);
+Result<std::string> decode_text(std::string_view bytes, BareCr bare_cr = BareCr::EndsLine);
 
 /// Returns the decoded content of the file at `path`.
 ///
 /// Errors: the file cannot be read or decoded, or has more than `bytes_max` bytes. The error names
 /// the file and never quotes its content.
-Result<std::string> read_text_file(const std::string& path, std::size_t bytes_max);
+Result<std::string> read_text_file(const std::string& path, std::size_t bytes_max,
+                                   BareCr bare_cr = BareCr::EndsLine);
 
 /// A character that web pages and word processors put in place of a space or a quote, or that is
 /// invisible. A parser treats it as part of a word.

@@ -21,6 +21,7 @@ NODE = "ring:\n  listen: 127.0.0.1:8102\n  tokens: '0'\n  servers:\n   - 127.0.0
 FORMS = {
     "byte order mark": lambda text: text.encode("utf-8-sig"),
     "CRLF": lambda text: text.replace("\n", "\r\n").encode(),
+    "CR": lambda text: text.replace("\n", "\r").encode(),
     "UTF-16 of Windows": lambda text: codecs.BOM_UTF16_LE + text.replace("\n", "\r\n").encode("utf-16-le"),
     "UTF-16, big-endian": lambda text: codecs.BOM_UTF16_BE + text.encode("utf-16-be"),
     "empty lines": lambda text: ("\n" + text.replace("\n", "\n\n") + " \n").encode(),
@@ -55,8 +56,9 @@ def test_a_password_and_a_file_of_users_mean_the_same_in_every_form(kvferry, wir
     for number, save in enumerate(FORMS.values()):
         (tmp_path / str(number)).write_bytes(save("pass\n"))
     assert_logs_in("users: [%s]" % ", ".join("'user u%d on >file:%s/%d'" % (at, tmp_path, at) for at in range(len(FORMS))))
-    (tmp_path / "acl").write_bytes(FORMS["UTF-16 of Windows"]("user u0 on >pass \n\nuser default off\n"))
-    assert_logs_in("acl_file: %s/acl" % tmp_path)
+    for form in ("UTF-16 of Windows", "CR"):
+        (tmp_path / "acl").write_bytes(FORMS[form]("user u0 on >pass \n\nuser default off\n"))
+        assert_logs_in("acl_file: %s/acl" % tmp_path)
 
 
 @pytest.mark.parametrize("text, place", [
@@ -100,3 +102,4 @@ def test_a_list_of_keys_may_have_a_byte_order_mark_and_crlf(tmp_path):
     file.write_text(TWO_POOLS)
     words = ["explain", "-c", file, "--pool", "alpha", "--tsv"]
     assert run(*words, "-", stdin="\ufeffa\r\nb\r\n").stdout == run(*words, "a", "b").stdout != ""
+    assert run(*words, "-", stdin="a\rb\r").stdout == run(*words, "a", "b").stdout

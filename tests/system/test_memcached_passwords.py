@@ -107,8 +107,8 @@ def test_sighup_keeps_a_memory_limit_that_a_command_has_set(memcached_mode, pass
 
 
 @pytest.mark.parametrize("content", [codecs.BOM_UTF8 + b"me:one\r\nyou:two\r\n", b"\nme:one \t\n  \n\nyou:two ",
-                                     "me:one\r\nyou:two".encode("utf-16")],
-                         ids=["byte order mark and CRLF", "blanks and empty lines", "UTF-16"])
+                                     "me:one\r\nyou:two".encode("utf-16"), b"me:one\ryou:two\r"],
+                         ids=["byte order mark and CRLF", "blanks and empty lines", "UTF-16", "CR"])
 def test_files_as_editors_save_them(memcached_mode, passwords, content):
     passwords.write_bytes(content)
     port = memcached_mode("-l", "127.0.0.1:0", "-Y", passwords).port()

@@ -108,15 +108,19 @@ class KeyFeed {
   bool is_first_line_ = true;
 };
 
-/// Hands every complete line of `rest` to `feed` and keeps what is left; false
-/// after a bad key.
+/// Passes every complete line of `rest` to `feed`, and keeps the remainder. A line ends in LF, CRLF
+/// or CR. Returns false after a bad key.
 bool take_lines(std::string& rest, KeyFeed& feed) {
   std::size_t start = 0;
-  for (std::size_t end = rest.find('\n'); end != std::string::npos; end = rest.find('\n', start)) {
+  for (std::size_t end = rest.find_first_of("\r\n"); end != std::string::npos;
+       end = rest.find_first_of("\r\n", start)) {
+    if (rest[end] == '\r' && end + 1 == rest.size()) {
+      break;  // The next block may begin with its LF.
+    }
     if (!feed.on_line(std::string_view(rest).substr(start, end - start))) {
       return false;
     }
-    start = end + 1;
+    start = end + (rest.compare(end, 2, "\r\n") == 0 ? 2U : 1U);
   }
   rest.erase(0, start);
   return true;

@@ -33,7 +33,11 @@ TEST(DecodeText, RemovesTheByteOrderMarkAndCarriageReturns) {
 
 TEST(DecodeText, KeepsAllOtherBytes) {
   const std::string bytes("caf\xe9 \r \0 \t\n", 11);
-  EXPECT_EQ(outcome(decode_text(bytes)), bytes);
+  EXPECT_EQ(outcome(decode_text(bytes, BareCr::IsText)), bytes);
+}
+
+TEST(DecodeText, EndsALineAtABareCarriageReturn) {
+  EXPECT_EQ(outcome(decode_text("a\rb\r\rc\r\nd\r")), "a\nb\n\nc\nd\n");
 }
 
 TEST(DecodeText, ConvertsUtf16OfBothByteOrders) {
