@@ -83,7 +83,7 @@ std::string change_clients(const Place& place, std::string_view value, bool appl
 
 std::string change_memory(const Place& place, std::string_view value, bool applies) {
   constexpr std::int64_t kLeast = 1 << 20;
-  const WholeNumber bytes = config::parse_bytes(value);
+  const WholeNumber bytes = config::parse_redis_bytes(value);
   if (bytes.state != WholeNumber::State::Good || bytes.value < kLeast) {
     return "argument must be a memory value of 1mb or more";
   }

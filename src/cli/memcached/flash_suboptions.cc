@@ -8,6 +8,7 @@
 
 #include "base/number_text.h"
 #include "config/keys/flash_keys.h"
+#include "config/syntax/scalar.h"
 
 namespace kvferry::cli {
 namespace {
@@ -16,18 +17,12 @@ constexpr std::array<std::string_view, 6> kFlashBuckets = {"default", "compact",
                                                            "chunked", "coldcompact", "old"};
 constexpr std::uint32_t kAnyFlashNumber = std::numeric_limits<std::uint32_t>::max();
 
-/// Reads a size such as "64m". Returns 0 if it is invalid.
+/// Reads a size such as "64m". Returns 0 if it is invalid. As in memcached, it needs a unit.
 std::uint64_t read_flash_file_size(std::string_view text) {
-  const std::size_t unit =
-      text.empty() ? std::string_view::npos
-                   : std::string_view("mgtp").find(static_cast<char>(text.back() | 0x20));
-  std::uint64_t count = 0;
-  if (unit == std::string_view::npos ||
-      !base::read_number(text.substr(0, text.size() - 1), count)) {
-    return 0;
-  }
-  const std::size_t shift = 20 + 10 * unit;
-  return count > (std::uint64_t{config::kFlashFileBytesMax} >> shift) ? 0 : count << shift;
+  const config::WholeNumber size = config::parse_bytes(text, 0);
+  const bool is_valid = size.state == config::WholeNumber::State::Good &&
+                        size.value >= config::kMegabyte && size.value <= config::kFlashFileBytesMax;
+  return is_valid ? static_cast<std::uint64_t>(size.value) : 0;
 }
 
 /// Returns the text before the next colon, and removes both from `text`.

@@ -47,18 +47,16 @@ void set_batching(Process& process, const Value& value, Reader& reader) {
     process.batching = text == "off" ? std::optional(base::Micros(0)) : std::nullopt;
     return;
   }
-  const bool has_unit = text.ends_with("us") || text.ends_with("ms");
-  const base::Micros unit = text.ends_with("ms") ? base::Millis(1) : base::Micros(1);
-  const WholeNumber number = parse_whole(text.substr(0, has_unit ? text.size() - 2 : 0));
+  const WholeNumber number = parse_micros(text);
   if (number.state != WholeNumber::State::Good || number.value < 1 ||
-      number.value > kBatchingMax / unit) {
+      number.value > kBatchingMax.count()) {
     reader.fail_value(value, "E-range",
                       "'batching' must be auto, off, or a time from 1us to 5ms such as 200us, "
                       "found '" +
                           value.text + "'");
     return;
   }
-  process.batching = number.value * unit;
+  process.batching = base::Micros(number.value);
 }
 
 YamlValue write_batching(const Process& process, const Writer& /*writer*/) {

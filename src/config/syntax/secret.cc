@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "base/text_file.h"
+#include "config/syntax/scalar.h"
 
 namespace kvferry::config {
 namespace {
@@ -39,6 +40,20 @@ base::Result<std::string> checked(std::string text, std::string_view from) {
   return text;
 }
 
+std::string_view find_literal_flaw(const std::string& password) {
+  if (password == kHiddenSecret) {
+    return "the password is ***, which `config show` prints in place of a password";
+  }
+  if (is_switch_word(password)) {
+    return "this word becomes the password, and switches nothing; to have none, remove the key";
+  }
+  struct stat status{};
+  if (password.starts_with('/') && ::stat(password.c_str(), &status) == 0) {
+    return "the password is the path of a file; to use the file's content, write file: before it";
+  }
+  return {};
+}
+
 }  // namespace
 
 base::Result<std::string> read_secret(const Secret& secret) {
@@ -54,7 +69,8 @@ base::Result<std::string> read_secret(const Secret& secret) {
     case Secret::Kind::File:
       break;
   }
-  base::Result<std::string> text = base::read_text_file(secret.text, kSecretFileBytesMax);
+  base::Result<std::string> text =
+      base::read_text_file(secret.text, kSecretFileBytesMax, base::BareCr::IsText);
   if (!text) {
     return std::move(text).error();
   }
@@ -63,16 +79,14 @@ base::Result<std::string> read_secret(const Secret& secret) {
 
 std::string find_secret_flaw(const Secret& secret) {
   if (secret.kind == Secret::Kind::Text) {
-    return secret.text == kHiddenSecret
-               ? "the password is ***, which `config show` prints in place of a password"
-               : "";
+    return std::string(find_literal_flaw(secret.text));
   }
   const base::Result<std::string> text = read_secret(secret);
   if (!text || text->empty()) {
     return {};
   }
   std::string_view flaw;
-  if (text->find('\n') != std::string::npos) {
+  if (text->find_first_of("\r\n") != std::string::npos) {
     flaw = "a line break";
   } else if (kSpaces.find(text->front()) != std::string_view::npos) {
     flaw = "a space at its start";

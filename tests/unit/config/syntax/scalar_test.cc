@@ -1,5 +1,7 @@
 #include "config/syntax/scalar.h"
 
+#include <utility>
+
 #include <gtest/gtest.h>
 
 namespace kvferry::config::scalar_test {
@@ -36,9 +38,9 @@ TEST(Scalar, ReadsTimesWithUnits) {
   EXPECT_EQ(parse_millis("400", false).value, 400);
   EXPECT_EQ(parse_millis("400", true).state, State::NotNumber);
   EXPECT_EQ(parse_millis("ms", false).state, State::NotNumber);
-  EXPECT_EQ(parse_millis("1 s", false).state, State::NotNumber);
+  EXPECT_EQ(parse_millis("1 x", false).state, State::NotNumber);
   EXPECT_EQ(parse_millis("9223372036854775807h", false).state, State::TooLarge);
-  EXPECT_EQ(parse_millis("-9223372036854775807h", false).state, State::TooLarge);
+  EXPECT_EQ(parse_millis("-1h", false).state, State::NotNumber);
 }
 
 TEST(Scalar, ReadsSizesInUnitsOf1024) {
@@ -47,8 +49,44 @@ TEST(Scalar, ReadsSizesInUnitsOf1024) {
   EXPECT_EQ(parse_bytes("16mb").value, 16777216);
   EXPECT_EQ(parse_bytes("2gb").value, 2147483648);
   EXPECT_EQ(parse_bytes("2GB").value, 2147483648);
-  EXPECT_EQ(parse_bytes("2gib").state, State::NotNumber);
   EXPECT_EQ(parse_bytes("9223372036854775807kb").state, State::TooLarge);
+}
+
+TEST(Scalar, ReadsDurationsAsPeopleWriteThem) {
+  const std::pair<const char*, std::int64_t> cases[] = {
+      {"0", 0},           {"0.5s", 500},    {".25s", 250}, {"1.5h", 5400000},
+      {"30 sec", 30000},  {"5min", 300000}, {"2S", 2000},  {"1d", 86400000},
+      {"1h30m", 5400000}, {"1m 1s", 61000}, {"1us", 1},    {"0.1ms", 1}};
+  for (const auto& [text, millis] : cases) {
+    EXPECT_EQ(parse_millis(text, true).state, State::Good) << text;
+    EXPECT_EQ(parse_millis(text, true).value, millis) << text;
+  }
+  EXPECT_EQ(parse_micros("0.25ms").value, 250);
+  for (const char* text : {"", "0.5", "1,5s", "1.s", ".s", "1.2.3s", "1h30", "5M", "5mb", "1e3s"}) {
+    EXPECT_EQ(parse_millis(text, false).state, State::NotNumber) << text;
+  }
+}
+
+TEST(Scalar, ReadsSizesAsPeopleWriteThem) {
+  const std::pair<const char*, std::int64_t> cases[] = {
+      {"1g", 1 << 30},       {"512M", 512 << 20}, {"1Gi", 1 << 30},
+      {"512MiB", 512 << 20}, {"1.5gb", 3 << 29},  {"64 MB", 64 << 20},
+      {"100b", 100},         {"0.1k", 103},       {"1T", 1LL << 40}};
+  for (const auto& [text, bytes] : cases) {
+    EXPECT_EQ(parse_bytes(text).value, bytes) << text;
+  }
+  for (const char* text : {"", "gb", "1.5", "1,5gb", "1gb1", "1gbit", "1 ", "1e3", "1ms"}) {
+    EXPECT_EQ(parse_bytes(text).state, State::NotNumber) << text;
+  }
+  EXPECT_EQ(parse_bytes("64", 1 << 20).value, 64 << 20);
+  EXPECT_EQ(parse_bytes("64k", 1 << 20).value, 64 << 10);
+}
+
+TEST(Scalar, ReadsTheSizesOfRedisWithItsDecimalUnits) {
+  EXPECT_EQ(parse_redis_bytes("1g").value, 1000000000);
+  EXPECT_EQ(parse_redis_bytes("1GB").value, 1 << 30);
+  EXPECT_EQ(parse_redis_bytes("1.5gb").state, State::NotNumber);
+  EXPECT_EQ(parse_redis_bytes("1gi").state, State::NotNumber);
 }
 
 TEST(Scalar, WritesWhatItReads) {
