@@ -206,8 +206,8 @@ std::uint32_t fewest_databases(const config::Model& model, const route::RouteSpe
   return databases;
 }
 
-front::ServiceOptions service_options(const config::Model& model,
-                                      const config::RouteConfig& routes) {
+front::ServiceOptions service_options(const config::Model& model, const config::RouteConfig& routes,
+                                      const config::ListenerOptions& listener) {
   front::ServiceOptions options;
   options.words = memcache::ErrorWords::Proxy;
   options.parser.value_bytes_max =
@@ -223,6 +223,7 @@ front::ServiceOptions service_options(const config::Model& model,
     options.resp.streams_values = false;  // The same.
     options.resp.databases = fewest_databases(model, routes.spec);
     options.resp.pool = routes.name;
+    options.resp.limits = limits_of(config::PoolConfig(), listener);
     options.resp.is_routed = true;
   }
   return options;
@@ -313,7 +314,7 @@ std::vector<WantedListener> wanted_listeners(const config::Model& model) {
     for (const config::ListenerOptions& listener : routes.listeners) {
       wanted.push_back({.options = &listener,
                         .routes = routes.name,
-                        .service = service_options(model, routes),
+                        .service = service_options(model, routes, listener),
                         .password = routes.redis_auth,
                         .owner = "routes '" + routes.name + "'"});
     }
