@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text_file.h"
+#include "lua/bindings/config_numbers.h"
 #include "lua/bindings/constants.h"
 #include "lua/log_line.h"
 #include "lua/native_hook.h"
@@ -102,9 +103,10 @@ base::Result<CompiledFile> ConfigState::run_file(const std::string& name) {
   if (is_library) {
     lua_pushnil(lua);  // Only workers make native routes.
     push_route_warning_function(lua);
+    push_unit_function(lua);
   }
   if (auto done =
-          call_protected(is_library ? 2 : 0, 0, "Failed to load data into lua config state: ");
+          call_protected(is_library ? 3 : 0, 0, "Failed to load data into lua config state: ");
       !done) {
     return std::move(done).error();
   }

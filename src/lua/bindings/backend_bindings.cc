@@ -7,6 +7,7 @@
 #include "base/text_file.h"
 #include "config/choices.h"
 #include "lua/bindings/config_numbers.h"
+#include "lua/bindings/option_warnings.h"
 #include "lua/bindings/redis_pools.h"
 #include "lua/config_state.h"
 #include "lua/stack.h"
@@ -65,6 +66,7 @@ void read_logging(lua_State* lua, int index, call::ReplyLogging& logging) {
   }
   logging.is_on = true;
   if (lua_getfield(lua, index, "deadline") != LUA_TNIL) {
+    convert_time(lua, -1, base::Millis(1));
     logging.deadline = base::Millis(check_count(lua, -1, "backend log deadline must be >= 0"));
   }
   if (lua_getfield(lua, index, "rate") != LUA_TNIL) {
@@ -81,18 +83,18 @@ void read_logging(lua_State* lua, int index, call::ReplyLogging& logging) {
 
 void read_times(lua_State* lua, McpBackendOptions& backend) {
   with_field(lua, 1, "connecttimeout",
-             [&] { backend.connect_timeout = micros_of(luaL_checknumber(lua, -1)); });
+             [&] { backend.connect_timeout = micros_of(check_seconds(lua, -1)); });
   with_field(lua, 1, "readtimeout",
-             [&] { backend.read_timeout = micros_of(luaL_checknumber(lua, -1)); });
+             [&] { backend.read_timeout = micros_of(check_seconds(lua, -1)); });
   with_field(lua, 1, "retrywaittime",
-             [&] { backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, -1)); });
+             [&] { backend.retry_waittime = whole_seconds_of(check_seconds(lua, -1)); });
   with_field(lua, 1, "retrytimeout",
-             [&] { backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, -1)); });
-  with_field(lua, 1, "flaptime", [&] { backend.flap_time = micros_of(luaL_checknumber(lua, -1)); });
+             [&] { backend.retry_waittime = whole_seconds_of(check_seconds(lua, -1)); });
+  with_field(lua, 1, "flaptime", [&] { backend.flap_time = micros_of(check_seconds(lua, -1)); });
   with_field(lua, 1, "flapbackofframp",
              [&] { backend.flap_backoff_ramp = std::max(luaL_checknumber(lua, -1), kRampMin); });
   with_field(lua, 1, "flapbackoffmax",
-             [&] { backend.flap_backoff_max = truncated_seconds_of(luaL_checknumber(lua, -1)); });
+             [&] { backend.flap_backoff_max = truncated_seconds_of(check_seconds(lua, -1)); });
 }
 
 void read_limits(lua_State* lua, McpBackendOptions& backend) {
@@ -152,6 +154,7 @@ void read_address(lua_State* lua, ScriptBackend& backend, Push push) {
 
 void read_backend(lua_State* lua, ScriptBackend& backend) {
   read_address(lua, backend, [lua](int, const char* name) { lua_getfield(lua, 1, name); });
+  warn_of_idle_backend_options(lua, 1);
   read_times(lua, backend);
   read_limits(lua, backend);
   with_field(lua, 1, "tcpkeepalive",
@@ -385,6 +388,7 @@ int make_redis_pool(lua_State* lua, backend::TopologyKind kind) {
     read_placement(lua, options.placement);
   }
   read_redis_pool(lua, options);
+  warn_of_idle_pool_options(lua, 2, kind);
   if (kind != backend::TopologyKind::Cluster) {
     const auto masters = static_cast<lua_Integer>(options.topology.masters.size());
     warn_of_narrow_hash(lua, options.placement, masters == 0 ? count : masters);
@@ -418,6 +422,7 @@ int make_pool(lua_State* lua) {
     lua_pop(lua, 1);
   }
   read_pool_options(lua, *options);
+  warn_of_idle_pool_options(lua, 2, {});
   warn_of_narrow_hash(lua, options->placement, count);
   return 1;
 }

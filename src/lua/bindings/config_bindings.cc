@@ -22,15 +22,15 @@ ConfigState::Settings& settings_of(lua_State* lua) {
 // Tunables.
 
 int set_connect_timeout(lua_State* lua) {
-  settings_of(lua).backend.connect_timeout = micros_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.connect_timeout = micros_of(check_seconds(lua, 1));
   return 0;
 }
 int set_read_timeout(lua_State* lua) {
-  settings_of(lua).backend.read_timeout = micros_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.read_timeout = micros_of(check_seconds(lua, 1));
   return 0;
 }
 int set_retry_waittime(lua_State* lua) {
-  settings_of(lua).backend.retry_waittime = whole_seconds_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.retry_waittime = whole_seconds_of(check_seconds(lua, 1));
   return 0;
 }
 int set_failure_limit(lua_State* lua) {
@@ -43,7 +43,7 @@ int set_depth_limit(lua_State* lua) {
   return 0;
 }
 int set_flap_time(lua_State* lua) {
-  settings_of(lua).backend.flap_time = micros_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.flap_time = micros_of(check_seconds(lua, 1));
   return 0;
 }
 int set_flap_ramp(lua_State* lua) {
@@ -51,7 +51,7 @@ int set_flap_ramp(lua_State* lua) {
   return 0;
 }
 int set_flap_max(lua_State* lua) {
-  settings_of(lua).backend.flap_backoff_max = truncated_seconds_of(luaL_checknumber(lua, 1));
+  settings_of(lua).backend.flap_backoff_max = truncated_seconds_of(check_seconds(lua, 1));
   return 0;
 }
 int set_keepalive(lua_State* lua) {
@@ -72,6 +72,7 @@ int set_gc_ratio(lua_State* lua) {
 }
 /// Kibibytes at 1, as bytes.
 std::size_t check_kib(lua_State* lua, const char* error) {
+  convert_size(lua, 1, 1024);
   const lua_Integer kib = luaL_checkinteger(lua, 1);
   if (kib < 1 || kib > std::numeric_limits<std::int32_t>::max()) {
     raise(lua, error);
@@ -99,6 +100,7 @@ int set_active_limit(lua_State* lua) {
   return 0;
 }
 int set_buffer_limit(lua_State* lua) {
+  convert_size(lua, 1, 1024);
   settings_of(lua).buffer_memory_limit_bytes =
       std::uint64_t{check_count(lua, 1, "buffer_memory_limit must be >= 0")} * 1024;
   return 0;
@@ -232,6 +234,7 @@ int register_cron(lua_State* lua) {
   if (lua_getfield(lua, 2, "every") == LUA_TNIL) {
     return raise(lua, "proxy cron entry missing 'every' field");
   }
+  convert_time(lua, -1, base::Seconds(1));
   const lua_Integer every = luaL_checkinteger(lua, -1);
   if (every < 1) {
     return raise(lua, "proxy cron entry 'every' must be > 0");

@@ -19,6 +19,22 @@ inline constexpr double kSecondsMax = 86400.0 * 365 * 10;
 /// The smallest growth factor for a backoff, and for memory between garbage collections.
 inline constexpr double kRampMin = 1.1;
 
+/// Replaces a text such as "500ms" at `index` by its number of `unit`. Other values stay, so that
+/// the caller's own check reports them.
+void convert_time(lua_State* lua, int index, base::Micros unit);
+/// Does the same for a size such as "64mb", which it rounds up.
+void convert_size(lua_State* lua, int index, std::int64_t unit_bytes);
+
+/// Pushes `number_of(unit, value)`, with which the route library makes these conversions. The units
+/// are "seconds", "milliseconds" and "bytes".
+void push_unit_function(lua_State* lua);
+
+/// Accepts a number of seconds, or a text with a unit.
+inline lua_Number check_seconds(lua_State* lua, int index) {
+  convert_time(lua, index, base::Seconds(1));
+  return luaL_checknumber(lua, index);
+}
+
 inline base::Micros micros_of(lua_Number seconds) {
   return base::Micros(
       static_cast<std::int64_t>(std::min(std::max(seconds, 0.0), kSecondsMax) * 1e6));

@@ -2,11 +2,12 @@
 --
 -- This text runs at each load, first where the configuration is made and then in each worker. There
 -- the library is given `native`, which makes routes that need no Lua for requests. The first run is
--- given `warning_of` instead, which checks a route by the same rules as a route of a YAML file.
+-- given `warning_of` instead, which checks a route by the same rules as a route of a YAML file,
+-- and `number_of`, which converts a time or size with a unit.
 --
 --   user's file -> routes as tables (routes.lua) -> nodes, which can be copied -> native routes
 
-local native, warning_of = ...
+local native, warning_of, number_of = ...
 
 -- What the parts of the library share. One load, one table.
 local lib = {
@@ -87,6 +88,16 @@ do
             lib.fail(where, "%s needs a table, not %s", what, type(value))
         end
         return value
+    end
+
+    -- Warns of each field of `given` that is not in the set `known`.
+    function lib.check_fields(where, what, given, known)
+        for _, name in ipairs(lib.sorted_keys(given)) do
+            if not known[name] then
+                lib.warn(where, "%s: there is no field %s (there are %s)", what, tostring(name),
+                         lib.list(known))
+            end
+        end
     end
 
     local function write_line(...)

@@ -217,10 +217,19 @@ do
         return kind == "child" or kind == "children"
     end
 
+    -- These arguments may also be texts with a unit, such as "500ms" and "64mb".
+    local units = {
+        wait = "seconds", ttl = "seconds", tickrate = "milliseconds", max_value = "bytes",
+        memory = "bytes",
+    }
+
     -- Checks the arguments of a built-in route, whose children are resolved.
     local function check(route, handler, args)
         for _, name in ipairs(lib.sorted_keys(args)) do
             local kind = handler.arguments[name]
+            if units[name] ~= nil and number_of ~= nil then
+                args[name] = number_of(units[name], args[name])
+            end
             if kind == nil then
                 lib.warn(route.where, "%s: there is no argument %s (there are %s)", route.title,
                          tostring(name), lib.list(handler.arguments))

@@ -2,9 +2,16 @@
 -- Pools and sets of pools.
 do
     local default_ports = { memcache = "11211", redis = "6379" }
+    local pool_fields = {
+        backends = true, backend_options = true, options = true, protocol = true, ring = true,
+    }
+    local scheme_protocols = {
+        redis = "redis", valkey = "redis", memcache = "memcache", memcached = "memcache",
+    }
 
     local function add_pool(where, name, spec)
         lib.check_table(where, "pools: " .. name, spec)
+        lib.check_fields(where, "pools: " .. name, spec, pool_fields)
         if name == "internal" then
             lib.fail(where, "pools: the name internal stands for the local cache; choose another")
         end
@@ -39,9 +46,27 @@ do
         end
     end
 
+    -- Turns "redis://host/0 label" into "host:6379 label".
+    local function without_scheme(where, name, text, protocol)
+        local scheme, address, rest = text:match("^%s*(%a+)://([^/%s]+)/?0?(.*)$")
+        if scheme_protocols[scheme] == nil or rest:find("^%S") then
+            return text
+        end
+        if address:find("@", 1, true) then
+            lib.fail(where, "pools: %s: an address cannot hold a login; write user and password " ..
+                     "in backend_options", name)
+        end
+        if scheme_protocols[scheme] ~= protocol then
+            lib.fail(where, "pools: %s: a backend begins with %s://; give the pool protocol = \"%s\"",
+                     name, scheme, scheme_protocols[scheme])
+        end
+        return address .. (address:find(":%d+$") and "" or ":" .. default_ports[protocol]) .. rest
+    end
+
     -- "host:port", "host:port label", each with _down_ at the end or not.
-    local function parse_backend(where, name, text)
+    local function parse_backend(where, name, text, protocol)
         local rest, is_down = lib.plain_text(text):gsub("_down_%s*$", "")
+        rest = without_scheme(where, name, rest, protocol)
         local host, port, label = rest:match("^%s*%[([^%]]+)%]:(%d+)%s*(.-)%s*$")
         if host == nil then
             host, port, label = rest:match("^%s*([^:%s]+):(%d+)%s*(.-)%s*$")
@@ -49,6 +74,10 @@ do
         if host == nil or label:find("%s") then
             lib.fail(where, "pools: %s: backend \"%s\" is not of the form \"host:port label\"", name,
                      text)
+        end
+        if label:find("^[:,;]") then
+            lib.warn(where, "pools: %s: \"%s\" is read as the label of %s:%s; give each backend " ..
+                     "a text of its own, without a weight", name, label, host, port)
         end
         return {
             host = host,
@@ -61,7 +90,7 @@ do
     local function make_backend(where, name, pool, given)
         local own
         if type(given) == "string" then
-            own = parse_backend(where, name, given)
+            own = parse_backend(where, name, given, pool.protocol or "memcache")
         else
             own = lib.merge({ port = default_ports[pool.protocol or "memcache"] },
                             lib.check_table(where, "pools: " .. name .. ": a backend", given))

@@ -357,9 +357,14 @@ do
         return setmetatable({ map = lib.check_table(where, "cmdmap", map), where = where }, Commands)
     end
 
+    local router_fields = {
+        map = true, cmap = true, default = true, conf = true, tag = true, redis = true,
+    }
+
     function routes(spec)
         local where = lib.place(1)
         lib.check_table(where, "routes", spec)
+        lib.check_fields(where, "routes", spec, router_fields)
         if spec.map == nil and spec.cmap == nil and spec.default == nil then
             lib.fail(where, "routes: needs map, cmap or default")
         end
@@ -390,6 +395,13 @@ do
             made.map = {}
             for _, prefix in ipairs(lib.sorted_keys(lib.check_table(where, "routes: map", spec.map))) do
                 local value = spec.map[prefix]
+                -- By default the prefix ends before a slash, so "user:" and "user/" match nothing.
+                if tostring(prefix):find("*", 1, true) or
+                    (spec.conf == nil and tostring(prefix):find("[:/]$")) then
+                    lib.warn(where, "routes: map: %s is a prefix and not a pattern, and excludes " ..
+                             "its delimiter; for keys such as user:1, write user and " ..
+                             "conf = { mode = \"prefix\", stop = \":\" }", prefix)
+                end
                 if getmetatable(value) == Commands then
                     made.map[prefix] = {
                         commands = configure_commands(value.where, "cmdmap", prefix, value.map,
