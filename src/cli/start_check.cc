@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <filesystem>
 #include <fmt/format.h>
+#include <map>
 #include <memory>
+#include <pwd.h>
 #include <string_view>
 #include <system_error>
 #include <unistd.h>
@@ -12,6 +14,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/result.h"
+#include "config/advice/idle_keys.h"
 #include "config/syntax/secret.h"
 #include "durable/directory.h"
 #include "lua/routelib.h"
@@ -21,6 +24,7 @@
 #include "ring/discovery/provider.h"
 #include "ring/node/peer_tls.h"
 #include "runtime/scripts/script_trial.h"
+#include "runtime/stores/flash_tier.h"
 #include "runtime/worker/worker_set.h"
 
 namespace kvferry::cli {
@@ -64,6 +68,17 @@ class StartCheck {
     }
   }
 
+  void check_settings() {
+    for (const std::string& sentence : config::find_idle_store_keys(model_)) {
+      add(Severity::Warning, config::kIdleCode, {"store"}, sentence);
+    }
+    const std::string& user = model_.process.run_as;
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet.
+    if (!user.empty() && getpwnam(user.c_str()) == nullptr) {
+      predict_failure({"run_as"}, fmt::format("there is no user '{}'", user));
+    }
+  }
+
   void check_places() {
     const config::ProcessOptions& process = model_.process;
     for (const config::PoolConfig& pool : model_.pools) {
@@ -81,10 +96,10 @@ class StartCheck {
     if (process.admin) {
       check_address(process.admin->endpoint, {"admin"});
     }
-    check_directory_of(process.log.file, {"log"});
-    check_directory_of(process.store.snapshot, {"snapshot"});
-    check_directory_of(process.store.flash.path, {"flash"});
-    check_directory_of(process.takeover_socket, {"takeover_socket"});
+    check_file(process.log.file, {"log"});
+    check_file(process.store.snapshot, {"snapshot"});
+    check_file(runtime::flash_file_path(process.store.flash.path), {"flash"});
+    check_file(process.takeover_socket, {"takeover_socket"});
   }
 
   void check_node(const ring::NodeConfig& node, net::Loop& loop) {
@@ -95,6 +110,9 @@ class StartCheck {
       check_address(node.peer_listen, place("dyn_listen"));
     }
     check_address(node.admin_listen, place("stats_listen"));
+    if (node.convergence.is_on && node.convergence.has_hints) {
+      check_hint_directory(node.convergence.hint_dir, place("hint_dir"));
+    }
     if (node.secure != ring::SecureOption::None) {
       expect_here(dnode::RingKey::open(node.pem_key_file), place("pem_key_file"));
     }
@@ -139,7 +157,45 @@ class StartCheck {
   template <typename Value>
   void expect_here(const base::Result<Value>& result, const KeyPlace& place) {
     if (!result) {
-      add(absence_, "W48", place, "a start on this machine would fail: " + result.error().text());
+      predict_failure(place, result.error().text());
+    }
+  }
+
+  void predict_failure(const KeyPlace& place, const std::string& cause) {
+    add(absence_, "W48", place, "a start on this machine would fail: " + cause);
+  }
+
+  /// Reports `path` if an earlier key names the same file, however it is spelt.
+  void claim_path(const std::string& path, const KeyPlace& place) {
+    std::error_code error;
+    const std::filesystem::path real =
+        std::filesystem::weakly_canonical(std::filesystem::absolute(path, error), error);
+    if (error || real.parent_path() == "/dev") {
+      return;
+    }
+    if (const auto [first, is_new] = owners_.emplace(real / "", place.key); !is_new) {
+      add(absence_, "W48", place,
+          fmt::format("'{}' is also the path of '{}'; give each a path of its own", path,
+                      first->second));
+    }
+  }
+
+  /// Checks a file or socket that the server creates. An empty path means that there is none.
+  void check_file(const std::string& path, const KeyPlace& place) {
+    if (path.empty()) {
+      return;
+    }
+    check_directory_of(path, place);
+    claim_path(path, place);
+    if (std::error_code error; std::filesystem::is_directory(path, error)) {
+      add(absence_, "W48", place, fmt::format("'{}' is a directory; name a file in it", path));
+    }
+  }
+
+  void check_hint_directory(const std::string& path, const KeyPlace& place) {
+    std::error_code error;
+    if (std::filesystem::exists(path, error) && !std::filesystem::is_directory(path, error)) {
+      add(absence_, "W48", place, fmt::format("'{}' is a file; name a directory", path));
     }
   }
 
@@ -154,10 +210,9 @@ class StartCheck {
     const KeyPlace place{pool.is_ring() ? "noxu_path" : "durable", pool.where, pool.name};
     const std::filesystem::path path(pool.durable.path);
     check_directory_of((path.has_filename() ? path : path.parent_path()).string(), place);
+    claim_path(pool.durable.path, place);
     if (const base::Result<void> checked = durable::Directory::check(path); !checked) {
-      expect_here<void>(
-          base::Error(checked.error().code(), pool.durable.path + ": " + checked.error().text()),
-          place);
+      predict_failure(place, pool.durable.path + ": " + checked.error().text());
     }
   }
 
@@ -167,7 +222,7 @@ class StartCheck {
     if (address.path.empty()) {
       expect_here(net::resolve_listen_address(address.host, address.port), place);
     } else {
-      check_directory_of(address.path, place);
+      check_file(address.path, place);
     }
   }
 
@@ -196,6 +251,7 @@ class StartCheck {
   const config::Model& model_;
   std::string file_;
   Severity absence_;
+  std::map<std::filesystem::path, std::string_view> owners_;  // The key that names each path.
   config::ProblemList problems_;
 };
 
@@ -207,6 +263,7 @@ std::vector<config::Problem> check_start(const config::Model& model,
   StartCheck check(model, file, absence);
   check.check_secrets();
   check.check_memory_limit();
+  check.check_settings();
   check.check_places();
   if (!node && !model.process.lua) {
     return check.take();

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "base/text_file.h"
+#include "config/advice/idle_keys.h"
 #include "config/reader.h"
 #include "config/syntax/secret.h"
 #include "config/syntax/suggest.h"
@@ -307,6 +308,15 @@ void UserCheck::warn_of_open_default(const acl::UserList& users) {
 }
 
 void UserCheck::warn_of_other_clients(const acl::UserList& users) {
+  const auto is_memcache = [](const PoolConfig& pool) {
+    return pool.protocol == PoolProtocol::Memcache;
+  };
+  if (!model_.process.lua && !model_.pools.empty() &&
+      std::ranges::all_of(model_.pools, is_memcache) &&
+      std::ranges::none_of(model_.process.routes, &RouteConfig::is_redis)) {
+    warn(kIdleCode, "users have no effect, because no listener serves Redis clients",
+         "to keep memcached clients out, require client certificates in a listener's 'tls'");
+  }
   if (users.default_user()->needs_no_password() && users.default_user()->has_everything()) {
     return;
   }

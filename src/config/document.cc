@@ -1,17 +1,12 @@
 #include "config/document.h"
 
-#include <algorithm>
 #include <fmt/format.h>
-#include <span>
 #include <string_view>
+#include <utility>
 
-#include "config/keys/flash_keys.h"
+#include "config/keys/key_sections.h"
 #include "config/keys/key_table.h"
-#include "config/keys/observation_keys.h"
-#include "config/pools/redis_command_reader.h"
 #include "config/reader.h"
-#include "config/ring/dynomite_reader.h"
-#include "config/routes/lua_reader.h"
 #include "config/routes/route_reader.h"
 #include "config/syntax/scalar.h"
 
@@ -64,7 +59,7 @@ number that twemproxy accepts, with a warning.
 A file is one YAML 1.2 document of at most 1 MiB and 16 levels. Anchors and aliases work; tags, merge keys and indentation by tabs do not.
 `yes` is not a boolean, and `1e3` is not a number. Duplicate, empty and unknown keys are errors.
 
-Configuration, password, user, seed and script files may be UTF-8, or UTF-16 with a byte order mark, with LF or CRLF line ends.
+Configuration, password, user, seed and script files may be UTF-8, or UTF-16 with a byte order mark, with LF, CRLF or CR line ends.
 Empty lines around a secret in a file are ignored, but spaces on its line count.
 
 | type | syntax |
@@ -72,12 +67,22 @@ Empty lines around a secret in a file are ignored, but spaces on its line count.
 | bool | `true` or `false`, also as `True` or `TRUE` |
 | number | decimal digits |
 | ms | milliseconds (`400`), or a duration |
-| duration | `250ms`, `2s`, `5m`, `1h` |
-| size | bytes, or binary units: `16kb`, `16mb`, `2GB` |
+| duration | `0`, or numbers with the units `us`, `ms`, `s`, `m`, `h` and `d`: `250ms`, `0.5s`, `1h30m` |
+| size | bytes, or a number with a unit: `16kb`, `512M`, `1Gi`, `1.5GiB`. Every unit is a power of 1024. |
 | address | `host:port`, `[v6]:port`, `/path`, `/path 0660`; a listener binds a host name's first address |
 | route | a pool name, or a mapping with one key: `{failover: {children: [a, b]}}` |
-| server | `host:port:weight [name]` or `/path:weight [name]`. The unique name determines key placement, and defaults to the address (without the port if it is 11211). |
+| server | `host:port:weight [name]` or `/path:weight [name]`. The unique name determines key placement, and defaults to the address (without the port if it is 11211). `redis://host:port` and `memcached://host:port` work too, and `rediss://` in a pool with `tls`. |
 | secret | text, `file:/path` or `env:NAME`; only `config convert` prints it |
+
+## Passwords
+
+| for | write |
+|---|---|
+| a Redis pool whose servers have a password | `redis_auth: PASSWORD` in the pool; its clients use the same one |
+| a store | `redis_auth: PASSWORD`, and `protocol: redis` in each entry of `listen` |
+| the Redis server of a ring node | `redis_requirepass: PASSWORD` in the node |
+| all Redis clients, also those of a ring node | `kvferry: {users: ["user default on >PASSWORD ~* &* +@all"]}` |
+| memcached clients of a store | `kvferry memcached -Y FILE` |
 
 ## Environment variables
 
@@ -120,13 +125,14 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 |---|---|
 | E-yaml | invalid or unsupported YAML |
 | E-root | the file is not a mapping of pools |
-| E-unknown | unknown key |
+| E-unknown | unknown or misplaced key |
 | E-dialect | key of another dialect |
 | E-dup | duplicate key, pool, address or server name |
 | E-empty | key without a value |
 | E-bool, E-num, E-enum, E-tag, E-list, E-type | value of the wrong type |
 | E-range | value out of range, or contradicting another |
 | E-addr, E-server, E-weight | invalid address or server |
+| E-token, E-seed | invalid token or seed of a ring |
 | E-missing | missing required key |
 | E-unsupported | key or value that this version lacks |
 | E-acl | invalid user rule |
@@ -136,31 +142,40 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | E-tls | unusable certificate, key, CA or cipher list |
 | W10 | weight too small to receive keys |
 | W11 | ketama shares more than 20% off the weights |
-| W12 | no-break space, typographic quote or similar character outside a comment |
+| W12 | no-break space, typographic quote or similar character outside a comment; route with a doubtful number of children |
 | W13 | clamped value in a nutcracker pool |
 | W14 | skipped `.yaml` or `.YML` file in a configuration directory |
-| W15 | `gutter_ttl` without `gutter` |
+| W15 | key that other settings make ineffective |
 | W16 | hash too narrow for a ring, such as `crc32` with `ketama`; one server gets nearly all keys |
 | W17 | `modula` or `jump` with servers from DNS |
-| W18 | `zone` without a read policy that uses it |
+| W18 | `zone` without a read policy that uses it, or a zone or pattern that matches no server |
+| W21 | quorum in a datacenter with one rack |
+| W22 | hash with which Dynomite's C nodes place keys differently |
+| W23 | unchecked peer certificates, or invalid tracing settings of a ring node |
 | W24 | ring key that other settings make ineffective |
 | W25 | `ordering_datacenter: local` with a datacenter named `local` |
 | W26 | the store's own clients can select `version_db` |
 | W27 | `data_store: noxu` in a ring whose file does not mention `convergence` |
+| W30 | doubtful server entry: a missing dash or comma, an invalid host, a misspelt `dns+`, or the port of Redis in a memcached pool |
+| W31 | server that is a listener of this process and leads back to its pool |
+| W32 | word such as `false` or `stdout`, or a shell's `~`, in place of a path |
+| W33 | pattern in place of a key prefix, or `default` inside `map` |
 | W40 | secret in a file that others can read |
 | W41 | certificate invalid, or expiring within 14 days |
 | W42 | users exist, but anonymous clients may do everything |
 | W43 | users exist, but a listener serves memcached clients |
 | W44 | restricted users may run scripts, which bypass their rules |
-| W45 | secret from a file or variable with whitespace at either end, or the password `***` |
+| W45 | secret from a file or variable with whitespace at either end, or a password such as `***`, `false` or a file's path |
 | W46 | missing directory for a log, snapshot, flash file, durable store or Unix socket (`check` only) |
 | W47 | warning about a script's settings (`check` only) |
-| W48 | missing secret, key or script file, unresolved listener name, or foreign files in a durable store's directory (`check` only; an error with `--strict`) |
+| W48 | missing secret, key or script file, unresolved listener name, unknown `run_as` user, or a path that is used twice or holds something else (`check` only; an error with `--strict`) |
 | W49 | `memory_limit` raised to fit the workers' buffers (`check` only; the server logs it) |
 | W60 | ineffective `commands` entry for a known command |
 | W70 | `${NAME}` without `expand_env` |
 | N01 | `client_connections` applies, unlike in twemproxy |
 | N02 | no `timeout`, so a silent server blocks its clients forever |
+| N03 | old name of a ring's distribution |
+| N04 | key that is accepted without effect |
 )";
 
 std::string_view type_text(const KeyInfo& info) {
@@ -239,56 +254,10 @@ std::string row(const KeyInfo& info) {
 
 constexpr std::string_view kTableHead = "| key | type | default | meaning |\n|---|---|---|---|\n";
 
-template <typename Target>
-std::string table(std::string_view title, std::string_view intro,
-                  std::span<const Key<Target>> keys) {
-  std::string out = fmt::format("\n## {}\n\n{}\n\n{}", title, intro, kTableHead);
-  for (const Key<Target>& key : keys) {
-    out += row(key.info);
-  }
-  return out;
-}
-
-std::string pool_table(std::string_view title, std::string_view intro, Origin origin) {
-  std::string out = fmt::format("\n## {}\n\n{}\n\n{}", title, intro, kTableHead);
-  for (const Key<PoolDraft>& key : pool_keys()) {
-    if (key.info.origin == origin) {
-      out += row(key.info);
-    }
-  }
-  return out;
-}
-
-constexpr std::string_view kLuaIntro =
-    R"(These keys go under `kvferry: lua:`, and run a [script](lua.md#with-pools-of-a-yaml-file) that reaches the file's pools through `mcp.named_pool`.
-A reload runs the scripts again, but changing `file` or `arg` needs a restart.)";
-
-constexpr std::string_view kRoutesIntro =
-    R"(Each entry of `kvferry: routes:` is a listener that routes requests among pools, which then need no listener of their own. Routes can be
-nested; see [examples/routes.yml](../examples/routes.yml) and, for Redis, [redis.md](redis.md#routes). The embedded store serves both protocols.
-
-A multi-key `get` stays batched if one pool has all its keys, and is otherwise sent key by key. Routes buffer whole values, and refuse
-keyless commands such as `flush_all`. Their counters appear in `stats routes` and `kvferry_route_events_total`, by default under the entry's
-name and the key prefix.)";
-
-constexpr std::string_view kConvergenceIntro =
-    R"(These keys belong to a [ring node](cluster.md) and need `convergence: on`. Changing one then needs a restart, as does changing a bucket type's
-`n_val` or `ordering_datacenter`. `kvferry ring FILE...` reports files that disagree on ring-wide settings.
-
-Convergence is refused with `gossip_compat: c`, and with a store pool that has `on_return: flush` or any `on_down` but `keep`.
-`conn_msg_rate`, `local_peer_connections` and `remote_peer_connections` do not apply to versioned requests.)";
-
-std::string routes_table() {
-  std::string out = table("Routes", kRoutesIntro, route_entry_keys());
-  out += "\n| route | what it does |\n|---|---|\n";
+std::string route_kinds_table() {
+  std::string out = "\n| route | what it does |\n|---|---|\n";
   for (const RouteKindInfo& kind : route_kinds()) {
     out += fmt::format("| `{}` | {} |\n", kind.word, kind.doc);
-  }
-  out += "\n| route | argument | type | default | meaning |\n|---|---|---|---|---|\n";
-  for (const RouteKindInfo& kind : route_kinds()) {
-    for (const Key<RouteDraft>& key : kind.keys) {
-      out += fmt::format("| `{}` {}", kind.word, row(key.info));
-    }
   }
   return out;
 }
@@ -297,37 +266,19 @@ std::string routes_table() {
 
 std::string configuration_document() {
   std::string out(kHead);
-  out += pool_table("Keys of a pool that twemproxy has",
-                    "These keys keep twemproxy's names and meanings.", Origin::Twemproxy);
-  out += pool_table("Keys of a pool that are ours", "These keys also work in nutcracker pools.",
-                    Origin::Kvferry);
-  out += table("Commands",
-               "These keys describe an entry of `commands`: `commands: {json.get: {first: 1, "
-               "readonly: true}}`.",
-               command_keys());
-  out += table("Emulation", "These keys go under a Redis pool's `emulate`.", emulation_keys());
-  out +=
-      table("Listeners", "An entry of `listen` may be a mapping of these keys.", listener_keys());
-  out += table("TLS of a listener",
-               "These keys go under a listener's `tls`. Paths are relative to the working "
-               "directory, and a reload rereads the files for new connections.",
-               listener_tls_keys());
-  out += table("TLS to servers", "These keys go under a pool's `tls`.", server_tls_keys());
-  out += table("The process", "These keys go under `kvferry:`.", process_keys());
-  out += table("Log", "These keys go under `kvferry: log:`.", log_keys());
-  out += table("Admin", "These keys go under `kvferry: admin:`.", admin_keys());
-  out += table("Store", "These keys go under `kvferry: store:`.", store_keys());
-  out += table("Flash tier",
-               "These keys go under `kvferry: store: flash:`. A change of the first five needs a "
-               "restart.",
-               flash_keys());
-  out += table("Hot keys", "These keys go under `kvferry: hot_keys:`.", hot_key_keys());
-  out += table("Tracing",
-               "These keys go under `observability:`, in `kvferry:` or a ring node's block.",
-               tracing_keys());
-  out += routes_table();
-  out += table("Lua", kLuaIntro, lua_keys());
-  out += table("Convergence", kConvergenceIntro, convergence_keys());
+  bool has_route_table = false;
+  for (const KeySection& section : key_sections()) {
+    if (!section.is_route) {
+      out += fmt::format("\n## {}\n\nThese keys go {}.{}{}\n\n{}", section.title, section.place,
+                         section.note.empty() ? "" : " ", section.note, kTableHead);
+    } else if (!std::exchange(has_route_table, true)) {
+      out += route_kinds_table();
+      out += "\n| route | argument | type | default | meaning |\n|---|---|---|---|---|\n";
+    }
+    for (const KeyInfo* const key : section.keys) {
+      out += section.is_route ? fmt::format("| `{}` {}", section.title, row(*key)) : row(*key);
+    }
+  }
   out += kErrors;
   return out;
 }

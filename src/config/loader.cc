@@ -11,6 +11,8 @@
 #include "base/result.h"
 #include "base/text_file.h"
 #include "config/access_reader.h"
+#include "config/advice/key_advice.h"
+#include "config/advice/model_advice.h"
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
 #include "config/routes/lua_reader.h"
@@ -58,7 +60,7 @@ class Loading {
   void warn_of_secrets() {
     for (SecretUse& use : secrets_of(model_)) {
       if (use.key == "token") {
-        use.where = state_.process_keys_seen["admin.token"];
+        use.where = state_.process_keys_seen["admin.token"].where;
       }
       if (is_exposed(use.secret)) {
         warn(use, "W40", fmt::format("others may read the secret in '{}'", use.secret.text),
@@ -91,6 +93,8 @@ class Loading {
     check_references();
     add_ipv4_listeners(taken_, model_);
     if (!state_.problems.has_errors()) {
+      warn_of_loops(model_, state_);
+      warn_of_path_mistakes(model_, state_);
       check_users(model_, reads_files, state_);
     }
     Loaded loaded;
@@ -155,6 +159,15 @@ class Loading {
   }
 
   void read_one_pool(const Node::Entry& entry, Reader& reader) {
+    if (const std::optional<KeyAdvice> advice = advise_on_top_level(entry)) {
+      reader.leave_pool();
+      reader.fail(
+          *entry.key, "E-unknown", entry.key->text,
+          fmt::format("'{}' is not a pool; {}", printable(entry.key->text, 80), advice->text),
+          advice->hint);
+      taken_.pools.emplace(entry.key->text, reader.position(*entry.key));
+      return;
+    }
     std::optional<PoolDraft> pool = read_pool(*entry.key, *entry.value, reader);
     if (pool) {
       finish_pool(*pool, reader, taken_);

@@ -4,8 +4,10 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "base/check.h"
 #include "base/number_text.h"
 #include "config/choices.h"
+#include "config/keys/key_sections.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/secret.h"
 #include "config/syntax/suggest.h"
@@ -139,7 +141,8 @@ Problem Reader::make_problem(Severity severity, const Node& node, std::string_vi
     problem.message =
         "this text is not valid here, and is not shown because it may hold a password";
     problem.hint =
-        "check the indentation and the space after each colon; an address cannot hold a password";
+        "check the indentation and the space after each colon; a password belongs in redis_auth, "
+        "and not in an address";
     problem.source_line = "***";
   }
   return problem;
@@ -147,12 +150,13 @@ Problem Reader::make_problem(Severity severity, const Node& node, std::string_vi
 
 /// An unknown key may be a misspelt secret key, so its value is hidden. If it follows a secret on
 /// its line, it may be the rest of a password with a comma, so its name is hidden too.
-void Reader::fail_key(const Node& key, std::string_view advice) {
+void Reader::fail_key(const Node& key, const KeyAdvice& advice) {
   const std::string line = source_.line(key.start.line);
   const std::size_t place = line.find(key.text);
   const std::string name = place == std::string::npos ? "***" : found(key.text);
-  Problem problem = make_problem(Severity::Error, key, "E-unknown", name,
-                                 fmt::format("unknown key '{}'; {}", name, advice), {});
+  Problem problem =
+      make_problem(Severity::Error, key, "E-unknown", name,
+                   fmt::format("unknown key '{}'; {}", name, advice.text), advice.hint);
   const std::size_t colon = place == std::string::npos ? place : line.find(':', place);
   if (colon != std::string::npos && colon + 1 < problem.source_line.size()) {
     problem.source_line.replace(colon + 1, std::string::npos, " ***");
@@ -218,6 +222,7 @@ bool Reader::check_address(const Node& node, std::string_view key, const Address
 
 void Reader::read_entries(const Node& node, std::span<const KeyInfo* const> infos,
                           const MappingShape& shape, const Setter& set) {
+  KVF_DCHECK(is_script() || infos.empty() || find_key_section(*infos.front()) != nullptr);
   std::map<std::string_view, std::uint32_t> seen;
   for (const Node::Entry& entry : node.entries) {
     if (is_full()) {
@@ -229,7 +234,7 @@ void Reader::read_entries(const Node& node, std::span<const KeyInfo* const> info
     });
     if (info == infos.end()) {
       if (!is_script() && !fail_reserved(key, shape)) {
-        fail_unknown(key, infos, shape);
+        fail_key(key, advise_on_key(entry, node, infos, shape.noun));
       }
       continue;
     }
@@ -255,29 +260,23 @@ bool Reader::check_repeated(const Node& key, bool is_group, const MappingShape& 
   if (!shape.is_process || is_group || key.text == kExpandEnvKey) {
     return true;
   }
-  const auto [other, is_first] =
-      state_.process_keys_seen.emplace(fmt::format("{}{}", shape.path, key.text), position(key));
+  const auto [other, is_first] = state_.process_keys_seen.emplace(
+      fmt::format("{}{}", shape.path, key.text), place_of(key, key.text));
   if (!is_first) {
     fail(key, "E-dup", key.text,
-         fmt::format("'{}' is given twice; first at {}", key.text, other->second.to_string()),
+         fmt::format("'{}' is given twice; first at {}", key.text, other->second.where.to_string()),
          "set each key of 'kvferry' in one file only");
   }
   return is_first;
 }
 
-void Reader::fail_unknown(const Node& key, std::span<const KeyInfo* const> infos,
-                          const MappingShape& shape) {
-  std::vector<std::string_view> names;
-  for (const KeyInfo* info : infos) {
-    names.push_back(info->name);
+void Reader::check_keys(const Node& mapping, std::span<const KeyInfo> keys, std::string_view noun) {
+  KVF_DCHECK(find_key_section(keys.front()) != nullptr);
+  for (const Node::Entry& entry : mapping.entries) {
+    if (std::ranges::count(keys, std::string_view(entry.key->text), &KeyInfo::name) == 0) {
+      fail_key(*entry.key, advise_on_key(entry, mapping, infos_of(keys), noun));
+    }
   }
-  const std::string_view near = suggest(key.text, names);
-  if (!near.empty()) {
-    fail_key(key, fmt::format("did you mean '{}'?", near));
-    return;
-  }
-  std::sort(names.begin(), names.end());
-  fail_key(key, fmt::format("the keys of {} are {}", shape.noun, join(names)));
 }
 
 bool Reader::fail_reserved(const Node& key, const MappingShape& shape) {
@@ -288,14 +287,20 @@ bool Reader::fail_reserved(const Node& key, const MappingShape& shape) {
     return false;
   }
   if (reserved->dialect == Dialect::Dynomite) {
+    const std::string places = places_of_key(key.text, KeyHome::RingNode);
+    const std::string hint = key.text == "redis_requirepass" ? "a pool has redis_auth instead"
+                             : places.empty()                ? ""
+                                              : "a key of this name also exists " + places;
     fail(key, "E-dialect", key.text,
          fmt::format("'{}' belongs to Dynomite files, but this pool {} {}", key.text,
                      dialect_is_written_ ? "says dialect:" : "has the dialect",
-                     kDialectWords[static_cast<std::size_t>(dialect_)]));
+                     kDialectWords[static_cast<std::size_t>(dialect_)]),
+         hint);
     return true;
   }
   fail(key, "E-unsupported", key.text,
-       fmt::format("'{}' is not available yet in this version", key.text), "remove the key");
+       fmt::format("'{}' is not available yet in this version", key.text),
+       reserved->hint.empty() ? "remove the key" : reserved->hint);
   return true;
 }
 

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/advice/key_advice.h"
 #include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/problem.h"
@@ -31,8 +32,8 @@ enum class PoolUse : std::uint8_t { Route, Gutter, Store };
 /// The state that all files of one configuration share.
 struct LoadState {
   ProblemList problems;
-  /// Leaf keys of `kvferry:` ("log.file") and where they were given.
-  std::map<std::string, Position, std::less<>> process_keys_seen;
+  /// Leaf keys of `kvferry:` ("log.file") and a problem without a message at each.
+  std::map<std::string, Problem, std::less<>> process_keys_seen;
   /// A use of a pool's name, with the error to report if no file defines that pool.
   struct PoolReference {
     std::string name;
@@ -116,15 +117,14 @@ class Reader {
   template <typename Target>
   void read_mapping(const Node& node, std::span<const Key<Target>> keys, const MappingShape& shape,
                     Target& target) {
-    std::vector<const KeyInfo*> infos;
-    infos.reserve(keys.size());
-    for (const Key<Target>& key : keys) {
-      infos.push_back(&key.info);
-    }
-    read_entries(node, infos, shape, [&](std::size_t index, const Value& value) {
+    read_entries(node, infos_of(keys), shape, [&](std::size_t index, const Value& value) {
       keys[index].binding.read(target, value, *this);
     });
   }
+
+  /// Reports each key of `mapping` that is not among `keys`, for a caller that reads the values
+  /// itself.
+  void check_keys(const Node& mapping, std::span<const KeyInfo> keys, std::string_view noun);
 
   /// Checks `value_node` against `info`. Returns nothing after reporting an error.
   std::optional<Value> read_value(const KeyInfo& info, const Node& key_node,
@@ -140,9 +140,7 @@ class Reader {
                     const MappingShape& shape, const Setter& set);
   bool check_repeated(const Node& key, bool is_group, const MappingShape& shape,
                       std::map<std::string_view, std::uint32_t>& seen);
-  void fail_unknown(const Node& key, std::span<const KeyInfo* const> infos,
-                    const MappingShape& shape);
-  void fail_key(const Node& key, std::string_view advice);
+  void fail_key(const Node& key, const KeyAdvice& advice);
   bool fail_reserved(const Node& key, const MappingShape& shape);
   bool check_node_kind(const KeyInfo& info, const Node& value_node);
   bool convert(const KeyInfo& info, Value& value);

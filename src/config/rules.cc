@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "config/advice/idle_keys.h"
+#include "config/advice/server_advice.h"
 #include "config/choices.h"
 #include "config/keys/key_table.h"
 #include "config/pools/topology_rules.h"
@@ -28,9 +30,32 @@ const Node& value_or_name(const PoolDraft& pool, std::string_view key) {
 void check_scopes(const PoolDraft& pool, Reader& reader) {
   for (const Key<PoolDraft>& key : pool_keys()) {
     const std::string_view name = key.info.name;
-    if (!applies_to(key.info.scope, pool.config.protocol) && pool.node->find(name) != nullptr) {
-      reader.fail(key_or_name(pool, name), "E-missing", name,
-                  fmt::format("'{}' needs 'redis: true', which is missing", name));
+    if (applies_to(key.info.scope, pool.config.protocol) || pool.node->find(name) == nullptr) {
+      continue;
+    }
+    // `redis: true` contradicts a `protocol`, and is not enough for the keys of a topology.
+    const bool selects_topology = name == "sentinels" || name == "groups";
+    std::string_view need = scope_refusal(key.info.scope, backend::TopologyKind::Fixed);
+    if (pool.config.protocol == PoolProtocol::Store) {
+      need = "is for Redis servers, and a pool with protocol: store has none";
+    } else if (need.empty() || selects_topology) {
+      need = pool.protocol ? "needs 'protocol: redis'" : "needs 'redis: true', which is missing";
+    }
+    reader.fail(key_or_name(pool, name), "E-missing", name, fmt::format("'{}' {}", name, need));
+  }
+}
+
+/// memcached clients cannot log in, so they would bypass the password of a store.
+void check_store_password(const PoolDraft& pool, Reader& reader) {
+  if (pool.config.protocol != PoolProtocol::Store || !pool.config.redis_auth.is_set()) {
+    return;
+  }
+  for (const ListenerDraft& listener : pool.listeners) {
+    if (listener.config.protocol != ListenerProtocol::Redis) {
+      reader.fail(*listener.node, "E-range", "listen",
+                  "this listener serves memcached clients, which 'redis_auth' would not keep out",
+                  fmt::format("write listen: {{address: \"{}\", protocol: redis}}",
+                              listener.config.endpoint.to_string()));
     }
   }
 }
@@ -83,7 +108,8 @@ void check_required_of_pool(const PoolDraft& pool, Reader& reader) {
       kind == backend::TopologyKind::Sentinel || kind == backend::TopologyKind::Groups;
   if (!is_store && !has_named_shards) {
     reader.require(*pool.node, *pool.name_node, "servers",
-                   "add a list such as servers: [\"10.0.0.1:11211:1\"]");
+                   "add a list such as servers: [\"10.0.0.1:11211:1\"], or protocol: store to keep "
+                   "the items here");
   }
 }
 
@@ -190,9 +216,6 @@ void check_gutter(const PoolDraft& pool, Reader& reader) {
                 "write on_down: keep, rehash or next");
   } else if (gutter != nullptr) {
     reader.refer_to_pool(*gutter->value, pool.config.is_redis(), PoolUse::Gutter);
-  } else if (pool.config.options.gutter.ttl != backend::GutterOptions().ttl) {
-    reader.note(Severity::Warning, key_or_name(pool, "gutter_ttl"), "W15", "gutter_ttl",
-                "'gutter_ttl' has no effect without 'gutter'");
   }
 }
 
@@ -231,6 +254,27 @@ void note_missing_timeout(const PoolDraft& pool, Reader& reader) {
       "has no timeout: a silent server blocks its clients forever, as with twemproxy");
 }
 
+/// Reports what a listener has that only clients of another protocol could use.
+void check_listener_fit(const ListenerDraft& listener, PoolProtocol served, Reader& reader) {
+  const ListenerOptions& config = listener.config;
+  const bool has_redis =
+      served != PoolProtocol::Memcache && config.protocol != ListenerProtocol::Memcache;
+  const bool has_memcache =
+      served != PoolProtocol::Redis && config.protocol != ListenerProtocol::Redis;
+  const AddressScheme scheme = scheme_of(listener.node->text);
+  if (!scheme.protocol.empty() && !(scheme.protocol == "redis" && has_redis) &&
+      !(scheme.protocol == "memcache" && has_memcache)) {
+    reader.fail(*listener.node, "E-addr", "listen",
+                fmt::format("the address begins with {}, which is not this listener's protocol",
+                            scheme.prefix),
+                "write host:port; the key 'protocol' chooses the protocol");
+  }
+  if (!has_redis && !(config.allow.empty() && config.deny.empty())) {
+    reader.note(Severity::Warning, *listener.node, kIdleCode, "listen",
+                "'allow' and 'deny' have no effect on a listener for memcached clients");
+  }
+}
+
 }  // namespace
 
 void TakenNames::add_address(const std::string& address, const std::string& owner, const Node& node,
@@ -260,6 +304,7 @@ std::vector<ListenerOptions> settle_listeners(std::vector<ListenerDraft>& drafts
 void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol served,
                      Reader& reader) {
   for (const ListenerDraft& listener : listeners) {
+    check_listener_fit(listener, served, reader);
     if (!listener.config.tag.empty()) {
       reader.fail(*listener.node, "E-range", "tag",
                   "'tag' is for listeners of 'lua': no script routes this listener's requests",
@@ -351,6 +396,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_server_names(pool, reader);
   check_addresses(pool.listeners, fmt::format("pool '{}'", pool.config.name), reader, taken);
   check_protocols(pool.listeners, pool.config.protocol, reader);
+  check_store_password(pool, reader);
   check_backoff(pool, reader);
   check_gutter(pool, reader);
   check_durable(pool, reader, taken);
@@ -358,6 +404,8 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_jump(pool, reader);
   // Advice about a pool that is broken would only hide what is broken.
   if (reader.error_count() == pool.errors_before) {
+    check_server_entries(pool, reader);
+    warn_of_idle_pool_keys(pool, reader);
     if (options.topology.kind != backend::TopologyKind::Cluster) {
       taken.spread.check(options, key_or_name(pool, "servers"), reader);
     }

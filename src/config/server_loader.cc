@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "config/advice/model_advice.h"
 #include "config/ring/convergence_rules.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/syntax/variables.h"
@@ -47,6 +48,11 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
     complain(loaded, file, Severity::Warning, "peer_tls_cert",
              "the certificates of other nodes are not checked, so any host may connect as a peer",
              "name their CA in peer_tls_ca");
+  }
+  if (const auto place = file.key_places.find("hint_dir"); place != file.key_places.end()) {
+    if (auto problem = find_path_mistake(node.convergence.hint_dir, place->second)) {
+      loaded.problems.push_back(*std::move(problem));
+    }
   }
   if (const PoolConfig* const store =
           loaded.model ? loaded.model->find_pool(node.store_name()) : nullptr) {

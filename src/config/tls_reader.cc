@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "config/advice/idle_keys.h"
 #include "config/choices.h"
 #include "config/field.h"
 #include "config/reader.h"
@@ -177,6 +178,12 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
   if (is_server && tls.verify != TlsVerify::None) {
     require(*value.key_node, !tls.ca.empty(), "ca", ", without which no client could be verified",
             reader);
+  }
+  if (!tls.ca.empty() && tls.verify == TlsVerify::None) {
+    reader.note(
+        Severity::Warning, *value.key_node, kIdleCode, "ca",
+        "'ca' has no effect while 'verify' is none, so no certificate is checked",
+        is_server ? "add verify: required, or remove 'ca'" : "write verify: full, or remove 'ca'");
   }
   TlsUse use{.options = tls, .places = {reader.place_of(*value.key_node, "tls")}};
   for (const Node::Entry& entry : mapping.entries) {

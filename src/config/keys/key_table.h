@@ -12,6 +12,7 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "config/model.h"
 #include "config/pools/pool_draft.h"
@@ -156,10 +157,23 @@ bool has_key(std::span<const Key<Target>> keys, std::string_view name) {
   return std::ranges::any_of(keys, [name](const auto& key) { return key.info.name == name; });
 }
 
+template <typename Target>
+std::vector<const KeyInfo*> infos_of(std::span<const Key<Target>> keys) {
+  std::vector<const KeyInfo*> infos(keys.size());
+  std::ranges::transform(keys, infos.begin(), [](const auto& key) { return &key.info; });
+  return infos;
+}
+inline std::vector<const KeyInfo*> infos_of(std::span<const KeyInfo> keys) {
+  std::vector<const KeyInfo*> infos(keys.size());
+  std::ranges::transform(keys, infos.begin(), [](const KeyInfo& key) { return &key; });
+  return infos;
+}
+
 /// A key that is recognised but refused, because it belongs to another dialect or a later version.
 struct ReservedKey {
   std::string_view name;
   Dialect dialect = Dialect::Kvferry;
+  std::string_view hint{};  // Names another way to the same end, if there is one.
 };
 
 /// Returns all keys of a pool. The next four functions return parts of this table.

@@ -58,7 +58,10 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
      kParsedField<ListenerDraft, read_open_commands, &ListenerOptions::allow>},
     {{.name = "deny", .type = ValueType::List, .doc = "Additions to the pool's list."},
      kParsedField<ListenerDraft, read_denied_commands, &ListenerOptions::deny>},
-    {{.name = "tls", .type = ValueType::Mapping, .doc = "[TLS for clients](#tls-of-a-listener)."},
+    {{.name = "tls",
+      .type = ValueType::Mapping,
+      .hint = "write tls: {cert: FILE, key: FILE}",
+      .doc = "[TLS for clients](#tls-of-a-listener)."},
      {[](ListenerDraft& listener, const Value& value, Reader& reader) {
         read_tls(value, net::TlsRole::Server, reader, listener.config.tls);
       },
@@ -73,9 +76,19 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
 
 constexpr ReservedKey kReservedListenerKeys[] = {{"proxy_protocol"}};
 
+constexpr std::string_view kRenameHint =
+    "for Redis, the route 'rename' changes key prefixes; write it in kvferry: routes:";
+
 constexpr ReservedKey kFuturePoolKeys[] = {
-    {"user"},       {"password"}, {"near_cache"}, {"coalesce"},     {"hot_threshold"},
-    {"hot_action"}, {"mirror"},   {"key_prefix"}, {"strip_prefix"}, {"share_connections"},
+    {.name = "near_cache",
+     .hint = "put the route 'nearcache' before the pool, in kvferry: routes:"},
+    {.name = "coalesce", .hint = "put the route 'coalesce' before the pool, in kvferry: routes:"},
+    {.name = "mirror", .hint = "the route 'split' mirrors requests; write it in kvferry: routes:"},
+    {.name = "key_prefix", .hint = kRenameHint},
+    {.name = "strip_prefix", .hint = kRenameHint},
+    {.name = "hot_threshold", .hint = "write it under kvferry: hot_keys:, for all pools"},
+    {.name = "hot_action"},
+    {.name = "share_connections"},
 };
 
 }  // namespace

@@ -156,9 +156,10 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Password for both servers and clients, in Redis pools only.",
+      .doc = "Password for both servers and clients of a Redis pool, or for the clients of a store "
+             "whose listeners have `protocol: redis`.",
       .origin = Origin::Twemproxy,
-      .scope = Scope::RedisServers},
+      .scope = Scope::RedisClients},
      kPoolField<&PoolConfig::redis_auth>},
     {{.name = "redis_db",
       .type = ValueType::Int,
@@ -249,6 +250,8 @@ constexpr Key<Pool> kOurKeys[] = {
      kPoolField<&PoolConfig::client_idle_timeout>},
     {{.name = "tls",
       .type = ValueType::Mapping,
+      .hint =
+          "write tls: {} to trust the system's CAs, or tls: {ca: FILE}; leave it out for no TLS",
       .doc = "[TLS to servers](#tls-to-servers). Listeners have their own `tls`."},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_tls(value, net::TlsRole::Client, reader, options(pool).tls);

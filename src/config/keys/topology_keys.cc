@@ -9,6 +9,7 @@
 
 #include "config/choices.h"
 #include "config/field.h"
+#include "config/keys/key_sections.h"
 #include "config/pools/pool_reader.h"
 #include "config/pools/topology_rules.h"
 #include "config/reader.h"
@@ -98,21 +99,30 @@ struct GroupDraft {
 /// An entry of `masters` has the first kMasterKeyCount of these keys.
 constexpr std::size_t kMasterKeyCount = 2;
 constexpr Key<GroupDraft> kGroupKeys[] = {
-    {{.name = "name", .type = ValueType::Text},
+    {{.name = "name",
+      .type = ValueType::Text,
+      .doc = "Name of the shard, which determines its keys. Required."},
      {[](GroupDraft& draft, const Value& value, Reader& reader) {
         if (check_name(*value.node, "name", reader)) {
           draft.group.name = value.text;
         }
       },
       write_field<GroupDraft, &ServerGroup::name>}},
-    {{.name = "weight", .type = ValueType::Int, .least = 1, .most = kInt32Max},
+    {{.name = "weight",
+      .type = ValueType::Int,
+      .least = 1,
+      .most = kInt32Max,
+      .default_text = "1",
+      .doc = "Relative share of the keys."},
      kField<GroupDraft, &ServerGroup::weight>},
-    {{.name = "servers", .type = ValueType::List},
+    {{.name = "servers",
+      .type = ValueType::List,
+      .doc = "The primary, and then its replicas. Required."},
      {[](GroupDraft& draft, const Value& value, Reader& reader) {
         draft.group.servers = read_server_list(value, reader);
       },
       [](const ServerGroup& group, const Writer&) { return write_server_list(group.servers); }}},
-    {{.name = "zone", .type = ValueType::Text},
+    {{.name = "zone", .type = ValueType::Text, .doc = "Zone of all these servers."},
      {[](GroupDraft& draft, const Value& value, Reader& reader) {
         if (check_name(*value.node, "zone", reader)) {
           draft.zone = value.text;
@@ -240,13 +250,26 @@ YamlValue write_zone_priorities(const ReadOptions& reads, const Writer& /*writer
 }
 
 constexpr Key<ReadOptions> kReadKeys[] = {
-    {{.name = "policy", .type = ValueType::Enum, .choices = kReadWords},
+    {{.name = "policy",
+      .type = ValueType::Enum,
+      .default_text = "priority",
+      .doc = "Read policy. The other keys need `priority`.",
+      .choices = kReadWords},
      kField<ReadOptions, &ReadOptions::policy>},
-    {{.name = "primary", .type = ValueType::Int, .most = kReadPriorityMax},
+    {{.name = "primary",
+      .type = ValueType::Int,
+      .most = kReadPriorityMax,
+      .default_text = "50",
+      .doc = "Rank of the primary; 0 means never."},
      kField<ReadOptions, &ReadOptions::priorities, &ReadPriorities::primary>},
-    {{.name = "replica", .type = ValueType::Int, .most = kReadPriorityMax},
+    {{.name = "replica",
+      .type = ValueType::Int,
+      .most = kReadPriorityMax,
+      .default_text = "50",
+      .doc = "Rank of the replicas; 0 means never."},
      kField<ReadOptions, &ReadOptions::priorities, &ReadPriorities::replica>},
-    {{.name = "zones", .type = ValueType::Mapping}, {read_zone_priorities, write_zone_priorities}},
+    {{.name = "zones", .type = ValueType::Mapping, .doc = "Ranks by zone name, from 0 to 100."},
+     {read_zone_priorities, write_zone_priorities}},
 };
 
 void read_own_zone(PoolDraft& pool, const Value& value, Reader& reader) {
@@ -512,6 +535,14 @@ constexpr Key<PoolDraft> kTopologyKeys[] = {
 
 std::span<const Key<PoolDraft>> pool_topology_keys() {
   return kTopologyKeys;
+}
+
+std::vector<const KeyInfo*> group_key_infos() {
+  return infos_of<GroupDraft>(kGroupKeys);
+}
+
+std::vector<const KeyInfo*> read_key_infos() {
+  return infos_of<ReadOptions>(kReadKeys);
 }
 
 }  // namespace kvferry::config

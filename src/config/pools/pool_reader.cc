@@ -122,8 +122,9 @@ DialectChoice choose_dialect(const Node& node) {
     return {is_ours ? Dialect::Kvferry : Dialect::Nutcracker, entry->key};
   }
   for (const Node::Entry& entry : node.entries) {
-    if (std::find(kDynomiteMarks.begin(), kDynomiteMarks.end(), entry.key->text) !=
-        kDynomiteMarks.end()) {
+    // A `store` with keys below it is a misplaced `kvferry: store:`.
+    const bool is_misplaced = entry.key->text == "store" && entry.value->is_mapping();
+    if (!is_misplaced && std::ranges::count(kDynomiteMarks, entry.key->text) != 0) {
       return {Dialect::Dynomite, entry.key};
     }
   }

@@ -17,6 +17,15 @@ namespace {
 constexpr std::string_view kAnnounce = "cluster_announce";
 constexpr std::string_view kMonitors = "latency_monitors";
 
+constexpr KeyInfo kLatencyKeys[] = {
+    {.name = "commands",
+     .type = ValueType::List,
+     .doc = "Commands to measure, or `all`. A leading `-` excludes one. Required."},
+    {.name = "buckets_us",
+     .type = ValueType::List,
+     .doc = "Upper bounds of the buckets in microseconds, in increasing order. Required."},
+};
+
 void read_address(const Node& node, Reader& reader, std::vector<std::string>& announced) {
   if (!node.is_scalar()) {
     reader.fail(
@@ -102,6 +111,10 @@ void read_announced(const Value& value, Reader& reader, std::vector<std::string>
   }
 }
 
+std::span<const KeyInfo> latency_keys() {
+  return kLatencyKeys;
+}
+
 void read_latency_monitors(const Value& value, Reader& reader,
                            std::vector<backend::LatencyMonitor>& monitors) {
   const Node& node = *value.node;
@@ -119,13 +132,7 @@ void read_latency_monitors(const Value& value, Reader& reader,
                   "such as {commands: [all, -keys], buckets_us: [100, 1000]}");
       continue;
     }
-    for (const Node::Entry& part : entry.value->entries) {
-      if (part.key->text != "commands" && part.key->text != "buckets_us") {
-        reader.fail(*part.key, "E-unknown", kMonitors,
-                    fmt::format("a latency monitor has 'commands' and 'buckets_us', found '{}'",
-                                part.key->text));
-      }
-    }
+    reader.check_keys(*entry.value, kLatencyKeys, "a latency monitor");
     backend::LatencyMonitor monitor{.name = entry.key->text, .commands = {}, .bounds_us = {}};
     read_list(*entry.value, "commands", redis::command_count(), reader,
               [&](const Node& item) { read_command(item, reader, monitor); });

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,9 @@ inline constexpr std::size_t kLatencyBoundsMax = 64;
 
 /// Reads `cluster_announce`, which is "host:port" or a list of such addresses.
 void read_announced(const Value& value, Reader& reader, std::vector<std::string>& announced);
+
+/// Returns the keys of an entry of `latency_monitors`.
+std::span<const KeyInfo> latency_keys();
 
 /// Reads `latency_monitors`, a mapping from names to {commands: [...], buckets_us: [...]}.
 void read_latency_monitors(const Value& value, Reader& reader,

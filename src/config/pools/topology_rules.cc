@@ -16,34 +16,6 @@ using backend::TopologyKind;
 
 constexpr base::Millis kClusterRefreshInterval{5000};
 
-/// Returns why a pool of `kind` refuses the keys of `scope`, or an empty text if it takes them.
-std::string_view scope_refusal(Scope scope, TopologyKind kind) {
-  const bool is_cluster = kind == TopologyKind::Cluster;
-  const bool is_sentinel = kind == TopologyKind::Sentinel;
-  const bool is_groups = kind == TopologyKind::Groups;
-  switch (scope) {
-    case Scope::Hashed:
-      return is_cluster ? "has no use in a Redis Cluster, whose slot map places the keys" : "";
-    case Scope::Replicated:
-      return is_cluster || is_sentinel || is_groups
-                 ? ""
-                 : "needs a pool with replicas: 'protocol: redis_cluster', 'protocol: "
-                   "redis_sentinel' or 'groups'";
-    case Scope::Announcing:
-      return is_cluster || is_sentinel
-                 ? ""
-                 : "needs 'protocol: redis_cluster' or 'protocol: redis_sentinel'";
-    case Scope::Cluster:
-      return is_cluster ? "" : "needs 'protocol: redis_cluster'";
-    case Scope::Sentinel:
-      return is_sentinel ? "" : "needs 'protocol: redis_sentinel'";
-    case Scope::Groups:
-      return is_groups ? "" : "is only for a pool with 'groups' and 'protocol: redis'";
-    default:
-      return {};
-  }
-}
-
 /// The checks of one pool.
 class TopologyRules {
  public:
@@ -250,6 +222,33 @@ void TopologyRules::check_reads() {
 
 void settle_topology(PoolDraft& pool, Reader& reader) {
   TopologyRules(pool, reader).settle();
+}
+
+std::string_view scope_refusal(Scope scope, TopologyKind kind) {
+  const bool is_cluster = kind == TopologyKind::Cluster;
+  const bool is_sentinel = kind == TopologyKind::Sentinel;
+  const bool is_groups = kind == TopologyKind::Groups;
+  switch (scope) {
+    case Scope::Hashed:
+      return is_cluster ? "has no use in a Redis Cluster, whose slot map places the keys" : "";
+    case Scope::Replicated:
+      return is_cluster || is_sentinel || is_groups
+                 ? ""
+                 : "needs a pool with replicas: 'protocol: redis_cluster', 'protocol: "
+                   "redis_sentinel' or 'groups'";
+    case Scope::Announcing:
+      return is_cluster || is_sentinel
+                 ? ""
+                 : "needs 'protocol: redis_cluster' or 'protocol: redis_sentinel'";
+    case Scope::Cluster:
+      return is_cluster ? "" : "needs 'protocol: redis_cluster'";
+    case Scope::Sentinel:
+      return is_sentinel ? "" : "needs 'protocol: redis_sentinel'";
+    case Scope::Groups:
+      return is_groups ? "" : "is only for a pool with 'groups' and 'protocol: redis'";
+    default:
+      return {};
+  }
 }
 
 bool applies_to_topology(Scope scope, TopologyKind kind) {

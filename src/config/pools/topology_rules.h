@@ -3,6 +3,8 @@
 // Threads: one reader, one thread.
 #pragma once
 
+#include <string_view>
+
 #include "backend/options.h"
 #include "base/clock.h"
 #include "config/keys/key_table.h"
@@ -15,6 +17,9 @@ void settle_topology(PoolDraft& pool, Reader& reader);
 
 /// Returns false if the keys of `scope` have no meaning in a pool of this kind.
 bool applies_to_topology(Scope scope, backend::TopologyKind kind);
+
+/// Returns why a pool of `kind` refuses the keys of `scope`, or an empty text if it takes them.
+std::string_view scope_refusal(Scope scope, backend::TopologyKind kind);
 
 base::Millis default_refresh_interval(backend::TopologyKind kind);
 

@@ -10,6 +10,8 @@
 #include <utility>
 
 #include "base/text_file.h"
+#include "config/advice/idle_keys.h"
+#include "config/advice/server_advice.h"
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
 #include "config/ring/convergence_rules.h"
@@ -26,10 +28,6 @@ using ring::Consistency;
 using ring::NodeConfig;
 using ring::Token;
 
-constexpr std::array<std::string_view, 5> kBucketKeys = {
-    "name", "read_consistency", "write_consistency", "n_val", "ordering_datacenter"};
-constexpr std::array<std::string_view, 3> kProfileKeys = {"cert", "key", "ca"};
-
 /// What an entry of a small mapping says; null when the key is not there.
 const Node* value_of(const Node& mapping, std::string_view key) {
   const Node::Entry* const entry = mapping.find(key);
@@ -38,7 +36,7 @@ const Node* value_of(const Node& mapping, std::string_view key) {
 
 /// Complains of keys of `mapping` that are not among `known`, and of values that are not one text.
 bool check_small_mapping(const Node& mapping, std::string_view owner,
-                         std::span<const std::string_view> known, Reader& reader) {
+                         std::span<const KeyInfo> known, Reader& reader) {
   if (!mapping.is_mapping()) {
     reader.fail(
         mapping, "E-type", owner,
@@ -46,12 +44,9 @@ bool check_small_mapping(const Node& mapping, std::string_view owner,
     return false;
   }
   const std::size_t errors = reader.error_count();
+  reader.check_keys(mapping, known, fmt::format("an entry of '{}'", owner));
   for (const Node::Entry& entry : mapping.entries) {
-    if (std::ranges::find(known, entry.key->text) == known.end()) {
-      reader.fail(*entry.key, "E-unknown", entry.key->text,
-                  fmt::format("unknown key '{}'; the keys of an entry of '{}' are {}",
-                              printable(entry.key->text, 80), owner, join(known)));
-    } else if (!entry.value->is_scalar() || entry.value->is_absent()) {
+    if (!entry.value->is_scalar() || entry.value->is_absent()) {
       reader.fail(*entry.key, "E-empty", entry.key->text,
                   fmt::format("'{}' has no value", entry.key->text));
     }
@@ -103,6 +98,14 @@ void check_node_store(NodeDraft& draft, Reader& reader) {
   if (pool.empty()) {
     reader.require(*draft.node, *draft.name_node, "servers",
                    "add the store of this node, such as \"- 127.0.0.1:6379:1\", or store: POOL");
+    const bool is_redis = draft.file.node.protocol == ring::StoreProtocol::Redis;
+    for (const Node* const item : place_of(draft, "servers").items) {
+      check_server_entry(*item, "servers", {.is_redis = is_redis}, reader);
+    }
+    if (!is_redis && draft.file.store_password.is_set()) {
+      reader.note(Severity::Warning, place_of(draft, "data_store"), kIdleCode, "redis_requirepass",
+                  "'redis_requirepass' has no effect with a memcached store");
+    }
     return;
   }
   if (draft.node->find("servers") != nullptr) {
@@ -246,7 +249,7 @@ void set_advertised(std::string text, std::string_view origin, NodeDraft& draft,
   node.advertised = {.host = endpoint.host, .port = endpoint.port};
   // Gossip and seeds are divided at these characters.
   if (!is_address || !node.advertised.names_host() ||
-      text.find_first_of(" ,|$") != std::string::npos) {
+      text.find_first_of(" ,|$/") != std::string::npos) {
     reader.fail(
         place_of(draft, "advertise"), "E-addr", "advertise",
         fmt::format("other nodes cannot connect to '{}' of {}", printable(text, 80), origin),
@@ -484,6 +487,9 @@ void read_seeds(NodeDraft& draft, const Value& value, Reader& reader) {
       reader.fail(*item, "E-seed", "dyn_seeds", seed.error().text());
       continue;
     }
+    if (ring::parse_seed(seed->name) && (!item->is_quoted || item->end.line != item->start.line)) {
+      warn_of_joined_entries(*item, "dyn_seeds", seed->name, reader);
+    }
     draft.file.node.seeds.push_back(std::move(*seed));
     draft.seed_nodes.push_back(item);
   }
@@ -494,10 +500,9 @@ void read_consistency(const Value& value, Reader& reader, Consistency& level) {
 }
 
 void read_bucket_types(NodeDraft& draft, const Value& value, Reader& reader) {
-  constexpr std::int64_t kCopiesMax = 255;
   std::set<std::string_view> names;
   for (const Node* item : value.node->items) {
-    if (!check_small_mapping(*item, "bucket_types", kBucketKeys, reader)) {
+    if (!check_small_mapping(*item, "bucket_types", bucket_type_keys(), reader)) {
       continue;
     }
     const Node* const name = value_of(*item, "name");
@@ -518,9 +523,9 @@ void read_bucket_types(NodeDraft& draft, const Value& value, Reader& reader) {
     if (const Node* const copies = value_of(*item, "n_val")) {
       const WholeNumber number = parse_whole(copies->text);
       if (number.state != WholeNumber::State::Good || number.value < 0 ||
-          number.value > kCopiesMax) {
+          number.value > kBucketReplicasMax) {
         reader.fail(*copies, "E-range", "n_val",
-                    fmt::format("'n_val' must be from 0 to {}, found {}", kCopiesMax,
+                    fmt::format("'n_val' must be from 0 to {}, found {}", kBucketReplicasMax,
                                 printable(copies->text, 80)));
         continue;
       }
@@ -538,7 +543,7 @@ void read_peer_profiles(NodeDraft& draft, const Value& value, Reader& reader) {
     return node == nullptr ? std::string() : node->text;
   };
   for (const Node::Entry& entry : value.node->entries) {
-    if (!check_small_mapping(*entry.value, "peer_tls_profiles", kProfileKeys, reader)) {
+    if (!check_small_mapping(*entry.value, "peer_tls_profiles", peer_profile_keys(), reader)) {
       continue;
     }
     ring::PeerTls tls{.cert = text_of(value_of(*entry.value, "cert")),

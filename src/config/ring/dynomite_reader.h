@@ -8,6 +8,7 @@
 // Threads:  any thread, but load_nodes() reads files and belongs on the control thread.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -27,6 +28,8 @@ namespace kvferry::config {
 
 /// The maximum number of seeds in a file.
 inline constexpr std::size_t kNodeSeedsMax = 4096;
+/// The largest `n_val` of a bucket type.
+inline constexpr std::int64_t kBucketReplicasMax = 255;
 
 /// A ring node's settings, as its file gives them.
 struct RingNodeFile {
@@ -60,6 +63,10 @@ inline constexpr std::string_view kStoreServerKeys[] = {
 std::span<const Key<NodeDraft>> node_keys();
 /// Returns the part of node_keys() that configures `convergence: on`.
 std::span<const Key<NodeDraft>> convergence_keys();
+
+/// Return the keys of an entry of `bucket_types`, and of `peer_tls_profiles`.
+std::span<const KeyInfo> bucket_type_keys();
+std::span<const KeyInfo> peer_profile_keys();
 
 /// Returns the position for errors about `key`: its value, or the pool's name if it is not set.
 const Node& place_of(const NodeDraft& draft, std::string_view key);

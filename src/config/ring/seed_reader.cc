@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <optional>
 
+#include "config/advice/idle_keys.h"
 #include "config/field.h"
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
@@ -58,33 +59,65 @@ YamlValue write_seed_endpoints(const SeedOptions& options, const Writer& writer)
   return writer.value(urls);
 }
 
-// What they mean is in docs/seeds.md.
 constexpr Key<SeedOptions> kSeedKeys[] = {
-    {{.name = "interval", .type = ValueType::Duration, .least = 10, .most = kHourMillis},
+    {{.name = "interval",
+      .type = ValueType::Duration,
+      .least = 10,
+      .most = kHourMillis,
+      .default_text = "30s",
+      .doc = "Polling interval."},
      kField<SeedOptions, &SeedOptions::interval>},
-    {{.name = "timeout", .type = ValueType::Duration, .least = 10, .most = kHourMillis},
+    {{.name = "timeout",
+      .type = ValueType::Duration,
+      .least = 10,
+      .most = kHourMillis,
+      .default_text = "5s",
+      .doc = "Request timeout; keep it below a third of `lease_ttl`."},
      kField<SeedOptions, &SeedOptions::timeout>},
-    {{.name = "lease_ttl", .type = ValueType::Duration, .least = 1000, .most = kHourMillis},
+    {{.name = "lease_ttl",
+      .type = ValueType::Duration,
+      .least = 1000,
+      .most = kHourMillis,
+      .default_text = "30s",
+      .doc = "etcd lease, equal on all nodes."},
      kField<SeedOptions, &SeedOptions::lease_ttl>},
     {{.name = "endpoints",
       .type = ValueType::List,
-      .hint = "write a list of http://host:port or https://host:port"},
+      .hint = "write a list of http://host:port or https://host:port",
+      .doc = "HTTP or HTTPS URLs of etcd or Florida. Florida's default is `DYNOMITE_FLORIDA_IP` "
+             "and `DYNOMITE_FLORIDA_PORT`, or `127.0.0.1:8080`."},
      {read_seed_endpoints, write_seed_endpoints}},
-    {{.name = "path"},
+    {{.name = "path",
+      .doc = "Florida's path; by default the request in `DYNOMITE_FLORIDA_REQUEST`, or "
+             "`/REST/v1/admin/get_seeds`."},
      {read_seed_path,
       [](const SeedOptions& options, const Writer& writer) {
         // A path in the file would override the request from the environment.
         return options.request.empty() ? writer.value(options.path) : YamlValue();
       }}},
-    {{.name = "file"}, kField<SeedOptions, &SeedOptions::file>},
-    {{.name = "dns_name"}, kField<SeedOptions, &SeedOptions::dns_name>},
-    {{.name = "name_servers"}, kField<SeedOptions, &SeedOptions::name_servers>},
-    {{.name = "prefix"}, kField<SeedOptions, &SeedOptions::prefix>},
-    {{.name = "user"}, kField<SeedOptions, &SeedOptions::user>},
-    {{.name = "password_file"}, kField<SeedOptions, &SeedOptions::password_file>},
-    {{.name = "tls_ca"}, kField<SeedOptions, &SeedOptions::tls_ca>},
-    {{.name = "tls_cert"}, kField<SeedOptions, &SeedOptions::tls_cert>},
-    {{.name = "tls_key"}, kField<SeedOptions, &SeedOptions::tls_key>},
+    {{.name = "file", .doc = "Path of the file for `file_provider`."},
+     kField<SeedOptions, &SeedOptions::file>},
+    {{.name = "dns_name",
+      .doc =
+          "Name of the TXT records; by default `DYNOMITE_DNS_NAME`, or `_dynomite.ec2-internal`."},
+     kField<SeedOptions, &SeedOptions::dns_name>},
+    {{.name = "name_servers",
+      .doc = "Comma-separated `ip:port` resolvers for `dns_name` and `endpoints`, instead of the "
+             "system's."},
+     kField<SeedOptions, &SeedOptions::name_servers>},
+    {{.name = "prefix",
+      .doc = "etcd prefix, unique per ring; by default `/kvferry/` and the pool's name."},
+     kField<SeedOptions, &SeedOptions::prefix>},
+    {{.name = "user", .doc = "etcd user who may read and write the prefix."},
+     kField<SeedOptions, &SeedOptions::user>},
+    {{.name = "password_file", .doc = "File with the password of `user`."},
+     kField<SeedOptions, &SeedOptions::password_file>},
+    {{.name = "tls_ca", .doc = "CA for HTTPS, instead of the system's."},
+     kField<SeedOptions, &SeedOptions::tls_ca>},
+    {{.name = "tls_cert", .doc = "Client certificate for HTTPS."},
+     kField<SeedOptions, &SeedOptions::tls_cert>},
+    {{.name = "tls_key", .doc = "Private key for `tls_cert`."},
+     kField<SeedOptions, &SeedOptions::tls_key>},
 };
 
 std::string variable_or(const char* name, const char* otherwise) {
@@ -181,7 +214,24 @@ class SeedCompletion {
   Reader& reader_;
 };
 
+bool is_used_by(SeedProvider provider, std::string_view key) {
+  if (key == "file" || key == "dns_name" || key == "path") {
+    return provider == (key == "file"   ? SeedProvider::File
+                        : key == "path" ? SeedProvider::Florida
+                                        : SeedProvider::Dns);
+  }
+  if (key == "prefix" || key == "user" || key == "password_file") {
+    return provider == SeedProvider::Etcd;
+  }
+  const bool needs_http = key == "endpoints" || key.starts_with("tls_");
+  return !needs_http || provider == SeedProvider::Etcd || provider == SeedProvider::Florida;
+}
+
 }  // namespace
+
+std::vector<const KeyInfo*> seed_option_infos() {
+  return infos_of<SeedOptions>(kSeedKeys);
+}
 
 void read_seed_options(NodeDraft& draft, const Value& value, Reader& reader) {
   reader.read_mapping<SeedOptions>(*value.node, kSeedKeys, {.noun = "'dyn_seed_options'"},
@@ -197,6 +247,13 @@ YamlValue write_seed_options(const RingNodeFile& file, const Writer& writer) {
 
 void complete_seed_options(NodeDraft& draft, Reader& reader) {
   SeedCompletion(draft.file.node, place_of(draft, "dyn_seed_provider"), reader).complete();
+  const SeedProvider provider = draft.file.node.seed_provider;
+  for (const Node::Entry& entry : place_of(draft, "dyn_seed_options").entries) {
+    if (provider != SeedProvider::Simple && !is_used_by(provider, entry.key->text)) {
+      reader.note(Severity::Warning, *entry.key, kIdleCode, entry.key->text,
+                  fmt::format("'{}' has no effect with this 'dyn_seed_provider'", entry.key->text));
+    }
+  }
 }
 
 }  // namespace kvferry::config

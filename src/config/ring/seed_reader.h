@@ -3,9 +3,14 @@
 // Threads:  control thread; reads the environment.
 #pragma once
 
+#include <vector>
+
 #include "config/ring/dynomite_reader.h"
 
 namespace kvferry::config {
+
+/// Returns the keys of `dyn_seed_options`.
+std::vector<const KeyInfo*> seed_option_infos();
 
 void read_seed_options(NodeDraft& draft, const Value& value, Reader& reader);
 YamlValue write_seed_options(const RingNodeFile& file, const Writer& writer);

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <set>
 
+#include "config/advice/idle_keys.h"
 #include "config/syntax/suggest.h"
 #include "route/command_choice.h"
 #include "route/tracking/varying_routes.h"
@@ -33,9 +34,8 @@ const RouteKindInfo* find_kind(const Node& node, Reader& reader) {
     }
   }
   if (node.text == "mirror") {
-    reader.fail(node, "E-unsupported", "routes",
-                fmt::format("route '{}' is not available yet in this version; there are {}",
-                            node.text, join(kind_words())));
+    reader.fail(node, "E-unsupported", "routes", "there is no route 'mirror'",
+                "write {split: {child_a: POOL, child_b: MIRROR}}");
     return nullptr;
   }
   const std::string_view near = suggest(node.text, kind_words());
@@ -155,8 +155,25 @@ bool check_clients(const RouteKindInfo& kind, const Node& node, bool is_redis, R
   return false;
 }
 
+void warn_of_pattern(const Node& prefix, std::string_view key, Reader& reader) {
+  const std::string& text = prefix.text;
+  if (text.find('*') == std::string::npos && !text.starts_with('^')) {
+    return;
+  }
+  reader.note(Severity::Warning, prefix, "W33", key,
+              fmt::format("'{}' is a prefix and not a pattern, so it matches only keys that begin "
+                          "with these very characters",
+                          printable(text, kRoutePrefixBytesMax)),
+              text == "*" ? "the route for all other keys is called default, beside 'map'"
+                          : "write only the text with which the keys begin, such as \"user:\"");
+}
+
 void settle_rename(RouteDraft& draft, const Node& node, Reader& reader) {
-  if (draft.spec.kind != RouteKind::Rename || !draft.spec.prefixes.empty()) {
+  if (draft.spec.kind != RouteKind::Rename) {
+    return;
+  }
+  if (const Node::Entry* const from = draft.node->find("from")) {
+    warn_of_pattern(*from->value, "from", reader);
     return;
   }
   if (draft.prefix.empty()) {
@@ -256,6 +273,12 @@ std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draf
         reader.fail(*each.key, "E-dup", "map", fmt::format("'{}' is given twice", prefix));
         continue;
       }
+      warn_of_pattern(*each.key, "map", reader);
+      if (prefix == "default" && entry.fallback == nullptr) {
+        reader.note(Severity::Warning, *each.key, "W33", "map",
+                    "'default' inside 'map' is only the route for keys that begin with \"default\"",
+                    "indent it like 'map' to make it the route for all other keys");
+      }
       *draft.label = fmt::format("{}/{}", name, prefix);
       draft.prefix = prefix;
       if (auto child = read_route(*each.value, draft, reader)) {
@@ -310,6 +333,13 @@ void read_entry(const Node& node, Reader& reader, TakenNames& taken,
   if (!is_redis && entry.config.redis_auth.is_set()) {
     reader.fail(*node.find("redis_auth")->key, "E-missing", "redis_auth",
                 "'redis_auth' needs 'protocol: redis', which is missing");
+  }
+  for (const ListenerDraft& listener : entry.listeners) {
+    if (listener.config.is_admin) {
+      reader.note(Severity::Warning, *listener.node, kIdleCode, "admin",
+                  "'admin' has no effect on a listener of 'routes'",
+                  "give the pool a listener of its own with admin: true");
+    }
   }
   std::string label = entry.config.name;
   std::size_t nodes_left = kRouteNodesMax;

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <cstdint>
 #include <fmt/format.h>
+#include <utility>
 
 #include "base/number_text.h"
+#include "base/text.h"
 #include "config/syntax/scalar.h"
 
 namespace kvferry::config {
@@ -15,6 +17,46 @@ constexpr std::int64_t kWeightMax = 2147483647;
 constexpr std::uint32_t kModeMax = 0777;
 constexpr std::string_view kAddressesPrefix = "dns+";
 constexpr std::string_view kServicesPrefix = "dnssrv+";
+
+constexpr AddressScheme kSchemes[] = {{"redis://", "redis", "6379"},
+                                      {"rediss://", "redis", "6379", true},
+                                      {"valkey://", "redis", "6379"},
+                                      {"valkeys://", "redis", "6379", true},
+                                      {"memcache://", "memcache", "11211"},
+                                      {"memcached://", "memcache", "11211"},
+                                      {"http://", "http", "80"},
+                                      {"tcp://"},
+                                      {"unix://"}};
+
+/// Sets `plain` to `text` in the form without a scheme. Words behind the address stay.
+AddressError remove_scheme(std::string_view text, std::string& plain) {
+  const AddressScheme scheme = scheme_of(text);
+  text.remove_prefix(text.starts_with("unix:/") && scheme.prefix.empty() ? text.find('/')
+                                                                         : scheme.prefix.size());
+  plain = text;
+  if (scheme.prefix.empty() || text.starts_with('/')) {
+    return {};
+  }
+  std::string_view address = text.substr(0, text.find(' '));
+  const std::string_view words = text.substr(address.size());
+  if (address.find_first_of("@?") != std::string_view::npos) {
+    return {"E-addr",
+            "an address cannot hold a login or options; a pool takes the login in 'redis_user' and "
+            "'redis_auth'"};
+  }
+  const std::string_view host = base::take_until(address, "/");
+  if (!address.empty() && address != "0") {
+    return {
+        "E-addr",
+        fmt::format("an address cannot end with '/{}'{}", address,
+                    scheme.protocol == "redis" ? "; a pool takes the database in 'redis_db'" : "")};
+  }
+  const bool has_port = host.find(':') != std::string_view::npos && !host.ends_with(']');
+  plain = has_port || scheme.default_port.empty()
+              ? fmt::format("{}{}", host, words)
+              : fmt::format("{}:{}{}", host, scheme.default_port, words);
+  return {};
+}
 
 AddressError endpoint_shape_error(std::string_view text) {
   return {"E-addr", fmt::format("must be host:port, [v6]:port or /path, found '{}'", text), true};
@@ -188,25 +230,8 @@ AddressError parse_discovery(std::string_view text, placement::ServerOptions& ou
   return has_weight ? parse_weight(parts.weight, out.weight) : AddressError{};
 }
 
-}  // namespace
-
-AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint& out) {
-  out = Endpoint{};
-  if (text.starts_with('/')) {
-    return parse_unix_endpoint(text, out);
-  }
-  const std::size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos || !take_host(text.substr(0, colon), out.host)) {
-    return endpoint_shape_error(text);
-  }
-  return parse_port(text.substr(colon + 1), rules.port_zero_allowed, out.port);
-}
-
-AddressError parse_server(std::string_view text, AddressRules rules, placement::ServerOptions& out,
-                          bool& has_weight) {
-  if (text.starts_with(kAddressesPrefix) || text.starts_with(kServicesPrefix)) {
-    return parse_discovery(text, out, has_weight);
-  }
+AddressError parse_plain_server(std::string_view text, AddressRules rules,
+                                placement::ServerOptions& out, bool& has_weight) {
   const std::size_t blank = text.find(' ');
   const std::string_view address = text.substr(0, blank);
   if (blank != std::string_view::npos) {
@@ -215,7 +240,10 @@ AddressError parse_server(std::string_view text, AddressRules rules, placement::
                           return static_cast<unsigned char>(byte) <= 0x20 || byte == 0x7f;
                         });
     if (is_bad) {
-      return server_shape_error(text, rules, "the name must be one word after one space");
+      return server_shape_error(text, rules,
+                                name.find(':') == std::string_view::npos
+                                    ? "the name must be one word after one space"
+                                    : "a dash or a comma may be missing between two servers");
     }
     out.name = std::string(name);
   }
@@ -223,6 +251,69 @@ AddressError parse_server(std::string_view text, AddressRules rules, placement::
     return parse_unix_server(text, address, rules, out, has_weight);
   }
   return parse_tcp_server(text, address, rules, out, has_weight);
+}
+
+}  // namespace
+
+AddressScheme scheme_of(std::string_view text) {
+  for (const AddressScheme& scheme : kSchemes) {
+    if (base::equals_any_case(text.substr(0, scheme.prefix.size()), scheme.prefix)) {
+      return scheme;
+    }
+  }
+  return {};
+}
+
+std::string find_misspelt_discovery(std::string_view text) {
+  const std::size_t end = text.find_first_of("+/ ");
+  if (end == std::string_view::npos || text[end] != '+') {
+    return {};
+  }
+  const std::string_view prefix = text.substr(0, end + 1);
+  if (prefix == kAddressesPrefix || prefix == kServicesPrefix || prefix == kDispatcherPrefix) {
+    return {};
+  }
+  return fmt::format("there is no prefix '{}'; servers from DNS are dns+NAME:PORT or dnssrv+NAME",
+                     prefix);
+}
+
+AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint& out) {
+  out = Endpoint{};
+  std::string plain;
+  if (AddressError error = remove_scheme(text, plain); error.is_set()) {
+    return error;
+  }
+  if (plain.starts_with('/')) {
+    return parse_unix_endpoint(plain, out);
+  }
+  const std::string_view address = plain;
+  const std::size_t colon = address.rfind(':');
+  // TLS needs a certificate, which an address cannot name.
+  if (colon == std::string_view::npos || scheme_of(text).has_tls ||
+      !take_host(address.substr(0, colon), out.host)) {
+    return endpoint_shape_error(text);
+  }
+  return parse_port(address.substr(colon + 1), rules.port_zero_allowed, out.port);
+}
+
+AddressError parse_server(std::string_view text, AddressRules rules, placement::ServerOptions& out,
+                          bool& has_weight) {
+  if (text.starts_with(kAddressesPrefix) || text.starts_with(kServicesPrefix)) {
+    return parse_discovery(text, out, has_weight);
+  }
+  std::string plain;
+  if (AddressError error = remove_scheme(text, plain); error.is_set()) {
+    return error;
+  }
+  // A URL has no place for a weight, so it counts as 1 even where one is required.
+  const bool implies_weight = plain != text && !rules.weight_may_be_missing;
+  rules.weight_may_be_missing = rules.weight_may_be_missing || implies_weight;
+  AddressError error = parse_plain_server(plain, rules, out, has_weight);
+  has_weight = has_weight || implies_weight;
+  if (std::string cause = find_misspelt_discovery(text); error.is_set() && !cause.empty()) {
+    return {"E-server", std::move(cause)};
+  }
+  return error;
 }
 
 std::string server_text(const placement::ServerOptions& server, bool with_weight) {

@@ -35,6 +35,22 @@ struct AddressRules {
   bool weight_may_be_missing = false;  // Then it is 1.
 };
 
+/// A prefix such as "redis://", with which other programs write an address.
+struct AddressScheme {
+  std::string_view prefix{};
+  std::string_view protocol{};  // "redis", "memcache" or "http"; empty if it implies none.
+  std::string_view default_port{};
+  bool has_tls = false;
+};
+
+/// Returns the scheme with which `text` begins, which is empty if there is none. The parsers below
+/// accept schemes, and the caller checks that the protocol and TLS fit.
+AddressScheme scheme_of(std::string_view text);
+
+/// Returns the message for a server whose prefix is neither "dns+" nor "dnssrv+" although it has a
+/// plus sign, or an empty text.
+std::string find_misspelt_discovery(std::string_view text);
+
 /// Parses "host:port", "[v6]:port", "v6:port", "/path" or "/path 0660".
 AddressError parse_endpoint(std::string_view text, AddressRules rules, Endpoint& out);
 

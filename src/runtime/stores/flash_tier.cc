@@ -23,10 +23,7 @@ constexpr base::Millis kFlashLockWait{2000};
 constexpr base::Millis kFlashLockPoll{10};
 
 flash::FileOptions flash_file_of(const std::string& path, std::uint64_t bytes) {
-  std::error_code error;
-  const bool is_directory = std::filesystem::is_directory(path, error);
-  return {.path = is_directory ? (std::filesystem::path(path) / kFlashFileName).string() : path,
-          .bytes = bytes};
+  return {.path = flash_file_path(path), .bytes = bytes};
 }
 
 bool has_predecessor(const config::ProcessOptions& process) {
@@ -62,6 +59,13 @@ flash::LogOptions flash_log_options_of(const config::ProcessOptions& process, ba
 }
 
 }  // namespace
+
+std::string flash_file_path(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::is_directory(path, error)
+             ? (std::filesystem::path(path) / kFlashFileName).string()
+             : path;
+}
 
 flash::Tuning flash_tuning_of(const config::FlashOptions& options) {
   flash::Tuning tuning{.value_bytes_min = options.item_bytes_min,

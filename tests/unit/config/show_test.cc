@@ -6,8 +6,10 @@
 
 #include "base/text_file.h"
 #include "config/document.h"
+#include "config/keys/key_sections.h"
 #include "config/keys/key_table.h"
 #include "config/loader.h"
+#include "config/ring/dynomite_reader.h"
 #include "tests/support/tests_folder.h"
 
 namespace kvferry::config::show_test {
@@ -172,11 +174,19 @@ TEST(Document, FileEqualsTheTables) {
       << "write the output of `kvferry config keys` to docs/configuration.md";
 }
 
-TEST(Document, NamesEveryKeyOfAPool) {
+TEST(Document, DescribesEveryKeyOfAPoolAndOfARingNode) {
+  for (const auto& table : {infos_of(pool_keys()), infos_of(node_keys())}) {
+    for (const KeyInfo* const key : table) {
+      EXPECT_NE(find_key_section(*key), nullptr) << key->name;
+    }
+  }
   const std::string document = configuration_document();
-  for (const Key<PoolDraft>& key : pool_keys()) {
-    EXPECT_NE(document.find("| `" + std::string(key.info.name) + "` |"), std::string::npos)
-        << key.info.name;
+  for (const KeySection& section : key_sections()) {
+    for (const KeyInfo* const key : section.keys) {
+      EXPECT_FALSE(key->doc.empty()) << key->name;
+      EXPECT_NE(document.find("| `" + std::string(key->name) + "` |"), std::string::npos)
+          << key->name;
+    }
   }
 }
 

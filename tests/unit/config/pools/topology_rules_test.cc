@@ -109,7 +109,7 @@ TEST(TopologyRules, EachMistakeHasItsOwnError) {
       {"protocol: redis, groups: [{name: g, servers: [h:1]}], read: any", "only one server"},
       {"protocol: redis, groups: [{name: g, servers: [h:1, h:1 other]}]", "listed twice"},
       {"protocol: redis, groups: [[h:1]]", "'name' and 'servers'"},
-      {"protocol: memcache, servers: [h:1], sentinels: [h:2]", "needs 'redis: true'"},
+      {"protocol: memcache, servers: [h:1], sentinels: [h:2]", "needs 'protocol: redis'"},
       {"protocol: memcache, servers: [dns+a]", "dns+NAME:PORT"},
       {"protocol: memcache, servers: [dns+a:1 name]", "dns+NAME:PORT"},
       {"protocol: memcache, servers: [dnssrv+a:1]", "dns+NAME:PORT"},
