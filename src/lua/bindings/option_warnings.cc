@@ -10,7 +10,6 @@
 
 #include "base/text.h"
 #include "config/keys/key_table.h"
-#include "config/pools/pool_reader.h"
 #include "config/syntax/suggest.h"
 #include "lua/config_state.h"
 

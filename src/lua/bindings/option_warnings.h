@@ -6,7 +6,7 @@
 
 #include <optional>
 
-#include "backend/options.h"
+#include "config/pools/pool_reader.h"
 #include "lua/stack.h"
 
 namespace kvferry::lua {
