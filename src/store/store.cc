@@ -17,6 +17,20 @@ namespace {
 constexpr std::size_t kShardBytesMin = std::size_t{8} * 1024 * 1024;
 constexpr std::size_t kLargestItemsPerShard = 4;
 
+#if defined(__SANITIZE_THREAD__)
+#define KVF_TSAN 1
+#elif defined(__has_feature)
+#if __has_feature(thread_sanitizer)
+#define KVF_TSAN 1
+#endif
+#endif
+#if defined(KVF_TSAN)
+/// A flush holds every shard, and ThreadSanitizer aborts when a thread holds 64 locks.
+constexpr std::size_t kChosenShardsMax = 32;
+#else
+constexpr std::size_t kChosenShardsMax = kShardsMax;
+#endif
+
 std::size_t choose_shard_count(const StoreConfig& config) {
   if (config.shard_count != 0) {
     return std::min(std::bit_floor(config.shard_count), kShardsMax);
@@ -24,7 +38,7 @@ std::size_t choose_shard_count(const StoreConfig& config) {
   const std::size_t shard_bytes =
       std::max(kShardBytesMin, config.item_bytes_max * kLargestItemsPerShard);
   return std::min(std::bit_floor(std::max<std::size_t>(config.limit_bytes / shard_bytes, 1)),
-                  kShardsMax);
+                  kChosenShardsMax);
 }
 
 StoreConfig checked(StoreConfig config) {
@@ -208,24 +222,25 @@ bool Store::has_changed(const KeyWatch& watch, base::Instant now) {
   return shard_of(watch.key()).has_changed(watch, now);
 }
 
-StoreHold::StoreHold(Store& store, const ShardSet& shards) : store_(store) {
-  for (std::size_t i = 0; i < kShardsMax; ++i) {
-    if (shards.bits_.test(i)) {
-      held_.set(i & (store.shard_count_ - 1));
-    }
-  }
-  for (std::size_t i = 0; i < store.shard_count_; ++i) {
-    if (held_.test(i)) {
-      held_.set(i, store.shards_[i]->hold());
-    }
+StoreHold::StoreHold(Store& store) : store_(store) {
+  for (std::size_t shard = 0; shard < store.shard_count_; ++shard) {
+    hold(shard);
   }
 }
 
+StoreHold::StoreHold(Store& store, const ShardSet& shards) : store_(store) {
+  ShardSet wanted;
+  shards.for_each([&](std::size_t shard) { wanted.insert(shard & (store.shard_count_ - 1)); });
+  wanted.for_each([this](std::size_t shard) { hold(shard); });
+}
+
 StoreHold::~StoreHold() {
-  for (std::size_t i = 0; i < store_.shard_count_; ++i) {
-    if (held_.test(i)) {
-      store_.shards_[i]->let_go();
-    }
+  held_.for_each([this](std::size_t shard) { store_.shards_[shard]->let_go(); });
+}
+
+void StoreHold::hold(std::size_t shard) {
+  if (store_.shards_[shard]->hold()) {
+    held_.insert(shard);
   }
 }
 
@@ -243,6 +258,7 @@ bool Store::walk(WalkPlace& place, base::Instant now, ItemVisitor visit) {
 }
 
 void Store::flush(base::Instant when, base::Instant now) {
+  const StoreHold hold(*this);
   for (const std::unique_ptr<Shard>& shard : shards_) {
     shard->flush(when, now);
   }

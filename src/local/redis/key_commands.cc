@@ -40,6 +40,16 @@ struct KeyCollector {
   }
 };
 
+/// Collects the keys of one moment. Returns false if they exceed kKeysBytesMax.
+bool collect_all_keys(store::Store& store, base::Instant now, KeyCollector& found) {
+  const store::StoreHold hold(store);
+  store::WalkPlace place;
+  for (bool goes_on = true; goes_on && found.key_bytes <= kKeysBytesMax;) {
+    goes_on = store.walk(place, now, store::ItemVisitor::to<&KeyCollector::on_item>(&found));
+  }
+  return found.key_bytes <= kKeysBytesMax;
+}
+
 /// Parses the options of COPY. Returns the error, or an empty text.
 std::string_view read_copy_options(std::span<const std::string_view> words, bool& may_replace) {
   for (std::size_t i = 0; i < words.size(); ++i) {
@@ -162,19 +172,12 @@ void StoreCommands::copy(Request& request) {
 void StoreCommands::keys(Request& request) {
   const ScanOptions options{.pattern = request.args[1]};
   KeyCollector found{.options = options, .keys = {}};
-  store::WalkPlace place;
-  for (bool goes_on = true; goes_on;) {
-    goes_on =
-        store_.walk(place, request.now, store::ItemVisitor::to<&KeyCollector::on_item>(&found));
-    if (found.key_bytes > kKeysBytesMax) {
-      request.reply.error("ERR kvferry: too many keys match for one reply; use SCAN");
-      request.outcome = Outcome::Refused;
-      return;
-    }
+  if (!collect_all_keys(store_, request.now, found)) {
+    request.reply.error("ERR kvferry: too many keys match for one reply; use SCAN");
+    request.outcome = Outcome::Refused;
+    return;
   }
-  // A walk meets a key twice if the index grows meanwhile.
   std::ranges::sort(found.keys);
-  found.keys.erase(std::ranges::unique(found.keys).begin(), found.keys.end());
   request.reply.array(found.keys.size());
   for (const std::string& key : found.keys) {
     request.reply.bulk(key);
@@ -212,6 +215,7 @@ void StoreCommands::scan(Request& request) {
 }
 
 void StoreCommands::count_all(Request& request) {
+  const store::StoreHold hold(store_);
   const store::StoreStats stats = store_.snapshot();
   request.reply.integer(static_cast<std::int64_t>(stats.curr_items - stats.hidden_items));
 }
@@ -219,6 +223,7 @@ void StoreCommands::count_all(Request& request) {
 void StoreCommands::random_key(Request& request) {
   random_state_ = random_state_ * 6364136223846793005ULL + 1442695040888963407ULL;
   KeyChooser chooser{.random = random_state_, .key = {}};
+  const store::StoreHold hold(store_);
   if (store_.visit_any(random_state_ >> 16, request.now,
                        store::ItemVisitor::to<&KeyChooser::on_item>(&chooser))) {
     request.reply.bulk(chooser.key);

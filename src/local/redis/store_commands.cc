@@ -4,6 +4,7 @@
 #include <array>
 #include <cstddef>
 #include <fmt/format.h>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -43,6 +44,21 @@ bool has_good_keys(const redis::Command& command, std::span<const std::string_vi
   return all_keys(command, args, [](std::string_view key) {
     return !key.empty() && key.size() <= store::kKeyBytesMax;
   });
+}
+
+void add_key_shards(const redis::Command& command, std::span<const std::string_view> args,
+                    store::ShardSet& shards) {
+  all_keys(command, args, [&shards](std::string_view key) {
+    shards.add(store::Key(key));
+    return true;
+  });
+}
+
+/// Returns whether the command takes several steps that other workers must not come between. A
+/// command that a proxy could split by key takes one step for each key.
+bool needs_hold(const redis::Command& command, std::span<const std::string_view> args) {
+  return command.routing == redis::Routing::SameSlotKeys ||
+         (command.routing == redis::Routing::SplitKeys && std::ssize(args) > 1 + command.key_step);
 }
 
 }  // namespace
@@ -132,10 +148,7 @@ void StoreCommands::add_shards(std::span<const std::string_view> args, store::Sh
   if (command->has(redis::Trait::AllKeys)) {
     shards.add_all();
   }
-  all_keys(*command, args, [&shards](std::string_view key) {
-    shards.add(store::Key(key));
-    return true;
-  });
+  add_key_shards(*command, args, shards);
 }
 
 const redis::Command& StoreCommands::list_keys(std::span<const std::string_view> args,
@@ -173,10 +186,9 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
                   .now = base::Instant::from_millis(now_ms),
                   .offset = offset,
                   .reply = reply};
-  // A command that a proxy may not split among shards must be atomic here too.
-  if (command->routing == redis::Routing::SameSlotKeys) [[unlikely]] {
+  if (needs_hold(*command, args)) {
     store::ShardSet shards;
-    add_shards(args, shards);
+    add_key_shards(*command, args, shards);
     const store::StoreHold hold(store_, shards);
     (this->*handler)(request);
   } else {

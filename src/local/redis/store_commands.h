@@ -156,6 +156,9 @@ class StoreCommands {
   void write_value(Request& request, std::string_view key);
   bool store_value(Request& request, std::string_view key, std::string_view value,
                    base::Instant exptime);
+  /// Stores all keys and values of an MSET, or writes an error and leaves none of the values. If
+  /// memory runs out, the keys that it has already overwritten are removed.
+  bool store_pairs(Request& request);
   /// Stores `value` under `key`. Unlike store_value(), a failure leaves the old item in place.
   /// The shard of `key` must be held. Returns false if it has written an error.
   bool replace_value(Request& request, std::string_view key, std::string_view value,

@@ -297,17 +297,33 @@ void StoreCommands::get_many(Request& request) {
   }
 }
 
+bool StoreCommands::store_pairs(Request& request) {
+  const std::span<const std::string_view> args = request.args;
+  for (std::size_t i = 1; i < args.size(); i += 2) {
+    if (store_.is_too_large(args[i].size(), args[i + 1].size())) {
+      write_error(request, EditStatus::TooLarge);
+      return false;
+    }
+  }
+  for (std::size_t i = 1; i < args.size(); i += 2) {
+    if (!store_value(request, args[i], args[i + 1], base::kNever)) {
+      for (std::size_t stored = 1; stored < i; stored += 2) {
+        store_.remove(Key(args[stored]), {}, request.now);
+      }
+      return false;
+    }
+  }
+  return true;
+}
+
 void StoreCommands::set_many(Request& request) {
   if (request.args.size() % 2 == 0) {
     request.reply.error("ERR wrong number of arguments for 'mset' command");
     return;
   }
-  for (std::size_t i = 1; i < request.args.size(); i += 2) {
-    if (!store_value(request, request.args[i], request.args[i + 1], base::kNever)) {
-      return;
-    }
+  if (store_pairs(request)) {
+    request.reply.simple("OK");
   }
-  request.reply.simple("OK");
 }
 
 void StoreCommands::set_many_if_absent(Request& request) {
@@ -321,12 +337,9 @@ void StoreCommands::set_many_if_absent(Request& request) {
       return;
     }
   }
-  for (std::size_t i = 1; i < request.args.size(); i += 2) {
-    if (!store_value(request, request.args[i], request.args[i + 1], base::kNever)) {
-      return;
-    }
+  if (store_pairs(request)) {
+    request.reply.integer(1);
   }
-  request.reply.integer(1);
 }
 
 void StoreCommands::append(Request& request) {

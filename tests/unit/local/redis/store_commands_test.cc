@@ -361,6 +361,91 @@ TEST_F(StoreCommandsTest, ConcurrentRenamesMoveAnItemOnce) {
   EXPECT_EQ(ask("keys *"), "*1\r\n" + bulk("here"));
 }
 
+/// Two threads use 40 keys, which lie in several shards.
+class MultiKeyTest : public StoreCommandsTest {
+ protected:
+  using Words = std::vector<std::string>;
+  static constexpr int kKeys = 40;
+  static constexpr int kRounds = 300;
+
+  /// Names each key, and follows it with `value` unless that is empty.
+  static Words on_all_keys(const std::string& command, const std::string& value = {}) {
+    Words words = {command};
+    for (int i = 0; i < kKeys; ++i) {
+      words.push_back("key" + std::to_string(i));
+      if (!value.empty()) {
+        words.push_back(value);
+      }
+    }
+    return words;
+  }
+
+  /// Expects that concurrent `reads` see only the states between two of the `writes`.
+  void expect_atomic(const std::vector<Words>& writes, const std::vector<Words>& reads) {
+    std::set<std::string> allowed;
+    for (const Words& write : writes) {
+      ask_words(write);
+      for (const Words& read : reads) {
+        allowed.insert(ask_words(read));
+      }
+    }
+    std::atomic<bool> is_done{false};
+    std::thread writer([&] {
+      StoreCommands commands(store_);
+      for (std::size_t i = 0; !is_done; ++i) {
+        const Words& write = writes[i % writes.size()];
+        std::string text;
+        resp::ReplyWriter reply(Version::Two, text);
+        commands.run(std::vector<std::string_view>(write.begin(), write.end()), kNow, reply);
+        std::this_thread::yield();
+      }
+    });
+    for (int i = 0; i < kRounds && !HasFailure(); ++i) {
+      for (const Words& read : reads) {
+        const std::string reply = ask_words(read);
+        EXPECT_TRUE(allowed.contains(reply)) << read.front() << " returned " << reply;
+      }
+    }
+    is_done = true;
+    writer.join();
+  }
+};
+
+TEST_F(MultiKeyTest, ReadsSeeAllOfAWriteOrNone) {
+  expect_atomic({on_all_keys("mset", "1"), on_all_keys("mset", "2"), on_all_keys("del"),
+                 on_all_keys("msetnx", "3"), on_all_keys("unlink")},
+                {on_all_keys("mget"), on_all_keys("exists"), on_all_keys("touch"), {"dbsize"}});
+}
+
+TEST_F(MultiKeyTest, FlushesAndListsConcernOneMoment) {
+  expect_atomic({on_all_keys("mset", "1"), {"flushall"}}, {on_all_keys("mget"), {"keys", "*"}});
+}
+
+TEST_F(MultiKeyTest, AKeyThatIsRenamedIsAlwaysFound) {
+  ask("set key0 v");
+  expect_atomic(
+      {{"rename", "key0", "key1"}, {"rename", "key1", "key2"}, {"rename", "key2", "key0"}},
+      {{"randomkey"}, {"dbsize"}, on_all_keys("exists")});
+}
+
+TEST_F(MultiKeyTest, AValueThatIsTooLargeChangesNoKey) {
+  const std::string huge(store_.config().item_bytes_max, 'x');
+  ask("mset a 1 b 2");
+  EXPECT_EQ(ask_words({"mset", "a", "new", "b", huge}).front(), '-');
+  EXPECT_EQ(ask_words({"msetnx", "c", "new", "d", huge}).front(), '-');
+  EXPECT_EQ(ask("mget a b c"), "*3\r\n" + bulk("1") + bulk("2") + "$-1\r\n");
+}
+
+TEST_F(MultiKeyTest, AWriteThatRunsOutOfMemoryLeavesNoneOfItsValues) {
+  store::Store full(store::StoreConfig{.limit_bytes = store::kLimitBytesMin, .is_evicting = false});
+  const Words words = on_all_keys("mset", std::string(store::kLimitBytesMin / kKeys, 'x'));
+  std::string text;
+  resp::ReplyWriter reply(Version::Two, text);
+  StoreCommands(full).run(std::vector<std::string_view>(words.begin(), words.end()), kNow, reply);
+  EXPECT_TRUE(text.starts_with("-OOM ")) << text;
+  EXPECT_EQ(full.snapshot().curr_items, 0U);
+}
+
 TEST_F(StoreCommandsTest, CountsExactlyForManyClients) {
   constexpr int kThreads = 4;
   constexpr int kTimes = 5'000;
