@@ -1,7 +1,9 @@
 // The writing operations of a shard.
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstring>
+#include <memory>
 
 #include "base/check.h"
 #include "store/loan.h"
@@ -14,20 +16,19 @@ namespace {
 /// The longest number: 2^64 - 1.
 constexpr std::size_t kNumberBytesMax = 20;
 
-/// Reads a decimal number that may be followed by blanks; false when it is none or does not fit.
+/// Reads a counter as memcached does, which uses strtoull(3): white space and a sign may come
+/// before the digits, and anything may follow the white space or NUL that ends them.
 bool parse_number(std::string_view text, std::uint64_t& number) noexcept {
-  const char* const end = text.data() + text.size();
-  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the end goes with it
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc{}) {
-    return false;
+  const auto is_space = [](char byte) { return byte == ' ' || (byte >= '\t' && byte <= '\r'); };
+  const char* const end = std::to_address(text.end());
+  const char* digits = std::find_if_not(std::to_address(text.begin()), end, is_space);
+  const bool is_negative = digits != end && *digits == '-';
+  if (is_negative || (digits != end && *digits == '+')) {
+    ++digits;
   }
-  for (const char* at = stop; at != end; ++at) {
-    if (*at != ' ') {
-      return false;
-    }
-  }
-  return true;
+  const auto [stop, error] = std::from_chars(digits, end, number);
+  return error == std::errc{} && (stop == end || is_space(*stop) || *stop == '\0') &&
+         (!is_negative || number == 0);
 }
 
 }  // namespace

@@ -58,7 +58,11 @@ def test_clients_of_memcached_on_redis(both, wire):
     (b"10000000000", b"decr k 1", b"9999999999"),
     (b"18446744073709551615", b"decr k 1", b"18446744073709551614"),
     (b"3", b"decr k 5", b"0"),
-    (b"x", b"incr k 1", b"CLIENT_ERROR cannot increment or decrement non-numeric value"),
+    (b" +7 days", b"incr k 1", b"8"),
+    (b"0" * 30 + b"7", b"incr k 1", b"8"),
+    (b"-0", b"incr k 1", b"1"),
+    *((value, b"incr k 1", b"CLIENT_ERROR cannot increment or decrement non-numeric value")
+      for value in (b"x", b"-1", b"18446744073709551616")),
 ])
 def test_numbers_are_those_of_memcached(both, memcached, wire, before, command, after):
     proxy, _, items = both()

@@ -1,5 +1,6 @@
 // Commands that count.
 #include <array>
+#include <cerrno>
 #include <charconv>
 #include <cmath>
 #include <cstdio>
@@ -18,28 +19,23 @@ namespace {
 
 constexpr std::int64_t kMax = std::numeric_limits<std::int64_t>::max();
 constexpr std::int64_t kMin = std::numeric_limits<std::int64_t>::min();
-/// Longer texts are no numbers to redis-server.
-constexpr std::size_t kFloatBytesMax = 256;
-/// Room for any of them without an exponent.
+/// Redis's limit for the text of a float, which has room for any long double without an exponent.
 constexpr std::size_t kFloatTextBytes = 5120;
 
-/// Numbers that clients of memcached have counted down are padded with blanks.
-std::string_view without_padding(std::string_view text) {
-  const std::size_t end = text.find_last_not_of(' ');
-  return end == std::string_view::npos ? text : text.substr(0, end + 1);
-}
-
 bool read_float(std::string_view text, long double& number) {
-  if (text.empty() || text.size() >= kFloatBytesMax || text.front() == ' ' ||
-      (text.front() >= '\t' && text.front() <= '\r') || text.find('\0') != std::string_view::npos) {
+  if (text.empty() || text.size() >= kFloatTextBytes || text.front() == ' ' ||
+      (text.front() >= '\t' && text.front() <= '\r')) {
     return false;
   }
-  std::array<char, kFloatBytesMax> copy{};
-  text.copy(copy.data(), text.size());
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): it is filled as far as it is read
+  std::array<char, kFloatTextBytes> copy;
+  copy[text.copy(copy.data(), text.size())] = '\0';
   char* end = nullptr;
+  errno = 0;
   number = std::strtold(copy.data(), &end);
-  const bool is_too_far = std::isinf(number) && text.find_first_of("nN") == std::string_view::npos;
-  return end == copy.data() + text.size() && !std::isnan(number) && !is_too_far;
+  const bool is_out_of_range =
+      errno == ERANGE && (std::isinf(number) || std::fpclassify(number) == FP_ZERO);
+  return end == copy.data() + text.size() && !std::isnan(number) && !is_out_of_range;
 }
 
 /// As people write it: no exponent, no zeros at the end.
@@ -64,7 +60,7 @@ void StoreCommands::delta(Request& request, std::int64_t delta) {
     load_value(copy);
     number = 0;
     error = {};
-    if (copy.is_found && !resp::read_integer(without_padding(value_), number)) {
+    if (copy.is_found && !resp::read_integer(value_, number)) {
       error = kNoIntegerError;
     } else if (delta > 0 ? number > kMax - delta : number < kMin - delta) {
       error = "ERR increment or decrement would overflow";
@@ -123,7 +119,7 @@ void StoreCommands::increment_by_float(Request& request) {
     load_value(copy);
     long double number = 0;
     error = {};
-    if ((copy.is_found && !read_float(without_padding(value_), number)) || !is_delta_good) {
+    if ((copy.is_found && !read_float(value_, number)) || !is_delta_good) {
       error = "ERR value is not a valid float";
       return Edit::Keep;
     }

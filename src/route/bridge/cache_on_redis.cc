@@ -75,8 +75,11 @@ local head = ''
 if ARGV[1] == '1' and string.sub(value, 1, 2) == '\245\193' then
   head, value = string.sub(value, 1, 6), string.sub(value, 7)
 end
-value = string.match(value, '^(%d+) *$')
-if not value or #value > 20 then return -1 end
+local sign, digits = string.match(value .. ' ', '^%s*([+-]?)(%d+)[%s%z]')
+if not digits then return -1 end
+value = string.match(digits, '^0*(.*)$')
+if #value > 20 or #value == 20 and value > '18446744073709551615' then return -1 end
+if sign == '-' and value ~= '' then return -1 end
 local function parts(text)
   text = string.rep('0', 20 - #text) .. text
   return tonumber(string.sub(text, 1, 10)), tonumber(string.sub(text, 11))

@@ -94,10 +94,19 @@ TEST(StoreTarget, ClassicNumbers) {
        "CLIENT_ERROR invalid numeric delta argument\r\nCLIENT_ERROR invalid numeric delta "
        "argument\r\n"},
   });
-  for (const std::string_view text : {"", "x", "-1", "1x", " ", "18446744073709551616", " 1"}) {
+  for (const std::string_view text :
+       {"", "x", "-1", "1x", " ", "18446744073709551616", "+", "+ 1"}) {
     StoreConversation client;
     client.say("set t 0 0 " + std::to_string(text.size()) + "\r\n" + std::string(text) + "\r\n");
     EXPECT_EQ(client.say("incr t 1\r\n"), kNonNumeric) << text;
+  }
+}
+
+TEST(StoreTarget, CountersMayHaveSpacesASignAndATail) {
+  for (const std::string text : {" 7", "\t\r\n7", "+7", "007", "7 days", "7\n"}) {
+    StoreConversation client;
+    client.say("set t 0 0 " + std::to_string(text.size()) + "\r\n" + text + "\r\n");
+    EXPECT_EQ(client.say("incr t 1\r\nma t v\r\n"), "8\r\nVA 1\r\n9\r\n") << text;
   }
 }
 

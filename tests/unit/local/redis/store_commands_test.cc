@@ -193,13 +193,32 @@ TEST_F(StoreCommandsTest, AStepOfTheWallClockMovesOnlyAbsoluteTimes) {
   EXPECT_EQ(ask("pttl k"), ":7\r\n");
 }
 
+TEST_F(StoreCommandsTest, ANumberHasNoSpaces) {
+  for (const std::string value : {"7 ", " 7", "7\n"}) {
+    ask_words({"set", "n", value});
+    EXPECT_EQ(ask("decrby n 1"), "-ERR value is not an integer or out of range\r\n");
+    EXPECT_EQ(ask("incrbyfloat n 1"), "-ERR value is not a valid float\r\n");
+  }
+}
+
+TEST_F(StoreCommandsTest, FloatsHaveTheRangeOfALongDouble) {
+  EXPECT_TRUE(ask("incrbyfloat n 1e4931").starts_with("$493"));
+  EXPECT_EQ(ask("incrbyfloat n -1e4931"), bulk("0"));
+  EXPECT_EQ(ask("incrbyfloat n 1." + std::string(5117, '0')), bulk("1"));
+  for (const std::string& number :
+       {"1." + std::string(5118, '0'), std::string("1e5000"), std::string("1e-5000")}) {
+    EXPECT_EQ(ask("incrbyfloat n " + number), "-ERR value is not a valid float\r\n");
+  }
+}
+
 TEST_F(StoreCommandsTest, SeesWhatClientsOfMemcachedHaveStored) {
   store::Store& store = store_;
   const base::Instant now{static_cast<std::uint32_t>(kNow / 1000)};
   store.store(store::Key("n"), store::StoreOptions{.client_flags = 7}, "10", now);
   store.add_delta(store::Key("n"), store::ArithOptions{.is_decrement = true}, now);
   EXPECT_EQ(ask("get n"), bulk("9 ")) << "padded by decr";
-  EXPECT_EQ(ask("incr n"), ":10\r\n");
+  store.add_delta(store::Key("n"), {}, now);
+  EXPECT_EQ(ask("incr n"), ":11\r\n");
   EXPECT_EQ(ask("append n 0"), ":3\r\n");
   store::ItemCopy copy;
   store.copy(store::Key("n"), now, copy);
