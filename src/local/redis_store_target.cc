@@ -74,8 +74,6 @@ call::Failure RedisStoreTarget::run(const redis::Command& command,
     return call::not_sent(call::FailureKind::Rejected);
   }
   if (outcome == StoreCommands::Outcome::Unknown) {
-    // It is in the table, and the store does not have it: for its clients the same as not being
-    // there.
     std::string error;
     redis::append_unknown_command(args, error);
     reply.error(error);

@@ -18,6 +18,10 @@ namespace kvferry::local {
 
 namespace {
 
+constexpr std::string_view kOnlyStringsHint =
+    "(kvferry: this store holds only strings and lacks this command; a pool or ring of Redis "
+    "servers serves the other commands)";
+
 bool has_good_count(const redis::Command& command, std::span<const std::string_view> args) {
   return redis::has_good_count(command, static_cast<std::uint32_t>(args.size()));
 }
@@ -167,9 +171,16 @@ const redis::Command& StoreCommands::list_keys(std::span<const std::string_view>
 StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args,
                                           std::int64_t now_ms, resp::ReplyWriter& reply) {
   const redis::Command* const command = args.empty() ? nullptr : redis::find_command(args.front());
-  const Handler handler = command == nullptr ? nullptr : handler_of(*command);
-  if (handler == nullptr) {
+  if (command == nullptr) {
     return Outcome::Unknown;
+  }
+  const Handler handler = handler_of(*command);
+  if (handler == nullptr) [[unlikely]] {
+    // Clients that probe for a command look for the beginning of Redis's own error.
+    std::string error;
+    redis::append_unknown_command(args, error);
+    reply.error(error.append(kOnlyStringsHint));
+    return Outcome::Answered;
   }
   if (!has_good_count(*command, args)) {
     reply.error(fmt::format("ERR wrong number of arguments for '{}' command", command->name));

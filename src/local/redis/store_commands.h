@@ -41,7 +41,7 @@ class StoreCommands {
       : store_(store), stats_(stats) {}
 
   enum class Outcome : std::uint8_t {
-    Unknown,   // The store has no such command, and nothing was written.
+    Unknown,   // Redis has no such command either, and nothing was written.
     Answered,  // The reply is the one that Redis would give.
     Refused,   // The reply is an error about a limit of the store that Redis does not have.
   };

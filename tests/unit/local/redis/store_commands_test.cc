@@ -105,10 +105,20 @@ TEST_F(StoreCommandsTest, ReportsItsOwnLimitsApartFromTheErrorsOfRedis) {
   EXPECT_EQ(run({"setnx", "k", huge}), StoreCommands::Outcome::Refused);
 }
 
+TEST_F(StoreCommandsTest, SaysWhereTheOtherCommandsOfRedisAre) {
+  for (const std::string name : {"HSET", "LPUSH", "EVAL", "OBJECT"}) {
+    const std::string reply = ask(name + " k");
+    EXPECT_TRUE(reply.starts_with(
+        "-ERR unknown command '" + name +
+        "', with args beginning with: 'k' (kvferry: this store holds only strings"))
+        << reply;
+  }
+}
+
 TEST_F(StoreCommandsTest, KnowsItsCommandsOnly) {
   std::string text;
   resp::ReplyWriter reply(Version::Two, text);
-  for (const std::string_view name : {"hset", "ge", "getx", "", "a-name-that-is-longer-than-any"}) {
+  for (const std::string_view name : {"ge", "getx", "", "a-name-that-is-longer-than-any"}) {
     const std::vector<std::string_view> args = {name, "k"};
     EXPECT_EQ(commands_.run(args, kNow, reply), StoreCommands::Outcome::Unknown) << name;
   }
