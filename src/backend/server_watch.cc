@@ -56,18 +56,16 @@ void ServerWatch::on_returned(SteadyTime now) noexcept {
 }
 
 std::optional<SteadyTime> ServerWatch::next_check(SteadyTime now) const noexcept {
-  if (rules_.interval.count() != 0) {
-    return std::max(now, checked_at_ + rules_.interval);
+  const bool has_interval = rules_.interval.count() != 0;
+  if (state_ == State::In && !has_interval) {
+    return std::nullopt;
   }
-  switch (state_) {
-    case State::In:
-      return std::nullopt;
-    case State::Out:
-      return std::max(now, checked_at_ + out_time_);
-    case State::Held:
-      return std::max(now, since_ + rules_.hold);
+  const SteadyTime held_until = since_ + rules_.hold;
+  if (state_ == State::Held && checked_at_ < held_until) {
+    const Millis wait = has_interval ? std::min(rules_.interval, kHeldInterval) : kHeldInterval;
+    return std::max(now, std::min(checked_at_ + wait, held_until));
   }
-  return std::nullopt;
+  return std::max(now, checked_at_ + (has_interval ? rules_.interval : out_time_));
 }
 
 }  // namespace kvferry::backend

@@ -30,6 +30,10 @@ class ServerWatch {
   /// The longest ejection, unless Rules::out itself is longer.
   static constexpr base::Millis kOutMax{300'000};
 
+  /// The longest time between two checks of a held server. It gets no requests, so only a check can
+  /// notice that it has failed again.
+  static constexpr base::Millis kHeldInterval{100};
+
   struct Rules {
     base::Millis interval{0};  // Between two checks; 0: servers in use are not checked.
     base::Millis out{0};       // The shortest ejection.

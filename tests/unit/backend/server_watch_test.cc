@@ -82,6 +82,27 @@ TEST_F(ServerWatchTest, IsHeldUntilItHasBeenWellForLongEnough) {
   EXPECT_EQ(seconds_until(watch, Change::Ready, true), 2 + 10);
 }
 
+TEST_F(ServerWatchTest, AServerThatIsNeverUpForTheHoldTimeStaysOut) {
+  for (const Millis interval : {Millis(0), Millis(1400)}) {
+    ServerWatch watch({.interval = interval, .out = Millis(200), .hold = Millis(2800)});
+    const base::SteadyTime start = now_;
+    watch.on_failures(now_);
+    while (now_ - start < Seconds(60)) {
+      now_ = watch.next_check(now_).value_or(start + Seconds(60));
+      const bool is_up = (now_ - start) % Millis(1400) < Millis(1200);
+      ASSERT_NE(watch.on_checked(is_up, now_), Change::Ready);
+    }
+  }
+}
+
+TEST_F(ServerWatchTest, AReadyServerThatHasNotReturnedIsCheckedAtTheUsualPace) {
+  ServerWatch watch({.out = Millis(500)});
+  watch.on_failures(now_);
+  now_ += Millis(500);
+  EXPECT_EQ(watch.on_checked(true, now_), Change::Ready);
+  EXPECT_EQ(watch.next_check(now_), now_ + Millis(500));
+}
+
 TEST_F(ServerWatchTest, WithoutChecksItIsAskedWhenItsTimeIsOver) {
   ServerWatch watch({.out = Millis(500)});
   EXPECT_FALSE(watch.next_check(now_).has_value());
