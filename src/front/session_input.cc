@@ -294,7 +294,9 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
     service_.context_.commands.on_binary_client(stream_->fd());
     answer_with(compose_binary_refusal(bytes), ReplyCode::ClientError);
   }
-  const bool is_silent = failure.noreply && service_.options_.words == memcache::ErrorWords::Store;
+  // A client with noreply would take the error for its next reply. Only memcached's built-in proxy
+  // sends it, and the listeners that imitate that proxy do not judge lines.
+  const bool is_silent = failure.noreply && service_.options_.judges_lines;
   const std::string_view line = memcache::error_line(failure.error, service_.options_.words);
   if (!is_silent && !line.empty()) {
     answer_with(line, failure.error == RequestError::TooLarge ? ReplyCode::ServerError
@@ -419,7 +421,9 @@ bool Session::is_sound(const memcache::Request& request) {
     return true;
   }
   service_.stats_->parse_errors.add(1);
-  answer_with(line, ReplyCode::ClientError);
+  if (!request.noreply) {
+    answer_with(line, ReplyCode::ClientError);
+  }
   return false;
 }
 

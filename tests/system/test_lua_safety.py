@@ -39,7 +39,8 @@ def test_the_value_of_a_refused_line_is_not_run(scripted, kvferry, memcached, wi
     client = wire(proxy.port())
     client.ask(storage("set", "other", b"v"), b"STORED\r\n")
     for line, error in REFUSED_LINES:
-        client.ask(line + COMMAND_AS_VALUE + b"get other\r\n", error + HIT)
+        is_silent = path == "yaml" and line.endswith(b" noreply")
+        client.ask(line + COMMAND_AS_VALUE + b"get other\r\n", HIT if is_silent else error + HIT)
 
 
 @pytest.mark.parametrize("edit", ['req:token(4, "1.5")', 'req = mcp.request("set note 0 1.5 12\\r\\n", req)'])
