@@ -15,6 +15,8 @@ namespace {
 
 constexpr std::string_view kErrorLine = "ERROR\r\n";
 constexpr std::string_view kBadLine = "CLIENT_ERROR bad command line format\r\n";
+constexpr std::string_view kNoDumpLine =
+    "ERROR metadump not allowed; it needs a memcached pool whose listener has admin: true\r\n";
 constexpr std::string_view kUnauthenticatedLine = "CLIENT_ERROR unauthenticated\r\n";
 
 /// The words after the command, blanks at both ends cut off.
@@ -63,8 +65,12 @@ void Session::answer_locally(const memcache::Request& request) {
       set_verbosity(request);
       return;
     case memcache::Command::LruCrawler:
-      if (service_.options_.allows_admin && is_dump(request)) {
+      if (is_dump(request) && service_.options_.allows_admin) {
         service_.target_->send(make_call(request), request);
+        return;
+      }
+      if (is_dump(request)) {
+        call::answer(make_call(request), kNoDumpLine, ReplyCode::Error);
         return;
       }
       if (service_.options_.allows_admin && administer(request)) {

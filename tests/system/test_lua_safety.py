@@ -138,9 +138,11 @@ def test_commands_for_the_whole_cache_are_refused_in_front_of_pools(tmp_path, sc
         proxy = start_path(scripted, path, server.port)
     client = wire(proxy.port())
     client.ask(storage("set", "other", b"v"), b"STORED\r\n")
-    for line in (b"flush_all", b"flush_all 10", b"verbosity 1", b"cache_memlimit 100", b"lru_crawler metadump all"):
+    for line in (b"flush_all", b"flush_all 10", b"verbosity 1", b"cache_memlimit 100"):
         client.ask(line + b"\r\n", b"ERROR\r\n")
     client.ask(b"flush_all noreply\r\nget other\r\n", HIT)
+    client.send(b"lru_crawler metadump all\r\n")
+    client.expect_closed(b"ERROR\r\n")
 
 
 def test_flush_all_works_while_scripts_have_no_pool(scripted, memcached, wire):

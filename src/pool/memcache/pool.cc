@@ -136,6 +136,13 @@ void Pool::send_to_one(backend::Backend& backend, Call& call, const memcache::Re
 }
 
 void Pool::broadcast(Call& call, const memcache::Request& request) {
+  if (PoolDump::is_for(request)) {
+    dumps_.push_back(std::make_unique<PoolDump>(context_.loop, kept_.shared_snapshot(), call,
+                                                request,
+                                                PoolDump::Finished::to<&Pool::forget_dump>(this)));
+    dumps_.back()->start();
+    return;
+  }
   if (request.command != Command::FlushAll) {
     call::answer(call, "ERROR\r\n", ReplyCode::Error);
     return;
@@ -143,6 +150,17 @@ void Pool::broadcast(Call& call, const memcache::Request& request) {
   const std::string_view bytes =
       backend::must_unmute(request) ? backend::unmute(request, scratch_) : request.line;
   Broadcast::start(context_.calls, call, backends(), bytes);
+}
+
+void Pool::forget_dump(PoolDump& dump) {
+  std::erase_if(dumps_, [&dump](const auto& each) { return each.get() == &dump; });
+}
+
+void Pool::shut() {
+  kept_.shut();
+  while (!dumps_.empty()) {
+    dumps_.back()->shut();
+  }
 }
 
 }  // namespace kvferry::pool

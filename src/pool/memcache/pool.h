@@ -21,6 +21,7 @@
 #include "net/loop.h"
 #include "pool/kept_backends.h"
 #include "pool/memcache/gutter.h"
+#include "pool/memcache/pool_dump.h"
 #include "pool/memcache/pool_gets.h"
 #include "pool/pool_context.h"
 #include "pool/snapshot.h"
@@ -40,8 +41,8 @@ class Pool final : public call::Target {
   /// Drains all backends, because the pool has been removed from the configuration.
   void retire() { kept_.retire(); }
   /// Fails the calls that are still outstanding at the end of a drain.
-  void shut() { kept_.shut(); }
-  bool is_drained() const { return kept_.is_drained(); }
+  void shut();
+  bool is_drained() const { return kept_.is_drained() && dumps_.empty(); }
 
   /// Sets the target for the keys of backends that are down (`on_down: pool`), or null. It must
   /// outlive the pool, or be replaced first.
@@ -53,11 +54,13 @@ class Pool final : public call::Target {
  private:
   void send_to_one(backend::Backend& backend, call::Call& call, const memcache::Request& request);
   void broadcast(call::Call& call, const memcache::Request& request);
+  void forget_dump(PoolDump& dump);
 
   PoolContext context_;
   KeptBackends<backend::Backend> kept_;
   Gutter gutter_;
   PoolGets gets_;
+  std::vector<std::unique_ptr<PoolDump>> dumps_;
   std::string scratch_;  // Holds a request that has to be rewritten.
 };
 

@@ -81,6 +81,43 @@ TEST_P(PoolTest, FlushAllOfDeadBackendsFails) {
   EXPECT_TRUE(flush.is_failure());
 }
 
+TEST_P(PoolTest, ADumpJoinsTheListsOfAllServers) {
+  make(2);
+  Outcome& dump = sink_.send(*pool_, "lru_crawler metadump hash\r\n");
+  expect_received(0, "lru_crawler metadump all\r\n");
+  reply(0, "OK\r\nkey=a exp=-1\nkey=b");
+  ASSERT_TRUE(run_until([&] { return !dump.bytes.empty(); }));
+  reply(0, " exp=-1\nEND\r\n");
+  expect_received(1, "lru_crawler metadump all\r\n");
+  reply(1, "BUSY currently processing crawler request\r\n");
+  expect_received(1, "lru_crawler metadump all\r\n");
+  EXPECT_FALSE(pool_->is_drained());
+  reply(1, "key=c exp=-1\nEND\r\n");
+  ASSERT_TRUE(wait_for(dump));
+  EXPECT_EQ(dump.bytes, "key=a exp=-1\nkey=b exp=-1\nkey=c exp=-1\nEND\r\n");
+  EXPECT_TRUE(pool_->is_drained());
+}
+
+TEST_P(PoolTest, AnIncompleteDumpEndsWithAnError) {
+  make(2);
+  Outcome& dump = sink_.send(*pool_, "lru_crawler mgdump all\r\n");
+  expect_received(0, "lru_crawler mgdump all\r\n");
+  reply(0, "mg a\r\nEN\r\n");
+  expect_received(1, "lru_crawler mgdump all\r\n");
+  reply(1, "ERROR key dump not allowed\r\n");
+  ASSERT_TRUE(wait_for(dump));
+  EXPECT_TRUE(dump.bytes.starts_with("mg a\r\nSERVER_ERROR kvferry: cannot list the keys of"));
+  EXPECT_TRUE(dump.bytes.ends_with("it answered \"ERROR key dump not allowed\"\r\n"));
+}
+
+TEST_P(PoolTest, ADumpOfASilentServerTimesOut) {
+  options_.body_timeout = base::Millis(20);
+  make(1);
+  Outcome& dump = sink_.send(*pool_, "lru_crawler metadump all\r\n");
+  ASSERT_TRUE(wait_for(dump));
+  EXPECT_TRUE(dump.is_failure());
+}
+
 TEST_P(PoolTest, NoBackendAtAllIsAnError) {
   make(0);
   EXPECT_EQ(sink_.send(*pool_, "flush_all\r\n").bytes, "SERVER_ERROR kvferry: no backend\r\n");
