@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "base/check.h"
@@ -149,7 +150,7 @@ bool Generator::build_first(lua_State* lua) {
   if (slot == nullptr) {
     return false;
   }
-  add_free(std::move(slot));
+  slots_.add(std::move(slot));
   return true;
 }
 
@@ -213,7 +214,6 @@ void Generator::close() {
 }
 
 void Generator::drop_slots() {
-  free_.clear();
   delayed_.clear();
   slots_.clear();
 }
@@ -235,16 +235,7 @@ void Generator::unpin_if_unused() {
 }
 
 std::unique_ptr<ScriptSlot> Generator::give_slot(lua_State* lua) {
-  if (free_.empty()) {
-    return build_slot(lua);
-  }
-  const auto found = std::find_if(
-      slots_.begin(), slots_.end(),
-      [&](const std::unique_ptr<ScriptSlot>& owned) { return owned.get() == free_.back(); });
-  std::unique_ptr<ScriptSlot> slot = std::move(*found);
-  slots_.erase(found);
-  free_.pop_back();
-  return slot;
+  return slots_.free().empty() ? build_slot(lua) : slots_.remove(slots_.take());
 }
 
 std::unique_ptr<ScriptSlot> Generator::build_slot(lua_State* lua) {
@@ -263,13 +254,8 @@ std::unique_ptr<ScriptSlot> Generator::build_slot(lua_State* lua) {
   return slot;
 }
 
-void Generator::add_free(std::unique_ptr<ScriptSlot> slot) {
-  free_.push_back(slot.get());
-  slots_.push_back(std::move(slot));
-}
-
 ScriptSlot* Generator::take_slot() {
-  if (free_.empty()) {
+  if (slots_.free().empty()) {
     pressure_ = 0;
     shrink_at_ = {};
     lua_State* lua = state_.current();
@@ -278,15 +264,13 @@ ScriptSlot* Generator::take_slot() {
       state_.report_error(lua);
       return nullptr;
     }
-    add_free(std::move(slot));
+    slots_.add(std::move(slot));
   }
-  ScriptSlot* slot = free_.back();
-  free_.pop_back();
+  ScriptSlot* const slot = &slots_.take();
   // Those of the next requests: the first has been fetched itself by now.
-  if (!free_.empty()) {
-    free_.back()->prefetch();
-    base::prefetch(*(free_.end() - std::min<std::ptrdiff_t>(2, std::ssize(free_))),
-                   kSlotBytesFetched);
+  if (const std::span<ScriptSlot* const> next = slots_.free(); !next.empty()) {
+    next.back()->prefetch();
+    base::prefetch(next[next.size() - std::min<std::size_t>(2, next.size())], kSlotBytesFetched);
   }
   return slot;
 }
@@ -336,10 +320,10 @@ void Generator::start(Call& call, const request::RedisAsk& ask, bool is_counted)
 
 [[gnu::always_inline]] inline bool Generator::run_plain(Call& call,
                                                         const memcache::Request& request) {
-  if (free_.empty()) {
+  if (slots_.free().empty()) {
     return false;
   }
-  const ScriptSlot::Plain plain = free_.back()->plain();
+  const ScriptSlot::Plain plain = slots_.free().back()->plain();
   if (plain.kind == PlainKind::None) [[likely]] {
     return false;
   }
@@ -347,7 +331,7 @@ void Generator::start(Call& call, const request::RedisAsk& ask, bool is_counted)
     if (state_.shrink().delays_reuse) [[unlikely]] {
       return false;
     }
-    free_.back()->answer_text(call);
+    slots_.free().back()->answer_text(call);
     return true;
   }
   call::Target* const target = forwards_to(plain.handle, request);
@@ -361,10 +345,10 @@ void Generator::start(Call& call, const request::RedisAsk& ask, bool is_counted)
 
 /// A constant text is run as any function: clients of Redis get it when it is a reply.
 bool Generator::run_plain(Call& call, const request::RedisAsk& ask) {
-  if (free_.empty()) {
+  if (slots_.free().empty()) {
     return false;
   }
-  const ScriptSlot::Plain plain = free_.back()->plain();
+  const ScriptSlot::Plain plain = slots_.free().back()->plain();
   if (plain.kind != PlainKind::Forward || !is_unwatched(plain.handle)) {
     return false;
   }
@@ -378,7 +362,8 @@ bool Generator::run_plain(Call& call, const request::RedisAsk& ask) {
 }
 
 call::Target* Generator::next_target(const redis::Command& /*command*/, std::string_view /*key*/) {
-  const ScriptSlot::Plain plain = free_.empty() ? ScriptSlot::Plain{} : free_.back()->plain();
+  const ScriptSlot::Plain plain =
+      slots_.free().empty() ? ScriptSlot::Plain{} : slots_.free().back()->plain();
   if (plain.kind != PlainKind::Forward) {
     return nullptr;
   }
@@ -401,7 +386,8 @@ call::Target* Generator::forwards_to(std::uint32_t handle, const memcache::Reque
 }
 
 Passage Generator::passage(const memcache::Request& request) {
-  const ScriptSlot::Plain plain = free_.empty() ? ScriptSlot::Plain{} : free_.back()->plain();
+  const ScriptSlot::Plain plain =
+      slots_.free().empty() ? ScriptSlot::Plain{} : slots_.free().back()->plain();
   if (plain.kind != PlainKind::Forward) {
     return {};
   }
@@ -424,22 +410,23 @@ void Generator::on_plain_done() {
 }
 
 void Generator::delay_reuse(ScriptSlot& slot) {
-  if (!free_.empty() && free_.back() == &slot) {
-    free_.pop_back();
-    delayed_.push_back(&slot);
+  if (!slots_.free().empty() && slots_.free().back() == &slot) {
+    delayed_.push_back(&slots_.take());
     state_.loop().defer(reuse_task_);
   }
 }
 
 void Generator::reuse_delayed() {
-  free_.insert(free_.end(), delayed_.begin(), delayed_.end());
+  for (ScriptSlot* const slot : delayed_) {
+    slots_.put_back(*slot);
+  }
   delayed_.clear();
 }
 
 bool Generator::wants_to_shrink() {
   const SlotShrink& shrink = state_.shrink();
   const std::size_t half = slots_.size() / 2;
-  if (half == 0 || free_.size() <= half - 1) {
+  if (half == 0 || slots_.free().size() <= half - 1) {
     pressure_ /= 2;
     shrink_at_ = {};
     return false;
@@ -463,14 +450,10 @@ void Generator::on_slot_free(ScriptSlot& slot) {
   }
   --active_;
   if (is_closed_ || wants_to_shrink()) {
-    const auto found = std::find_if(
-        slots_.begin(), slots_.end(),
-        [&](const std::unique_ptr<ScriptSlot>& owned) { return owned.get() == &slot; });
     // It is on the stack above us: it goes at the end of the turn.
-    state_.bury(std::move(*found));
-    slots_.erase(found);
+    state_.bury(slots_.remove(slot));
   } else {
-    free_.push_back(&slot);
+    slots_.put_back(slot);
   }
   if (active_ == 0 && is_closed_) {
     drop_slots();

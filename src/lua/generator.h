@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/object_pool.h"
 #include "lua/hookable.h"
 #include "lua/plain_function.h"
 #include "lua/stack.h"
@@ -34,7 +35,8 @@ inline constexpr std::size_t kHandlesMax = Ticket::kHandles;
 /// The maximum number of request and response objects that one slot may create.
 inline constexpr std::uint32_t kSlotObjectsMax = 255;
 
-/// Decides when free slots are destroyed. The numbers are those of memcached's proxy.
+/// Decides when requests destroy free slots, besides the trimming of their pool. The numbers are
+/// those of memcached's proxy.
 struct SlotShrink {
   std::int32_t pressure_max = 5000;
   std::int32_t pressure_drop = 200;
@@ -127,7 +129,6 @@ class Generator final : public Hookable {
   void start(call::Call& call, const request::RedisAsk& ask, bool is_counted);
   /// Returns a slot for a new request, or null if none is available.
   ScriptSlot* begin(bool is_counted);
-  void add_free(std::unique_ptr<ScriptSlot> slot);
   ScriptSlot* take_slot();
   /// Returns the target of `handle` if `request` can be forwarded to it without Lua, or else null.
   call::Target* forwards_to(std::uint32_t handle, const memcache::Request& request);
@@ -151,9 +152,8 @@ class Generator final : public Hookable {
   WorkerState& state_;
   std::string name_ = "anonymous";
   std::vector<HandleTarget> handles_;
-  std::vector<std::unique_ptr<ScriptSlot>> slots_;  // All slots that no parent owns.
-  std::vector<ScriptSlot*> free_;
-  std::vector<ScriptSlot*> delayed_;  // See SlotShrink::delays_reuse.
+  base::ObjectPool<ScriptSlot> slots_;  // All slots that no parent owns.
+  std::vector<ScriptSlot*> delayed_;    // See SlotShrink::delays_reuse.
   net::Task reuse_task_;
   PlainForward forward_;
   Nested nested_{*this};

@@ -66,6 +66,7 @@ ScriptSlot::ScriptSlot(Generator& generator, std::vector<std::unique_ptr<ScriptS
 ScriptSlot::~ScriptSlot() {
   KVF_CHECK(!is_busy_);
   state_.names().add_slots(name_, -1);
+  state_.note_garbage();
   if (thread_ == nullptr) {
     return;
   }

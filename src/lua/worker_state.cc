@@ -1,5 +1,6 @@
 #include "lua/worker_state.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "call/answerer.h"
@@ -14,6 +15,8 @@
 namespace kvferry::lua {
 
 namespace {
+
+constexpr std::size_t kIdleGarbageBytesMax = std::size_t{256} * 1024;
 
 constexpr std::size_t kTracebackBytesMax = 4096;
 
@@ -180,7 +183,21 @@ void WorkerState::abort() {
   lua_gc(main(), LUA_GCCOLLECT);
 }
 
+/// Only allocations drive Lua's collector, so the garbage of a burst would otherwise stay.
+void WorkerState::collect_if_idle() {
+  const std::size_t used_bytes = vm_.used_bytes();
+  live_bytes_ = std::min(live_bytes_, used_bytes);
+  if (used_bytes == sampled_bytes_ && used_bytes - live_bytes_ > kIdleGarbageBytesMax) {
+    // The first cycle runs the finalizers, and the second frees their objects.
+    lua_gc(main(), LUA_GCCOLLECT);
+    lua_gc(main(), LUA_GCCOLLECT);
+    live_bytes_ = vm_.used_bytes();
+  }
+  sampled_bytes_ = vm_.used_bytes();
+}
+
 void WorkerState::keep_house() {
+  collect_if_idle();
   setup_.stats.memory_bytes.set(vm_.used_bytes());
   setup_.stats.gc_runs.set(vm_.gc_runs());
 }

@@ -197,7 +197,8 @@ class WorkerState final : private ConfigObjects {
   void commit();
   void abort();
   Hooks& hooks() { return hooks_; }
-  /// Publishes sizes for statistics; call about once a second.
+  /// Publishes sizes for statistics, and collects garbage while the scripts allocate nothing. Call
+  /// it about once a second.
   void keep_house();
   /// Returns Vm::take_profile_line().
   std::string take_profile_line() { return vm_.take_profile_line(); }
@@ -295,6 +296,8 @@ class WorkerState final : private ConfigObjects {
   /// Logs a reply that has arrived on a handle, if its backend's `log` option selects it.
   void on_reply(const request::RouteReply& reply, const request::RouteRequest* request,
                 int client_fd);
+  /// Reports that objects have become unreachable which the last collection may have kept.
+  void note_garbage() { live_bytes_ = 0; }
   /// Destroys `slot` later, when no call on it is in progress.
   void bury(std::unique_ptr<ScriptSlot> slot);
 
@@ -314,11 +317,14 @@ class WorkerState final : private ConfigObjects {
   void drop_staged();
   void drop(std::vector<int>& refs);
   void empty_graveyard();
+  void collect_if_idle();
 
   Setup setup_;
   LocalTarget local_;
   std::map<const call::Target*, CheckedPool> checked_pools_;
-  TicketBook tickets_;  // Slots return their tickets while vm_ closes.
+  TicketBook tickets_;             // Slots return their tickets while vm_ closes.
+  std::size_t live_bytes_ = 0;     // The size of the state after collect_if_idle() has collected.
+  std::size_t sampled_bytes_ = 0;  // Its size at the last keep_house().
   Vm vm_;
   SavedGlobals globals_;
   Hooks hooks_;

@@ -91,7 +91,8 @@ void CoalesceRoute::land(RouteRun& leader, Flight& flight) {
       run->answer_like(reply);
     }
   }
-  put_back(flight);
+  flight.joined.clear();
+  flights_.put_back(flight);
   leader.answer_with(0);
 }
 
@@ -105,14 +106,7 @@ CoalesceRoute::Flight* CoalesceRoute::find(std::uint64_t line_hash, std::string_
 
 CoalesceRoute::Flight& CoalesceRoute::begin_flight(std::uint64_t line_hash, std::string_view line,
                                                    std::uint64_t generation) {
-  if (free_.empty()) {
-    flights_.push_back(std::make_unique<Flight>());
-    flights_.back()->place = flights_.size() - 1;
-    free_.reserve(flights_.size());
-    free_.push_back(flights_.back().get());
-  }
-  Flight& flight = *free_.back();
-  free_.pop_back();
+  Flight& flight = flights_.take_or_make();
   flight.line.assign(line);
   flight.line_hash = line_hash;
   flight.generation = generation;
@@ -133,18 +127,6 @@ void CoalesceRoute::close(Flight& flight) {
     at = &(*at)->next;
   }
   *at = flight.next;
-}
-
-void CoalesceRoute::put_back(Flight& flight) {
-  flight.joined.clear();
-  if (free_.size() < kFreeFlightsMax) {
-    free_.push_back(&flight);
-    return;
-  }
-  const std::size_t place = flight.place;
-  std::swap(flights_[place], flights_.back());
-  flights_[place]->place = place;
-  flights_.pop_back();
 }
 
 }  // namespace kvferry::route

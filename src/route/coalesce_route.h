@@ -15,11 +15,11 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/object_pool.h"
 #include "route/waiting_route.h"
 #include "route/write_generations.h"
 
@@ -27,8 +27,6 @@ namespace kvferry::route {
 
 /// At most this many reads join one leader. The next one becomes a new leader.
 inline constexpr std::size_t kJoinedReadsMax = 1024;
-/// At most this many finished flights are kept for reuse.
-inline constexpr std::size_t kFreeFlightsMax = 256;
 
 class CoalesceRoute final : public WaitingRoute {
  public:
@@ -49,7 +47,6 @@ class CoalesceRoute final : public WaitingRoute {
     std::vector<RouteRun*> joined;
     Flight* next = nullptr;  // The next flight in its bucket.
     bool is_open = false;    // It is in a bucket, so reads can join it.
-    std::size_t place = 0;   // Its index in flights_.
   };
 
   void start(RouteRun& run) override;
@@ -63,12 +60,10 @@ class CoalesceRoute final : public WaitingRoute {
   Flight* find(std::uint64_t line_hash, std::string_view line);
   Flight& begin_flight(std::uint64_t line_hash, std::string_view line, std::uint64_t generation);
   void close(Flight& flight);
-  void put_back(Flight& flight);
 
   WriteGenerations& writes_;
   std::array<Flight*, kBuckets> open_{};
-  std::vector<std::unique_ptr<Flight>> flights_;  // Owns all flights.
-  std::vector<Flight*> free_;
+  base::ObjectPool<Flight> flights_;
 };
 
 }  // namespace kvferry::route

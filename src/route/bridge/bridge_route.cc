@@ -45,24 +45,13 @@ void BridgeRoute::start(RouteRun& run) {
     }
     return;
   }
-  Translation& translation = take_translation();
+  Translation& translation = translations_.take_or_make();
   run.note = &translation;
   if (translate(run, translation)) {
     ask(run, translation);
   } else {
     answer(run, translation);
   }
-}
-
-BridgeRoute::Translation& BridgeRoute::take_translation() {
-  if (free_translations_.empty()) {
-    translations_.push_back(std::make_unique<Translation>());
-    free_translations_.reserve(translations_.size());
-    free_translations_.push_back(translations_.back().get());
-  }
-  Translation& translation = *free_translations_.back();
-  free_translations_.pop_back();
-  return translation;
 }
 
 /// False: the answer says why there is nothing to send.
@@ -148,7 +137,7 @@ void BridgeRoute::answer(RouteRun& run, Translation& translation) {
     std::string().swap(translation.answer);
   }
   translation.has_whole_script = false;
-  free_translations_.push_back(&translation);
+  translations_.put_back(translation);
   keeper.let_go();
 }
 

@@ -9,12 +9,11 @@
 // Threads:   It is used on one worker.
 #pragma once
 
-#include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/clock.h"
+#include "base/object_pool.h"
 #include "route/bridge/cache_on_redis.h"
 #include "route/waiting_route.h"
 
@@ -47,7 +46,6 @@ class BridgeRoute final : public WaitingRoute {
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
 
-  Translation& take_translation();
   bool translate(RouteRun& run, Translation& translation);
   bool translate_to_redis(const request::RouteRequest& request, Translation& translation);
   bool translate_to_cache(const request::RouteCommand& command, Translation& translation);
@@ -55,8 +53,7 @@ class BridgeRoute final : public WaitingRoute {
   void answer(RouteRun& run, Translation& translation);
 
   BridgeOptions options_;
-  std::vector<std::unique_ptr<Translation>> translations_;  // Owns all translations.
-  std::vector<Translation*> free_translations_;
+  base::ObjectPool<Translation> translations_;
   // Used within translate() only.
   CacheCommand command_;
   std::string line_;

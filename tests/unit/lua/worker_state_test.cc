@@ -71,6 +71,26 @@ TEST_F(WorkerStateTest, ASlotIsBusyUntilItsLastSubRequestHasEnded) {
   EXPECT_EQ(slots(), 2);
 }
 
+TEST_F(WorkerStateTest, TheSlotsAndGarbageOfABurstGoWhileItIsIdle) {
+  constexpr int kBurst = 1000;
+  load(route("local text = string.rep('x', 10000) return rctx:enqueue_and_wait(req, a)"));
+  for (int i = 0; i < kBurst; ++i) {
+    rig_.send("mg key v\r\n");
+  }
+  for (int i = 0; i < kBurst; ++i) {
+    rig_.pools["a"].answer("EN\r\n");
+  }
+  const std::size_t peak_bytes = rig_.state.vm().used_bytes();
+  for (int period = 0; period < 5; ++period) {
+    rig_.state.keep_house();
+    base::trim_object_pools();
+  }
+  EXPECT_EQ(slots(), static_cast<std::int64_t>(base::kFreeObjectsKept));
+  EXPECT_LT(rig_.state.vm().used_bytes(), peak_bytes / 5);
+  rig_.pools["a"].answer_at_once = "HD\r\n";
+  EXPECT_EQ(rig_.send("mg key v\r\n").bytes, "HD\r\n");
+}
+
 TEST_F(WorkerStateTest, AnErrorFailsItsOwnRequestOnly) {
   load(
       route("rctx:enqueue_and_wait(req, a) if req:key() == 'bad' then error('oh no') end "

@@ -140,7 +140,7 @@ TEST_F(CoalesceRouteTest, SoManyMayJoinAndThenANewOneIsSent) {
 
 TEST_F(CoalesceRouteTest, FlightsAreGivenUpAfterABurst) {
   const auto route = make();
-  const std::size_t count = kFreeFlightsMax + 10;
+  const std::size_t count = base::kFreeObjectsKept + 10;
   for (std::size_t i = 0; i < count; ++i) {
     send(*route, "get k" + std::to_string(i) + "\r\n");
   }
@@ -148,7 +148,10 @@ TEST_F(CoalesceRouteTest, FlightsAreGivenUpAfterABurst) {
   for (std::size_t i = 0; i < count; ++i) {
     a_.answer("END\r\n");
   }
-  EXPECT_EQ(route->flights_for_test(), kFreeFlightsMax);
+  for (int period = 0; period < 3; ++period) {
+    base::trim_object_pools();
+  }
+  EXPECT_EQ(route->flights_for_test(), base::kFreeObjectsKept);
 }
 
 TEST_F(CoalesceRouteTest, AnswersThatComeAtOnceLeaveNothingToJoin) {
