@@ -175,11 +175,7 @@ void RequestOrder::send(call::Call& call, const memcache::Request& request,
 
 RequestOrder::Entry& RequestOrder::begin_entry(call::Call& call,
                                                const ring::LevelOverride& wanted) {
-  if (free_.empty()) {
-    free_.push_back(entries_.emplace_back(std::make_unique<Entry>(*this)).get());
-  }
-  Entry& entry = *free_.back();
-  free_.pop_back();
+  Entry& entry = entries_.take_or_make(*this);
   entry.parent = &call;
   entry.wanted = wanted;
   entry.queues.clear();
@@ -263,7 +259,7 @@ void RequestOrder::leave(Entry& entry) {
     } while (queue.mode != Mode::Exclusive && !queue.waiting.empty() &&
              queue.waiting.front().second == queue.mode);
   }
-  free_.push_back(&entry);
+  entries_.put_back(entry);
 }
 
 void RequestOrder::unblock(Entry& entry) {

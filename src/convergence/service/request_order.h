@@ -20,6 +20,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/object_pool.h"
 #include "call/call.h"
 #include "protocol/redis_commands/key_places.h"
 #include "protocol/redis_commands/request.h"
@@ -110,8 +111,7 @@ class RequestOrder final : private call::ReplySink {
   Client* last_client_ = nullptr;
   std::vector<Entry*> behind_gate_;
   std::deque<Entry*> ready_;
-  std::vector<std::unique_ptr<Entry>> entries_;
-  std::vector<Entry*> free_;
+  base::ObjectPool<Entry> entries_;
   redis::KeyPlaces places_;
   bool is_open_ = false;
   bool is_running_ready_ = false;
