@@ -6,6 +6,8 @@
 #include <cstdint>
 
 #include "base/json_text.h"
+#include "base/number_text.h"
+#include "base/text.h"
 
 namespace kvferry::observe {
 namespace {
@@ -78,6 +80,17 @@ void append_otlp_attribute(std::string& out, std::string_view key, std::string_v
 }
 
 }  // namespace
+
+// The message has one number, so it needs no JSON parser. The quoted name cannot occur within a
+// string, where its quotes would be escaped. A 64-bit number may be written as a string.
+std::uint64_t count_rejected_spans(std::string_view response) noexcept {
+  for (const std::string_view name : {R"("rejectedSpans")", R"("rejected_spans")"}) {
+    if (const std::size_t at = response.find(name); at != std::string_view::npos) {
+      return base::leading_number(base::trim(response.substr(at + name.size()), " \t\r\n:\""));
+    }
+  }
+  return 0;
+}
 
 OtlpBatch::OtlpBatch(const Resource& resource)
     : body_(R"({"resourceSpans":[{"resource":{"attributes":[)") {

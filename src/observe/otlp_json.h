@@ -1,11 +1,12 @@
 // OtlpBatch: composes the JSON body of a request that exports spans to a collector.
 //
-// Source:  OpenTelemetry Protocol 1.x, "OTLP/HTTP" with "JSON Protobuf Encoding", and the message
-//          ExportTraceServiceRequest.
+// Source:  OpenTelemetry Protocol 1.x, "OTLP/HTTP" with "JSON Protobuf Encoding", and the messages
+//          ExportTraceServiceRequest and ExportTraceServiceResponse.
 // Threads: one.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -20,6 +21,9 @@ struct Resource {
   std::string service_version{};
   std::string instance_id{};
 };
+
+/// Returns how many spans the body of a successful response reports as rejected.
+std::uint64_t count_rejected_spans(std::string_view response) noexcept;
 
 class OtlpBatch {
  public:

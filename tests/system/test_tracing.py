@@ -236,6 +236,30 @@ def test_a_failing_collector_costs_spans_until_it_recovers(kvferry, wire, collec
     assert proxy.log().count("dropping spans") == 1
 
 
+def test_spans_that_the_collector_rejects_count_as_dropped(kvferry, wire, collector):
+    admin = free_port()
+    collector.answer = b'HTTP/1.1 200 OK\r\n\r\n{"partialSuccess": {"rejectedSpans": "1", "errorMessage": "over quota"}}'
+    proxy = kvferry(traced(collector.url, admin_key(admin)) + store())
+    wire(proxy.port()).ask(b"get k\r\n" * 100, b"END\r\n" * 100)
+    wait_for(lambda: metric(admin, EXPORTED) + metric(admin, DROPPED % "rejected") == 400, SECONDS, "every span is counted")
+    assert metric(admin, DROPPED % "rejected") == len(collector.bodies)
+    proxy.wait_log("over quota", SECONDS)
+
+
+def test_a_batch_is_sent_again_after_the_wait_that_the_collector_asks_for(kvferry, wire, collector):
+    admin = free_port()
+    collector.answer = b"HTTP/1.1 429 Too Many Requests\r\nRetry-After: 2\r\nContent-Length: 0\r\n\r\n"
+    proxy = kvferry(traced(collector.url, admin_key(admin)) + store())
+    client, began = wire(proxy.port()), time.monotonic()
+    client.ask(b"get k\r\n", b"END\r\n")
+    proxy.wait_log("the collector asks for a pause", SECONDS)
+    collector.answer = ACCEPTED
+    client.ask(b"get k\r\n", b"END\r\n")
+    wait_for(lambda: metric(admin, EXPORTED) == 8, SECONDS, "the spans of both requests are exported")
+    assert time.monotonic() - began >= 2
+    assert collector.bodies[0] == collector.bodies[1]
+
+
 def test_an_absent_collector_costs_spans(kvferry, wire):
     admin = free_port()
     proxy = kvferry(traced("http://127.0.0.1:%d" % free_port(), admin_key(admin)) + store())

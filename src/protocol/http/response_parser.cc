@@ -1,6 +1,11 @@
 #include "protocol/http/response_parser.h"
 
 #include <algorithm>
+#include <chrono>
+#include <ctime>
+#include <iomanip>
+#include <locale>
+#include <sstream>
 #include <utility>
 
 #include "base/number_text.h"
@@ -15,6 +20,21 @@ base::Error bad_response(std::string_view problem) {
 }
 
 }  // namespace
+
+std::optional<base::Seconds> parse_retry_after(const std::string& value, base::WallTime now) {
+  if (const auto seconds = base::to_number<std::uint32_t>(value)) {
+    return base::Seconds(*seconds);
+  }
+  std::istringstream text(value);
+  text.imbue(std::locale::classic());
+  std::tm date{};
+  text >> std::get_time(&date, "%a, %d %b %Y %H:%M:%S GMT");
+  if (text.fail() || !value.ends_with(" GMT")) {
+    return std::nullopt;
+  }
+  const std::time_t wait = timegm(&date) - std::chrono::system_clock::to_time_t(now);
+  return base::Seconds(std::max<std::time_t>(wait, 0));
+}
 
 base::Result<void> ResponseParser::parse(std::string_view bytes, std::string& body) {
   while (!bytes.empty() && !is_done()) {
@@ -95,6 +115,9 @@ base::Result<void> ResponseParser::on_field(std::string_view line) {
   }
   const std::string_view name = base::take_until(line, ":");
   const std::string_view value = base::trim(line, " \t");
+  if (base::equals_any_case(name, "retry-after")) {
+    retry_after_ = value;
+  }
   const bool is_length = base::equals_any_case(name, "content-length");
   if (!is_length && !base::equals_any_case(name, "transfer-encoding")) {
     return {};

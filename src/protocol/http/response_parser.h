@@ -16,12 +16,18 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "base/result.h"
 
 namespace kvferry::http {
+
+/// Returns the wait that a Retry-After field asks for. `value` is a number of seconds or a date in
+/// the form "Sun, 06 Nov 1994 08:49:37 GMT". Returns nothing for any other text.
+std::optional<base::Seconds> parse_retry_after(const std::string& value, base::WallTime now);
 
 class ResponseParser {
  public:
@@ -30,6 +36,8 @@ class ResponseParser {
 
   /// Returns 0 until the status line has arrived.
   int status() const noexcept { return status_; }
+  /// Returns the value of the field Retry-After, which is empty if there is none.
+  const std::string& retry_after() const noexcept { return retry_after_; }
   bool is_done() const noexcept { return phase_ == Phase::Done; }
   /// Whether the response is complete if the stream ends here.
   bool may_end() const noexcept { return is_done() || phase_ == Phase::UntilEnd; }
@@ -58,6 +66,7 @@ class ResponseParser {
   std::size_t left_bytes_ = 0;     // Of the body or the chunk.
   std::size_t framing_bytes_ = 0;  // Since the last byte of the body.
   std::string line_;
+  std::string retry_after_;
 };
 
 }  // namespace kvferry::http

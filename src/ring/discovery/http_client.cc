@@ -144,6 +144,7 @@ void HttpClient::fail(const base::Error& error) {
 
 void HttpClient::finish(base::Result<std::string> outcome) {
   const Done done = std::move(exchange_->done);
+  retry_after_ = exchange_->parser.retry_after();
   cancel();
   done(std::move(outcome));
 }

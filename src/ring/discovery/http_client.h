@@ -53,6 +53,8 @@ class HttpClient final : private net::StreamHandler {
   void subscribe(const SeedEndpoint& endpoint, std::string request, Line line, Done done);
   void cancel();
   bool is_busy() const noexcept { return exchange_ != nullptr; }
+  /// Returns the field Retry-After of the last request that ended, or an empty text.
+  const std::string& retry_after() const noexcept { return retry_after_; }
 
  private:
   struct Exchange {
@@ -78,6 +80,7 @@ class HttpClient final : private net::StreamHandler {
   const Transport& transport_;
   std::size_t bytes_max_;
   std::shared_ptr<Exchange> exchange_;  // DNS lookups cannot be cancelled, so they hold it weakly.
+  std::string retry_after_;
   net::Task begin_;
   net::Timer deadline_;
 };

@@ -36,6 +36,7 @@ struct SpanTotals {
   std::uint64_t exported = 0;
   std::uint64_t lost_in_queue = 0;
   std::uint64_t lost_in_export = 0;
+  std::uint64_t rejected = 0;
 };
 
 constexpr auto kSpanMetrics = admin::metric_table<SpanTotals>(
@@ -43,9 +44,12 @@ constexpr auto kSpanMetrics = admin::metric_table<SpanTotals>(
     {{admin::field<&SpanTotals::exported>, "", "kvferry_trace_spans_exported_total",
       "Spans accepted by the collector"},
      {admin::field<&SpanTotals::lost_in_queue>, "", "kvferry_trace_spans_dropped_total",
-      "Spans lost to a full `queue` or failed `export`", "reason=queue"},
+      "Spans lost to a full `queue` or a failed `export`, or `rejected` by the collector",
+      "reason=queue"},
      {admin::field<&SpanTotals::lost_in_export>, "", "kvferry_trace_spans_dropped_total", "",
-      "reason=export"}});
+      "reason=export"},
+     {admin::field<&SpanTotals::rejected>, "", "kvferry_trace_spans_dropped_total", "",
+      "reason=rejected"}});
 
 }  // namespace
 
@@ -107,8 +111,8 @@ void Observation::add_metrics_to(admin::MetricsModel& model) const {
     model.add(kHotKeyMetrics, hot_keys_found_);
   }
   if (exporter_ != nullptr) {
-    model.add(kSpanMetrics,
-              {export_counts_->exported, hub_.dropped_spans(), export_counts_->dropped});
+    model.add(kSpanMetrics, {export_counts_->exported, hub_.dropped_spans(),
+                             export_counts_->dropped, export_counts_->rejected});
   }
 }
 

@@ -1,5 +1,6 @@
 #include "runtime/management/trace_exporter.h"
 
+#include <algorithm>
 #include <array>
 #include <climits>
 #include <fmt/format.h>
@@ -8,9 +9,9 @@
 #include <variant>
 #include <vector>
 
-#include "base/log.h"
 #include "net/resolver.h"
 #include "net/tls_context.h"
+#include "protocol/http/response_parser.h"
 #include "stats/version.h"
 
 namespace kvferry::runtime {
@@ -19,6 +20,9 @@ namespace {
 constexpr base::Millis kExportInterval{100};
 constexpr base::Millis kExportTimeout{5000};
 constexpr base::Millis kExportPause{1000};
+/// A longer Retry-After is shortened to this, so that a wrong value cannot end tracing for good.
+constexpr base::Seconds kRetryAfterMax{3600};
+constexpr unsigned kExportTriesMax = 5;
 /// A batch of this size has about 1 MB.
 constexpr std::size_t kBatchSpansMax = 4096;
 constexpr std::size_t kCollectorReplyBytesMax = std::size_t{64} * 1024;
@@ -49,13 +53,18 @@ TraceExporter::TraceExporter(const ControlContext& control, observe::Hub& hub,
 }
 
 TraceExporter::~TraceExporter() {
-  counts_.dropped += client_.is_busy() ? batch_.span_count() : 0;
+  counts_.dropped += unfinished_body_.empty() ? 0 : batch_.span_count();
 }
 
 void TraceExporter::on_timer() {
-  if (control_.loop->now() < paused_until_) {
+  const bool is_paused = control_.loop->now() < paused_until_;
+  if (!unfinished_body_.empty()) {
+    if (!is_paused && !client_.is_busy()) {
+      send_batch();
+    }
+  } else if (is_paused) {
     discard_queued();
-  } else if (!client_.is_busy()) {
+  } else {
     export_batch();
   }
   control_.loop->timers().arm(timer_, control_.loop->now() + kExportInterval);
@@ -77,19 +86,25 @@ void TraceExporter::export_batch() {
         kBatchSpansMax - batch_.span_count(),
         [this](const observe::Span& span) { batch_.add(span); });
   }
-  if (batch_.span_count() == 0) {
-    return;
+  if (batch_.span_count() != 0) {
+    unfinished_body_ = batch_.finish();
+    tries_ = 0;
+    send_batch();
   }
+}
+
+void TraceExporter::send_batch() {
+  ++tries_;
   if (const auto opened = open_transport(); !opened) {
-    on_exported(opened.error());
+    on_failure(opened.error(), std::nullopt);
     return;
   }
   const ring::SeedEndpoint endpoint{
       .host = collector_.host, .port = collector_.port, .has_tls = collector_.has_tls};
   client_.send(endpoint,
                ring::compose_request(endpoint, collector_.path,
-                                     "Content-Type: application/json\r\n", batch_.finish()),
-               [this](const base::Result<std::string>& outcome) { on_exported(outcome); });
+                                     "Content-Type: application/json\r\n", unfinished_body_),
+               [this](const base::Result<std::string>& outcome) { on_response(outcome); });
 }
 
 /// The offset changes only when the wall clock is set. Keeping it otherwise means that the spans of
@@ -124,26 +139,44 @@ base::Result<void> TraceExporter::open_transport() {
   return {};
 }
 
-void TraceExporter::on_exported(const base::Result<std::string>& outcome) {
-  const bool was_failing = std::exchange(is_failing_, !outcome);
-  if (is_failing_) {
-    counts_.dropped += batch_.span_count();
-    paused_until_ = control_.loop->now() + kExportPause;
-    ++transport_.address_choice;
-    if (!was_failing) {
-      control_.log->write(base::LogLevel::Warning, "traces",
-                          "dropping spans until the collector answers; otlp_traces_endpoint must "
-                          "name its OTLP/HTTP port, usually 4318",
-                          {{"error", outcome.error().text()}});
-    }
+void TraceExporter::on_response(const base::Result<std::string>& outcome) {
+  if (!outcome) {
+    on_failure(outcome.error(),
+               http::parse_retry_after(client_.retry_after(), base::WallTime::clock::now()));
     return;
   }
-  if (was_failing) {
+  if (std::exchange(is_failing_, false)) {
     control_.log->write(base::LogLevel::Notice, "traces", "the collector accepts spans again");
   }
-  counts_.exported += batch_.span_count();
+  const std::uint64_t rejected =
+      std::min<std::uint64_t>(observe::count_rejected_spans(*outcome), batch_.span_count());
+  counts_.rejected += rejected;
+  counts_.exported += batch_.span_count() - rejected;
+  unfinished_body_ = {};
+  if (rejected != 0 && rejection_throttle_.allows(control_.loop->now())) {
+    control_.log->write(base::LogLevel::Warning, "traces", "the collector rejected spans",
+                        {{"response", *outcome}});
+  }
   if (batch_.span_count() == kBatchSpansMax) {
     export_batch();
+  }
+}
+
+void TraceExporter::on_failure(const base::Error& error, std::optional<base::Seconds> retry_after) {
+  paused_until_ =
+      control_.loop->now() + (retry_after ? std::min(*retry_after, kRetryAfterMax) : kExportPause);
+  if (!retry_after || tries_ == kExportTriesMax) {
+    counts_.dropped += batch_.span_count();
+    unfinished_body_ = {};
+    ++transport_.address_choice;
+  }
+  if (!std::exchange(is_failing_, true)) {
+    control_.log->write(base::LogLevel::Warning, "traces",
+                        retry_after
+                            ? "the collector asks for a pause; lower traces_sampling if this recurs"
+                            : "dropping spans until the collector answers; otlp_traces_endpoint "
+                              "must name its OTLP/HTTP port, usually 4318",
+                        {{"error", error.text()}});
   }
 }
 

@@ -59,5 +59,15 @@ TEST(OtlpBatch, StartsEmptyAfterARestart) {
   EXPECT_THAT(std::string(batch.finish()), EndsWith(R"("spans":[]}]}]})"));
 }
 
+TEST(OtlpResponse, CountsRejectedSpans) {
+  EXPECT_EQ(count_rejected_spans(R"({"partialSuccess":{"rejectedSpans":"12"}})"), 12U);
+  EXPECT_EQ(count_rejected_spans("{\"partial_success\": {\"rejected_spans\" :\n 3}}"), 3U);
+  for (const char* const none :
+       {"", "{}", R"({"partialSuccess":{}})", R"({"partialSuccess":{"rejectedSpans":"-1"}})",
+        R"({"partialSuccess":{"errorMessage":"\"rejectedSpans\":5"}})", R"({"rejectedSpans")"}) {
+    EXPECT_EQ(count_rejected_spans(none), 0U) << none;
+  }
+}
+
 }  // namespace
 }  // namespace kvferry::observe::otlp_json_test

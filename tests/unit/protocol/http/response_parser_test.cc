@@ -57,5 +57,18 @@ TEST(ResponseParser, LimitsTheHead) {
   EXPECT_EQ(with_size(kHeadBytesMax + 1), "bad");
 }
 
+TEST(ResponseParser, ReadsRetryAfterAsSecondsOrADate) {
+  ResponseParser parser;
+  std::string body;
+  ASSERT_TRUE(parser.parse("HTTP/1.1 429\r\nretry-AFTER: 7 \r\n\r\n", body));
+  const base::WallTime now(base::Seconds(784'111'770));
+  EXPECT_EQ(parse_retry_after(parser.retry_after(), now), base::Seconds(7));
+  EXPECT_EQ(parse_retry_after("Sun, 06 Nov 1994 08:49:37 GMT", now), base::Seconds(7));
+  EXPECT_EQ(parse_retry_after("Sun, 06 Nov 1994 08:00:00 GMT", now), base::Seconds(0));
+  for (const char* const bad : {"", "-1", "1.5", "soon", "Sun, 06 Nov", "99999999999"}) {
+    EXPECT_EQ(parse_retry_after(bad, now), std::nullopt) << bad;
+  }
+}
+
 }  // namespace
 }  // namespace kvferry::http::response_parser_test
