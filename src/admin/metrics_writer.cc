@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/json_text.h"
+#include "base/printable.h"
 
 namespace kvferry::admin {
 
@@ -27,18 +28,21 @@ std::string seconds_text(std::uint64_t micros) {
 void append_label_value(std::string& out, std::string_view value) {
   while (!value.empty()) {
     const std::size_t size = base::utf8_character_bytes(value);
-    if (size == 0) {
-      out += '\\';  // Escapes the backslash that follows.
-      base::append_hex_escape(out, value.front());
-    } else if (value.front() == '\n') {
+    const std::string_view character = value.substr(0, size == 0 ? 1 : size);
+    if (character == "\n") {
       out += "\\n";
+    } else if (size == 0 || base::is_control_character(character)) {
+      for (const char byte : character) {
+        out += '\\';  // Escapes the backslash that follows.
+        base::append_hex_escape(out, byte);
+      }
     } else {
       if (value.front() == '"' || value.front() == '\\') {
         out += '\\';
       }
-      out += value.substr(0, size);
+      out += character;
     }
-    value.remove_prefix(size == 0 ? 1 : size);
+    value.remove_prefix(character.size());
   }
 }
 

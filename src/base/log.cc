@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/json_text.h"
+#include "base/printable.h"
 
 namespace kvferry::base {
 
@@ -55,13 +56,6 @@ void append_time(std::string& out, WallTime time) {
   out += 'Z';
 }
 
-/// Control characters: ASCII ones, and U+0080 to U+009F, which some terminals obey as well.
-bool is_control(std::string_view character) noexcept {
-  const auto first = static_cast<std::uint8_t>(character[0]);
-  return first < 0x20 || first == 0x7F ||
-         (first == 0xC2 && static_cast<std::uint8_t>(character[1]) < 0xA0);
-}
-
 /// Appends `text` so that it stays on its line. `quoted`: inside double quotes, so quote and
 /// backslash are escaped too.
 void append_escaped(std::string& out, std::string_view text, bool quoted) {
@@ -74,7 +68,7 @@ void append_escaped(std::string& out, std::string_view text, bool quoted) {
       out += "\\r";
     } else if (character == "\t") {
       out += "\\t";
-    } else if (size == 0 || is_control(character)) {
+    } else if (size == 0 || is_control_character(character)) {
       for (const char byte : character) {
         append_hex_escape(out, byte);
       }

@@ -1,5 +1,7 @@
 #include "local/prefix_stats.h"
 
+#include "base/printable.h"
+
 namespace kvferry::local {
 
 PrefixStats::Counts* PrefixStats::find(std::string_view key) {
@@ -44,8 +46,8 @@ void PrefixStats::reset() {
 void PrefixStats::dump(std::string& out) {
   const std::lock_guard lock(mutex_);
   for (const auto& [prefix, counts] : counts_) {
-    out += "PREFIX " + prefix + " get " + std::to_string(counts.gets) + " hit " +
-           std::to_string(counts.hits) + " set " + std::to_string(counts.sets) + " del " +
+    out += "PREFIX " + base::printable(prefix, " ") + " get " + std::to_string(counts.gets) +
+           " hit " + std::to_string(counts.hits) + " set " + std::to_string(counts.sets) + " del " +
            std::to_string(counts.deletes) + "\r\n";
   }
 }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/printable.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/generator.h"
 #include "lua/script_slot.h"
@@ -225,7 +226,8 @@ void ScriptSlot::answer_redis(std::string_view reply, call::Failure failure) {
 }
 
 void ScriptSlot::answer_script_error() {
-  answer_failure("-ERR kvferry: script error in route " + name_ + "\r\n", kScriptFailure);
+  answer_failure("-ERR kvferry: script error in route " + base::printable(name_) + "\r\n",
+                 kScriptFailure);
 }
 
 void ScriptSlot::answer_unusable(std::string_view line) {

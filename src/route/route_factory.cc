@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/printable.h"
 #include "route/bridge/bridge_route.h"
 #include "route/coalesce_route.h"
 #include "route/failover_routes.h"
@@ -83,7 +84,7 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
     case RouteKind::Null:
       return std::make_unique<NullRoute>(setup);
     case RouteKind::Error:
-      return std::make_unique<ErrorRoute>(setup, spec.text);
+      return std::make_unique<ErrorRoute>(setup, base::printable(spec.text));
     case RouteKind::Commands:
       if (resources.is_redis) {
         return std::make_unique<RedisCommandRoute>(setup, spec.redis_commands);

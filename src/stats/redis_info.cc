@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "base/printable.h"
 #include "base/process_usage.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/words.h"
@@ -22,7 +23,7 @@ using Sources = RedisInfoSources;
 const std::chrono::steady_clock::time_point kUptimeOrigin = std::chrono::steady_clock::now();
 
 void info_line(std::string& out, std::string_view name, std::string_view value) {
-  out.append(name).append(":").append(value).append("\r\n");
+  out.append(base::printable(name)).append(":").append(base::printable(value)).append("\r\n");
 }
 
 template <typename Value>
@@ -311,7 +312,7 @@ void write_monitor(const Sources& sources, const LatencyMonitor& monitor, std::s
       latency.add(command.latency);
     }
   }
-  out.append("# Latency ").append(monitor.name).append("\r\n");
+  out.append(base::printable("# Latency " + monitor.name)).append("\r\n");
   write_steps(latency, monitor, out);
 }
 
@@ -323,15 +324,16 @@ void write_server_monitor(const Sources& sources, std::string_view label,
       latency.add(sources.figures.backend(entry.stats).latency);
     }
   }
-  out.append("# Serverlatency ").append(label).append(" ").append(monitor.name).append("\r\n");
+  out.append(base::printable(fmt::format("# Serverlatency {} {}", label, monitor.name)))
+      .append("\r\n");
   write_steps(latency, monitor, out);
 }
 
 void info_backends(const Sources& sources, std::string& out) {
   for (const auto& [name, sum] : sum_backends(sources)) {
     info_line(out, "backend_" + name.first + "/" + name.second,
-              fmt::format("address={},state={},role={},{}", sum.address, sum.state,
-                          sum.is_replica ? "replica" : "master", figures_text(sum)));
+              fmt::format("address={},state={},role={},{}", base::printable(sum.address, ",="),
+                          sum.state, sum.is_replica ? "replica" : "master", figures_text(sum)));
   }
 }
 
@@ -364,7 +366,8 @@ void info_slow_log(const Sources& sources, std::string& out) {
     info_line(out, fmt::format("slowlog_{}", request.id),
               fmt::format("time={},usec={},backend_msec={},command={}", request.time,
                           request.taken.count(), request.at_server.count(),
-                          request.words.empty() ? std::string("-") : request.words.front()));
+                          request.words.empty() ? std::string("-")
+                                                : base::printable(request.words.front(), ",=")));
   }
 }
 

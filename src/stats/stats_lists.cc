@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unordered_map>
 
+#include "base/printable.h"
 #include "front/connection_list.h"
 #include "local/prefix_stats.h"
 #include "local/store_events.h"
@@ -76,7 +77,8 @@ struct ItemList {
       return;
     }
     --left;
-    out.append("ITEM ").append(item.key).append(" [").append(std::to_string(item.value_bytes));
+    out.append("ITEM ").append(base::printable(item.key, " "));
+    out.append(" [").append(std::to_string(item.value_bytes));
     out.append(" b; ").append(std::to_string(offset.to_wall(item.exptime).get())).append(" s]\r\n");
   }
 };

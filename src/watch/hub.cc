@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "base/printable.h"
+
 namespace kvferry::watch {
 namespace {
 
@@ -55,7 +57,7 @@ void Hub::write(Stream stream, std::string_view fields) {
     return;
   }
   const std::lock_guard lock(mutex_);
-  pass_on(stream, compose_line(clock_(), ++last_gid_, fields));
+  pass_on(stream, compose_line(clock_(), ++last_gid_, base::printable(fields)));
 }
 
 void Hub::write_line(Stream stream, std::string_view line) {

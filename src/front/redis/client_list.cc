@@ -4,6 +4,7 @@
 #include <array>
 #include <fmt/format.h>
 
+#include "base/printable.h"
 #include "front/service.h"
 #include "protocol/redis_commands/command_table.h"
 #include "protocol/resp/integer.h"
@@ -159,13 +160,15 @@ std::string client_line(const ClientCard& card, std::int64_t now_ms) {
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
       "multi={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl={} oll=0 omem={} "
       "tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={}",
-      card.id(), texts.address, texts.local_address, texts.descriptor, texts.name,
-      (now_ms - card.born_ms()) / 1000, (now_ms - card.active_ms()) / 1000,
-      client_flags(card, texts), card.database(), subscriptions[0], subscriptions[1],
-      subscriptions[2], card.queued(), card.input_bytes(), card.output_bytes(), card.output_bytes(),
+      card.id(), base::printable(texts.address, " "), base::printable(texts.local_address, " "),
+      texts.descriptor, texts.name, (now_ms - card.born_ms()) / 1000,
+      (now_ms - card.active_ms()) / 1000, client_flags(card, texts), card.database(),
+      subscriptions[0], subscriptions[1], subscriptions[2], card.queued(), card.input_bytes(),
+      card.output_bytes(), card.output_bytes(),
       session_bytes() + card.input_bytes() + card.output_bytes(),
-      card.output_bytes() == 0 ? "r" : "rw", last_command_name(card), texts.user, texts.redirect,
-      card.version(), texts.lib_name, texts.lib_version);
+      card.output_bytes() == 0 ? "r" : "rw", last_command_name(card),
+      base::printable(texts.user, " "), texts.redirect, card.version(), texts.lib_name,
+      texts.lib_version);
 }
 
 }  // namespace kvferry::front

@@ -30,8 +30,8 @@ TEST(MetricsWriter, LeavesOutFamiliesWithoutSamples) {
 TEST(MetricsWriter, EscapesLabelValues) {
   MetricsWriter out;
   out.family("m", "Things.", MetricType::Gauge);
-  out.sample({{"l", "a\"b\\c\nd\xff"}}, std::uint64_t{1});
-  EXPECT_TRUE(out.text().ends_with("m{l=\"a\\\"b\\\\c\\nd\\\\xff\"} 1\n")) << out.text();
+  out.sample({{"l", "a\"b\\c\nd\xff\r"}}, std::uint64_t{1});
+  EXPECT_TRUE(out.text().ends_with("m{l=\"a\\\"b\\\\c\\nd\\\\xff\\\\x0d\"} 1\n")) << out.text();
 }
 
 TEST(MetricsWriter, BoundsAreEdgesOfTheRecordedBuckets) {
