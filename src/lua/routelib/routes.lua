@@ -381,8 +381,10 @@ do
         local nodes = {}
         for _, name in ipairs(lib.sorted_keys(commands)) do
             local number = command_number(where, what, name, is_redis)
-            nodes[number] = configure_entry(where, what, label or tostring(name), number,
-                                            commands[name], is_redis)
+            if not is_route(commands[name]) then
+                lib.fail(where, "%s: %s is not a route", what, tostring(name))
+            end
+            nodes[number] = configure_entry(where, what, label, number, commands[name], is_redis)
         end
         return nodes
     end
@@ -417,7 +419,7 @@ do
         end
         if spec.cmap ~= nil then
             local commands = getmetatable(spec.cmap) == Commands and spec.cmap.map or spec.cmap
-            made.cmap = configure_commands(where, "routes: cmap", nil,
+            made.cmap = configure_commands(where, "routes: cmap", "cmdmap",
                                            lib.check_table(where, "routes: cmap", commands),
                                            is_redis)
         end
