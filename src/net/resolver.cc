@@ -3,84 +3,25 @@
 #include <algorithm>
 #include <ares.h>
 #include <arpa/nameser.h>
-#include <limits>
-#include <map>
+#include <cstddef>
 #include <netinet/in.h>
-#include <poll.h>
-#include <string_view>
+#include <span>
 #include <sys/stat.h>
-#include <sys/time.h>
 #include <tuple>
 #include <utility>
 
-#include "net/loop.h"
+#include "net/ares_channel.h"
 #include "net/srv_answer.h"
 
 namespace kvferry::net {
 namespace {
 
-using base::Error;
-using base::ErrorCode;
-using base::Result;
+using DnsResponse = std::span<const unsigned char>;
 
-ErrorCode code_of(int status) noexcept {
-  switch (status) {
-    case ARES_ENOTFOUND:
-    case ARES_ENODATA:
-    case ARES_EBADNAME:
-      return ErrorCode::NotFound;
-    case ARES_ETIMEOUT:
-      return ErrorCode::TimedOut;
-    case ARES_EREFUSED:
-    case ARES_ECONNREFUSED:
-      return ErrorCode::Refused;
-    default:
-      return ErrorCode::System;
-  }
-}
-
-Error lookup_error(const std::string& name, int status) {
-  return {code_of(status), "cannot resolve \"" + name + "\": " + ares_strerror(status)};
-}
-
-Address with_port(const ares_addrinfo_node& node, std::uint16_t port) {
-  sockaddr_storage storage{};
-  const auto* bytes = reinterpret_cast<const char*>(node.ai_addr);
-  std::copy_n(bytes, std::min<std::size_t>(node.ai_addrlen, sizeof(storage)),
-              reinterpret_cast<char*>(&storage));
-  if (node.ai_family == AF_INET6) {
-    reinterpret_cast<sockaddr_in6*>(&storage)->sin6_port = htons(port);
-  } else {
-    reinterpret_cast<sockaddr_in*>(&storage)->sin_port = htons(port);
-  }
-  return {reinterpret_cast<const sockaddr*>(&storage), node.ai_addrlen};
-}
-
-Result<Resolution> resolution_of(const ares_addrinfo& info, std::uint16_t port, bool has_ttl) {
-  Resolution resolution;
-  int ttl = std::numeric_limits<int>::max();
-  for (const int family : {AF_INET, AF_INET6}) {
-    for (const auto* node = info.nodes; node != nullptr; node = node->ai_next) {
-      if (node->ai_family == family) {
-        resolution.addresses.push_back(with_port(*node, port));
-        ttl = std::min(ttl, node->ai_ttl);
-      }
-    }
-  }
-  if (resolution.addresses.empty()) {
-    return Error(ErrorCode::NotFound, "the name has no address");
-  }
-  for (const auto* alias = info.cnames; alias != nullptr; alias = alias->next) {
-    // An entry without an alias only holds the canonical name, and is not a record.
-    if (alias->alias != nullptr) {
-      ttl = std::min(ttl, alias->ttl);
-    }
-  }
-  if (has_ttl) {
-    resolution.ttl = base::Seconds(std::max(ttl, 0));
-  }
-  return resolution;
-}
+/// A name server may have left out a record that needs this much room, with its additional records.
+constexpr std::size_t kDnsRecordRoomBytes = 512;
+constexpr std::size_t kDnsFlagsOffset = 2;
+constexpr unsigned kDnsTruncatedFlag = 0x02;
 
 /// Identifies one version of the resolver's configuration file. A missing file has zeros.
 using ResolvConfVersion = std::tuple<dev_t, ino_t, off_t, std::int64_t, std::int64_t>;
@@ -93,24 +34,13 @@ ResolvConfVersion resolv_conf_version() {
   return {file.st_dev, file.st_ino, file.st_size, file.st_mtim.tv_sec, file.st_mtim.tv_nsec};
 }
 
-struct TxtQuery {
-  std::string name;
-  Resolver::TxtCallback callback;
-};
-
-void on_txt_answer(void* query_pointer, int status, int /*timeouts*/, unsigned char* answer,
-                   int size) {
-  const std::unique_ptr<TxtQuery> query(static_cast<TxtQuery*>(query_pointer));
-  if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
-    return;
-  }
+base::Result<TxtRecords> txt_records_of(const std::string& name, int status, DnsResponse response) {
   ares_txt_ext* parts = nullptr;
   if (status == ARES_SUCCESS) {
-    status = ares_parse_txt_reply_ext(answer, size, &parts);
+    status = ares_parse_txt_reply_ext(response.data(), static_cast<int>(response.size()), &parts);
   }
   if (parts == nullptr) {
-    query->callback(lookup_error(query->name, status == ARES_SUCCESS ? ARES_ENODATA : status));
-    return;
+    return lookup_error(name, status == ARES_SUCCESS ? ARES_ENODATA : status);
   }
   TxtRecords records;
   for (const ares_txt_ext* part = parts; part != nullptr; part = part->next) {
@@ -120,211 +50,149 @@ void on_txt_answer(void* query_pointer, int status, int /*timeouts*/, unsigned c
     records.back().emplace_back(reinterpret_cast<const char*>(part->txt), part->length);
   }
   ares_free_data(parts);
-  query->callback(std::move(records));
+  return records;
 }
 
-struct SrvQuery {
-  std::string name;
-  Resolver::SrvCallback callback;
-};
-
-void on_srv_answer(void* query_pointer, int status, int /*timeouts*/, unsigned char* answer,
-                   int size) {
-  const std::unique_ptr<SrvQuery> query(static_cast<SrvQuery*>(query_pointer));
-  if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
-    return;
-  }
+base::Result<SrvAnswer> srv_answer_of(const std::string& name, int status, DnsResponse response) {
   if (status != ARES_SUCCESS) {
-    query->callback(lookup_error(query->name, status));
-    return;
+    return lookup_error(name, status);
   }
-  auto parsed = parse_srv_answer({answer, static_cast<std::size_t>(size)});
+  auto parsed = parse_srv_answer(response);
   if (!parsed) {
-    const bool is_empty = parsed.error().code() == ErrorCode::NotFound;
-    parsed = lookup_error(query->name, is_empty ? ARES_ENODATA : ARES_EBADRESP);
+    const bool is_empty = parsed.error().code() == base::ErrorCode::NotFound;
+    return lookup_error(name, is_empty ? ARES_ENODATA : ARES_EBADRESP);
   }
-  query->callback(std::move(parsed));
+  return parsed;
 }
 
-/// One c-ares channel on a loop. c-ares reads its configuration only when a channel is opened.
-class AresChannel {
- public:
-  explicit AresChannel(Loop& loop)
-      : loop_(loop), timer_(Timer::Callback::to<&AresChannel::on_timer>(this)) {}
-  ~AresChannel() {
-    if (channel_ != nullptr) {
-      ares_destroy(channel_);  // Ends the lookups that are left, and closes the sockets.
-    }
-    if (is_library_open_) {
-      ares_library_cleanup();
-    }
-  }
-  AresChannel(const AresChannel&) = delete;
-  AresChannel& operator=(const AresChannel&) = delete;
+Address address_of_record(const ares_addrttl& record, std::uint16_t port) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr = record.ipaddr;
+  return {reinterpret_cast<const sockaddr*>(&address), sizeof(address)};
+}
 
-  Result<void> start(const ResolverOptions& options);
-  void resolve(const std::string& host, std::uint16_t port, Resolver::Callback callback);
-  void resolve_txt(const std::string& name, Resolver::TxtCallback callback);
-  void resolve_srv(const std::string& name, Resolver::SrvCallback callback);
-  /// Whether no lookup is in flight and none of its callbacks is running.
-  bool is_idle() const { return depth_ == 0 && !timer_.is_armed(); }
+Address address_of_record(const ares_addr6ttl& record, std::uint16_t port) {
+  sockaddr_in6 address{};
+  address.sin6_family = AF_INET6;
+  address.sin6_port = htons(port);
+  std::copy_n(reinterpret_cast<const char*>(&record.ip6addr), sizeof(address.sin6_addr),
+              reinterpret_cast<char*>(&address.sin6_addr));
+  return {reinterpret_cast<const sockaddr*>(&address), sizeof(address)};
+}
+
+/// Joins the responses to the A and AAAA queries for one name, and runs the callback after both.
+class AddressSetLookup {
+ public:
+  AddressSetLookup(std::string host, std::uint16_t port, std::optional<base::Seconds> ttl,
+                   Resolver::Callback callback)
+      : host_(std::move(host)), port_(port), found_{{}, ttl}, callback_(std::move(callback)) {}
+
+  void on_response(int family, int status, DnsResponse response) {
+    if (status == ARES_SUCCESS) {
+      status = family == AF_INET ? add_records(&ares_parse_a_reply, response)
+                                 : add_records(&ares_parse_aaaa_reply, response);
+    }
+    if (status != ARES_SUCCESS && status != ARES_ENODATA && status != ARES_ENOTFOUND) {
+      found_.failed_family = family;
+      failure_ = status;
+    }
+    if (!std::exchange(has_one_response_, true)) {
+      return;
+    }
+    if (found_.addresses.empty()) {
+      callback_(lookup_error(host_, failure_));
+      return;
+    }
+    std::ranges::stable_partition(found_.addresses,
+                                  [](const Address& each) { return each.family() == AF_INET; });
+    callback_(std::move(found_));
+  }
 
  private:
-  /// A socket of c-ares that it wants to hear of.
-  struct Socket {
-    AresChannel* resolver;
-    int fd;
-    std::unique_ptr<FdWatch> watch;
-    // May destroy this; nothing of it is used afterwards.
-    void on_ready(unsigned events) const { resolver->process(fd, events); }
-  };
-  struct Query {
-    std::string host;
-    std::uint16_t port;
-    Resolver::Callback callback;
-    const AresChannel& channel;
-  };
-
-  static void on_socket_state(void* self, ares_socket_t fd, int readable, int writable) {
-    static_cast<AresChannel*>(self)->watch(fd, readable != 0, writable != 0);
+  template <typename Record>
+  int add_records(int (*parse)(const unsigned char*, int, hostent**, Record*, int*),
+                  DnsResponse response) {
+    std::vector<Record> records(response.size() / NS_RRFIXEDSZ);
+    int count = static_cast<int>(records.size());
+    const int status =
+        parse(response.data(), static_cast<int>(response.size()), nullptr, records.data(), &count);
+    records.resize(status == ARES_SUCCESS ? static_cast<std::size_t>(count) : 0);
+    for (const Record& record : records) {
+      const base::Seconds ttl(std::max(record.ttl, 0));
+      found_.addresses.push_back(address_of_record(record, port_));
+      found_.ttl = std::min(found_.ttl.value_or(ttl), ttl);
+    }
+    return status;
   }
-  static void on_answer(void* query, int status, int timeouts, ares_addrinfo* info);
 
-  /// Runs `call`, which may start lookups and run their callbacks.
-  template <typename Call>
-  void call_ares(const Call& call) {
-    ++depth_;
-    call();
-    --depth_;
-    arm_timer();
-  }
-  void watch(int fd, bool readable, bool writable);
-  void process(int fd, unsigned events);
-  void on_timer();
-  void arm_timer();
-
-  Loop& loop_;
-  Timer timer_;
-  ares_channel channel_ = nullptr;
-  bool is_library_open_ = false;
-  bool is_starting_lookup_ = false;  // An answer that arrives now is from the hosts file.
-  int depth_ = 0;                    // The calls into c-ares that are on the stack.
-  std::map<int, std::unique_ptr<Socket>> sockets_;
+  std::string host_;
+  std::uint16_t port_;
+  Resolution found_;
+  Resolver::Callback callback_;
+  int failure_ = ARES_ENODATA;
+  bool has_one_response_ = false;
 };
 
-Result<void> AresChannel::start(const ResolverOptions& options) {
-  int status = ares_library_init(ARES_LIB_INIT_ALL);
-  is_library_open_ = status == ARES_SUCCESS;
-  ares_options settings{};
-  settings.timeout = static_cast<int>(options.timeout.count());
-  settings.tries = options.tries;
-  settings.sock_state_cb = &AresChannel::on_socket_state;
-  settings.sock_state_cb_data = this;
-  if (status == ARES_SUCCESS) {
-    status = ares_init_options(&channel_, &settings,
-                               ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_SOCK_STATE_CB);
+/// The channels that have read one version of the resolver's configuration.
+class AresChannels {
+ public:
+  explicit AresChannels(Loop& loop) : udp_(loop), tcp_(loop) {}
+
+  base::Result<void> start(const ResolverOptions& options) {
+    const base::Result<void> started = udp_.start(options, AresChannel::Transport::Udp);
+    return started ? tcp_.start(options, AresChannel::Transport::Tcp) : started;
   }
-  if (status == ARES_SUCCESS && !options.servers.empty()) {
-    status = ares_set_servers_ports_csv(channel_, options.servers.c_str());
+  bool is_idle() const { return udp_.is_idle() && tcp_.is_idle(); }
+  AresChannel& udp() { return udp_; }
+
+  /// Asks for all records of `type`. Some name servers drop the records that do not fit into a
+  /// datagram without marking the response, so TCP repeats a query whose response is nearly full.
+  void query_whole(const std::string& name, int type, AresChannel::ResponseCallback callback) {
+    const AresChannel::ResponseCallback deliver = [callback = std::move(callback)](
+                                                      int status, DnsResponse response) {
+      const bool is_truncated =
+          response.size() > kDnsFlagsOffset && (response[kDnsFlagsOffset] & kDnsTruncatedFlag) != 0;
+      callback(is_truncated ? ARES_EBADRESP : status, response);
+    };
+    udp_.query(name, type, [this, name, type, deliver](int status, DnsResponse response) {
+      // A server that lacks EDNS reports a format error. The TCP channel does not use EDNS.
+      if (response.size() + kDnsRecordRoomBytes > kEdnsPayloadBytes || status == ARES_EFORMERR) {
+        tcp_.query(name, type, deliver);
+      } else {
+        deliver(status, response);
+      }
+    });
   }
-  if (status != ARES_SUCCESS) {
-    return Error(ErrorCode::System,
-                 std::string("cannot set up name resolution: ") + ares_strerror(status));
+
+  void query_addresses(const std::string& full_name,
+                       const std::shared_ptr<AddressSetLookup>& lookup) {
+    for (const int family : {AF_INET, AF_INET6}) {
+      query_whole(full_name + ".", family == AF_INET ? ns_t_a : ns_t_aaaa,
+                  [lookup, family](int status, DnsResponse response) {
+                    lookup->on_response(family, status, response);
+                  });
+    }
   }
-  return {};
-}
 
-void AresChannel::resolve(const std::string& host, std::uint16_t port,
-                          Resolver::Callback callback) {
-  auto* query = std::make_unique<Query>(Query{host, port, std::move(callback), *this}).release();
-  ares_addrinfo_hints hints{};
-  hints.ai_family = AF_UNSPEC;
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = ARES_AI_NOSORT;  // The order of the answer; sorting would open sockets.
-  const bool was_starting = std::exchange(is_starting_lookup_, true);
-  call_ares([&] {
-    ares_getaddrinfo(channel_, query->host.c_str(), nullptr, &hints, &AresChannel::on_answer,
-                     query);
-  });
-  is_starting_lookup_ = was_starting;
-}
+ private:
+  AresChannel udp_;
+  AresChannel tcp_;
+};
 
-void AresChannel::resolve_txt(const std::string& name, Resolver::TxtCallback callback) {
-  auto* query = std::make_unique<TxtQuery>(TxtQuery{name, std::move(callback)}).release();
-  call_ares([&] { ares_search(channel_, name.c_str(), ns_c_in, ns_t_txt, &on_txt_answer, query); });
-}
-
-void AresChannel::resolve_srv(const std::string& name, Resolver::SrvCallback callback) {
-  auto* query = std::make_unique<SrvQuery>(SrvQuery{name, std::move(callback)}).release();
-  call_ares([&] { ares_search(channel_, name.c_str(), ns_c_in, ns_t_srv, &on_srv_answer, query); });
-}
-
-void AresChannel::on_answer(void* query_pointer, int status, int, ares_addrinfo* info) {
-  const std::unique_ptr<Query> query(static_cast<Query*>(query_pointer));
-  const std::unique_ptr<ares_addrinfo, decltype(&ares_freeaddrinfo)> owned(info,
-                                                                           &ares_freeaddrinfo);
-  if (status == ARES_EDESTRUCTION || status == ARES_ECANCELLED) {
-    return;
-  }
-  if (status != ARES_SUCCESS || info == nullptr) {
-    query->callback(lookup_error(query->host, status));
-    return;
-  }
-  query->callback(resolution_of(*info, query->port, !query->channel.is_starting_lookup_));
-}
-
-void AresChannel::watch(int fd, bool readable, bool writable) {
-  sockets_.erase(fd);
-  if (!readable && !writable) {
-    return;
-  }
-  auto socket = std::make_unique<Socket>(Socket{this, fd, nullptr});
-  const unsigned events = (readable ? POLLIN : 0U) | (writable ? POLLOUT : 0U);
-  auto watch = loop_.watch_fd(fd, events,
-                              base::Delegate<void(unsigned)>::to<&Socket::on_ready>(socket.get()));
-  if (watch.has_value()) {
-    socket->watch = std::move(watch).value();
-    sockets_.emplace(fd, std::move(socket));
-  }
-  // Without a watch the lookup runs into its time limit, which reports it.
-}
-
-void AresChannel::process(int fd, unsigned events) {
-  // Errors and hang-ups are found out by reading.
-  const bool reads = (events & ~unsigned{POLLOUT}) != 0;
-  const bool writes = (events & POLLOUT) != 0;
-  call_ares([&] {
-    ares_process_fd(channel_, reads ? fd : ARES_SOCKET_BAD, writes ? fd : ARES_SOCKET_BAD);
-  });
-}
-
-void AresChannel::on_timer() {
-  call_ares([this] { ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD); });
-}
-
-void AresChannel::arm_timer() {
-  timeval left{};
-  const timeval* next = ares_timeout(channel_, nullptr, &left);
-  if (next == nullptr) {
-    timer_.cancel();  // Nothing is being looked up.
-    return;
-  }
-  const auto delay = base::Seconds(next->tv_sec) + base::Micros(next->tv_usec);
-  loop_.timers().arm(timer_, loop_.now() + delay);
-}
-
-/// Sends each lookup to a channel that has read the current configuration.
+/// Sends each lookup to channels that have read the current configuration.
 class AresResolver final : public Resolver {
  public:
   AresResolver(Loop& loop, ResolverOptions options) : loop_(loop), options_(std::move(options)) {}
 
-  Result<void> open_channel() {
+  base::Result<void> open_channels() {
     const ResolvConfVersion version = resolv_conf_version();
-    auto channel = std::make_unique<AresChannel>(loop_);
-    Result<void> started = channel->start(options_);
+    auto channels = std::make_unique<AresChannels>(loop_);
+    base::Result<void> started = channels->start(options_);
     if (started) {
       version_ = version;
-      channels_.push_back(std::move(channel));
+      channels_.push_back(std::move(channels));
     }
     return started;
   }
@@ -333,39 +201,67 @@ class AresResolver final : public Resolver {
       callback(Resolution{.addresses = {*numeric}});
       return;
     }
-    current_channel().resolve(host, port, std::move(callback));
+    current_channels().udp().find_host(
+        host, port, [callback = std::move(callback)](const base::Result<AresChannel::Host>& found) {
+          callback(found ? base::Result<Resolution>(found->resolution) : found.error());
+        });
+  }
+  /// c-ares applies the hosts file and the search list, but hides a cut response and the failure
+  /// of one family. This therefore asks again for the records of the name that c-ares has found.
+  void resolve_all(const std::string& host, std::uint16_t port, Callback callback) override {
+    AresChannels& channels = current_channels();
+    channels.udp().find_host(
+        host, port,
+        [&channels, host, port,
+         callback = std::move(callback)](const base::Result<AresChannel::Host>& found) {
+          if (!found) {
+            callback(found.error());
+          } else if (found->full_name.empty()) {
+            callback(found->resolution);
+          } else {
+            channels.query_addresses(
+                found->full_name,
+                std::make_shared<AddressSetLookup>(host, port, found->resolution.ttl, callback));
+          }
+        });
   }
   void resolve_txt(const std::string& name, TxtCallback callback) override {
-    current_channel().resolve_txt(name, std::move(callback));
+    current_channels().query_whole(
+        name, ns_t_txt, [name, callback = std::move(callback)](int status, DnsResponse response) {
+          callback(txt_records_of(name, status, response));
+        });
   }
   void resolve_srv(const std::string& name, SrvCallback callback) override {
-    current_channel().resolve_srv(name, std::move(callback));
+    current_channels().query_whole(
+        name, ns_t_srv, [name, callback = std::move(callback)](int status, DnsResponse response) {
+          callback(srv_answer_of(name, status, response));
+        });
   }
 
  private:
-  AresChannel& current_channel() {
+  AresChannels& current_channels() {
     if (resolv_conf_version() != version_) {
-      // After an error the old channel stays in use, and the next lookup tries again.
-      static_cast<void>(open_channel());
+      // After an error the old channels stay in use, and the next lookup tries again.
+      static_cast<void>(open_channels());
     }
-    AresChannel* const current = channels_.back().get();
-    std::erase_if(channels_, [current](const std::unique_ptr<AresChannel>& channel) {
-      return channel.get() != current && channel->is_idle();
+    AresChannels* const current = channels_.back().get();
+    std::erase_if(channels_, [current](const std::unique_ptr<AresChannels>& channels) {
+      return channels.get() != current && channels->is_idle();
     });
     return *current;
   }
 
   Loop& loop_;
   ResolverOptions options_;
-  ResolvConfVersion version_;  // The version that the last channel has read.
-  std::vector<std::unique_ptr<AresChannel>> channels_;  // All but the last only finish lookups.
+  ResolvConfVersion version_;  // The version that the last channels have read.
+  std::vector<std::unique_ptr<AresChannels>> channels_;  // All but the last only finish lookups.
 };
 
 }  // namespace
 
-Result<std::unique_ptr<Resolver>> Resolver::open(Loop& loop, const ResolverOptions& options) {
+base::Result<std::unique_ptr<Resolver>> Resolver::open(Loop& loop, const ResolverOptions& options) {
   auto resolver = std::make_unique<AresResolver>(loop, options);
-  if (auto started = resolver->open_channel(); !started) {
+  if (auto started = resolver->open_channels(); !started) {
     return std::move(started).error();
   }
   return std::unique_ptr<Resolver>(std::move(resolver));

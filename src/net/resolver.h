@@ -1,6 +1,7 @@
 // Resolver looks up DNS names with c-ares. It runs on the control thread's loop, never on a worker.
 //
-// Each lookup uses /etc/resolv.conf as it is at that moment.
+// Each lookup uses /etc/resolv.conf as it is at that moment. Its search list does not apply to a
+// name that ends with a dot.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +9,8 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <sys/socket.h>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -23,6 +26,9 @@ struct Resolution {
   /// The smallest TTL of the answer, including its CNAME records. Numeric hosts and the hosts file
   /// have none.
   std::optional<base::Seconds> ttl{};
+  /// AF_INET or AF_INET6 if resolve_all() got no answer for that family, so that its addresses are
+  /// unknown.
+  int failed_family = AF_UNSPEC;
 };
 
 /// TXT records, each with its strings.
@@ -65,9 +71,14 @@ class Resolver {
   /// Destroying the resolver drops pending lookups without a callback.
   /// Errors: NotFound, TimedOut, Refused (the servers would not answer), System.
   virtual void resolve(const std::string& host, std::uint16_t port, Callback callback) = 0;
-  /// Acts like resolve() for TXT records.
+  /// Acts like resolve() for a caller that needs every address. It never returns a part of a
+  /// family's records.
+  virtual void resolve_all(const std::string& host, std::uint16_t port, Callback callback) {
+    resolve(host, port, std::move(callback));
+  }
+  /// Acts like resolve_all() for TXT records.
   virtual void resolve_txt(const std::string& name, TxtCallback callback) = 0;
-  /// Acts like resolve() for SRV records.
+  /// Acts like resolve_all() for SRV records.
   virtual void resolve_srv(const std::string& name, SrvCallback callback) = 0;
 };
 

@@ -49,6 +49,16 @@ DnsServers sorted_servers(const placement::ServerOptions& entry,
   return servers;
 }
 
+/// Some name servers fail every AAAA query, so IPv6 counts only once it has yielded a server.
+bool needs_family(int family, std::span<const placement::ServerOptions> known) {
+  if (known.empty()) {
+    return family == AF_INET;
+  }
+  return std::ranges::any_of(known, [family](const placement::ServerOptions& server) {
+    return family == (server.host.find(':') == std::string::npos ? AF_INET : AF_INET6);
+  });
+}
+
 }  // namespace
 
 std::string origin_of(const placement::ServerOptions& entry) {
@@ -66,7 +76,14 @@ std::string address_name_of(std::string_view origin) {
 }
 
 DnsServers servers_of_addresses(const placement::ServerOptions& entry,
-                                const net::Resolution& answer) {
+                                const net::Resolution& answer,
+                                std::span<const placement::ServerOptions> known) {
+  if (needs_family(answer.failed_family, known)) {
+    return base::Error(base::ErrorCode::Refused,
+                       "the query for the " +
+                           std::string(answer.failed_family == AF_INET ? "A" : "AAAA") +
+                           " records of " + excerpt(entry.host) + " failed");
+  }
   std::vector<placement::ServerOptions> servers;
   for (const net::Address& address : answer.addresses) {
     if (auto parsed = placement::parse_host_and_port(address.to_string())) {
@@ -105,9 +122,11 @@ DnsServers servers_of_services(const placement::ServerOptions& entry,
     });
     const std::uint64_t weight =
         std::uint64_t{entry.weight} * std::max(record.weight / divisor, 1U);
-    servers.emplace_back(discovered_server(entry, std::move(record.target), record.port)).weight =
-        static_cast<std::uint32_t>(
-            std::min<std::uint64_t>(weight, std::numeric_limits<std::int32_t>::max()));
+    placement::ServerOptions& server =
+        servers.emplace_back(discovered_server(entry, std::move(record.target), record.port));
+    server.discovery = placement::Discovery::Services;
+    server.weight = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(weight, std::numeric_limits<std::int32_t>::max()));
   }
   return sorted_servers(entry, std::move(servers));
 }

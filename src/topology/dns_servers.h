@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,13 +31,17 @@ std::string origin_of(const placement::ServerOptions& entry);
 /// Returns the host name in the origin of a `dns+` entry, and an empty text for any other origin.
 std::string address_name_of(std::string_view origin);
 
-/// Returns one server for each address, with the weight and the zone of `entry`.
+/// Returns one server for each address, with the weight and the zone of `entry`. `known` has the
+/// servers of the previous answer.
+/// Errors: Refused if the query for an address family that is in use has failed, and InvalidInput.
 DnsServers servers_of_addresses(const placement::ServerOptions& entry,
-                                const net::Resolution& answer);
+                                const net::Resolution& answer,
+                                std::span<const placement::ServerOptions> known);
 
 /// Returns one server for each target of the lowest priority. Weights are reduced to their lowest
 /// terms, because some name servers divide 100 among the targets and so change all weights
-/// whenever one is added.
+/// whenever one is added. The servers have Discovery::Services, because their hosts are absolute
+/// names.
 DnsServers servers_of_services(const placement::ServerOptions& entry, const net::SrvAnswer& answer);
 
 }  // namespace kvferry::topology

@@ -13,6 +13,12 @@ namespace {
 
 constexpr net::DnsIntervals kDnsIntervals{};
 
+/// Returns true if the name server has answered, if only that the name has no usable record.
+bool is_definite(const DnsServers& servers) {
+  return servers || servers.error().code() == base::ErrorCode::NotFound ||
+         servers.error().code() == base::ErrorCode::InvalidInput;
+}
+
 }  // namespace
 
 DnsSource::Entry::Entry(DnsSource& owner, const placement::ServerOptions& configured)
@@ -24,6 +30,7 @@ DnsSource::Entry::Entry(DnsSource& owner, const placement::ServerOptions& config
   origin = origin_of(options);
   is_awaited = true;
   if (source.context_.before == nullptr) {
+    is_unknown = true;
     return;
   }
   for (const Shard& shard : source.context_.before->shards) {
@@ -65,17 +72,22 @@ void DnsSource::look_up(Entry& entry) {
         return;
       }
       if (answer) {
-        on_answer(entry, to_servers(entry.options, *answer), answer->ttl);
+        on_answer(entry, to_servers(*answer), answer->ttl);
       } else {
         on_answer(entry, answer.error(), std::nullopt);
       }
     };
   };
   if (entry.options.discovery == placement::Discovery::Services) {
-    context_.resolver.resolve_srv(entry.options.host, receiver(&servers_of_services));
+    context_.resolver.resolve_srv(entry.options.host,
+                                  receiver([&entry](const net::SrvAnswer& answer) {
+                                    return servers_of_services(entry.options, answer);
+                                  }));
   } else {
-    context_.resolver.resolve(entry.options.host, entry.options.port,
-                              receiver(&servers_of_addresses));
+    context_.resolver.resolve_all(
+        entry.options.host, entry.options.port, receiver([&entry](const net::Resolution& answer) {
+          return servers_of_addresses(entry.options, answer, entry.servers);
+        }));
   }
 }
 
@@ -85,6 +97,7 @@ void DnsSource::on_answer(Entry& entry, DnsServers servers, std::optional<base::
   context_.loop.timers().arm(entry.timer,
                              context_.loop.now() + (servers ? lifetime : kDnsRetryInterval));
   entry.is_awaited = false;
+  entry.is_unknown = entry.is_unknown && !is_definite(servers);
   entry.problem = servers ? "" : servers.error().text();
   if (servers) {
     entry.servers = std::move(*servers);
@@ -99,8 +112,9 @@ void DnsSource::on_answer(Entry& entry, DnsServers servers, std::optional<base::
       problems.push_back(each->problem);
     }
   }
-  // One failing name must not hold back the changes of the others.
-  if (Layout now = layout(); !now.shards.empty() && now != reported_) {
+  // Once the pool has a layout, one failing name must not hold back the changes of the others.
+  if (Layout now = layout(); !now.shards.empty() && now != reported_ &&
+                             std::ranges::none_of(entries_, &Entry::is_unknown)) {
     context_.on_layout(reported_.emplace(std::move(now)));
   }
   if (!problems.empty()) {

@@ -2,7 +2,8 @@
 // entries.
 //
 // Each name is looked up again when its TTL expires, within the limits of net::DnsIntervals. It
-// keeps its last good answer after a failure or an empty answer, also across a reload.
+// keeps its last good answer after a failure or an empty answer, also across a reload. The first
+// layout waits until the name server has answered for every name.
 //
 // Threads: control.
 #pragma once
@@ -44,6 +45,7 @@ class DnsSource final : public Source {
     net::Timer timer;    // It is armed between lookups.
     base::SteadyTime earliest_refresh{};
     bool is_awaited = false;  // Its first lookup has not ended.
+    bool is_unknown = false;  // The pool has no layout, and each lookup of this name has failed.
     std::vector<placement::ServerOptions> servers;
     std::string problem;
   };

@@ -99,6 +99,36 @@ TEST_F(DnsSourceTest, AMissingNameJoinsLaterAndAFailingOneKeepsItsServers) {
   EXPECT_EQ(successes_, 0);  // The layout has changed twice, but one name has always failed.
 }
 
+TEST_F(DnsSourceTest, TheFirstLayoutWaitsForANameThatGotNoAnswer) {
+  add("a", Discovery::Addresses);
+  add("b", Discovery::Addresses);
+  start();
+  wait_for_lookups(2);
+  resolver_.answer(0, {"10.0.0.1"});
+  resolver_.callbacks.at(1)(base::Error(base::ErrorCode::TimedOut, "silence"));
+  EXPECT_EQ(layout_, nullptr);
+  EXPECT_EQ(failure_, "a DNS lookup failed: silence");
+
+  wait_for_lookups(3);
+  resolver_.answer(2, {"10.0.0.2"});
+  EXPECT_EQ(servers(), "10.0.0.1:7*1 10.0.0.2:7*1 ");
+}
+
+TEST(DnsServers, AFailedFamilyCountsOnlyIfItIsInUse) {
+  const placement::ServerOptions entry;
+  const auto answer = [](const char* address, int failed_family) {
+    return net::Resolution{.addresses = {net::Address::from_ip(address, 7).value()},
+                           .failed_family = failed_family};
+  };
+  const auto v4 = servers_of_addresses(entry, answer("10.0.0.1", AF_INET6), {}).value();
+  const auto v6 = servers_of_addresses(entry, answer("fd00::1", AF_UNSPEC), {}).value();
+  EXPECT_TRUE(servers_of_addresses(entry, answer("10.0.0.1", AF_INET6), v4).has_value());
+  EXPECT_TRUE(servers_of_addresses(entry, answer("fd00::1", AF_INET), v6).has_value());
+  EXPECT_FALSE(servers_of_addresses(entry, answer("10.0.0.1", AF_INET6), v6).has_value());
+  EXPECT_FALSE(servers_of_addresses(entry, answer("fd00::1", AF_INET), v4).has_value());
+  EXPECT_FALSE(servers_of_addresses(entry, answer("fd00::1", AF_INET), {}).has_value());
+}
+
 TEST_F(DnsSourceTest, AReloadDuringAnOutageKeepsOnlyTheNamesThatStay) {
   add("a", Discovery::Addresses);
   add("b", Discovery::Addresses);
