@@ -198,6 +198,7 @@ std::optional<CommandLine> take(CommandLine& line, int option) {
       return std::nullopt;
     }
     case kListen: {
+      ++line.server.listen_count;
       const auto error = config::parse_endpoint(
           optarg, config::AddressRules{.port_zero_allowed = true}, line.server.listen);
       return error.is_set()
@@ -294,6 +295,14 @@ ServeOptions serve_options_of(const CommandLine& line) {
   for (const std::string& path : flags.replaced_config_paths) {
     options.warnings.push_back("'" + path + "' is not read, because under the name " +
                                std::string(name_of(line.program)) + " only the last -c counts");
+  }
+  if (flags.listen_count > 0 && !flags.config_paths.empty()) {
+    options.warnings.emplace_back(
+        "--listen has no effect with a configuration; set 'listen' in its pools");
+  } else if (flags.listen_count > 1) {
+    options.warnings.emplace_back(
+        "only the last --listen counts; for several addresses, list them under 'listen' in a "
+        "configuration");
   }
   if (flags.store_memory_bytes.value_or(kStoreBytesMin) < kStoreBytesMin) {
     options.warnings.emplace_back(

@@ -24,6 +24,7 @@ struct ServerFlags {
   std::vector<std::string> config_paths;  // If empty, the embedded store is served on `listen`.
   std::vector<std::string> replaced_config_paths;  // A later -c has taken their place.
   config::Endpoint listen{.host = "127.0.0.1", .port = 11211, .path = {}, .mode = {}};
+  std::uint32_t listen_count = 0;  // How often --listen was given.
   std::optional<std::uint64_t> store_memory_bytes;
   std::optional<std::uint32_t> workers;
   std::optional<config::IoEngine> io;

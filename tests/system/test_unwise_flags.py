@@ -26,6 +26,12 @@ def test_the_pools_are_served_without_an_impossible_stats_port(kvferry, wire, fl
     assert wire(server.port()).ask_line(b"version\r\n").startswith(b"VERSION")
 
 
+def test_flags_that_a_configuration_makes_idle_are_named(kvferry):
+    server = kvferry(pool("main", [free_port()]), "--memory", "256mb", "--listen", "127.0.0.1:0")
+    server.wait_log("--listen has no effect")
+    server.wait_log("memory'? has no effect")
+
+
 def test_a_file_that_a_later_one_replaces_is_named(tmp_path, cleanup):
     link, first, second = tmp_path / "dynomite", tmp_path / "first.yml", tmp_path / "second.yml"
     link.symlink_to(program())

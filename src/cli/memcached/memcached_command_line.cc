@@ -140,10 +140,17 @@ similar names, each also with the prefix no_.
 class Reader {
  public:
   MemcachedCommandLine read(std::span<const std::string> arguments) {
+    bool has_ended_options = false;
     for (std::size_t at = 0; at < arguments.size(); ++at) {
       const std::string_view word = arguments[at];
+      if (has_ended_options || word.size() < 2 || word.front() != '-') {
+        made_.warnings.push_back("'" + arguments[at] +
+                                 "' has no effect, because it is neither an option nor its value");
+        continue;
+      }
       if (word == "--") {
-        break;
+        has_ended_options = true;
+        continue;
       }
       const bool is_long = word.starts_with("--");
       if (is_long ? !read_long(arguments, at) : !read_short(arguments, at)) {
@@ -247,9 +254,6 @@ bool Reader::read_long(std::span<const std::string> arguments, std::size_t& at) 
 
 bool Reader::read_short(std::span<const std::string> arguments, std::size_t& at) {
   const std::string_view word = arguments[at];
-  if (word.size() < 2 || word.front() != '-') {
-    return true;  // No option.
-  }
   for (std::size_t i = 1; i < word.size(); ++i) {
     const MemcachedOption* const found = find_memcached_option(word[i]);
     if (found == nullptr) {
@@ -326,11 +330,16 @@ bool Reader::take_listening(char letter, std::string_view value) {
       udp_port_.reset();
       return value == "0" || take_port("-U", value, udp_port_);
     case 's':
+      if (!listen_.unix_path.empty() && listen_.unix_path != value) {
+        made_.warnings.emplace_back(
+            "only the last -s counts; for several sockets, use -l unix:PATH");
+      }
       listen_.unix_path = value;
       return !value.empty() || refuse_value("-s", "a path", value);
     case 'a': {
       std::uint32_t mode = 0;
       const bool is_mode = base::read_number<8>(value, mode) && mode <= kUnixModeMax;
+      listen_.is_unix_mode_given = true;
       listen_.unix_mode = mode & kUnixPermissionBits;
       return is_mode || refuse_value("-a", "an access mode in octal, such as 700", value);
     }

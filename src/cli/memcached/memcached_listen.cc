@@ -69,9 +69,12 @@ bool take_any_prefix(std::string_view& text, ListenAddress& address) {
     address.is_proxy = true;
     return true;
   }
-  return take_tag(text, address.tag) ||
-         std::ranges::any_of(kBareProtocols,
-                             [&](std::string_view prefix) { return take_prefix(text, prefix); });
+  if (std::ranges::any_of(kBareProtocols,
+                          [&](std::string_view prefix) { return take_prefix(text, prefix); })) {
+    address.has_bare_protocol = true;
+    return true;
+  }
+  return take_tag(text, address.tag);
 }
 
 std::optional<std::uint16_t> read_port(std::string_view text) {
@@ -152,12 +155,42 @@ void warn_of_tcp_beside_socket(const ListenOptions& listen, MemcachedOptions& op
         return !listener.endpoint.is_unix();
       })) {
     options.warnings.emplace_back(
-        "the TCP addresses of -l are served beside -s, which memcached does not do; remove -l to "
-        "turn TCP off, or replace -s by -l unix:PATH to keep both");
+        "TCP is open: the TCP addresses of -l are served beside -s, which memcached does not do; "
+        "remove -l and -p to turn TCP off, or replace -s by -l unix:PATH to keep both");
   } else if (listen.port && listen.has_tcp) {
     options.warnings.emplace_back(
         "-s turns TCP off, so -p has no effect; to serve both, write -l unix:PATH,HOST");
   }
+}
+
+/// Requires: `options.listeners` is complete.
+void warn_of_idle_listen_options(const ListenOptions& listen, MemcachedOptions& options) {
+  const auto any_address = [&](auto test) { return std::ranges::any_of(listen.addresses, test); };
+  const auto any_listener = [&](auto test) { return std::ranges::any_of(options.listeners, test); };
+  const auto warn_if = [&](bool applies, const char* text) {
+    if (applies) {
+      options.warnings.emplace_back(text);
+    }
+  };
+  const bool is_port_used = any_address([](const ListenAddress& address) {
+    return !address.endpoint.is_unix() && !address.has_port;
+  });
+  warn_if(listen.port && listen.has_tcp && !listen.addresses.empty() && !is_port_used &&
+              listen.unix_path.empty() &&
+              !any_listener([&](const auto& each) { return each.endpoint.port == listen.port; }),
+          "-p has no effect, because each address of -l has its own port or is a Unix socket");
+  warn_if(!listen.has_tcp && is_port_used,
+          "-p 0 turns off the addresses of -l that have no port; write -l HOST:PORT to serve them");
+  warn_if(listen.is_unix_mode_given &&
+              !any_listener([](const auto& each) { return each.endpoint.is_unix(); }),
+          "-a has no effect without a Unix socket; add -s PATH");
+  warn_if(options.has_tls && !any_listener([](const auto& each) { return each.tls.has_value(); }),
+          "-Z has no effect, because it does not apply to Unix sockets or to -l notls:");
+  warn_if(any_address([](const ListenAddress& address) { return address.has_bare_protocol; }),
+          "a prefix of -l such as ascii: has no effect; write proto[ascii]: to select a protocol");
+  warn_if(options.lua_files.empty() &&
+              any_address([](const ListenAddress& address) { return !address.tag.empty(); }),
+          "a tag of -l has no effect without -o proxy_config");
 }
 
 /// -Z applies to TCP only.
@@ -246,6 +279,7 @@ base::Result<void> place_listeners(const ListenOptions& listen, MemcachedOptions
     }
   }
   warn_of_tcp_beside_socket(listen, options);
+  warn_of_idle_listen_options(listen, options);
   return {};
 }
 

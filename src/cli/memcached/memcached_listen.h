@@ -36,7 +36,8 @@ struct ListenAddress {
   std::string tag{};
   bool has_port = false;
   Tls tls = Tls::Default;
-  bool is_proxy = false;                             // proto[proxy]
+  bool has_bare_protocol = false;  // A prefix such as ascii:, which has no effect.
+  bool is_proxy = false;           // proto[proxy]
   std::optional<config::ClientProtocol> protocol{};  // Any other proto[NAME].
 };
 
@@ -48,6 +49,7 @@ struct ListenOptions {
   std::uint32_t backlog = 1024;            // -b
   std::string unix_path{};                 // -s
   std::uint32_t unix_mode = 0700;          // -a
+  bool is_unix_mode_given = false;         // -a
   bool is_protocol_given = false;          // -B
 };
 

@@ -83,6 +83,20 @@ TEST(CommandLine, TakesTheFlagsOfServiceFilesAsTheyAre) {
   EXPECT_EQ(line.server.stats_host, "0.0.0.0");
 }
 
+TEST(CommandLine, WarnsOfAListenFlagThatHasNoEffect) {
+  const auto warnings = [](const std::vector<std::string>& words) {
+    std::string text;
+    const ServeOptions options = serve_options_of(parse(words));
+    for (const std::string& warning : options.warnings) {
+      text += warning;
+    }
+    return text;
+  };
+  EXPECT_EQ(warnings({"--listen", "/a"}), "");
+  EXPECT_TRUE(warnings({"--listen", "/a", "-c", "a.yml"}).starts_with("--listen has no effect"));
+  EXPECT_TRUE(warnings({"--listen", "/a", "--listen", "/b"}).starts_with("only the last --listen"));
+}
+
 TEST(CommandLine, LevelsOfVerbosity) {
   const struct {
     const char* text;

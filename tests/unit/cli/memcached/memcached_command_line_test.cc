@@ -190,6 +190,34 @@ TEST(MemcachedCommandLine, WarnsOfDifferencesThatClientsCouldNotice) {
   EXPECT_EQ(accepted({"-t", "257"}).workers, 256U);
 }
 
+TEST(MemcachedCommandLine, WarnsThatTcpIsOpenBesideASocket) {
+  // Debian's start script passes each line of its file as one argument.
+  EXPECT_THAT(accepted({"-p 11211", "-l 127.0.0.1", "-s /run/m.sock"}).warnings,
+              ElementsAre(HasSubstr("TCP is open")));
+  EXPECT_THAT(accepted({"-s", "/run/m.sock", "-a", "660"}).warnings, IsEmpty());
+  EXPECT_THAT(accepted({"-p", "11211", "-l", "127.0.0.1,unix:/run/m.sock"}).warnings, IsEmpty());
+}
+
+TEST(MemcachedCommandLine, WarnsOfEachWordThatHasNoEffect) {
+  const struct {
+    std::vector<std::string> words;
+    const char* warning;
+  } table[] = {
+      {{"-m", "2", "gb"}, "'gb' has no effect"},
+      {{"--", "-M"}, "'-M' has no effect"},
+      {{"-s", "/a", "-s", "/b"}, "only the last -s counts"},
+      {{"-a", "660"}, "-a has no effect"},
+      {{"-p", "1", "-l", "127.0.0.1:2"}, "-p has no effect"},
+      {{"-p", "0", "-l", "127.0.0.1:2,127.0.0.2"}, "-p 0 turns off the addresses"},
+      {{"-l", "binary:127.0.0.1"}, "write proto[ascii]:"},
+      {{"-l", "tag_a_:127.0.0.1"}, "a tag of -l has no effect"},
+      {{"-Z", "-o", "ssl_chain_cert=c", "-s", "/a"}, "-Z has no effect"},
+  };
+  for (const auto& row : table) {
+    EXPECT_THAT(accepted(row.words).warnings, ElementsAre(HasSubstr(row.warning)));
+  }
+}
+
 TEST(MemcachedCommandLine, ReadsValuesAsLenientlyAsMemcached) {
   const MemcachedOptions options =
       accepted({"-m 128MB", "-p 7 \r", "-u memcache", "--verbose=1", "-D", "ab"});
