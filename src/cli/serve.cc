@@ -3,11 +3,9 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
-#include <fstream>
 #include <functional>
 #include <memory>
 #include <optional>
-#include <sstream>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -30,14 +28,23 @@ void log_failed_start(base::Log& log, const base::Error& error) {
   log.write(base::LogLevel::Error, "app", "cannot start", {{"error", error.text()}});
 }
 
-base::Result<void> apply_run_as(const std::string& user, std::vector<std::string>& warnings) {
-  if (auto changed = change_user(user); !changed) {
-    return base::Error(changed.error().code(), "run_as: " + changed.error().text());
+/// Returns the time that loading or saving the snapshot may take.
+base::Millis snapshot_time_max(const config::ProcessOptions& process) {
+  return process.store.snapshot.empty() ? base::Millis(0) : process.store.snapshot_timeout;
+}
+
+void warn_of_private_tmp(const config::Model& model, std::vector<std::string>& warnings) {
+  std::vector<std::string> paths{model.process.store.snapshot};
+  for (const config::PoolConfig& pool : model.pools) {
+    paths.push_back(pool.durable.path);
   }
-  if (!user.empty() && !is_running_as(user)) {
-    warnings.emplace_back("'run_as' has no effect, because kvferry was not started as root");
+  for (const std::string& path : paths) {
+    if (!path.empty() && is_in_private_tmp(path)) {
+      warnings.push_back("systemd deletes '" + path +
+                         "' at every stop, because the unit has PrivateTmp=yes; keep the data in "
+                         "a folder below /var/lib");
+    }
   }
-  return {};
 }
 
 void report_ready(base::Log& log) {
@@ -52,19 +59,6 @@ bool variable_equals(const char* name, std::string_view expected) {
   return value != nullptr && value == expected;
 }
 
-/// Returns nothing if the process is hidden from this one.
-std::string control_groups_of(const std::string& process) {
-  std::ostringstream text;
-  text << std::ifstream("/proc/" + process + "/cgroup").rdbuf();
-  return text.str();
-}
-
-/// A service manager stops the unit when its main process is replaced by one outside the unit.
-bool is_in_own_unit(pid_t pid) {
-  return std::getenv("NOTIFY_SOCKET") == nullptr ||  // NOLINT(concurrency-mt-unsafe): never changed
-         control_groups_of(std::to_string(pid)) == control_groups_of("self");
-}
-
 /// Lets an upgrade pass the pid file and the main PID to the successor. A notification socket that
 /// does not work was logged at the start. With KVFERRY_TEST_HOOKS=1, a new process stops itself
 /// with SIGSTOP after the step of the handover that KVFERRY_TAKEOVER_STOP names.
@@ -72,7 +66,7 @@ void connect_takeover(runtime::TakeoverOptions& options, std::optional<PidFile>&
   options.accepts_successor = is_in_own_unit;
   options.on_replaced = [&pid_file](pid_t pid) {
     if (pid_file) {
-      pid_file->leave();
+      pid_file->hand_over(pid);
     }
     [[maybe_unused]] const auto sent = notify_service_manager("MAINPID=" + std::to_string(pid));
   };
@@ -101,12 +95,12 @@ class ServerProcess {
     runtime::ServerOptions& server = options_.server;
     server.clients_max = descriptors_for_clients(raise_descriptor_limit());
     server.diagnostics = [this](std::string_view text) { return errors_.write(text); };
-    server.is_interrupted = Signals::is_termination_pending;
-    server.on_loaded = [this](const config::Model& model) {
-      return apply_run_as(model.process.run_as, options_.warnings);
+    // Service managers repeat SIGTERM, which must not cost the snapshot of a stop.
+    server.is_interrupted = [this] {
+      return is_stopping_ ? Signals::is_sigint_pending() : Signals::is_termination_pending();
     };
-    // report_ready() has already logged a socket that does not work.
-    server.on_stopping = [] { static_cast<void>(notify_service_manager("STOPPING=1")); };
+    server.on_loaded = std::bind_front(&ServerProcess::on_loaded, this);
+    server.on_stopping = std::bind_front(&ServerProcess::on_stopping, this);
     connect_takeover(server.takeover, pid_file_);
     embed::ProgramHooks hooks{.on_opened = std::bind_front(&ServerProcess::on_opened, this),
                               .on_started = std::bind_front(&ServerProcess::on_started, this),
@@ -116,7 +110,22 @@ class ServerProcess {
   }
 
  private:
+  base::Result<void> on_loaded(const config::Model& model) {
+    const std::string& user = model.process.run_as;
+    if (auto changed = change_user(user, options_.pid_file); !changed) {
+      return base::Error(changed.error().code(), "run_as: " + changed.error().text());
+    }
+    if (!user.empty() && !is_running_as(user)) {
+      options_.warnings.emplace_back(
+          "'run_as' has no effect, because kvferry was not started as root");
+    }
+    warn_of_private_tmp(model, options_.warnings);
+    extend_manager_timeout(snapshot_time_max(model.process));
+    return {};
+  }
+
   base::Result<void> on_opened(runtime::Server& server) {
+    server_ = &server;
     auto signals = Signals::watch(server);
     if (!signals) {
       return std::move(signals).error();
@@ -160,6 +169,15 @@ class ServerProcess {
     errors_.write("kvferry: " + error.text() + "\n");
   }
 
+  void on_stopping() {
+    is_stopping_ = true;
+    // report_ready() has already logged a socket that does not work.
+    static_cast<void>(notify_service_manager("STOPPING=1"));
+    const config::ProcessOptions& process = server_->config().process;
+    extend_manager_timeout(process.shutdown_delay + process.drain_timeout +
+                           snapshot_time_max(process));
+  }
+
   void on_closing() {
     watchdog_.reset();
     signals_.reset();
@@ -167,6 +185,8 @@ class ServerProcess {
 
   ServeOptions options_;
   Daemon& daemon_;
+  const runtime::Server* server_ = nullptr;  // Set from on_opened() on.
+  bool is_stopping_ = false;
   StandardError errors_;
   std::optional<PidFile> pid_file_;
   std::unique_ptr<Signals> signals_;
@@ -178,13 +198,22 @@ class ServerProcess {
 int serve(ServeOptions options) {
   reserve_standard_streams();
   Daemon daemon;
-  if (options.is_daemon) {
-    const auto detached = daemon.detach();
+  runtime::TakeoverOptions& upgrade = options.server.takeover;
+  if (!options.is_daemon) {
+    upgrade.successor.obstacle = find_upgrade_obstacle(!options.pid_file.empty());
+  }
+  const bool is_successor = is_started_as_successor();
+  if (is_successor) {
+    upgrade.on_committing = [&daemon] { daemon.release_parent(); };
+  }
+  if (options.is_daemon || is_successor) {
+    const auto detached =
+        daemon.detach({.is_background = options.is_daemon, .is_successor = is_successor});
     if (!detached) {
       return fail_start(detached.error().text());
     }
     if (const std::optional<int> parent_status = *detached) {
-      return *parent_status;
+      std::_Exit(*parent_status);  // The child waits for this exit, so no handler may delay it.
     }
   }
   Signals::disarm();

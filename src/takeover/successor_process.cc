@@ -55,10 +55,8 @@ base::Result<void> SuccessorProcess::start(const SuccessorCommand& command) {
     return base::Error(base::ErrorCode::Unsupported,
                        "the path of this program is unknown; start the new process yourself");
   }
-  if (getpid() == 1) {
-    return base::Error(base::ErrorCode::Unsupported,
-                       "kvferry is process 1, and its exit would end the successor with the "
-                       "container; replace the container instead");
+  if (!command.obstacle.empty()) {
+    return base::Error(base::ErrorCode::Unsupported, command.obstacle);
   }
   std::vector<std::string> words = command.arguments;
   std::vector<char*> arguments;

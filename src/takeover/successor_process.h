@@ -15,6 +15,7 @@ namespace kvferry::takeover {
 struct SuccessorCommand {
   std::string path{};                    // Empty if the process cannot start a successor.
   std::vector<std::string> arguments{};  // The first one is the program's name.
+  std::string obstacle{};                // If this is set, it says why no successor may be started.
 };
 
 /// Returns the command that started this process. The path is the one that was executed, with its

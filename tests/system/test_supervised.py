@@ -1,5 +1,6 @@
 """The program under a service manager or an orchestrator: notifications, the watchdog, /readyz, shutdown_delay and run_as."""
 
+import ctypes
 import os
 import pwd
 import signal
@@ -11,11 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from support.kvferry import run, store
+from support.kvferry import program, run, store
 from support.ports import free_port
-from support.process import is_listening, wait_for
+from support.process import Process, is_listening, wait_for
 
 WAIT_SECONDS = 30
+PR_SET_CHILD_SUBREAPER = 36
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change its user")
 
 # A get of "block" opens a FIFO, which holds its worker until the test opens the other end.
@@ -78,6 +80,67 @@ def test_the_manager_learns_of_the_start_and_the_stop(kvferry, manager, is_abstr
     assert listener.next() == b"READY=1"
     server.stop()
     assert listener.pending() == [b"STOPPING=1"]
+
+
+def test_the_manager_is_asked_to_wait_for_long_timeouts(kvferry, manager, tmp_path):
+    listener = manager()
+    kvferry(store() + "kvferry: {drain_timeout: 100s, store: {snapshot: %s/items, snapshot_timeout: 200s}}\n" % tmp_path).stop()
+    assert listener.pending() == [b"EXTEND_TIMEOUT_USEC=230000000", b"READY=1", b"STOPPING=1", b"EXTEND_TIMEOUT_USEC=330000000"]
+
+
+def test_a_successor_is_the_managers_child_when_it_becomes_the_main_process(kvferry, manager, cleanup):
+    """systemd kills any other main process at a stop, without waiting for its drain or its snapshot."""
+    prctl = ctypes.CDLL(None).prctl
+    assert prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0
+    cleanup.add(lambda: prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0))
+    listener = manager()
+    server = kvferry(store() + "kvferry: {takeover_socket: %s.takeover, takeover_timeout: 30s}\n" % listener.name)
+    assert listener.next() == b"READY=1"
+    server.process.child.send_signal(signal.SIGUSR2)
+    successor = int(next(notice for notice in iter(listener.next, None) if notice.startswith(b"MAINPID="))[len("MAINPID="):])
+    parent = int(Path(f"/proc/{successor}/stat").read_text().rpartition(")")[2].split()[1])
+    assert server.process.child.wait(WAIT_SECONDS) == 0
+    os.kill(successor, signal.SIGTERM)
+    assert os.waitpid(successor, 0)[1] == 0
+    assert parent == os.getpid()
+
+
+def test_an_upgrade_is_refused_if_systemd_would_stop_the_service_with_the_old_process(kvferry, manager, monkeypatch):
+    path = manager().name + ".takeover"
+    monkeypatch.delenv("NOTIFY_SOCKET")
+    kvferry(store() + "kvferry: {takeover_socket: %s}\n" % path, prefix=["sh", "-c", 'SYSTEMD_EXEC_PID=$$ exec "$@"', "sh"])
+    done = run("upgrade", path)
+    assert done.returncode == 1 and "set Type=notify" in done.stderr
+
+
+def test_a_repeated_sigterm_does_not_cost_the_snapshot(kvferry, wire, tmp_path):
+    config = store() + "kvferry: {store: {snapshot: %s/items}}\n" % tmp_path
+    server = kvferry(config)
+    client = wire(server.port(), seconds=WAIT_SECONDS)
+    client.ask(b"".join(b"set k%d 0 0 100000 noreply\r\n%s\r\n" % (number, b"v" * 100_000) for number in range(200))
+               + b"mn\r\n", b"MN\r\n")
+    wait_for(lambda: server.process.child.terminate() or not server.process.is_alive(), WAIT_SECONDS, "the server ends")
+    wire(kvferry(config).port()).ask(b"mg k0\r\nmg k199\r\n", b"HD\r\nHD\r\n")
+
+
+@needs_root
+def test_process_1_does_not_lose_a_sigterm_during_its_start(cleanup, tmp_path):
+    fifo = tmp_path / "kvferry.yml"
+    os.mkfifo(fifo)
+    container = Process(["unshare", "--pid", "--fork", "--kill-child", program(), "-c", fifo], tmp_path / "log")
+    cleanup.add(container.kill)
+
+    def open_fifo():
+        try:
+            return os.open(fifo, os.O_WRONLY | os.O_NONBLOCK)
+        except OSError:
+            if container.output().startswith("unshare:"):
+                pytest.skip("no PID namespace can be made here (%s)" % container.output().strip())
+            return None
+    with open(wait_for(open_fifo, WAIT_SECONDS, "kvferry reads its configuration"), "w") as file:
+        os.kill(int(Path(f"/proc/{container.pid}/task/{container.pid}/children").read_text()), signal.SIGTERM)
+        file.write(store())
+    assert container.child.wait(WAIT_SECONDS) == 0, container.output()
 
 
 def test_a_failed_start_is_not_reported_as_ready(manager):
@@ -169,6 +232,20 @@ def test_run_as_drops_root_before_any_file_is_made(kvferry, wire):
         server.stop()
         assert {file.stat().st_uid for file in Path(folder).iterdir()} == {nobody.pw_uid}
         assert "has no effect" not in server.log()
+
+
+@needs_root
+@pytest.mark.parametrize("is_memcached", [False, True], ids=["run_as", "memcached -u"])
+def test_the_pid_file_is_written_in_a_folder_of_roots(is_memcached):
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        pid_file, config = Path(folder, "pid"), Path(folder, "a.yml")
+        config.write_text(store() + "kvferry: {run_as: nobody}\n")
+        flags = ["memcached", "-l", "127.0.0.1:-1", "-u", "nobody", "-P"] if is_memcached else ["-c", config, "-p"]
+        done = run(*flags, pid_file, "-d")
+        assert done.returncode == 0 and "cannot write" not in done.stderr
+        os.kill(int(pid_file.read_text()), signal.SIGTERM)
+        wait_for(lambda: pid_file.read_text() == "", WAIT_SECONDS, "the daemon empties the file that it cannot remove")
 
 
 @needs_root

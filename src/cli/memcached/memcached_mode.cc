@@ -280,8 +280,11 @@ int run_memcached(const std::vector<std::string>& arguments) {
   if (!tls) {
     return fail_start(tls.error().text());
   }
-  if (auto changed = change_user(options.user); !changed) {
+  if (auto changed = change_user(options.user, options.pid_file); !changed) {
     return fail_start(changed.error().text());
+  }
+  if (!options.user.empty() && !is_running_as(options.user)) {
+    options.warnings.emplace_back("-u has no effect, because kvferry was not started as root");
   }
   ServeOptions process{.pid_file = options.pid_file, .is_daemon = options.is_daemon};
   process.server.config.model = memcached_model(options);

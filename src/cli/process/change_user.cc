@@ -4,9 +4,11 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include "cli/process/pid_file.h"
+
 namespace kvferry::cli {
 
-base::Result<void> change_user(const std::string& user) {
+base::Result<void> change_user(const std::string& user, const std::string& pid_file) {
   if (user.empty() || geteuid() != 0) {
     return {};
   }
@@ -17,6 +19,7 @@ base::Result<void> change_user(const std::string& user) {
   if (entry->pw_uid == 0) {
     return {};
   }
+  reserve_pid_file(pid_file, entry->pw_uid);
   if (setgroups(0, nullptr) != 0 || setgid(entry->pw_gid) != 0 || setuid(entry->pw_uid) != 0) {
     return base::Error(base::ErrorCode::System, "cannot switch to user '" + user + "'");
   }

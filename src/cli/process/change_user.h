@@ -10,8 +10,9 @@
 namespace kvferry::cli {
 
 /// Makes the process run as `user`. It does nothing if `user` is empty or the process is not root.
+/// It first lets the user write `pid_file`, which may be empty.
 /// Errors: NotFound, System.
-base::Result<void> change_user(const std::string& user);
+base::Result<void> change_user(const std::string& user, const std::string& pid_file);
 
 /// Returns true if `user` exists and the process runs as that user.
 bool is_running_as(const std::string& user);

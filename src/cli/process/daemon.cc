@@ -1,13 +1,26 @@
 #include "cli/process/daemon.h"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
+#include <csignal>
 #include <fcntl.h>
+#include <string>
+#include <sys/prctl.h>
 #include <sys/wait.h>
+#include <thread>
 #include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/process/proc_file.h"
 
 namespace kvferry::cli {
 namespace {
+
+constexpr base::Seconds kParentExitWaitMax{1};
+constexpr base::Micros kParentExitPoll{100};
+constexpr int kExitSignalBase = 128;  // A shell reports a fatal signal in this way.
 
 /// The child sends one byte when it has started. If it ends first, the pipe closes without one.
 int await_start_of(pid_t child, int from_child) {
@@ -20,8 +33,11 @@ int await_start_of(pid_t child, int from_child) {
     return 0;
   }
   int status = 0;
-  const bool has_status = waitpid(child, &status, 0) == child && WIFEXITED(status);
-  return has_status && WEXITSTATUS(status) != 0 ? WEXITSTATUS(status) : 1;
+  if (waitpid(child, &status, 0) != child) {
+    return 1;
+  }
+  return WIFSIGNALED(status) ? kExitSignalBase + WTERMSIG(status)
+                             : std::max(WEXITSTATUS(status), 1);
 }
 
 }  // namespace
@@ -33,38 +49,58 @@ void reserve_standard_streams() {
   }
 }
 
-base::Result<std::optional<int>> Daemon::detach() {
+bool is_started_as_successor() {
+  const std::string own = read_proc_file(getpid(), "cmdline");
+  return !own.empty() && own == read_proc_file(getppid(), "cmdline");
+}
+
+base::Result<std::optional<int>> Daemon::detach(Options options) {
   std::array<int, 2> ends{};
   if (pipe2(ends.data(), O_CLOEXEC) != 0) {
     return base::Error::from_errno("cannot run in the background", errno);
   }
   const net::Fd from_child(ends[0]);
   to_parent_ = net::Fd(ends[1]);
+  parent_ = getpid();
   const pid_t child = fork();
   if (child < 0) {
     return base::Error::from_errno("cannot run in the background", errno);
   }
   if (child == 0) {
-    static_cast<void>(setsid());
+    if (options.is_background) {
+      static_cast<void>(setsid());
+    }
+    if (options.is_successor) {
+      static_cast<void>(prctl(PR_SET_PDEATHSIG, SIGKILL));
+    }
     return std::optional<int>();
   }
   to_parent_.reset();
   return std::optional(await_start_of(child, from_child.get()));
 }
 
-void Daemon::report_started() {
+void Daemon::release_parent() {
   if (!to_parent_.is_set()) {
     return;
   }
+  static_cast<void>(prctl(PR_SET_PDEATHSIG, 0));
+  // The server goes on even if the parent has been killed meanwhile.
+  [[maybe_unused]] const ssize_t written = write(to_parent_.get(), "s", 1);
+  to_parent_.reset();
+  const base::SteadyTime deadline = std::chrono::steady_clock::now() + kParentExitWaitMax;
+  while (getppid() == parent_ && std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(kParentExitPoll);
+  }
+}
+
+void Daemon::report_started() {
   const net::Fd null(open("/dev/null", O_RDWR | O_CLOEXEC));
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (const int source = null.get(); source >= 0) {
       static_cast<void>(dup2(source, stream));
     }
   }
-  // The server goes on even if the parent has been killed meanwhile.
-  [[maybe_unused]] const ssize_t written = write(to_parent_.get(), "s", 1);
-  to_parent_.reset();
+  release_parent();
 }
 
 }  // namespace kvferry::cli

@@ -2,24 +2,32 @@
 #pragma once
 
 #include <string>
+#include <sys/types.h>
 
 namespace kvferry::cli {
+
+/// Creates the file for the user `owner` if its folder is root's, where that user could not. The
+/// content stays. A failure shows when PidFile writes the file.
+void reserve_pid_file(const std::string& path, uid_t owner);
 
 class PidFile {
  public:
   /// Writes the file, unless `path` is empty.
   explicit PidFile(std::string path);
-  /// Removes the file, unless another process has written its own id there.
+  /// Removes the file, unless another process has written its own id there. If the folder forbids
+  /// that, it empties the file.
   ~PidFile();
   PidFile(const PidFile&) = delete;
   PidFile& operator=(const PidFile&) = delete;
 
   /// Returns why the file could not be written, or nothing.
   const std::string& problem() const { return problem_; }
-  /// Keeps the destructor from removing the file, which a successor is about to write.
-  void leave() { path_.clear(); }
+  /// Writes the id of the successor, which a service manager looks for when this process exits.
+  void hand_over(pid_t successor);
 
  private:
+  void write_id(pid_t pid);
+
   std::string path_;
   std::string problem_;
 };

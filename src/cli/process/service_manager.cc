@@ -1,16 +1,19 @@
 #include "cli/process/service_manager.h"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <sstream>
 #include <string>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cli/process/proc_file.h"
 #include "config/syntax/scalar.h"
 #include "net/socket.h"
 
@@ -21,6 +24,23 @@ namespace {
 constexpr timeval kNotifyTimeout{.tv_sec = 1, .tv_usec = 0};
 /// A longer timeout counts as this one, which keeps the arithmetic of timers in range.
 constexpr base::Micros kWatchdogTimeoutMax = base::Seconds(3600);
+/// systemd waits this long for a start or a stop by default.
+constexpr base::Seconds kManagerTimeoutDefault{90};
+/// This covers the steps of a start or a stop that have no timeout of their own.
+constexpr base::Seconds kManagerTimeoutMargin{30};
+/// These programs, as /proc/PID/comm spells them, end their container when their child exits.
+constexpr std::array<std::string_view, 5> kContainerInits = {
+    "tini\n", "docker-init\n", "dumb-init\n", "catatonit\n", "podman-init\n"};
+
+bool has_variable(const char* name) {
+  return std::getenv(name) != nullptr;  // NOLINT(concurrency-mt-unsafe): never changed
+}
+
+bool is_main_process_of_container() {
+  return getpid() == 1 ||
+         (getppid() == 1 &&
+          std::ranges::find(kContainerInits, read_proc_file(1, "comm")) != kContainerInits.end());
+}
 
 std::optional<std::int64_t> number_in_variable(const char* name) {
   const char* const text = std::getenv(name);
@@ -63,6 +83,46 @@ std::optional<base::Micros> watchdog_timeout() {
     return std::nullopt;
   }
   return std::min(base::Micros(micros), kWatchdogTimeoutMax);
+}
+
+void extend_manager_timeout(base::Millis needed) {
+  if (needed > kManagerTimeoutDefault) {
+    const base::Micros timeout = needed + kManagerTimeoutMargin;
+    static_cast<void>(
+        notify_service_manager("EXTEND_TIMEOUT_USEC=" + std::to_string(timeout.count())));
+  }
+}
+
+bool is_in_own_unit(pid_t pid) {
+  return !has_variable("NOTIFY_SOCKET") ||
+         read_proc_file(pid, "cgroup") == read_proc_file(getpid(), "cgroup");
+}
+
+std::string find_upgrade_obstacle(bool has_pid_file) {
+  if (is_main_process_of_container()) {
+    return "kvferry is process 1 or the child of a container's init, and its exit would end the "
+           "successor with the container; replace the container instead";
+  }
+  if (number_in_variable("SYSTEMD_EXEC_PID") == getpid() && !has_variable("NOTIFY_SOCKET") &&
+      !(has_pid_file && has_variable("PIDFILE"))) {
+    return "systemd would stop the service when this process exits; set Type=notify in the unit, "
+           "and restart it";
+  }
+  return {};
+}
+
+bool is_in_private_tmp(const std::string& path) {
+  std::istringstream mounts(read_proc_file(getpid(), "mountinfo"));
+  for (std::string line; std::getline(mounts, line);) {
+    std::string ignored;
+    std::string source;
+    std::string target;
+    std::istringstream(line) >> ignored >> ignored >> ignored >> source >> target;
+    if (source.find("/systemd-private-") != std::string::npos && path.starts_with(target + "/")) {
+      return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace kvferry::cli

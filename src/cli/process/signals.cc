@@ -22,6 +22,18 @@ sigset_t request_signals() {
   return set;
 }
 
+sigset_t watched_signals() {
+  sigset_t set = request_signals();
+  sigaddset(&set, SIGTERM);
+  sigaddset(&set, SIGINT);
+  return set;
+}
+
+bool is_signal_pending(int signal) {
+  sigset_t pending;
+  return sigpending(&pending) == 0 && sigismember(&pending, signal) == 1;
+}
+
 std::string_view signal_name(int signal) {
   switch (signal) {
     case SIGHUP:
@@ -45,14 +57,12 @@ std::string_view signal_name(int signal) {
 
 void Signals::disarm() {
   static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
-  const sigset_t set = request_signals();
+  const sigset_t set = getpid() == 1 ? watched_signals() : request_signals();
   static_cast<void>(pthread_sigmask(SIG_BLOCK, &set, nullptr));
 }
 
 base::Result<std::unique_ptr<Signals>> Signals::watch(runtime::Server& server) {
-  sigset_t set = request_signals();
-  sigaddset(&set, SIGTERM);
-  sigaddset(&set, SIGINT);
+  const sigset_t set = watched_signals();
   if (pthread_sigmask(SIG_BLOCK, &set, nullptr) != 0) {
     return base::Error(base::ErrorCode::System, "cannot block signals");
   }
@@ -71,9 +81,11 @@ base::Result<std::unique_ptr<Signals>> Signals::watch(runtime::Server& server) {
 }
 
 bool Signals::is_termination_pending() {
-  sigset_t pending;
-  return sigpending(&pending) == 0 &&
-         (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1);
+  return is_signal_pending(SIGTERM) || is_signal_pending(SIGINT);
+}
+
+bool Signals::is_sigint_pending() {
+  return is_signal_pending(SIGINT);
 }
 
 void Signals::on_readable(unsigned /*events*/) {

@@ -1,6 +1,7 @@
 // Signals: turns the signals of the process into requests to its server.
 //
 //   SIGTERM, SIGINT   Drain. A second one closes the remaining connections at once.
+//                     Only SIGINT abandons the writing of the snapshot.
 //   SIGHUP            Reopen the log, then reload unless `reload_on_hup` is false.
 //   SIGUSR1           Reopen the log. Under `kvferry memcached -e FILE` drain instead, because
 //                     memcached shuts down for a warm restart at this signal.
@@ -23,7 +24,7 @@ namespace kvferry::cli {
 class Signals {
  public:
   /// Prevents the other signals from ending or stopping the process before watch() is called.
-  /// SIGTERM and SIGINT still end it at once.
+  /// SIGTERM and SIGINT still end it at once, or stay pending in process 1, which would lose them.
   static void disarm();
 
   /// Blocks the signals and receives them on the control loop. Call this before Server::start(), so
@@ -32,6 +33,8 @@ class Signals {
 
   /// Returns true if a SIGTERM or SIGINT has arrived that the control loop has not yet received.
   static bool is_termination_pending();
+  /// Acts like is_termination_pending() for SIGINT alone.
+  static bool is_sigint_pending();
 
   Signals(const Signals&) = delete;
   Signals& operator=(const Signals&) = delete;

@@ -175,6 +175,7 @@ base::Result<void> Succession::commit(const std::vector<ListenerPlan>& listeners
   }
   if (step) {
     context_.options.on_step_for_test("end");
+    context_.options.on_committing();
     step = context_.is_interrupted()
                ? base::Error(base::ErrorCode::Refused, "the new process was asked to shut down")
                : predecessor_.send(takeover::Commit{});

@@ -22,6 +22,8 @@ struct TakeoverOptions {
   takeover::SuccessorCommand successor{};
   /// Returns whether the process `pid`, which this one has not started, may replace it.
   std::function<bool(pid_t pid)> accepts_successor = [](pid_t) { return true; };
+  /// Runs in the new process just before it replaces the old one.
+  std::function<void()> on_committing = [] {};
   /// Runs in the old process as soon as the process `pid` has replaced it.
   std::function<void(pid_t pid)> on_replaced = [](pid_t) {};
   /// Runs after each part of the store is sent, because the control loop stands still meanwhile.

@@ -23,5 +23,25 @@ TEST(PidFile, HoldsTheProcessIdWhileItExists) {
   EXPECT_FALSE(std::filesystem::exists(path));
 }
 
+TEST(PidFile, NamesTheSuccessorAfterAnUpgrade) {
+  const test::TempFolder folder;
+  const std::string path = folder.file("pid");
+  {
+    PidFile file(path);
+    file.hand_over(7);
+  }
+  pid_t pid = 0;
+  std::ifstream(path) >> pid;
+  EXPECT_EQ(pid, 7);
+  EXPECT_EQ(std::filesystem::file_size(path), 2U);
+}
+
+TEST(PidFile, IsNotReservedThroughALink) {
+  const test::TempFolder folder;
+  std::filesystem::create_symlink(folder.file("other"), folder.file("pid"));
+  reserve_pid_file(folder.file("pid"), getuid());
+  EXPECT_FALSE(std::filesystem::exists(folder.file("other")));
+}
+
 }  // namespace
 }  // namespace kvferry::cli::pid_file_test

@@ -1,0 +1,18 @@
+// Reads the files that describe a process in /proc.
+#pragma once
+
+#include <fstream>
+#include <sstream>
+#include <string>
+#include <sys/types.h>
+
+namespace kvferry::cli {
+
+/// Returns the file `name` of the process `pid`, or nothing if that process is hidden or gone.
+inline std::string read_proc_file(pid_t pid, const std::string& name) {
+  std::ostringstream text;
+  text << std::ifstream("/proc/" + std::to_string(pid) + "/" + name).rdbuf();
+  return text.str();
+}
+
+}  // namespace kvferry::cli
