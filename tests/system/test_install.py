@@ -153,6 +153,19 @@ def test_systemd_accepts_the_unit(unpacked, tmp_path):
     assert "kvferry.service" not in call("systemd-analyze", "verify", "--man=no", "--recursive-errors=no", unit)
 
 
+def test_a_purge_keeps_the_state_folder_unless_it_is_empty(tmp_path):
+    script = re.sub(r"(?=/(var|run|etc)/)", str(tmp_path), (PACKAGING / "debian/postrm").read_text())
+    stubs = "alias deb-systemd-helper=true dpkg-statoverride=true systemctl=true\n"
+    data, log = tmp_path / "var/lib/kvferry/orders/CURRENT", tmp_path / "var/log/kvferry/kvferry.log.2.gz"
+    for file in (data, log):
+        file.parent.mkdir(parents=True)
+        file.touch()
+    assert "keeping the data in" in call("sh", "-c", stubs + script, "postrm", "purge")
+    assert data.exists() and not log.parent.exists()
+    shutil.rmtree(data.parent)
+    assert call("sh", "-c", stubs + script, "postrm", "purge") == "" and not data.parent.parent.exists()
+
+
 def test_logrotate_accepts_its_file(unpacked, tmp_path):
     rules = tmp_path / "rules"
     rules.write_text((unpacked / "etc/logrotate.d/kvferry").read_text().replace("su kvferry kvferry", ""))
