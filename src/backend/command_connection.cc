@@ -231,6 +231,11 @@ bool CommandConnection::take_reply() {
   }
   const std::size_t begin = std::exchange(reply_begin_, scanned_);
   const std::string_view reply = rest.substr(0, scanned_ - begin);
+  if (!std::exchange(has_replied_, true) &&
+      connection_refusal(reply) == GreetingRefusal::Connection) {
+    fail(base::ErrorCode::InvalidInput, "the server answered " + quote_reply(reply), reply);
+    return false;
+  }
   if (login_steps_.empty() && !(setup_.on_push && (groups_.empty() || is_push(reply)))) {
     spans_.emplace_back(begin - group_begin_, reply.size());
     return true;

@@ -173,6 +173,7 @@ class CommandConnection final : private net::StreamHandler {
   bool is_redis_ = true;
   bool is_live_ = true;
   bool has_connected_ = false;
+  bool has_replied_ = false;  // A server that rejects the connection says so in its first reply.
   bool is_half_closed_ = false;
   bool has_forgiven_pause_ = false;
 

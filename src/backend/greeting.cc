@@ -90,7 +90,7 @@ GreetingRefusal connection_refusal(std::string_view error) noexcept {
     return GreetingRefusal::Credentials;
   }
   const bool is_unwelcome =
-      error.starts_with("-DENIED Redis") || error.starts_with("-ERR max number of clients");
+      error.starts_with("-DENIED ") || error.starts_with("-ERR max number of clients");
   return is_unwelcome ? GreetingRefusal::Connection : GreetingRefusal::None;
 }
 

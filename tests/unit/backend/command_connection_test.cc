@@ -260,6 +260,19 @@ TEST_P(CommandConnectionTest, ALingeringConnectionLastsUntilTheServerCloses) {
   EXPECT_TRUE(groups_.empty() && !error_);
 }
 
+TEST_P(CommandConnectionTest, ARejectedConnectionFailsWithoutALoginToo) {
+  for (const char* const line :
+       {"-DENIED Running in protected mode\r\n", "-ERR max number of clients reached\r\n"}) {
+    connect();
+    ask(1);
+    expect_request("ASK");
+    answer(line, 1000);
+    expect_failure(ErrorCode::InvalidInput);
+    EXPECT_TRUE(groups_.empty());
+    EXPECT_EQ(connection_->refusal(), first_line(line));
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Engines, CommandConnectionTest, testing::ValuesIn(test::kEngines),
                          test::name_of);
 

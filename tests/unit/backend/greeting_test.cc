@@ -62,6 +62,14 @@ TEST(Greeting, RefusalsAreAFixedList) {
   }
 }
 
+TEST(Greeting, ProtectedModeRejectsTheConnectionInEveryWording) {
+  for (const char* const line : {"-DENIED Redis is running in protected mode because\r\n",
+                                 "-DENIED Running in protected mode because\r\n"}) {
+    EXPECT_EQ(connection_refusal(line), GreetingRefusal::Connection) << line;
+    EXPECT_EQ(greeting_refusal(Step::Auth, line), GreetingRefusal::Connection) << line;
+  }
+}
+
 TEST(Greeting, TellsAMissingPermissionFromWrongCredentials) {
   EXPECT_EQ(greeting_refusal(Step::Select, "-NOPERM no select\r\n"), GreetingRefusal::Permission);
   EXPECT_EQ(greeting_refusal(Step::Auth, "-WRONGPASS no\r\n"), GreetingRefusal::Credentials);
