@@ -307,6 +307,7 @@ void RespTransaction::unwatch() {
 void RespTransaction::reset() {
   close_queue();
   unwatch();
+  forget_pin();  // A refused pin leaves its error behind, although the client is not bound.
 }
 
 void RespTransaction::abandon_pin() {

@@ -317,6 +317,27 @@ TEST_P(RespPinsTest, AServerThatDoesNotQueueRunsNothing) {
   EXPECT_EQ(redis_.held.size(), 1U);
 }
 
+TEST_P(RespPinsTest, ARefusedPinFailsOnlyItsOwnTransaction) {
+  options_.resp.transactions.mode = TransactionMode::Session;
+  configure();
+  Peer& client = connect();
+  const std::string begin = request({"MULTI"}) + request({"SET", "a", "1"});
+  redis_.pin_refusal = "-OVERLOAD first\r\n";
+  client.send(begin + request({"DISCARD"}));
+  expect_client(client, "+OK\r\n-OVERLOAD first\r\n+OK\r\n");
+  redis_.pin_refusal = "-OVERLOAD second\r\n";
+  client.send(begin + request({"EXEC"}));
+  expect_client(client,
+                "+OK\r\n-OVERLOAD second\r\n"
+                "-EXECABORT Transaction discarded because of previous errors.\r\n");
+  redis_.pin_refusal.clear();
+  client.send(begin + request({"EXEC"}));
+  answer_next("multi@0", "+OK\r\n");
+  answer_next("set@0", "+QUEUED\r\n");
+  answer_next("exec@0", "*1\r\n+OK\r\n");
+  expect_client(client, "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+}
+
 TEST_P(RespPinsTest, ATransactionHasLimits) {
   options_.resp.transactions.commands_max = 2;
   options_.resp.transactions.bytes_max = 100;
