@@ -48,10 +48,11 @@ inline Failure handshake_failure(GreetingRefusal refusal, std::string_view reply
 }
 
 /// Whether `failure` counts against the server's health. A refused request, a client's refused
-/// login and a lack of descriptors do not.
+/// login, a replica without data and a lack of descriptors do not.
 inline bool speaks_against_server(const PoolOptions& options, const Failure& failure) {
   const bool is_of_login = options.redis.is_of_client && failure.kind == FailureKind::Handshake;
-  return !is_of_login && !failure.is_of_request && failure.error != EMFILE;
+  return !is_of_login && !failure.is_of_request && failure.error != EMFILE &&
+         failure.refusal != GreetingRefusal::NotInSync;
 }
 
 /// Returns the error line, with its line end, in the pool's protocol. `label` names the backend.

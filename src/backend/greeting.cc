@@ -3,11 +3,17 @@
 #include <span>
 #include <utility>
 
+#include "base/number_text.h"
+#include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 
 namespace kvferry::backend {
 
 namespace {
+
+/// A replica that has never had a link reports it as down for -1 seconds, or since 1970 before
+/// Redis 6.2.
+constexpr std::uint64_t kLinkDownSecondsMax = 1'000'000'000;
 
 void add_step(Greeting& greeting, Greeting::Step step, std::span<const std::string_view> words) {
   resp::append_request(words, greeting.bytes);
@@ -46,9 +52,27 @@ void add_readonly(Greeting& greeting) {
   add_step(greeting, Greeting::Step::Readonly, words);
 }
 
+void add_replica_check(Greeting& greeting) {
+  const std::array<std::string_view, 2> words = {"INFO", "replication"};
+  add_step(greeting, Greeting::Step::Replication, words);
+}
+
+bool has_primary_data(std::string_view info) noexcept {
+  const auto field = [info](std::string_view name) { return resp::info_field(info, name); };
+  if (field("role") == "master" || field("role") == "primary" ||
+      field("master_sync_in_progress") == "1") {
+    return false;
+  }
+  return field("master_link_status") != "down" ||
+         base::to_number(field("master_link_down_since_seconds")).value_or(kLinkDownSecondsMax) <
+             kLinkDownSecondsMax;
+}
+
 GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noexcept {
   if (!line.starts_with('-') && !line.starts_with('!')) {
-    return GreetingRefusal::None;
+    return step != Greeting::Step::Replication || has_primary_data(line)
+               ? GreetingRefusal::None
+               : GreetingRefusal::NotInSync;
   }
   const auto says = [&](std::string_view words) {
     return line.find(words) != std::string_view::npos;
@@ -60,6 +84,9 @@ GreetingRefusal greeting_refusal(Greeting::Step step, std::string_view line) noe
     // Whoever says anything else is there.
     const bool is_waiting = line.starts_with("-LOADING") || line.starts_with("-MASTERDOWN");
     return is_waiting ? GreetingRefusal::NotReady : GreetingRefusal::None;
+  }
+  if (step == Greeting::Step::Replication) {
+    return GreetingRefusal::None;
   }
   if (step == Greeting::Step::Auth &&
       (says("without any password configured") || says("no password is set"))) {
@@ -100,6 +127,8 @@ std::string_view refusal_text(GreetingRefusal refusal) noexcept {
       return "connection rejected";
     case GreetingRefusal::NotReady:
       return "not ready";
+    case GreetingRefusal::NotInSync:
+      return "not a replica with its primary's data";
     case GreetingRefusal::Credentials:
     case GreetingRefusal::Permission:
       return "credentials rejected";

@@ -5,6 +5,7 @@
 //   HELLO 3                 on RESP3 connections
 //   SELECT n                unless n is 0
 //   READONLY                for reads from a replica of a Redis Cluster
+//   INFO replication        for reads from any replica, which may have restarted without data
 //   PING                    after the server was lost, or the connection was idle for long
 //
 // AUTH comes first, so that the login also works on servers before 6.0, which lack HELLO. Such a
@@ -26,7 +27,7 @@
 namespace kvferry::backend {
 
 struct Greeting {
-  enum class Step : std::uint8_t { Auth, Hello, Select, Readonly, Ping };
+  enum class Step : std::uint8_t { Auth, Hello, Select, Readonly, Replication, Ping };
   static constexpr std::size_t kStepsMax = 6;
 
   std::string bytes;  // It holds the password, and may be empty.
@@ -43,11 +44,20 @@ Greeting redis_greeting(const RedisOptions& options, resp::Version version, std:
 /// Appends READONLY, without which a cluster's replica redirects every read to its primary.
 void add_readonly(Greeting& greeting);
 
+/// Appends the check that the server is a replica with its primary's data. A server that refuses
+/// INFO passes it.
+void add_replica_check(Greeting& greeting);
+
+/// Whether `info`, the text of INFO replication, describes a replica that holds a whole copy of a
+/// primary's data. That copy may be old, because the link to the primary may be down.
+bool has_primary_data(std::string_view info) noexcept;
+
 /// Why a server's reply to the greeting ends the connection.
 enum class GreetingRefusal : std::uint8_t {
   None,
   Connection,   // The server accepts no more clients, or none from this address.
   NotReady,     // The server has no data to serve yet.
+  NotInSync,    // The server may be healthy, but it must serve no reads as a replica.
   Credentials,  // The user name or password is wrong or missing.
   Permission,   // The user may not run a command of the greeting.
   Database,

@@ -131,7 +131,8 @@ std::optional<FailureKind> Link::prepare() {
   }
   if (backoff_.is_failing()) {
     // An attempt after a failure is made, or will be, whether or not anybody waits for it.
-    return host_.awaits_return() ? std::nullopt : std::optional(FailureKind::Down);
+    const bool may_wait = host_.awaits_return() && refusal_ != GreetingRefusal::NotInSync;
+    return may_wait ? std::nullopt : std::optional(FailureKind::Down);
   }
   if (phase_ == Phase::Down) {
     if (!host_.address().is_set()) {

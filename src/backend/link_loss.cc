@@ -48,10 +48,10 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   const bool had_calls = !lost.empty();
   inflight_ = 0;
   written_ = answered_to_ = 0;
-  // A server that does not know us is there: nobody has to wait for it.
-  const bool is_locked_out = is_lockout(failure.refusal);
-  const bool has_future = is_ours && remains.is_known && !is_locked_out &&
-                          host_.wants_reconnect() &&
+  // Calls do not wait for a server that rejects the login, or for a replica's full sync.
+  const bool is_declined =
+      is_lockout(failure.refusal) || failure.refusal == GreetingRefusal::NotInSync;
+  const bool has_future = is_ours && remains.is_known && !is_declined && host_.wants_reconnect() &&
                           (!backoff_.is_failing() || host_.awaits_return());
   if (has_future && had_calls) {
     keep_calls(lost, remains, begin, is_reply_cut || is_front_damaged);

@@ -21,7 +21,9 @@ using memcache::ReplyCode;
 void Link::on_timer() {
   switch (phase_) {
     case Phase::Down:
-      if (!is_retired_ && host_.wants_reconnect()) {
+      if (refusal_ == GreetingRefusal::NotInSync && !awaits_turn_) {
+        backoff_.on_success();  // The server may have become a primary, so only a call tries again.
+      } else if (!is_retired_ && host_.wants_reconnect()) {
         connect();
       } else if (awaits_turn_) {
         shut(FailureKind::Draining);  // The backend was taken out of use meanwhile.

@@ -121,7 +121,8 @@ Result<ClusterNode> node_of_shard(const ReplyValue& entry, bool uses_tls) {
                      .hostname = entry.field("hostname").text,
                      .zone = entry.field("availability-zone").text,
                      .port = port.port().value_or(0),
-                     .has_failed = entry.field("health").text.starts_with("fail")};
+                     .has_failed = entry.field("health").text.starts_with("fail"),
+                     .is_loading = entry.field("health").text == "loading"};
 }
 
 Result<void> add_shard_entry(ClusterMap& map, const ReplyValue& entry, bool uses_tls) {

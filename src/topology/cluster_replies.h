@@ -37,6 +37,7 @@ struct ClusterNode {
   std::string zone;
   std::uint16_t port = 0;  // 0 if the node has no address.
   bool has_failed = false;
+  bool is_loading = false;  // Redis also says this of a replica that has received no write yet.
 };
 
 struct ClusterShard {

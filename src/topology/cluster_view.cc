@@ -82,7 +82,8 @@ void add_replicas_and_spares(ClusterView& view, const ClusterMap& map, NodeLocat
     for (const ClusterNode& node : map.shards[index].replicas) {
       view.node_ids.insert(node.id);
       if (auto server = locator.other(node, view.left_out)) {
-        replicas.push_back({std::move(*server), node.has_failed ? "it has failed" : ""});
+        replicas.push_back({std::move(*server), node.has_failed ? "it has failed" : "",
+                            node.is_loading ? "it is loading" : ""});
       }
     }
     std::ranges::sort(replicas, {}, [](const Replica& replica) { return replica.server.label; });

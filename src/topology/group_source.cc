@@ -182,7 +182,13 @@ void GroupSource::end_round() {
   const bool is_settled = failure.empty() && std::ranges::all_of(groups_, has_primary);
   schedule_.finish(is_settled ? RefreshOutcome::Settled : RefreshOutcome::Unsettled);
   // The trouble of one group must not hold back the failover of another.
-  const bool is_worth_reporting = reported_ || std::ranges::any_of(groups_, has_primary);
+  const auto can_serve = [&](const Group& group) {
+    return has_primary(group) ||
+           (!failure.empty() && std::ranges::any_of(group.members, [](const Member& member) {
+             return member.role == Role::Replica;
+           }));
+  };
+  const bool is_worth_reporting = reported_ || std::ranges::any_of(groups_, can_serve);
   if (Layout now = layout(); is_worth_reporting && now != reported_) {
     context_.on_layout(reported_.emplace(std::move(now)));
   }

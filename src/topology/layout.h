@@ -17,6 +17,9 @@ struct Replica {
   /// Why the replica must not serve reads, such as "its link to the primary is down". It is empty
   /// for a usable replica. It holds no changing figure, because each change publishes a snapshot.
   std::string problem;
+  /// A problem that other servers report, which may be outdated. ReplicaMonitor takes it over only
+  /// if the replica refuses INFO, and clears this field.
+  std::string suspicion{};
 
   friend bool operator==(const Replica&, const Replica&) = default;
 };

@@ -1,8 +1,12 @@
 // ReplicaMonitor: wraps a source, and adds what the servers themselves report to its layouts.
 //
 // Replicas are always asked for INFO replication, because a client's READONLY can use them under
-// any read policy. Primaries are asked only for a limit on lag. A zone is asked for only if the
-// pool uses zones and the configuration gives the server none, and only once per connection.
+// any read policy. Primaries are asked for a limit on lag, and when a replica's answer leaves open
+// whether it follows them. A zone is asked for only if the pool uses zones and the configuration
+// gives the server none, and only once per connection.
+//
+// A replica can restart between two polls, so the workers also check each new connection
+// (backend/greeting.h).
 //
 // Threads: control.
 #pragma once
@@ -19,7 +23,7 @@
 #include "topology/layout.h"
 #include "topology/node_connection.h"
 #include "topology/replica_state.h"
-#include "topology/role_replies.h"
+#include "topology/reply_value.h"
 #include "topology/source.h"
 #include "topology/warnings.h"
 
@@ -36,27 +40,33 @@ class ReplicaMonitor final : public Source {
 
   void start() override { inner_->start(); }
   void refresh() override { inner_->refresh(); }
+  void on_server_failed(const placement::ServerOptions& server) override;
   SourceMemory memory() const override { return inner_->memory(); }
 
  private:
   struct Server {
     std::unique_ptr<NodeConnection> connection;
     bool is_replica = false;
-    std::optional<ReplicationState> state;
-    base::SteadyTime state_time{};
+    std::string primary_key;  // Of the last known primary of a replica.
+    bool has_state = false;   // Its last answer is in `as_replica`.
+    bool refuses_info = false;
     std::string problem;  // It applies to a replica without a state.
-    OffsetHistory offsets;
+    ReplicaRecord as_replica;
+    PrimaryRecord as_primary;
     std::string zone;
   };
 
   void on_layout(Layout layout);
   void on_success();
+  /// `primary` is the primary of a replica, which may be unknown. It is null for a primary.
   void watch(std::map<std::string, Server>& watched, const placement::ServerOptions& options,
-             bool is_replica);
+             const placement::ServerOptions* primary);
   bool needs_zone(const placement::ServerOptions& server) const;
   void poll();
   void ask(Server& server);
   void on_answer(Server& server, base::SteadyTime time, const NodeConnection::Answer& answer);
+  void take_state(Server& server, base::SteadyTime time, const ReplyValue& info);
+  void note_alive(Server& primary, base::SteadyTime time);
   bool is_asking() const;
   /// Reports the layout if the answers have changed it.
   void conclude();

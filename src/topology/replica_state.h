@@ -1,6 +1,6 @@
 // Decides from replication states whether a replica may serve reads.
 //
-// Threads: values and pure functions.
+// Threads: values.
 #pragma once
 
 #include <cstddef>
@@ -43,8 +43,41 @@ inline bool limits_lag(const backend::ReadOptions& reads) {
   return reads.max_lag_bytes != 0 || reads.max_lag_time.count() != 0;
 }
 
-/// Returns the value for Replica::problem. The replica was asked at `time`.
-std::string_view replica_problem(const ReplicationState& replica, base::SteadyTime time,
-                                 const OffsetHistory& primary, const backend::ReadOptions& reads);
+/// What the answers of a primary have shown.
+struct PrimaryRecord {
+  OffsetHistory offsets;
+  /// When the latest question was asked that it has answered while it was not loading.
+  base::SteadyTime alive_at{};
+};
+
+/// What the answers of a replica have shown.
+///
+/// A replica whose link is down keeps serving reads while its primary is dead. It is cut off, until
+/// its link is up again, if it has lost its data or if the primary has outlived the link. Only an
+/// answer to a question that was asked after the replica's report proves the latter.
+class ReplicaRecord {
+ public:
+  /// Takes the answer to a question of `asked_at`, which has arrived at `now`.
+  void add(ReplicationState state, base::SteadyTime asked_at, base::SteadyTime now);
+  /// Must be called after each answer of the replica's primary.
+  void compare(const PrimaryRecord& primary);
+  /// Makes the replica unusable until its link is up.
+  void cut_off() { is_cut_off_ = true; }
+
+  /// Whether the primary must be asked, because the replica may not be following it.
+  bool is_in_doubt(const PrimaryRecord& primary) const;
+  /// Returns the value for Replica::problem. add() must have been called.
+  std::string_view problem(const PrimaryRecord& primary, const backend::ReadOptions& reads) const;
+
+ private:
+  std::string_view lag_problem(const OffsetHistory& primary,
+                               const backend::ReadOptions& reads) const;
+
+  ReplicationState state_;
+  base::SteadyTime asked_at_{};
+  /// When the state of the link and the replication id were first seen as they are in state_.
+  base::SteadyTime changed_at_ = base::SteadyTime::max();
+  bool is_cut_off_ = false;
+};
 
 }  // namespace kvferry::topology

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 
+#include "backend/greeting.h"
 #include "protocol/resp/reply_cursor.h"
 
 namespace kvferry::topology {
@@ -49,6 +50,7 @@ base::Result<ReplicationState> parse_replication(const ReplyValue& reply) {
       .role = *role,
       .is_link_up = field("master_link_status") == "up",
       .is_loading = field("master_sync_in_progress") == "1",
+      .has_data = backend::has_primary_data(reply.text),
       .history = std::string(field("master_replid").substr(0, kInfoFieldBytesMax)),
       .offset =
           unsigned_of(field(is_primary ? "master_repl_offset" : "slave_repl_offset")).value_or(0)};

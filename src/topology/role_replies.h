@@ -24,6 +24,7 @@ struct ReplicationState {
   Role role = Role::Primary;
   bool is_link_up = false;
   bool is_loading = false;  // A replica is receiving or loading a full copy.
+  bool has_data = false;    // A replica has completed a sync since its start.
   std::string history;      // The replication id. Offsets of different histories do not compare.
   std::uint64_t offset = 0;
 };

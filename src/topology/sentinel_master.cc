@@ -34,7 +34,7 @@ void SentinelMaster::follow(const MasterReport& report) {
 }
 
 void SentinelMaster::switch_to(const ReportedAddress& primary) {
-  former_ = std::exchange(reported_, primary);
+  reported_ = primary;
   is_demoted_ = false;
   connection_.reset();
   auto server = rules_.locate(primary.host, primary.port);
@@ -57,14 +57,14 @@ void SentinelMaster::take_replicas(const std::vector<ReportedReplica>& replicas)
     labels.insert(connection_->server().label);
   }
   for (const ReportedReplica& replica : replicas) {
-    if (replica.address == reported_ || (replica.address == former_ && !replica.problem.empty())) {
+    if (replica.address == reported_) {
       continue;
     }
     auto server = rules_.locate(replica.address.host, replica.address.port);
     if (!server) {
       warnings_.write("leaving out a replica", server.error().text());
     } else if (labels.insert(server->label).second) {
-      shard_.replicas.push_back({std::move(*server), replica.problem});
+      shard_.replicas.push_back({std::move(*server), replica.problem, replica.suspicion});
     }
   }
   std::ranges::sort(shard_.replicas, {}, [](const Replica& one) { return one.server.label; });

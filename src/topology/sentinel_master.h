@@ -39,6 +39,8 @@ class SentinelMaster {
   const ReportedAddress& reported() const { return reported_; }
   bool is_checking() const { return connection_ != nullptr && connection_->is_busy(); }
   bool has_primary() const { return !shard_.primary.host.empty(); }
+  /// Whether the shard has a primary, or replicas of a primary that does not answer.
+  bool can_serve() const { return has_primary() || (silent_since_ && !shard_.replicas.empty()); }
   bool is_settled() const { return has_primary() && !is_failing_; }
   /// Whether the reported primary has last said that it is a replica.
   bool is_demoted() const { return is_demoted_; }
@@ -58,7 +60,6 @@ class SentinelMaster {
   std::function<void()> on_change_;
   Shard shard_;
   ReportedAddress reported_;
-  ReportedAddress former_;                      // It is left out until it works as a replica.
   std::unique_ptr<NodeConnection> connection_;  // To the reported primary, if that is allowed.
   std::string problem_;
   std::optional<base::SteadyTime> silent_since_;

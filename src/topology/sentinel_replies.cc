@@ -39,15 +39,7 @@ std::string problem_of_entry(const ReplyValue& entry) {
   if (has_flag(entry, "s_down") || has_flag(entry, "o_down") || has_flag(entry, "disconnected")) {
     return "the Sentinels cannot reach it";
   }
-  if (entry.field("role-reported").text == "master") {
-    return "it is not a replica";
-  }
-  if (entry.field("master-link-status").text != "ok") {
-    return "its link to the primary is down";
-  }
-  const bool is_excluded =
-      entry.field("slave-priority").text == "0" || entry.field("replica-priority").text == "0";
-  return is_excluded ? "its replica-priority is 0" : "";
+  return entry.field("role-reported").text == "master" ? "it is not a replica" : "";
 }
 
 std::vector<ReportedReplica> replicas_of_list(const ReplyValue& list) {
@@ -55,11 +47,13 @@ std::vector<ReportedReplica> replicas_of_list(const ReplyValue& list) {
   for (const ReplyValue& entry : list.items) {
     auto address = address_of_entry(entry);
     if (address && entry.field("replica-announced").text != "0") {
-      replicas.push_back({std::move(*address), problem_of_entry(entry)});
+      const bool is_link_up = entry.field("master-link-status").text == "ok";
+      replicas.push_back({std::move(*address), problem_of_entry(entry),
+                          is_link_up ? "" : "its link to the primary is down"});
     }
   }
   std::ranges::sort(replicas, {}, [](const ReportedReplica& one) {
-    return std::tie(one.problem, one.address.host, one.address.port);
+    return std::tie(one.problem, one.suspicion, one.address.host, one.address.port);
   });
   replicas.resize(std::min(replicas.size(), kSentinelReplicasMax));
   return replicas;

@@ -31,7 +31,9 @@ struct ReportedAddress {
 
 struct ReportedReplica {
   ReportedAddress address;
-  std::string problem;  // As Replica::problem.
+  // These are as in Replica.
+  std::string problem;
+  std::string suspicion;
 };
 
 struct ReportedSentinel {

@@ -75,7 +75,7 @@ void SentinelSource::on_change() {
   // The first layout waits for the running checks, so that it has every primary that is up.
   const bool has_news =
       reported_ ? layout() != *reported_
-                : std::ranges::any_of(masters_, &SentinelMaster::has_primary) &&
+                : std::ranges::any_of(masters_, &SentinelMaster::can_serve) &&
                       (is_overdue_ || std::ranges::none_of(masters_, &SentinelMaster::is_checking));
   if (has_news) {
     context_.on_layout(reported_.emplace(layout()));

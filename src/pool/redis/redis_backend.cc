@@ -25,9 +25,12 @@ backend::Backend::Setup RedisBackend::setup_of(resp::Version version,
   backend::Backend::Setup setup = setup_;
   const backend::RedisOptions& redis = setup_.options->redis;
   setup.greeting = backend::redis_greeting(
-      redis, version, database >= kReplicaReads ? 0 : redis.db_base + database);
-  if (database == kReplicaReads) {
-    backend::add_readonly(setup.greeting);
+      redis, version, database == kNoDatabase ? 0 : redis.db_base + (database & ~kReplicaReads));
+  if ((database & kReplicaReads) != 0) {
+    if (setup_.options->topology.kind == backend::TopologyKind::Cluster) {
+      backend::add_readonly(setup.greeting);
+    }
+    backend::add_replica_check(setup.greeting);
   }
   return setup;
 }

@@ -34,11 +34,11 @@ class RedisBackend {
     return other_lane(version, database);
   }
 
-  /// As lane(), for reads from a replica. In a cluster these connections send READONLY. Ordinary
-  /// ones do not, so that a primary that has been demoted redirects their reads.
+  /// As lane(), for reads from a replica. Each of these connections first checks that the server
+  /// has its primary's data. In a cluster they also send READONLY. Ordinary ones do not, so that a
+  /// primary that has been demoted redirects their reads.
   backend::Backend& replica_lane(resp::Version version, std::uint32_t database) {
-    const bool is_of_cluster = setup_.options->topology.kind == backend::TopologyKind::Cluster;
-    return is_of_cluster ? other_lane(version, kReplicaReads) : lane(version, database);
+    return other_lane(version, database | kReplicaReads);
   }
 
   RedisPins& pins() { return pins_; }
@@ -65,7 +65,7 @@ class RedisBackend {
   template <typename Use>
   void for_each_lane(Use use) const {
     for (const Lane& lane : lanes_) {
-      use(lane.version, lane.database == kReplicaReads ? 0 : lane.database, *lane.backend);
+      use(lane.version, lane.database & ~kReplicaReads, *lane.backend);
     }
   }
 
@@ -81,12 +81,12 @@ class RedisBackend {
   backend::BackendStats& stats() { return *setup_.stats; }
 
  private:
-  static constexpr std::uint32_t kNoDatabase = ~std::uint32_t{0};
-  static constexpr std::uint32_t kReplicaReads = kNoDatabase - 1;  // Stands for database 0.
+  static constexpr std::uint32_t kReplicaReads = std::uint32_t{1} << 31U;  // A flag of a database.
+  static constexpr std::uint32_t kNoDatabase = kReplicaReads - 1;
 
   struct Lane {
     resp::Version version;
-    std::uint32_t database;  // The client's number for it.
+    std::uint32_t database;  // The client's number for it, and possibly kReplicaReads.
     std::unique_ptr<backend::Backend> backend;
   };
 

@@ -13,7 +13,8 @@ namespace kvferry::pool {
 RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snapshot)
     : context_(context),
       shared_(snapshot->redis != nullptr ? snapshot->redis : std::make_shared<RedisShared>()),
-      redirector_(context, {.kept = kept_, .scripts = scripts_, .dispatcher = *this},
+      redirector_(context,
+                  {.kept = kept_, .scripts = scripts_, .reads = reads_, .dispatcher = *this},
                   shared_->counts),
       kept_(context, std::move(snapshot), &redirector_),
       placer_(kept_),

@@ -61,6 +61,12 @@ void LayoutKeeper::refresh() {
   }
 }
 
+void LayoutKeeper::on_server_failed(const placement::ServerOptions& server) {
+  if (source_ != nullptr) {
+    source_->on_server_failed(server);
+  }
+}
+
 void LayoutKeeper::end_start_wait() {
   if (std::exchange(is_starting_, false)) {
     setup_.context.publish_soon();

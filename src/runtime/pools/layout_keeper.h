@@ -54,6 +54,8 @@ class LayoutKeeper {
   void start();
   /// Asks the source for an early refresh.
   void refresh();
+  /// Reports a worker's failed connection to the source.
+  void on_server_failed(const placement::ServerOptions& server);
 
   /// Returns true if a pool with `options` could start from this keeper's layout.
   bool leads_to(const backend::PoolOptions& options) const;

@@ -369,7 +369,7 @@ void PoolKeeper::on_failed(const std::string& label) {
   if (ServerKeeper* const server = find(label)) {
     server->on_failed();
     if (layouts_ != nullptr) {
-      layouts_->refresh();
+      layouts_->on_server_failed(server->server());
     }
   }
 }

@@ -70,6 +70,22 @@ TEST(Greeting, ProtectedModeRejectsTheConnectionInEveryWording) {
   }
 }
 
+TEST(Greeting, AReplicaMustHaveCompletedASync) {
+  const auto passes = [](const std::string& lines) {
+    return greeting_refusal(Step::Replication, "$99\r\n# Replication\r\n" + lines + "\r\n") ==
+           GreetingRefusal::None;
+  };
+  const std::string down =
+      "role:slave\r\nmaster_link_status:down\r\nmaster_link_down_since_seconds:";
+  EXPECT_TRUE(passes("role:slave\r\nmaster_link_status:up"));
+  EXPECT_TRUE(passes(down + "0"));
+  EXPECT_FALSE(passes(down + "-1"));
+  EXPECT_FALSE(passes(down + "1700000000"));
+  EXPECT_FALSE(passes(down + "3\r\nmaster_sync_in_progress:1"));
+  EXPECT_FALSE(passes("role:master"));
+  EXPECT_EQ(greeting_refusal(Step::Replication, "-NOPERM no info\r\n"), GreetingRefusal::None);
+}
+
 TEST(Greeting, TellsAMissingPermissionFromWrongCredentials) {
   EXPECT_EQ(greeting_refusal(Step::Select, "-NOPERM no select\r\n"), GreetingRefusal::Permission);
   EXPECT_EQ(greeting_refusal(Step::Auth, "-WRONGPASS no\r\n"), GreetingRefusal::Credentials);

@@ -23,6 +23,7 @@ TEST(RoleReplies, ReadsEveryServer) {
       const auto state = parse_replication(recorded(server, name + "_replication")).value();
       EXPECT_EQ(state.role, role);
       EXPECT_EQ(state.is_link_up, role == Role::Replica);
+      EXPECT_EQ(state.has_data, role == Role::Replica);
       EXPECT_EQ(state.history.size(), 40U);
       EXPECT_GT(state.offset, 0U);
     }

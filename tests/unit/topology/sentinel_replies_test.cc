@@ -44,15 +44,17 @@ TEST(SentinelReplies, SaysWhyThereIsNoReport) {
 }
 
 TEST(SentinelReplies, SaysWhyAReplicaIsUnusable) {
-  const auto problem = [](const char* flags, const char* link, const char* priority) {
+  const auto replica = [](const char* flags, const char* link, const char* priority) {
     const Reply entry = list({"ip", "r", "port", "1", "flags", flags, "master-link-status", link,
                               "slave-priority", priority});
-    return report_of(list({"p", "1"}), list({entry}))->replicas.at(0).problem;
+    return report_of(list({"p", "1"}), list({entry}))->replicas.at(0);
   };
-  EXPECT_EQ(problem("slave", "ok", "100"), "");
-  EXPECT_EQ(problem("s_down,slave", "ok", "100"), "the Sentinels cannot reach it");
-  EXPECT_EQ(problem("slave", "err", "100"), "its link to the primary is down");
-  EXPECT_EQ(problem("slave", "ok", "0"), "its replica-priority is 0");
+  EXPECT_EQ(replica("slave", "ok", "100").problem, "");
+  EXPECT_EQ(replica("s_down,slave", "ok", "100").problem, "the Sentinels cannot reach it");
+  EXPECT_EQ(replica("slave", "err", "100").problem, "");
+  EXPECT_EQ(replica("slave", "err", "100").suspicion, "its link to the primary is down");
+  // The priority only decides which replica is promoted.
+  EXPECT_EQ(replica("slave", "ok", "0").problem + replica("slave", "ok", "0").suspicion, "");
 }
 
 TEST(SentinelReplies, ParsesEvents) {

@@ -259,7 +259,7 @@ void RedirectedClient::release_held() {
     if (!calls_.empty() || needs_scan_) {
       return false;
     }
-    gap = next.visit([&](const auto& held) { return home_.find_gap(held); });
+    gap = next.visit([&](const auto& held) { return home_.find_gap(held, next.pending_call()); });
     return gap.empty() || home_.now() - next.since() >= home_.options().restart_wait;
   };
   held_.release(may_go, [&](std::unique_ptr<UnroutedCall> next) {

@@ -6,6 +6,7 @@
 
 #include "backend/unanswered_requests.h"
 #include "placement/key_hash.h"
+#include "pool/redis/fleet/replica_reads.h"
 #include "pool/redis/redirects/redirect_policy.h"
 #include "pool/redis/redirects/redirected_client.h"
 #include "protocol/redis_commands/block_requests.h"
@@ -34,6 +35,7 @@ Redirector::Redirector(const PoolContext& context, const Parts& parts, RedisCoun
     : context_(context),
       kept_(parts.kept),
       scripts_(parts.scripts),
+      reads_(parts.reads),
       dispatcher_(parts.dispatcher),
       counts_(counts),
       routes_(parts.kept),
@@ -72,7 +74,7 @@ bool Redirector::hold_if_needed(Call& call, const Held& held) {
   if (is_shut_) {
     return false;
   }
-  if (!is_applying_ && busy_queue(client) == nullptr && find_gap(held).empty()) {
+  if (!is_applying_ && busy_queue(client) == nullptr && find_gap(held, &call).empty()) {
     if (may_be_declined_alone(held)) {
       hold_next(client);
     }
@@ -97,7 +99,7 @@ bool Redirector::hold(Call& call, const Block& block) {
   return hold_if_needed(call, block);
 }
 
-std::string Redirector::find_gap(const Request& request) {
+std::string Redirector::find_gap(const Request& request, const Call* call) {
   std::string gap;
   if (!has_gaps_) {
     return gap;
@@ -106,7 +108,10 @@ std::string Redirector::find_gap(const Request& request) {
     return "the pool has not found its servers yet; the command did not run";
   }
   for_each_key(request, keys_, [&](std::string_view key) {
-    if (gap.empty() && routes_.primary_of(routes_.shard_of(key)) == nullptr) {
+    const std::uint32_t shard = routes_.shard_of(key);
+    if (gap.empty() && routes_.primary_of(shard) == nullptr &&
+        (call == nullptr || shard == placement::kNoServer ||
+         !reads_.may_leave_primary(shard, *call, request))) {
       gap = routes_.is_cluster()
                 ? "no known node serves hash slot " + std::to_string(placement::cluster_slot(key))
                 : "the primary of the key's shard is unknown";
@@ -116,11 +121,11 @@ std::string Redirector::find_gap(const Request& request) {
   return gap;
 }
 
-std::string Redirector::find_gap(const Block& block) {
+std::string Redirector::find_gap(const Block& block, const Call* /*call*/) {
   std::string gap;
   if (has_gaps_) {
     redis::for_each_request(block, [&](const Request& request) {
-      gap = find_gap(request);
+      gap = find_gap(request, nullptr);
       return gap.empty();
     });
   }

@@ -29,6 +29,7 @@
 namespace kvferry::pool {
 
 class RedirectedClient;
+class ReplicaReads;
 struct TrackedCall;
 
 class Redirector final : public backend::RedirectHandler {
@@ -37,6 +38,7 @@ class Redirector final : public backend::RedirectHandler {
   struct Parts {
     KeptBackends<RedisBackend>& kept;
     RedisScripts& scripts;
+    const ReplicaReads& reads;
     Dispatcher& dispatcher;
   };
   Redirector(const PoolContext& context, const Parts& parts, RedisCounts& counts);
@@ -76,9 +78,10 @@ class Redirector final : public backend::RedirectHandler {
   void report(const placement::ServerOptions& server, std::string_view error);
   void note_redirect(const backend::Redirect& redirect, const TrackedCall& tracked);
 
-  /// Returns why the request has no server, or an empty string if it has one.
-  std::string find_gap(const redis::Request& request);
-  std::string find_gap(const redis::Block& block);
+  /// Returns why the request has no server, or an empty string if it has one. A replica counts
+  /// only if `call` is not null.
+  std::string find_gap(const redis::Request& request, const call::Call* call);
+  std::string find_gap(const redis::Block& block, const call::Call* call);
   bool has_gutter_for_gaps() const { return options().on_down == backend::OnDown::Pool; }
   /// Whether the request has several keys in slots that were migrating a moment ago. It may get
   /// TRYAGAIN while a later request on one of its keys runs.
@@ -107,6 +110,7 @@ class Redirector final : public backend::RedirectHandler {
   PoolContext context_;
   KeptBackends<RedisBackend>& kept_;
   RedisScripts& scripts_;
+  const ReplicaReads& reads_;
   Dispatcher& dispatcher_;
   RedisCounts& counts_;
   Routes routes_;

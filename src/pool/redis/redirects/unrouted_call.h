@@ -40,6 +40,8 @@ class UnroutedCall final : private call::BodySink {
 
   /// Returns whether the sender of a streamed request has gone, so that the call has been answered.
   bool is_abandoned() const { return call_ == nullptr; }
+  /// Returns null if is_abandoned().
+  const call::Call* pending_call() const { return call_; }
   base::SteadyTime since() const { return since_; }
   std::size_t memory_bytes() const { return sizeof(*this) + request_.copied_bytes(); }
 

@@ -8,10 +8,34 @@ using redirect_rig::kExec;
 using redirect_rig::kMulti;
 using redirect_rig::kReadOnly;
 
-class RedirectFailoverTest : public redirect_rig::RedirectRig {};
+class RedirectFailoverTest : public redirect_rig::RedirectRig {
+ protected:
+  /// Answers the check with which a connection to the replica begins.
+  void report_link(const std::string& status) {
+    expect_received(1, resp({"INFO", "replication"}));
+    reply(1, bulk("role:slave\r\nmaster_link_status:" + status +
+                  "\r\nmaster_link_down_since_seconds:-1\r\n"));
+  }
+};
+
+TEST_P(RedirectFailoverTest, AReplicaWithoutDataGetsNoReadAndStaysHealthy) {
+  publish_replica();
+  Outcome& read = run({"GET", "a"});
+  report_link("down");
+  expect_received(0, resp({"GET", "a"}));
+  answer(0, ":1\r\n");
+  expect_reply(read, ":1\r\n");
+  EXPECT_EQ(fakes_[1]->received(), "");
+  EXPECT_EQ(snapshot_->health[1]->failures(), 0U);
+}
 
 TEST_P(RedirectFailoverTest, AReadThatAReplicaCannotServeGoesToThePrimary) {
   publish_replica();
+  Outcome& first = run({"GET", "a"});
+  report_link("up");
+  expect_received(1, resp({"GET", "a"}));
+  answer(1, ":2\r\n");
+  expect_reply(first, ":2\r\n");
   for (const char* const error : {"-LOADING Redis is loading the dataset in memory\r\n",
                                   "-MASTERDOWN Link with MASTER is down\r\n"}) {
     Outcome& read = run({"GET", "a"});
@@ -30,6 +54,7 @@ TEST_P(RedirectFailoverTest, AReadOfALostReplicaDoesNotHangBehindAPausedLaterRep
   Outcome& read = run({"GET", "a"});
   Outcome& later = run({"GETDEL", "b"});
   later.pauses_left = 1;
+  report_link("up");
   expect_received(1, resp({"GET", "a"}));
   expect_received(0, resp({"GETDEL", "b"}));
   reply(0, value);
