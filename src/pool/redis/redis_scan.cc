@@ -1,7 +1,6 @@
 #include "pool/redis/redis_scan.h"
 
 #include <algorithm>
-#include <bit>
 #include <vector>
 
 #include "backend/failure_text.h"
@@ -26,15 +25,13 @@ static_assert(ScanPositions::kNumberBits == ScanCursor::kFingerprintShift);
 constexpr std::string_view kOver = "*2\r\n$1\r\n0\r\n*0\r\n";
 constexpr std::string_view kBadCursor = "-ERR invalid cursor\r\n";
 
-/// Removes the tag from `position`. A cursor of another server is meaningless, so the shard then
-/// begins again, which repeats keys but misses none. If the slots have moved too, the order of the
-/// shards may be another one, and the whole iteration begins again.
+/// A cursor of another server is meaningless, so the shard then begins again, which repeats keys
+/// but misses none. If the slots have moved too, the order of the shards may be another one, and
+/// the whole iteration begins again.
 void check_server_tag(const PoolSnapshot& snapshot, const ScanOrder& order,
                       ScanPosition& position) {
-  const std::uint64_t tag = position.backend_cursor % (std::uint64_t{1} << kServerTagBits);
-  position.backend_cursor >>= kServerTagBits;
   if (position.shard >= order.shards.size() ||
-      tag != server_tag(snapshot, order.shards[position.shard])) {
+      position.server_tag != server_tag(snapshot, order.shards[position.shard])) {
     position.backend_cursor = 0;
     position.shard = position.fingerprint == order.fingerprint ? position.shard : 0;
   }
@@ -56,9 +53,13 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
     return;
   }
   const ScanCursor cursor = ScanCursor::of(*number);
-  std::optional<ScanPosition> position = ScanPosition{.backend_cursor = cursor.backend_cursor,
-                                                      .shard = cursor.shard,
-                                                      .fingerprint = cursor.fingerprint};
+  const bool has_tags = has_server_tags(kept.snapshot());
+  const unsigned tag_bits = has_tags ? kServerTagBits : 0;
+  std::optional<ScanPosition> position = ScanPosition{
+      .backend_cursor = cursor.backend_cursor >> tag_bits,
+      .shard = cursor.shard,
+      .fingerprint = cursor.fingerprint,
+      .server_tag = static_cast<std::uint32_t>(cursor.backend_cursor % (1U << tag_bits))};
   if (cursor.is_kept()) {
     position = shared.positions.find(cursor.position(), context.loop.now());
   }
@@ -72,7 +73,6 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
   if (is_of_others) {
     shared.counts.add(RedisEvent::ScanTopologyBreak);
   }
-  const bool has_tags = has_server_tags(kept.snapshot());
   if (has_tags) {
     check_server_tag(kept.snapshot(), order, *position);
   }
@@ -120,7 +120,8 @@ std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
   if (tags_ && is_server_replaced()) {
     // The successor may have answered, for a cursor that is not its own, so the shard begins again.
     // Any tag fits a beginning, but 0 could make the whole cursor 0.
-    next.backend_cursor = std::max(tags_->own, 1U);
+    next.backend_cursor = 0;
+    next.server_tag = std::max(tags_->own, 1U);
   } else {
     next.backend_cursor = backend_cursor;
     next.shard += backend_cursor == 0 ? 1 : 0;  // That shard is done.
@@ -128,15 +129,15 @@ std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
       return 0;
     }
     if (tags_) {
-      next.backend_cursor =
-          (backend_cursor << kServerTagBits) | (backend_cursor == 0 ? tags_->next : tags_->own);
+      next.server_tag = backend_cursor == 0 ? tags_->next : tags_->own;
     }
   }
-  if (!ScanCursor::fits(next.backend_cursor, next.shard)) {
+  const unsigned tag_bits = tags_ ? kServerTagBits : 0;
+  const std::uint64_t tagged = (next.backend_cursor << tag_bits) | (tags_ ? next.server_tag : 0);
+  if (tagged >> tag_bits != next.backend_cursor || !ScanCursor::fits(tagged, next.shard)) {
     return ScanCursor::of_kept(shared_.positions.keep(next, context_.loop.now()));
   }
-  return ScanCursor{
-      .backend_cursor = next.backend_cursor, .shard = next.shard, .fingerprint = next.fingerprint}
+  return ScanCursor{.backend_cursor = tagged, .shard = next.shard, .fingerprint = next.fingerprint}
       .number();
 }
 
@@ -149,8 +150,7 @@ std::string RedisScan::translate(std::string_view bytes) const {
   bytes.remove_prefix(head.taken_bytes);
   const resp::ArrayWalker::Step element = walker.next(bytes);
   const auto cursor = ScanCursor::read(bulk_text(bytes.substr(0, element.taken_bytes)));
-  if (element.found != resp::ArrayWalker::Found::Element || !cursor ||
-      (tags_ && std::countl_zero(*cursor) < static_cast<int>(kServerTagBits))) {
+  if (element.found != resp::ArrayWalker::Found::Element || !cursor) {
     return {};
   }
   std::string out = "*2\r\n";

@@ -21,6 +21,7 @@ struct ScanPosition {
   std::uint64_t backend_cursor = 0;
   std::uint32_t shard = 0;
   std::uint32_t fingerprint = 0;
+  std::uint32_t server_tag = 0;  // In a pool with replicas; see fleet/scan_order.h.
 
   friend bool operator==(const ScanPosition&, const ScanPosition&) = default;
 };

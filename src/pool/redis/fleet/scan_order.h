@@ -12,7 +12,7 @@
 
 namespace kvferry::pool {
 
-/// In a pool with replicas, this many low bits of a position's backend cursor hold the tag.
+/// In a pool with replicas, this many low bits of ScanCursor::backend_cursor hold the tag.
 inline constexpr unsigned kServerTagBits = 12;
 
 struct ScanOrder {

@@ -142,6 +142,22 @@ TEST_P(RedisScanTest, ABackendCursorThatDoesNotFitIsKeptHere) {
   EXPECT_EQ(send({"SCAN", std::to_string(unknown)}).bytes, "-ERR invalid cursor\r\n");
 }
 
+TEST_P(RedisScanTest, AWideCursorAlsoWorksBesideAServerTag) {
+  options_.topology.kind = backend::TopologyKind::Groups;
+  make(2);
+  std::string cursor = "0";
+  std::string own = "0";
+  for (const char* const next :
+       {"67108863", "67108864", "4503599627370496", "18446744073709551615", "1"}) {
+    Outcome& scan = send({"SCAN", cursor});
+    expect_received(0, resp({"SCAN", own}));
+    reply(0, step(next, {}));
+    ASSERT_TRUE(wait_for(scan));
+    cursor = split(scan.bytes).first;
+    own = next;
+  }
+}
+
 TEST_P(RedisScanTest, ACursorOfOtherServersGoesOnOrIsRefused) {
   make(2);
   Outcome& begin = send({"SCAN", "0"});
