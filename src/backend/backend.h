@@ -40,7 +40,8 @@ class PoolEvents {
   virtual void on_backend_failure(const PoolOptions& pool, const placement::ServerOptions& server,
                                   const Failure& failure) = 0;
   /// `server` has replied with `error`, such as MOVED or READONLY, which shows that the pool's
-  /// layout is outdated or that the pool has the wrong `protocol`. Callers limit the rate.
+  /// layout is outdated or that the pool has the wrong `protocol`. An empty `error` only asks for
+  /// one refresh. Callers limit the rate.
   virtual void on_layout_outdated(const PoolOptions& /*pool*/,
                                   const placement::ServerOptions& /*server*/,
                                   std::string_view /*error*/) {}

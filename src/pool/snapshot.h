@@ -4,6 +4,7 @@
 // The old one lives until its last user releases it.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "backend/health.h"
 #include "backend/options.h"
 #include "backend/stats.h"
+#include "base/clock.h"
 #include "net/address.h"
 #include "net/tls_context.h"
 #include "placement/placement.h"
@@ -41,6 +43,9 @@ struct PoolSnapshot {
   /// Empty if the pool has no topology source, or no layout yet.
   std::vector<SnapshotShard> shards;
   std::shared_ptr<const topology::Layout> layout;  // Null in the same cases.
+  /// When a refresh has last ended without replacing `layout`. It is null if `layout` is.
+  std::shared_ptr<const std::atomic<base::SteadyTime>> layout_checked_at;
+  std::vector<std::uint32_t> spares;  // The indexes of a cluster's primaries without slots.
   /// Selects a shard.
   std::shared_ptr<const placement::Placement> placement;
   std::vector<net::Address> addresses;  // One per server; unset while a name has no address.

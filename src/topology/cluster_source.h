@@ -39,6 +39,7 @@ class ClusterSource final : public Source {
 
   void start() override { schedule_.start(); }
   void refresh() override { schedule_.request(); }
+  void confirm() override { schedule_.request_once(); }
 
  private:
   struct Node {

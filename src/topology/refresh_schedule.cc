@@ -28,6 +28,10 @@ void RefreshSchedule::start() {
 
 void RefreshSchedule::request() {
   alert_until_ = loop_.now() + kAlertPeriod;
+  request_once();
+}
+
+void RefreshSchedule::request_once() {
   if (!std::exchange(is_requested_, true) && state_ == State::Waiting) {
     loop_.timers().arm(timer_, std::max(loop_.now(), earliest_start_));
   }

@@ -35,6 +35,8 @@ class RefreshSchedule {
   void start();
   /// Asks for a refresh that starts after this call. Does nothing before start().
   void request();
+  /// As request(), but without shortening the intervals after that refresh.
+  void request_once();
   void finish(RefreshOutcome outcome);
   bool is_refreshing() const { return state_ == State::Refreshing; }
 

@@ -40,6 +40,7 @@ class ReplicaMonitor final : public Source {
 
   void start() override { inner_->start(); }
   void refresh() override { inner_->refresh(); }
+  void confirm() override { inner_->confirm(); }
   void on_server_failed(const placement::ServerOptions& server) override;
   SourceMemory memory() const override { return inner_->memory(); }
 

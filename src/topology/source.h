@@ -57,6 +57,8 @@ class Source {
   /// Asks for an early refresh, because a request has found the layout outdated. The source runs
   /// one refresh at a time and limits their rate.
   virtual void refresh() = 0;
+  /// Asks for one early refresh, although nothing suggests that the layout is changing.
+  virtual void confirm() { refresh(); }
   /// Reports that a worker has lost or was refused a connection to `server`.
   virtual void on_server_failed(const placement::ServerOptions& /*server*/) { refresh(); }
   virtual SourceMemory memory() const { return {}; }

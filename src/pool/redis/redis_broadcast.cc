@@ -8,6 +8,7 @@
 #include "fanout/merge_failure.h"
 #include "fanout/merge_text.h"
 #include "fanout/redis_merge.h"
+#include "pool/redis/fleet/spares.h"
 
 namespace kvferry::pool {
 
@@ -25,13 +26,13 @@ bool is_of_no_interest(const std::string& error) {
   return error.starts_with("-NOTBUSY ");
 }
 
-/// Returns the primaries. SCRIPT KILL and FUNCTION KILL also go to the replicas that serve reads,
-/// because a read-only script may run there.
+/// Returns the primaries, and then the spares. SCRIPT KILL and FUNCTION KILL also go to the
+/// replicas that serve reads, because a read-only script may run there.
 std::vector<RedisBackend*> recipients(const RedisBroadcast::Kept& kept, Merge merge) {
   std::vector<RedisBackend*> backends;
   backends.reserve(kept.list().size());
-  for (const auto& primary : kept.primaries()) {
-    backends.push_back(primary.get());
+  for (const std::uint32_t index : key_holders(kept.snapshot())) {
+    backends.push_back(kept.list()[index].get());
   }
   if (merge != Merge::FirstSuccess) {
     return backends;
@@ -73,6 +74,7 @@ void RedisBroadcast::start(const PoolContext& context, const Kept& kept, Call& p
 void RedisBroadcast::send(Call& parent, const Request& request) {
   const std::vector<RedisBackend*> backends = recipients(kept_, merge_);
   const bool is_urgent = (request.command.flags & redis::kAllowBusy) != 0;
+  primary_count_ = kept_.primaries().size();
   replies_.resize(backends.size());
   failures_.resize(backends.size());
   is_over_.resize(backends.size());
@@ -176,8 +178,18 @@ void RedisBroadcast::answer_first_success() {
   answer_with(found == replies_.end() ? 0 : static_cast<std::size_t>(found - replies_.begin()));
 }
 
+void RedisBroadcast::drop_absent_spares() {
+  for (std::size_t i = replies_.size(); i-- > primary_count_;) {
+    if (is_spare_absent(replies_[i], failures_[i])) {
+      replies_.erase(replies_.begin() + static_cast<std::ptrdiff_t>(i));
+      failures_.erase(failures_.begin() + static_cast<std::ptrdiff_t>(i));
+    }
+  }
+}
+
 void RedisBroadcast::answer_merged() {
   timer_.cancel();
+  drop_absent_spares();
   if (is_refused()) {
     answer(fanout::merge_refusal_line(options(), refusal_), fanout::kMergeTooLarge);
     return;

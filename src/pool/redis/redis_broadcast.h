@@ -1,5 +1,5 @@
-// RedisBroadcast sends one command to all backends of a pool, and merges their replies as the
-// command table specifies.
+// RedisBroadcast sends one command to all primaries of a pool, including a cluster's spares
+// (fleet/spares.h), and merges their replies as the command table specifies.
 //
 // If a backend is unreachable or exceeds the pool's broadcast_timeout, the client gets an error and
 // never a partial sum. Late replies are dropped. Replies are buffered whole, within the limits of
@@ -62,6 +62,7 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   void drop_replies();
   void charge(std::size_t bytes);
   void on_timeout();
+  void drop_absent_spares();
   void answer_merged();
   void answer_first_success();
   void answer_failed();
@@ -84,6 +85,7 @@ class RedisBroadcast final : public call::ReplySink, public call::ReplySource {
   std::vector<call::Failure> failures_;  // Parallel to replies_.
   std::vector<bool> is_over_;            // By backend: its reply is complete.
   std::size_t left_ = 0;                 // Pending backends, plus one while sending.
+  std::size_t primary_count_ = 0;        // The backends whose replies are required come first.
   std::size_t kept_bytes_ = 0;
   std::size_t charged_bytes_ = 0;  // The budget charged for the replies, then for the merged one.
   std::string merged_;

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/number_text.h"
+#include "pool/redis/fleet/spares.h"
 #include "protocol/redis_commands/command_ids.h"
 
 namespace kvferry::pool {
@@ -64,17 +66,18 @@ RedisKeyspace::RedisKeyspace(const PoolContext& context, const backend::PoolOpti
 
 void RedisKeyspace::start(const PoolContext& context, const Kept& kept, Done done) {
   const backend::PoolOptions& options = kept.options();
+  const std::vector<std::uint32_t> servers = key_holders(kept.snapshot());
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): owns itself, see leave_if_over()
-  auto* const asker = new RedisKeyspace(context, options, kept.primaries().size(), std::move(done));
+  auto* const asker = new RedisKeyspace(context, options, servers.size(), std::move(done));
   net::Loop& loop = context.loop;
   loop.timers().arm(asker->timer_, loop.now() + options.redis.broadcast_timeout);
-  for (const auto& backend : kept.primaries()) {
+  for (const std::uint32_t index : servers) {
     Call& call = context.calls.acquire();
     call.sink = asker;
     call.origin.started = loop.now();
     call.redis_command = redis::Id::Info;
     ++asker->left_;
-    backend->control_lane(resp::Version::Two).forward(call, kInfoKeyspaceRequest);
+    kept.list()[index]->control_lane(resp::Version::Two).forward(call, kInfoKeyspaceRequest);
   }
   asker->leave_if_over();
 }

@@ -75,7 +75,8 @@ std::string_view read_policy_name(const ReplicaReads& reads, const std::set<std:
 }  // namespace
 
 void RedisPool::send(Call& call, const Request& request) {
-  if (redirector_.is_active() && redirector_.hold(call, request)) [[unlikely]] {
+  if ((redirector_.is_active() || request.command.routing == Routing::Broadcast) &&
+      redirector_.hold(call, request)) [[unlikely]] {
     return;
   }
   dispatch(call, request);
@@ -310,7 +311,9 @@ void RedisPool::ask_who_listens(Call& call, const Request& request) {
 }
 
 void RedisPool::execute(Call& call, const Block& block) {
-  if (redirector_.is_active() && redirector_.hold(call, block)) [[unlikely]] {
+  // Only the transactions of a cluster with one primary may contain commands for all servers.
+  if ((redirector_.is_active() || (placer_.is_cluster() && shard_count() == 1)) &&
+      redirector_.hold(call, block)) [[unlikely]] {
     return;
   }
   dispatch(call, block);

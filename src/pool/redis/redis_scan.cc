@@ -7,6 +7,7 @@
 #include "fanout/merge_failure.h"
 #include "fanout/merge_text.h"
 #include "pool/redis/fleet/scan_order.h"
+#include "pool/redis/fleet/spares.h"
 #include "protocol/resp/array_walker.h"
 #include "protocol/resp/request_writer.h"
 
@@ -90,7 +91,8 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
     const std::uint32_t next = scan->is_last_shard_ ? shard : order.shards[position->shard + 1];
     scan->tags_ = {.own = server_tag(kept.snapshot(), shard),
                    .next = server_tag(kept.snapshot(), next)};
-    scan->server_label_ = kept.primaries()[shard]->server().label;
+    scan->server_label_ = kept.list()[shard]->server().label;
+    scan->is_spare_ = shard >= kept.primaries().size();
   }
   scan->send(shard, request);
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): its call holds it
@@ -106,11 +108,11 @@ void RedisScan::send(std::uint32_t backend, const Request& request) {
   child_ = &call;
   call.command = parent_.command;
   call.redis_command = parent_.redis_command;
-  kept_.primaries()[backend]->lane(request.version, request.database).forward(call, bytes);
+  kept_.list()[backend]->lane(request.version, request.database).forward(call, bytes);
 }
 
 bool RedisScan::is_server_replaced() const {
-  return std::ranges::none_of(kept_.primaries(), [this](const auto& primary) {
+  return !is_spare_ && std::ranges::none_of(kept_.primaries(), [this](const auto& primary) {
     return primary->server().label == server_label_;
   });
 }
@@ -163,7 +165,10 @@ Flow RedisScan::on_reply(Call& call, const ReplyPart& part) {
   Call& parent = parent_;
   ReplyPart passed = part;
   std::string first;
-  if (part.is_first && !memcache::is_error(part.code)) {
+  if (is_spare_ && part.is_first && part.is_last && is_spare_absent(part.bytes, part.failure)) {
+    first = translate(kOver);
+    passed = ReplyPart{.bytes = first, .code = ReplyCode::Value, .is_first = true, .is_last = true};
+  } else if (part.is_first && !memcache::is_error(part.code)) {
     first = translate(part.bytes);
     is_bad_ = first.empty();
     passed.bytes = first;

@@ -61,6 +61,7 @@ class RedisScan final : public call::Relay {
   std::optional<Tags> tags_;
   std::string server_label_;  // The primary that was asked, in a pool that has tags.
   bool is_last_shard_ = false;
+  bool is_spare_ = false;  // The server that was asked owns no slot.
   /// The reply is not a valid SCAN reply, so its parts are dropped and the client gets an error.
   bool is_bad_ = false;
 };

@@ -61,6 +61,12 @@ void LayoutKeeper::refresh() {
   }
 }
 
+void LayoutKeeper::confirm() {
+  if (source_ != nullptr) {
+    source_->confirm();
+  }
+}
+
 void LayoutKeeper::on_server_failed(const placement::ServerOptions& server) {
   if (source_ != nullptr) {
     source_->on_server_failed(server);
@@ -80,6 +86,7 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
   }
   const auto before =
       std::exchange(layout_, std::make_shared<const topology::Layout>(std::move(layout)));
+  checked_at_ = std::make_shared<std::atomic<base::SteadyTime>>(checked_at_->load());
   ++status_.changes;
   // The workers come first, because they may still be writing to a former primary.
   setup_.on_change(before == nullptr || !place_alike(*before, *layout_));
@@ -90,7 +97,12 @@ void LayoutKeeper::on_layout(topology::Layout layout) {
                             {"changes", describe_changes(before.get(), *layout_)}});
 }
 
+void LayoutKeeper::end_refresh() {
+  checked_at_->store(setup_.context.loop.now());
+}
+
 void LayoutKeeper::on_success() {
+  end_refresh();
   ++status_.refreshes_ok;
   status_.fresh_at = setup_.context.loop.now();
   status_.error.clear();
@@ -101,6 +113,7 @@ void LayoutKeeper::on_success() {
 }
 
 void LayoutKeeper::on_failure(std::string reason) {
+  end_refresh();
   ++status_.refreshes_failed;
   status_.error = std::move(reason);
   end_start_wait();

@@ -4,6 +4,7 @@
 // Threads: control.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -54,6 +55,8 @@ class LayoutKeeper {
   void start();
   /// Asks the source for an early refresh.
   void refresh();
+  /// Asks for one refresh, for which a worker waits.
+  void confirm();
   /// Reports a worker's failed connection to the source.
   void on_server_failed(const placement::ServerOptions& server);
 
@@ -62,6 +65,9 @@ class LayoutKeeper {
 
   /// Returns null until the source has reported a layout.
   const std::shared_ptr<const topology::Layout>& layout() const { return layout_; }
+  /// See PoolSnapshot::layout_checked_at. Each layout has an object of its own, so a worker sees
+  /// the time of a refresh only together with its result.
+  std::shared_ptr<const std::atomic<base::SteadyTime>> checked_at() const { return checked_at_; }
   const LayoutStatus& status() const { return status_; }
   /// Returns true until the first refresh has failed or kStartWait has passed, unless a whole
   /// layout came from before a reload.
@@ -70,6 +76,7 @@ class LayoutKeeper {
 
  private:
   void on_layout(topology::Layout layout);
+  void end_refresh();
   void on_success();
   void on_failure(std::string reason);
   void end_start_wait();
@@ -77,6 +84,8 @@ class LayoutKeeper {
 
   Setup setup_;
   std::shared_ptr<const topology::Layout> layout_;
+  std::shared_ptr<std::atomic<base::SteadyTime>> checked_at_ =
+      std::make_shared<std::atomic<base::SteadyTime>>();
   topology::SourceMemory inherited_;
   LayoutStatus status_;
   bool is_starting_ = true;

@@ -42,6 +42,17 @@ std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout,
   return servers;
 }
 
+std::vector<std::uint32_t> spare_indexes(const topology::Layout& layout) {
+  const std::vector<LayoutMember> members = members_of(layout);
+  std::vector<std::uint32_t> indexes;
+  for (std::uint32_t i = 0; i < members.size(); ++i) {
+    if (members[i].role == "spare" && members[i].problem.empty()) {
+      indexes.push_back(i);
+    }
+  }
+  return indexes;
+}
+
 bool has_same_primaries(const pool::PoolSnapshot& left, const pool::PoolSnapshot& right) {
   return left.layout == right.layout || (left.layout != nullptr && right.layout != nullptr &&
                                          place_alike(*left.layout, *right.layout));
@@ -292,7 +303,9 @@ base::Result<void> PoolKeeper::make_snapshot() const {
   }
   if (layouts_ != nullptr && layouts_->layout() != nullptr) {
     snapshot->layout = layouts_->layout();
+    snapshot->layout_checked_at = layouts_->checked_at();
     snapshot->shards = make_shards();
+    snapshot->spares = spare_indexes(*snapshot->layout);
   }
   std::vector<bool> is_live = find_live_shards(snapshot->shard_count());
   // Workers treat a new placement as a sign that keys have moved.
@@ -382,7 +395,9 @@ void PoolKeeper::on_down(const std::string& label) {
 
 void PoolKeeper::on_layout_outdated(const std::string& label, std::string_view error) {
   log_hint(label, hint_for_error(options_.topology, error));
-  if (layouts_ != nullptr) {
+  if (layouts_ != nullptr && error.empty()) {
+    layouts_->confirm();
+  } else if (layouts_ != nullptr) {
     layouts_->refresh();
   }
 }

@@ -74,7 +74,8 @@ class PoolKeeper {
   void on_down(const std::string& label);
   /// A connection failed: its name may mean another address now, or its shard another primary.
   void on_failed(const std::string& label);
-  /// A backend has replied with `error`, such as MOVED or READONLY.
+  /// A backend has replied with `error`, such as MOVED or READONLY. Without an error, a worker
+  /// merely needs a recent layout.
   void on_layout_outdated(const std::string& label, std::string_view error);
   /// A Redis backend has reported its `mode`: standalone, cluster or sentinel.
   void on_server_mode(const std::string& label, std::string_view mode);

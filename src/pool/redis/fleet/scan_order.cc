@@ -1,10 +1,12 @@
 #include "pool/redis/fleet/scan_order.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <numeric>
 #include <string>
 #include <string_view>
 
+#include "pool/redis/fleet/spares.h"
 #include "pool/redis/scan_cursor.h"
 #include "topology/layout.h"
 
@@ -79,6 +81,10 @@ ScanOrder scan_order(const PoolSnapshot& snapshot) {
                          snapshot.layout != nullptr;
   const std::uint32_t hash = has_slots ? order_by_slots(*snapshot.layout, order.shards)
                                        : order_by_names(snapshot, order.shards);
+  const std::vector<std::uint32_t> holders = key_holders(snapshot);
+  order.shards.insert(order.shards.end(),
+                      holders.begin() + static_cast<std::ptrdiff_t>(snapshot.shard_count()),
+                      holders.end());
   order.fingerprint = fold_fnv(hash) % ScanCursor::kFingerprints;
   return order;
 }

@@ -1,6 +1,8 @@
 // ScanOrder: the order in which SCAN visits the shards of a pool, on which all proxies agree.
 //
-// A failover changes neither the order nor its fingerprint. It changes the tag of one shard.
+// A failover changes neither the order nor its fingerprint. It changes the tag of one shard. A
+// cluster's spares come last, where keys that migrate to them are still found, and are not part of
+// the fingerprint.
 //
 // Threads: pure functions.
 #pragma once

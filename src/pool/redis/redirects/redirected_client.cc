@@ -256,7 +256,8 @@ void RedirectedClient::write(TrackedCall& tracked, std::string_view request,
 void RedirectedClient::release_held() {
   std::string gap;
   const auto may_go = [&](const UnroutedCall& next) {
-    if (!calls_.empty() || needs_scan_) {
+    if (!calls_.empty() || needs_scan_ ||
+        next.visit([&](const auto& held) { return home_.awaits_refresh(held, next.since()); })) {
       return false;
     }
     gap = next.visit([&](const auto& held) { return home_.find_gap(held, next.pending_call()); });

@@ -10,6 +10,7 @@
 #include "pool/redis/redirects/redirect_policy.h"
 #include "pool/redis/redirects/redirected_client.h"
 #include "protocol/redis_commands/block_requests.h"
+#include "protocol/redis_commands/command_ids.h"
 
 namespace kvferry::pool {
 
@@ -28,6 +29,11 @@ constexpr base::Millis kFleetReportInterval{20};
 constexpr base::Millis kStaticReportInterval{1000};
 /// A slot counts as migrating for this long after an ASK or TRYAGAIN.
 constexpr base::Millis kMigrationMemory{1000};
+/// A command for all servers does not use an older slot map. A node that has joined the cluster
+/// since then is too new to have received keys.
+constexpr base::Millis kSlotMapAgeMax{500};
+/// Such a command uses the map that there is if the refresh takes longer than this.
+constexpr base::Millis kRefreshWaitMax{1000};
 
 }  // namespace
 
@@ -74,7 +80,9 @@ bool Redirector::hold_if_needed(Call& call, const Held& held) {
   if (is_shut_) {
     return false;
   }
-  if (!is_applying_ && busy_queue(client) == nullptr && find_gap(held, &call).empty()) {
+  if (awaits_refresh(held, now())) {
+    request_refresh();
+  } else if (!is_applying_ && busy_queue(client) == nullptr && find_gap(held, &call).empty()) {
     if (may_be_declined_alone(held)) {
       hold_next(client);
     }
@@ -130,6 +138,31 @@ std::string Redirector::find_gap(const Block& block, const Call* /*call*/) {
     });
   }
   return gap;
+}
+
+bool Redirector::awaits_refresh(const redis::Command& command, base::SteadyTime since) const {
+  // SCRIPT KILL is urgent, and some clients send SCRIPT EXISTS before every pipeline.
+  if (command.routing != redis::Routing::Broadcast || !routes_.is_cluster() ||
+      (command.flags & (redis::kAllowBusy | redis::kPubSub)) != 0 ||
+      command.id == redis::Id::ScriptExists) {
+    return false;
+  }
+  const auto& checked_at = kept_.snapshot().layout_checked_at;
+  return checked_at != nullptr && checked_at->load() < since - kSlotMapAgeMax &&
+         now() - since < kRefreshWaitMax;
+}
+
+bool Redirector::awaits_refresh(const Block& block, base::SteadyTime since) const {
+  return std::ranges::any_of(block.commands, [&](const redis::QueuedCommand& queued) {
+    return awaits_refresh(*queued.command, since);
+  });
+}
+
+void Redirector::request_refresh() {
+  if (now() >= next_refresh_request_at_) {
+    next_refresh_request_at_ = now() + kFleetReportInterval;
+    context_.events.on_layout_outdated(options(), options().servers.front(), {});
+  }
 }
 
 std::size_t Redirector::count_migrating_keys(const Request& request) {

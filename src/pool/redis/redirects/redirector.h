@@ -46,7 +46,7 @@ class Redirector final : public backend::RedirectHandler {
   Redirector(const Redirector&) = delete;
   Redirector& operator=(const Redirector&) = delete;
 
-  /// While this is false, hold() would take no request.
+  /// While this is false, hold() would take no request but a command for all servers.
   bool is_active() const { return is_active_; }
   /// Takes the call over and returns true if it must not be sent now.
   bool hold(call::Call& call, const redis::Request& request);
@@ -82,6 +82,14 @@ class Redirector final : public backend::RedirectHandler {
   /// only if `call` is not null.
   std::string find_gap(const redis::Request& request, const call::Call* call);
   std::string find_gap(const redis::Block& block, const call::Call* call);
+  /// Whether a request that has arrived at `since` must wait for a refresh of the slot map. No node
+  /// redirects a command for all servers, so nothing else would show that a primary is missing.
+  bool awaits_refresh(const redis::Command& command, base::SteadyTime since) const;
+  bool awaits_refresh(const redis::Request& request, base::SteadyTime since) const {
+    return awaits_refresh(request.command, since);
+  }
+  bool awaits_refresh(const redis::Block& block, base::SteadyTime since) const;
+  void request_refresh();
   bool has_gutter_for_gaps() const { return options().on_down == backend::OnDown::Pool; }
   /// Whether the request has several keys in slots that were migrating a moment ago. It may get
   /// TRYAGAIN while a later request on one of its keys runs.
@@ -119,6 +127,7 @@ class Redirector final : public backend::RedirectHandler {
   std::unordered_map<std::uint32_t, base::SteadyTime>
       migrating_;  // Slots, and when they were seen.
   base::SteadyTime next_report_at_{};
+  base::SteadyTime next_refresh_request_at_{};
   redis::KeyPlaces keys_;  // Scratch.
   net::Task wake_task_;
   net::Timer tick_timer_;
